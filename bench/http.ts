@@ -3,13 +3,14 @@
  * the machine, so the figures say what one machine does with client and server on it.
  */
 import { execFileSync, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { parseArgs } from 'node:util';
 import { open } from '../src/index.ts';
 import { serve } from '../src/server.ts';
-import { makeDirectory, parseCount, workingDirectory } from './options.ts';
+import { parseCount, workingDirectory } from './options.ts';
+import { makeScratch } from './scratch.ts';
 
 const HELP = `usage: npm run bench:http -- [options]
 
@@ -67,7 +68,7 @@ else if (!hasWrk()) process.stdout.write('nothing is measured: wrk is not instal
 else await measure(parseCount('seconds', values.seconds), parseCount('connections', values.connections));
 
 async function measure(seconds: number, connections: number): Promise<void> {
-  const dir = mkdtempSync(join(makeDirectory(workingDirectory(values.dir)), 'http-'));
+  const dir = makeScratch(workingDirectory(values.dir), 'http-');
   const store = await open(join(dir, 'store'));
   const server = await serve(store, { port: 0 });
   try {
@@ -90,7 +91,6 @@ async function measure(seconds: number, connections: number): Promise<void> {
   } finally {
     await server.close();
     await store.close();
-    rmSync(dir, { recursive: true, force: true });
   }
 }
 

@@ -1,5 +1,5 @@
 /** `npm run bench`: every workload in a process of its own, one after the other. */
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Ballast } from './ballast.ts';
 import { compare, comparisonText } from './check.ts';
@@ -8,6 +8,7 @@ import { type BenchOptions, COMMITTED_RESULTS, HELP, makeDirectory, parseBenchOp
 import { resultsText } from './output.ts';
 import { runChild } from './processes.ts';
 import { readResults, type Results, RESULTS_VERSION, type WorkloadResult, writeResults } from './results.ts';
+import { makeScratch } from './scratch.ts';
 import type { WorkloadJob } from './workload-child.ts';
 import type { Workload } from './workload.ts';
 import { WORKLOADS } from './workloads.ts';
@@ -32,20 +33,15 @@ async function bench(options: BenchOptions): Promise<number> {
   const chosen = chosenWorkloads(options.only);
   // Before hours of measuring, not after them.
   const before = options.check ? earlierResults() : undefined;
-  const dir = mkdtempSync(join(makeDirectory(options.dir), 'millrace-bench-'));
-  const ballast = new Ballast(dir, options.ballastBytes);
-  try {
-    requireDisk(dir);
-    const results = await run(options, chosen, dir, ballast);
-    process.stdout.write(resultsText(results));
-    if (options.json !== undefined) writeResults(options.json, results);
-    const changes = before === undefined ? [] : compare(before, results);
-    if (before !== undefined) process.stdout.write(comparisonText(changes, before, results));
-    const failed = results.workloads.some(({ failure }) => failure !== undefined);
-    return failed || changes.some(({ worse }) => worse) ? EXIT_FAILED : 0;
-  } finally {
-    rmSync(dir, { recursive: true, force: true });
-  }
+  const dir = makeScratch(options.dir, 'millrace-bench-');
+  requireDisk(dir);
+  const results = await run(options, chosen, dir, new Ballast(dir, options.ballastBytes));
+  process.stdout.write(resultsText(results));
+  if (options.json !== undefined) writeResults(options.json, results);
+  const changes = before === undefined ? [] : compare(before, results);
+  if (before !== undefined) process.stdout.write(comparisonText(changes, before, results));
+  const failed = results.workloads.some(({ failure }) => failure !== undefined);
+  return failed || changes.some(({ worse }) => worse) ? EXIT_FAILED : 0;
 }
 
 function earlierResults(): Results {
@@ -71,7 +67,7 @@ async function run(
   const workloads: WorkloadResult[] = [];
   for (const [index, workload] of chosen.entries()) {
     process.stderr.write(`${index + 1}/${chosen.length} ${workload.name}: ${workload.what}\n`);
-    ballast.fill();
+    await ballast.fill();
     workloads.push(await runWorkload(workload, options, makeDirectory(join(dir, workload.name))));
     rmSync(join(dir, workload.name), { recursive: true, force: true });
   }

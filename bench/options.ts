@@ -40,7 +40,7 @@ const ROUNDS_DEFAULT = 7;
 const ROUNDS_QUICK = 2;
 const SUSTAINED_DEFAULT = 8e9;
 const SUSTAINED_QUICK = 256 * MIB;
-const BALLAST_DEFAULT = 64 * GIB;
+export const BALLAST_DEFAULT: number = 64 * GIB;
 const SIZE = /^(\d+(?:\.\d+)?) ?(B|kB|MB|GB)?$/i;
 const UNITS: Readonly<Record<string, number>> = { b: 1, kb: 1e3, mb: 1e6, gb: 1e9 };
 

@@ -2,7 +2,7 @@
  * `npm run bench:pipeline`: a file through `pipeline` into a stream, and out of it again. What counts is memory: a
  * large file must need no more of it than a small one.
  */
-import { createReadStream, createWriteStream, mkdtempSync, rmSync, statSync } from 'node:fs';
+import { createReadStream, createWriteStream, rmSync, statSync } from 'node:fs';
 import { open as openFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
@@ -10,7 +10,8 @@ import { parseArgs } from 'node:util';
 import { SeededRandom } from '../src/base/random.ts';
 import { open, type Stream, type StreamRecord } from '../src/index.ts';
 import { MIB } from '../src/limits/limits.ts';
-import { makeDirectory, parseSize, workingDirectory } from './options.ts';
+import { parseSize, workingDirectory } from './options.ts';
+import { makeScratch } from './scratch.ts';
 
 const HELP = `usage: npm run bench:pipeline -- [options]
 
@@ -32,21 +33,17 @@ const { values } = parseArgs({
   options: { size: { type: 'string' }, dir: { type: 'string' }, help: { type: 'boolean', default: false } },
 });
 if (values.help) process.stdout.write(HELP);
-else await measure(parseSize('size', values.size, SIZE_DEFAULT), makeDirectory(workingDirectory(values.dir)));
+else
+  await measure(parseSize('size', values.size, SIZE_DEFAULT), makeScratch(workingDirectory(values.dir), 'pipeline-'));
 
-async function measure(size: number, parent: string): Promise<void> {
-  const dir = mkdtempSync(join(parent, 'pipeline-'));
-  try {
-    const store = await open(join(dir, 'store'));
-    await through(dir, await store.stream('warm-up'), WARM_UP_BYTES);
-    print(['file', 'way', 'seconds', 'before', ...KINDS.map((kind) => `most ${kind}`)]);
-    for (const bytes of [Math.round(size / SMALLER), size]) {
-      for (const row of await through(dir, await store.stream(`file-${bytes}`), bytes)) print(row);
-    }
-    await store.close();
-  } finally {
-    rmSync(dir, { recursive: true, force: true });
+async function measure(size: number, dir: string): Promise<void> {
+  const store = await open(join(dir, 'store'));
+  await through(dir, await store.stream('warm-up'), WARM_UP_BYTES);
+  print(['file', 'way', 'seconds', 'before', ...KINDS.map((kind) => `most ${kind}`)]);
+  for (const bytes of [Math.round(size / SMALLER), size]) {
+    for (const row of await through(dir, await store.stream(`file-${bytes}`), bytes)) print(row);
   }
+  await store.close();
 }
 
 /** In and out again; a row for each. Throws when what comes out is not as long as what went in. */

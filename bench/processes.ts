@@ -30,12 +30,16 @@ export function runChild(
       killSignal: 'SIGKILL',
       ...(signal === undefined ? {} : { signal }),
     });
+    // It would go on alone, in a directory that is being removed.
+    const kill = (): void => void child.kill('SIGKILL');
+    process.once('exit', kill);
     let message: unknown;
     child.on('message', (received) => {
       message = received;
     });
     child.on('error', reject);
     child.on('exit', (code, signal) => {
+      process.off('exit', kill);
       if (code === 0 || (dies && signal === 'SIGKILL')) resolve(message);
       else if (signal !== null) reject(new Error(`${entry} was ended by ${signal}; its time is ${timeout} ms`));
       else reject(new Error(`${entry} ended with exit code ${code ?? 'unknown'}: see its output above`));

@@ -1,12 +1,13 @@
 /** `npm run bench:load`: load tests one after the other, each a process of its own with a page of its own. */
 import { spawn } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { LoadResult } from '../../src/cli/load/result.ts';
 import { table } from '../../src/cli/text.ts';
 import { requireDisk } from '../../src/cli/machine.ts';
 import { makeDirectory, workingDirectory } from '../options.ts';
+import { makeScratch } from '../scratch.ts';
 import { indexPage, loadRow, ROW_HEADING, type ScenarioResult } from './index-page.ts';
 import { argumentsOf, quick, type Scenario, SCENARIOS } from './scenarios.ts';
 
@@ -55,20 +56,16 @@ function chosen(only: string, isQuick: boolean): Scenario[] {
 }
 
 async function runAll(scenarios: readonly Scenario[], parent: string, out: string): Promise<ScenarioResult[]> {
-  const dir = mkdtempSync(join(makeDirectory(parent), 'millrace-load-'));
+  const dir = makeScratch(parent, 'millrace-load-');
   const results: ScenarioResult[] = [];
-  try {
-    requireDisk(dir);
-    for (const scenario of scenarios) {
-      process.stderr.write(`${scenario.name}: ${scenario.what}\n`);
-      const store = join(dir, scenario.name);
-      const result = await runScenario(scenario, store, join(out, `${scenario.name}.html`));
-      writeFileSync(join(out, `${scenario.name}.json`), `${JSON.stringify(result)}\n`);
-      results.push({ scenario, result });
-      rmSync(store, { recursive: true, force: true });
-    }
-  } finally {
-    rmSync(dir, { recursive: true, force: true });
+  requireDisk(dir);
+  for (const scenario of scenarios) {
+    process.stderr.write(`${scenario.name}: ${scenario.what}\n`);
+    const store = join(dir, scenario.name);
+    const result = await runScenario(scenario, store, join(out, `${scenario.name}.html`));
+    writeFileSync(join(out, `${scenario.name}.json`), `${JSON.stringify(result)}\n`);
+    results.push({ scenario, result });
+    rmSync(store, { recursive: true, force: true });
   }
   return results;
 }

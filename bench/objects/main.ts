@@ -1,5 +1,4 @@
 /** `npm run bench:objects`: what merging and the embedded coordinator are held to, beside what they reach. */
-import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { GIB, MIB } from '../../src/limits/limits.ts';
@@ -7,6 +6,7 @@ import { formatValue } from '../format.ts';
 import { machineFacts, machineText } from '../../src/cli/machine.ts';
 import { makeDirectory, parseCount, parseSize, workingDirectory } from '../options.ts';
 import { runChild } from '../processes.ts';
+import { makeScratch } from '../scratch.ts';
 import { bucketRows, directoryRows } from './merge.ts';
 import { measurePostgres } from './postgres.ts';
 import type { CoordinatorAnswer, CoordinatorJob } from './coordinator-child.ts';
@@ -21,7 +21,8 @@ is started for it, each in a process of its own, and says which targets are met.
   --runs <n>     runs in the coordinator (default 1,000,000, quick 20,000)
   --rounds <n>   merges of each kind in a directory, of which the median counts (default 3, quick 1)
   --only <names> of merge, s3, coordinator, postgres, separated by commas (default all)
-  --dir <path>   where to write, on a real disk
+  --dir <path>   where to write (default .data below the current directory, or the system's directory for temporary
+                 files); with a directory in memory the disk is no bound
   --quick        tiny sizes: shows that it works; its figures say nothing
 `;
 
@@ -65,12 +66,8 @@ try {
     const rounds = values.rounds === undefined ? (quick ? 1 : ROUNDS) : parseCount('rounds', values.rounds);
     const sizes = { bytes, commits: Math.ceil(runs / RUNS_PER_COMMIT), rounds, quick };
     const parts = partsOf(values.only);
-    const dir = mkdtempSync(join(makeDirectory(workingDirectory(values.dir)), 'millrace-objects-'));
-    try {
-      process.exitCode = report(dir, await measure(dir, parts, sizes));
-    } finally {
-      rmSync(dir, { recursive: true, force: true });
-    }
+    const dir = makeScratch(workingDirectory(values.dir), 'millrace-objects-');
+    process.exitCode = report(dir, await measure(dir, parts, sizes));
   }
 } catch (error) {
   process.stderr.write(`npm run bench:objects: ${error instanceof Error ? error.message : String(error)}\n`);

@@ -1,6 +1,7 @@
 /** Merges in a directory and on S3: their rate beside a copy of the same bytes, and what the process grows by. */
-import { rmSync } from 'node:fs';
+import { appendFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { isInMemory } from '../../src/cli/machine.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { installCeph, startCeph } from '../../test/support/ceph-server.ts';
 import { makeDirectory } from '../options.ts';
@@ -91,10 +92,21 @@ export async function bucketRows(dir: string, bytes: number): Promise<Row[]> {
 async function mergeIn(dir: string, job: Omit<MergeJob, 'action' | 'dir'>): Promise<MergeAnswer> {
   makeDirectory(dir);
   await runChild('objects/merge-child.js', { ...job, dir, action: 'fill' } satisfies MergeJob, { timeout: TIMEOUT });
+  if (isInMemory(dir)) touchMemory(join(dir, 'touched'), 2 * job.bytes);
   const merge: MergeJob = { ...job, dir, action: 'merge' };
   const found = (await runChild('objects/merge-child.js', merge, { timeout: TIMEOUT })) as MergeAnswer;
   rmSync(dir, { recursive: true, force: true });
   return found;
+}
+
+/**
+ * A file that comes and goes, so that a merge in a directory in memory finds pages that were in use. On virtual
+ * machines the first touch of others is the host's work, and half of what such a merge takes.
+ */
+function touchMemory(path: string, bytes: number): void {
+  const piece = Buffer.alloc(MIB);
+  for (let written = 0; written < bytes; written += MIB) appendFileSync(path, piece);
+  rmSync(path);
 }
 
 /** Rates are medians, memory is the most that any round took. */

@@ -1,7 +1,6 @@
 /** What `npm run bench:peers` takes on its command line. */
 import { parseArgs } from 'node:util';
-import { GIB } from '../../src/limits/limits.ts';
-import { parseCount, parseSize, workingDirectory } from '../options.ts';
+import { BALLAST_DEFAULT, parseCount, parseSize, workingDirectory } from '../options.ts';
 
 export interface PeerBenchOptions {
   readonly quick: boolean;
@@ -42,7 +41,6 @@ const ROUNDS_QUICK = 1;
 const SECONDS_DEFAULT = 1;
 const SECONDS_QUICK = 0.15;
 const MINUTES_DEFAULT = 25;
-const BALLAST_DEFAULT = 64 * GIB;
 
 /** Throws an error that says what is wrong. */
 export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {

@@ -52,7 +52,7 @@ export async function runRounds(
       const runBegun = elapsed();
       const place = `round ${round} of ${options.rounds}, run ${index + 1} of ${runs.length}`;
       process.stderr.write(`${runBegun.toFixed(1)} min: ${place}: ${run.workload.name}, ${run.peer.name}\n`);
-      ballast.fill();
+      await ballast.fill();
       await runOnce(run, makeDirectory(join(dir, 'run')), options, signal);
       rmSync(join(dir, 'run'), { recursive: true, force: true });
       signal.throwIfAborted();

@@ -35,10 +35,15 @@ export function machineFacts(directory: string): Machine {
   };
 }
 
+/** Whether files in `directory` are kept in memory. */
+export function isInMemory(directory: string): boolean {
+  return IN_MEMORY.has(fileSystemOf(directory).kind);
+}
+
 /** Throws when files in `directory` are kept in memory. */
 export function requireDisk(directory: string): void {
+  if (!isInMemory(directory)) return;
   const { kind } = fileSystemOf(directory);
-  if (!IN_MEMORY.has(kind)) return;
   throw new Error(`${directory} is on ${kind}, which is memory: choose a directory on a real disk with --dir`);
 }
 
