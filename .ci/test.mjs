@@ -1,14 +1,16 @@
 /**
- * `npm test [-- filter... --option...]`: makes the checkout ready, then runs the compiled tests with node:test.
+ * `npm test [-- filter... --option...]`: makes the checkout ready, then runs the compiled tests with node:test, all but
+ * those that `npm run test:system` runs.
  *
- * A filter is a part of a test file's path, such as `wal` or `test/ring/ring.test.ts`; options go to node as they are
- * (`--test-name-pattern=recovery`).
+ * A filter is a part of a test file's path, such as `wal` or `test/ring/ring.test.ts`, and finds files of both; options
+ * go to node as they are (`--test-name-pattern=recovery`).
  */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { filesBelow, ROOT } from './paths.mjs';
 import { prepare } from './prepare.mjs';
 import { runNode } from './run-command.mjs';
+import { SYSTEM_TESTS } from './system-tests.mjs';
 
 /** Test files are processes. Many wait for a disk or a server: one more than there are cores fills the gaps. */
 const CONCURRENCY = 3;
@@ -16,16 +18,26 @@ const CONCURRENCY = 3;
 const TIMEOUT_MS = 900_000;
 
 /** In the process of each test file. */
-const PRELOADED = 'dist/test/support/published-workers.js';
+const PRELOADED = ['dist/test/support/published-workers.js', 'dist/test/support/long-samples.js'];
+
+const SYSTEM = '--system';
 
 const args = process.argv.slice(2);
-const options = args.filter((arg) => arg.startsWith('-'));
+const options = args.filter((arg) => arg.startsWith('-') && arg !== SYSTEM);
 const filters = args.filter((arg) => !arg.startsWith('-')).map(compiledName);
 
 await prepare();
 
 const files = filesBelow('dist/test').filter((file) => file.endsWith('.test.js'));
-const chosen = files.filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)));
+const absent = SYSTEM_TESTS.filter((file) => !files.includes(file));
+if (absent.length > 0) {
+  console.error(`millrace: .ci/system-tests.mjs names files that are not there: ${absent.join(', ')}`);
+  process.exit(1);
+}
+const meant = args.includes(SYSTEM)
+  ? SYSTEM_TESTS
+  : files.filter((file) => filters.length > 0 || !SYSTEM_TESTS.includes(file));
+const chosen = meant.filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)));
 if (chosen.length === 0) {
   console.error(`millrace: none of ${files.length} test files has ${filters.join(' or ')} in its path`);
   process.exit(1);
@@ -33,7 +45,7 @@ if (chosen.length === 0) {
 
 process.exitCode = await runNode([
   '--enable-source-maps',
-  `--import=${pathToFileURL(join(ROOT, PRELOADED))}`,
+  ...PRELOADED.map((file) => `--import=${pathToFileURL(join(ROOT, file))}`),
   '--test',
   '--test-reporter=spec',
   `--test-concurrency=${CONCURRENCY}`,

@@ -17,7 +17,10 @@ export interface FileHandle {
   writeSync(source: Uint8Array, offset: number, length: number, position: number): number;
   /** Reads up to `length` bytes into `target` at `offset`. Returns the count; 0 at the end of the file. */
   readSync(target: Uint8Array, offset: number, length: number, position: number): number;
-  /** Makes all data written so far durable. After an error nothing about unsynced data is known: never retry. */
+  /**
+   * Makes all data written so far durable. Throws also where the system says that it did, and the journal of the file
+   * system is lost. After an error nothing about unsynced data is known: never retry.
+   */
   syncSync(): void;
   sizeSync(): number;
   truncateSync(size: number): void;

@@ -21,10 +21,11 @@ import {
   writeSync,
 } from 'node:fs';
 import { close as closeAsync, open as openAsync } from 'node:fs';
-import { constants as systemConstants } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { FileHandle, FileStat, FileSystem, OpenMode } from './file-system.ts';
+import { askJournal, askJournalSync } from './journal.ts';
+import { isSystemError } from './system-error.ts';
 
 const openPromise = promisify(openAsync);
 const closePromise = promisify(closeAsync);
@@ -33,7 +34,6 @@ const fdatasyncPromise = promisify(fdatasync);
 const readPromise = promisify(read);
 const writePromise = promisify(write);
 
-const SYSTEM_NUMBERS: Readonly<Partial<Record<string, number>>> = systemConstants.errno;
 const NEW_FILE_MODE = 0o644;
 
 function flagsOf(mode: OpenMode): number {
@@ -70,6 +70,7 @@ class NodeFileHandle implements FileHandle {
 
   syncSync(): void {
     fdatasyncSync(this.#descriptor);
+    askJournalSync(this.#descriptor);
   }
 
   sizeSync(): number {
@@ -94,8 +95,9 @@ class NodeFileHandle implements FileHandle {
     return result.bytesRead;
   }
 
-  sync(): Promise<void> {
-    return fdatasyncPromise(this.#descriptor);
+  async sync(): Promise<void> {
+    await fdatasyncPromise(this.#descriptor);
+    await askJournal(this.#descriptor);
   }
 
   close(): Promise<void> {
@@ -158,21 +160,11 @@ export class NodeFileSystem implements FileSystem {
     const descriptor = openSync(path, constants.O_RDONLY);
     try {
       fsyncSync(descriptor);
+      askJournalSync(descriptor);
     } finally {
       closeSync(descriptor);
     }
   }
-}
-
-/**
- * Whether `error` is a system error with one of `codes`. By number too: Node has no name for some, such as EDQUOT, and
- * calls them unknown.
- */
-export function isSystemError(error: unknown, ...codes: string[]): boolean {
-  if (!(error instanceof Error)) return false;
-  const { code, errno } = error as NodeJS.ErrnoException;
-  if (code !== undefined && codes.includes(code)) return true;
-  return errno !== undefined && codes.some((name) => SYSTEM_NUMBERS[name] === -errno);
 }
 
 /** Where the path leads, as far as it exists. */

@@ -1,6 +1,7 @@
 /** `millrace backup`: a consistent copy of a store, incremental by segment. */
 import { Command } from 'commander';
 import type { BackupReport } from '../backup/backup.ts';
+import type { ErrorCode } from '../errors/codes.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { OpenOptions } from '../store/options.ts';
 import type { Store } from '../store/store.ts';
@@ -64,14 +65,23 @@ async function backup(dir: string, target: string, { keep, objects, json }: Back
   else await print(describe(report));
 }
 
+/**
+ * Why a store is only read: another process writes to it, it is of another kind than those with a log, or its disk is
+ * full or cannot be written, when a backup is needed most.
+ */
+const READ_ONLY_AFTER: ReadonlySet<ErrorCode> = new Set([
+  'ERR_MILLRACE_LOCKED',
+  'ERR_MILLRACE_UNSUPPORTED',
+  'ERR_MILLRACE_DISK_FULL',
+  'ERR_MILLRACE_DIRECTORY_UNUSABLE',
+]);
+
 /** For writing, so that what is in the log comes along; beside another writer for reading. */
 async function openEitherWay(where: OpenOptions & { readonly dir: string }): Promise<Store> {
   try {
-    return await openExisting({ ...where, compaction: false });
+    return await openExisting({ ...where, compaction: false }, false);
   } catch (error) {
-    if (isMillraceError(error, 'ERR_MILLRACE_LOCKED')) return open({ ...where, readOnly: true });
-    // The one other kind of store that lies in a directory.
-    if (isMillraceError(error, 'ERR_MILLRACE_UNSUPPORTED')) return open({ ...where, readOnly: true });
+    if (isMillraceError(error) && READ_ONLY_AFTER.has(error.code)) return open({ ...where, readOnly: true });
     throw error;
   }
 }

@@ -1,5 +1,5 @@
 /** Standard output: every write waits for the reader, and a reader that has gone ends the command quietly. */
-import { isSystemError } from '../base/node-file-system.ts';
+import { isSystemError } from '../base/system-error.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 
 /** Whoever read the output has seen enough (`| head`): nothing is left to do, and nothing went wrong. */

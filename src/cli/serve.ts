@@ -62,6 +62,11 @@ export function serveCommand(): Command {
 async function serveDirectory(dir: string, options: ServeCommandOptions, signal: AbortSignal): Promise<void> {
   const json = options.json === true;
   const store = await openFor(dir, options);
+  store.on('failed', (error) => {
+    const reason = error instanceof Error ? error.message : String(error);
+    note(`the store has stopped, and refuses appends until this process is started again: ${reason}`, json);
+    process.exitCode = 1;
+  });
   try {
     const server = await asUsage(() => serve(store, serveOptionsOf(options)));
     try {

@@ -1,9 +1,10 @@
 /** `millrace trim`: removes the beginning of a stream. */
 import { Command } from 'commander';
+import { isMillraceError } from '../errors/millrace-error.ts';
 import { parseDirectory, parseOffset, parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
 import { existingStream, openExisting } from './open-existing.ts';
-import { print, printJson } from './output.ts';
+import { note, print, printJson } from './output.ts';
 import { objectsGiven, objectsOption } from './place.ts';
 import { counted } from './text.ts';
 
@@ -28,15 +29,21 @@ export function trimCommand(): Command {
     .action((dir: string, stream: string, offset: number, options: TrimOptions) => trim(dir, stream, offset, options));
 }
 
-async function trim(dir: string, name: string, offset: number, { objects, json }: TrimOptions): Promise<void> {
+async function trim(dir: string, name: string, offset: number, options: TrimOptions): Promise<void> {
+  const { objects } = options;
+  const json = options.json === true;
   const store = await openExisting({ dir, ...(await objectsGiven(objects)) });
   try {
     const stream = await existingStream(store, name);
     await stream.trim(offset);
     const { firstOffset, nextOffset, records } = await stream.info();
-    if (json === true) await printJson({ stream: name, firstOffset, nextOffset, records });
+    if (json) await printJson({ stream: name, firstOffset, nextOffset, records });
     else await print(`${name} starts at offset ${firstOffset} and holds ${counted(records, 'record')}\n`);
   } finally {
-    await store.close();
+    await store.close().catch((error: unknown) => {
+      // The stream is trimmed, and the room that it gave back is there for the next opening.
+      if (!isMillraceError(error, 'ERR_MILLRACE_DISK_FULL')) throw error;
+      note('the disk was full: records that are only in the log stay there until the store is opened again', json);
+    });
   }
 }

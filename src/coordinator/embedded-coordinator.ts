@@ -72,6 +72,8 @@ export interface EmbeddedCoordinatorOptions {
   readonly times?: Partial<CoordinatorTimes>;
   /** Bytes that the log may reach, however small the snapshot, before a new snapshot replaces it. Default 4 MiB. */
   readonly logBytesMin?: number;
+  /** Told once when a write has failed: nothing is accepted any more. */
+  readonly failed?: ((error: Error) => void) | undefined;
 }
 
 const LOG_BYTES_MIN_DEFAULT = 4 * 1024 * 1024;
@@ -88,7 +90,7 @@ export async function openEmbeddedCoordinator(options: EmbeddedCoordinatorOption
   const ledger =
     options.readOnly === true
       ? await FollowingLedger.open({ fileSystem, directory, storeId }, clock)
-      : await WritingLedger.open({ fileSystem, directory, storeId, clock, logBytesMin });
+      : await WritingLedger.open({ fileSystem, directory, storeId, clock, logBytesMin, failed: options.failed });
   const times = { ...COORDINATOR_TIMES_DEFAULT, ...options.times };
   const pauseMark = new PauseMark(fileSystem, directory);
   return new EmbeddedCoordinator(storeId, ledger, options.random ?? systemRandom, times, pauseMark);

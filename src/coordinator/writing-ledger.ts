@@ -25,6 +25,8 @@ export interface LedgerOptions extends ManifestPlace {
   readonly clock: Clock;
   /** A log smaller than this is not replaced by a snapshot. */
   readonly logBytesMin: number;
+  /** Told once why nothing is accepted any more. */
+  readonly failed?: ((error: Error) => void) | undefined;
 }
 
 interface Waiting {
@@ -192,11 +194,16 @@ export class WritingLedger implements Ledger {
     for (const read of reads) read.run();
   }
 
+  #refuseAll(failure: Error): void {
+    this.#failure = failure;
+    this.#options.failed?.(failure);
+  }
+
   /** Stops for good: what is not durable is forgotten, and reads go on with what is. */
   async #fail(error: unknown, taken: readonly Waiting[]): Promise<void> {
     const { log } = this.#generation;
     const failure = writeFailure(log.path, error);
-    this.#failure = failure;
+    this.#refuseAll(failure);
     const refused = new Set([...taken, ...this.#queue]);
     this.#queue = [];
     for (const waiting of refused) waiting.reject(failure);
@@ -224,7 +231,7 @@ export class WritingLedger implements Ledger {
       removeOthers(this.#options, this.#fileNumber);
     } catch (error) {
       // All of the state is durable in the old files or the new ones: only what comes next has no place to go.
-      this.#failure = writeFailure(this.#options.directory, error);
+      this.#refuseAll(writeFailure(this.#options.directory, error));
       for (const waiting of this.#queue) waiting.reject(this.#failure);
       this.#queue = [];
     }

@@ -46,11 +46,11 @@ export const ERROR_CODES = {
   ERR_MILLRACE_STORE_NOT_FOUND: { kind: 'not-found', retryable: false },
   /** The target holds no complete backup, or none of that number. */
   ERR_MILLRACE_BACKUP_NOT_FOUND: { kind: 'not-found', retryable: false },
-  /** A record is larger than `maxRecordBytes`. */
+  /** A record is larger than `maxRecordBytes`, or its key than 64 KiB. */
   ERR_MILLRACE_RECORD_TOO_LARGE: { kind: 'limit', retryable: false },
   /** The ring is full and `maxQueuedBytes` of appends already wait for it. */
   ERR_MILLRACE_QUEUE_FULL: { kind: 'limit', retryable: true },
-  /** A stream has reached its number of references or publishers. */
+  /** A stream has stored offsets of as many consumers as it may have. */
   ERR_MILLRACE_TOO_MANY_REFERENCES: { kind: 'limit', retryable: false },
   /** An HTTP server has as many requests of a kind under way as it takes at once. */
   ERR_MILLRACE_TOO_MANY_REQUESTS: { kind: 'limit', retryable: true },
@@ -74,7 +74,10 @@ export const ERROR_CODES = {
   ERR_MILLRACE_LEASE_LOST: { kind: 'conflict', retryable: true },
   /** A write or sync failed. Appends are refused until the store is opened again; reads go on. */
   ERR_MILLRACE_WRITE_FAILED: { kind: 'failed', retryable: false },
-  /** The disk or its quota is full. Appends are refused until the store is opened again; reads go on. */
+  /**
+   * The disk or its quota is full. Where an append or a flush met it, appends are refused until the store is opened
+   * again, and reads go on. A merge or a backup without room stops nothing else.
+   */
   ERR_MILLRACE_DISK_FULL: { kind: 'failed', retryable: false },
   /** A read from disk or object store failed. */
   ERR_MILLRACE_READ_FAILED: { kind: 'failed', retryable: true },

@@ -1,6 +1,6 @@
 /** Failed writes as coded errors: the file, what happened, and the remedy, wherever the bytes were to go. */
 import { AssertionError } from '../base/assert.ts';
-import { isSystemError } from '../base/node-file-system.ts';
+import { isSystemError } from '../base/system-error.ts';
 import { isMillraceError, MillraceError } from './millrace-error.ts';
 
 /** A write that took less than it was given: the disk is full, even though the system raised no error. */

@@ -107,17 +107,17 @@ export class FlushScheduler {
   }
 
   /**
-   * Flushes fillings that follow each other into one segment, oldest first. Their blocks are durable, or will be once
-   * `durable` resolves.
+   * Flushes fillings that follow each other into one segment, oldest first, once `ready` resolves: their blocks are
+   * durable then.
    */
   add(
     lane: FlushLane,
     slots: readonly SealedSlot[],
-    durable: Promise<void>,
+    ready: Promise<void>,
     snapshots: FlushJob['snapshots'] = new Map(),
   ): void {
     this.counters.waiting += 1;
-    const written = durable.then(() => this.#write(lane, slots, snapshots));
+    const written = ready.then(() => this.#write(lane, slots, snapshots));
     // The commit below waits for its turn; a rejection meanwhile is handled there.
     written.catch(() => undefined);
     this.#tail = this.#tail.then(async () => {

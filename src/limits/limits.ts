@@ -35,6 +35,8 @@ export const HELD_SLOTS_MIN = 4;
 
 /** The producer closes a block when it holds this much, so that the WAL worker can start on it. */
 export const BLOCK_BYTES_TARGET: number = MIB;
+/** It offers a block that holds this much, though more is coming, where the WAL worker has nothing else to write. */
+export const BLOCK_BYTES_OFFERED: number = 64 * KIB;
 /** The most the WAL worker writes in one call. */
 export const WRITE_BYTES_MAX: number = 8 * MIB;
 

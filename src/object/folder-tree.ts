@@ -4,6 +4,7 @@
  */
 import { dirname, join, sep } from 'node:path';
 import type { FileStat, FileSystem } from '../base/file-system.ts';
+import { isSystemError } from '../base/system-error.ts';
 import { notPlain } from './object-errors.ts';
 import { checkObjectKey } from './object-key.ts';
 
@@ -56,9 +57,18 @@ export class FolderTree {
     if (this.#durable.has(folder)) return;
     if (this.#folderStat(folder) === undefined) this.#fileSystem.makeDirectorySync(folder);
     // Also for a folder that was there: whoever made it may have been stopped before the sync.
-    this.#fileSystem.syncDirectorySync(dirname(folder));
+    this.#syncAbove(folder);
     if (this.#durable.size >= REMEMBERED_FOLDERS_MAX) this.#durable.clear();
     this.#durable.add(folder);
+  }
+
+  #syncAbove(folder: string): void {
+    try {
+      this.#fileSystem.syncDirectorySync(dirname(folder));
+    } catch (error) {
+      // The root may be a file system of its own, below one that cannot be written: then nobody made it there.
+      if (folder !== this.root || !isSystemError(error, 'EROFS')) throw error;
+    }
   }
 
   /** `undefined` when the folder is absent; throws when something else has its name. */

@@ -1,6 +1,6 @@
 /** The coded errors that all object stores raise, so that a caller sees the same ones from a directory and from S3. */
 import { AssertionError } from '../base/assert.ts';
-import { isSystemError } from '../base/node-file-system.ts';
+import { isSystemError } from '../base/system-error.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 
 export function objectNotFound(key: string, place: string, cause?: unknown): MillraceError {
@@ -60,7 +60,7 @@ export function writeFailed(path: string, cause: unknown): Error {
 export function diskFull(path: string, cause?: unknown): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_DISK_FULL',
-    `the disk or its quota is full: ${path} was not written; free space and open the store again`,
+    `the disk is full: ${path} was not written: make room, and open the store again if it refuses appends`,
     { details: { path }, cause },
   );
 }

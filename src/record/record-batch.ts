@@ -1,4 +1,6 @@
 /** Records as a reader gets them: a batch of one stream over private bytes, decoded in place. */
+import { markAsUntransferable } from 'node:worker_threads';
+import { bufferOver } from '../base/buffer-over.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { ABSENT, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND, paddedRecord } from './frame-format.ts';
@@ -64,7 +66,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
 
   /** @internal Size of the frames that the records lie in, with those beside them. */
   get frameBytes(): number {
-    return this.#index.bytes.length;
+    return this.#index.view.byteLength;
   }
 
   /** Offset of record `index`. */
@@ -153,7 +155,7 @@ function keyAt(records: RecordIndex, at: number): Buffer | null {
   const keyBytes = records.view.getUint32(position + 4, true);
   if (keyBytes === ABSENT) return null;
   const start = position + (records.fields.headerBytes[at] as number);
-  return records.bytes.subarray(start, start + keyBytes);
+  return bufferOver(records.memory, records.start + start, keyBytes);
 }
 
 function valueAt(records: RecordIndex, at: number): Buffer | null {
@@ -162,7 +164,7 @@ function valueAt(records: RecordIndex, at: number): Buffer | null {
   if (valueBytes === ABSENT) return null;
   const keyBytes = records.view.getUint32(position + 4, true);
   const start = position + (records.fields.headerBytes[at] as number) + (keyBytes === ABSENT ? 0 : keyBytes);
-  return records.bytes.subarray(start, start + valueBytes);
+  return bufferOver(records.memory, records.start + start, valueBytes);
 }
 
 /** Walks frames once and notes where the records in a range lie. */
@@ -181,6 +183,8 @@ class RecordDecoder {
     this.#from = from;
     this.#to = to;
     this.nextOffset = from;
+    // Records share it: who sent one to another thread with its memory would empty all the others.
+    markAsUntransferable(bytes.buffer);
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     const frames: { header: FrameHeader; at: number }[] = [];
     let capacity = 0;
@@ -197,8 +201,9 @@ class RecordDecoder {
       this.nextOffset = end;
     });
     this.index = {
-      bytes: Buffer.from(bytes.buffer as ArrayBuffer, bytes.byteOffset, bytes.byteLength),
       view,
+      memory: bytes.buffer,
+      start: bytes.byteOffset,
       fields: memory?.fields(capacity) ?? allocateFields(capacity),
     };
     for (const { header, at } of frames) {

@@ -1,7 +1,9 @@
 /** Where each record of a batch lies: decoded once, shared by all batches cut from the same frames. */
 export interface RecordIndex {
-  readonly bytes: Buffer;
+  /** Of the frames, which begin at `start` of `memory`. */
   readonly view: DataView;
+  readonly memory: ArrayBufferLike;
+  readonly start: number;
   readonly fields: RecordFields;
 }
 

@@ -16,9 +16,12 @@ const WORD_STRIDE = 32;
 const CLOSED_BLOCKS = 0 * WORD_STRIDE;
 const DURABLE_BLOCKS = 1 * WORD_STRIDE;
 const FAILED = 2 * WORD_STRIDE;
+const COMMIT_TIME = 3 * WORD_STRIDE;
 const SLOT_ENDS = 4 * WORD_STRIDE;
 
 const TWO_POW_32 = 2 ** 32;
+const MICROSECONDS = 1_000;
+const COMMIT_TIME_MAX: number = 2 ** 31 - 2;
 
 /** The end of a slot is counted in pages; the low bits of its word are those of the filling's sequence. */
 const FILLING_BITS = 14;
@@ -48,6 +51,7 @@ export class LaneWords {
     Atomics.store(this.#words, CLOSED_BLOCKS, (nextBlock % TWO_POW_32) | 0);
     Atomics.store(this.#words, DURABLE_BLOCKS, (nextBlock % TWO_POW_32) | 0);
     Atomics.store(this.#words, FAILED, 0);
+    Atomics.store(this.#words, COMMIT_TIME, 0);
   }
 
   /** Writer: producer. One past the sequence of the last closed block. Publishes the block's bytes. */
@@ -69,6 +73,11 @@ export class LaneWords {
   /** Readers: producer, flush. */
   durableBlocks(last: number): number {
     return widen(last, Atomics.load(this.#words, DURABLE_BLOCKS));
+  }
+
+  /** Reader: producer. Whether all blocks before `nextBlock`, the last that was closed included, are durable. */
+  allDurable(nextBlock: number): boolean {
+    return Atomics.load(this.#words, DURABLE_BLOCKS) === ((nextBlock % TWO_POW_32) | 0);
   }
 
   /**
@@ -93,6 +102,17 @@ export class LaneWords {
 
   get failed(): boolean {
     return Atomics.load(this.#words, FAILED) !== 0;
+  }
+
+  /** Writer: WAL worker. Milliseconds that a small commit takes; to the microsecond. */
+  publishCommitTime(milliseconds: number): void {
+    Atomics.store(this.#words, COMMIT_TIME, 1 + Math.min(Math.round(milliseconds * MICROSECONDS), COMMIT_TIME_MAX));
+  }
+
+  /** Reader: producer. `Infinity` while nothing was committed, as for good where there is no WAL worker. */
+  get commitTime(): number {
+    const word = Atomics.load(this.#words, COMMIT_TIME);
+    return word === 0 ? Infinity : (word - 1) / MICROSECONDS;
   }
 
   /** Writer: producer. Position in the slot where its filling ended. */

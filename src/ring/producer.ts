@@ -6,7 +6,7 @@
  */
 import { assert } from '../base/assert.ts';
 import { alignUp, PAGE_BYTES } from '../base/bytes.ts';
-import { BLOCK_BYTES_TARGET } from '../limits/limits.ts';
+import { BLOCK_BYTES_OFFERED, BLOCK_BYTES_TARGET } from '../limits/limits.ts';
 import { BLOCK_HEADER_BYTES, writeBlockHeader } from './block-format.ts';
 import type { Doorbell } from './doorbell.ts';
 import { FIRST_BLOCK_POSITION, logPosition, type RingGeometry, slotBase, slotIndexOf } from './geometry.ts';
@@ -67,6 +67,8 @@ export class RingProducer {
   #position = 0;
   /** End of the space the open block may grow into. */
   #blockLimit = 0;
+  /** Where the open block is offered next. */
+  #offerAt = Infinity;
 
   constructor(
     ring: SharedArrayBuffer,
@@ -137,6 +139,7 @@ export class RingProducer {
     if (!this.#slotOpen && !this.#openSlot()) return -1;
     this.#blockStart = this.#position;
     this.#position += BLOCK_HEADER_BYTES;
+    this.#offerAt = this.#blockStart + BLOCK_BYTES_OFFERED;
     this.#blockLimit = Math.min(this.#blockStart + Math.max(BLOCK_BYTES_TARGET, needed), this.#slotLimit);
     return this.#position;
   }
@@ -157,6 +160,17 @@ export class RingProducer {
     return logPosition(this.#slotSequence, this.#slotOpen ? this.#position - this.#base : 0);
   }
 
+  /**
+   * Publishes the open block, if it is worth a write, where the WAL worker has nothing else of this lane: it then
+   * writes while this thread goes on. `elapsed`: milliseconds that this thread has been at it. Below the time of a
+   * commit, that much more is not likely to come, and what does come would wait for a second commit.
+   */
+  offer(elapsed: () => number): void {
+    if (this.#position < this.#offerAt) return;
+    this.#offerAt = this.#position + BLOCK_BYTES_OFFERED;
+    if (this.words.allDurable(this.#blockSequence) && elapsed() >= this.words.commitTime) this.closeBlock();
+  }
+
   /** Publishes the open block to the WAL worker. Returns whether there was one. */
   closeBlock(): boolean {
     if (this.#blockStart === NO_BLOCK) return false;
@@ -165,6 +179,7 @@ export class RingProducer {
     const payloadBytes = this.#position - start - BLOCK_HEADER_BYTES;
     this.#blockStart = NO_BLOCK;
     this.#blockLimit = 0;
+    this.#offerAt = Infinity;
     if (payloadBytes === 0) {
       this.#position = start;
       return false;

@@ -73,6 +73,7 @@ export class PagedOutput {
   /** Copies any number of bytes, waiting for writes where it must. The bytes stay unchanged until then. */
   async putAll(bytes: Uint8Array): Promise<void> {
     for (let from = 0; from < bytes.length;) {
+      this.#throwFailure();
       if (this.room === 0) await this.settle();
       const count = Math.min(bytes.length - from, this.room);
       this.put(bytes.subarray(from, from + count));
@@ -119,6 +120,8 @@ export class PagedOutput {
     this.#filling = this.#other;
     this.#other = full;
     this.#filled = 0;
+    // Whoever waits is told; a sink that has failed takes nothing more.
+    if (this.#failure !== undefined) return;
     // The error is kept, not thrown: nobody may be waiting yet.
     this.#inFlight = this.#sink.write(bytes).then(
       () => {
@@ -126,7 +129,7 @@ export class PagedOutput {
       },
       (error: unknown) => {
         this.#inFlight = undefined;
-        this.#failure = { error };
+        this.#failure ??= { error };
       },
     );
   }

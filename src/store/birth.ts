@@ -1,7 +1,7 @@
 /** From a path to a directory that holds a store: made, checked, and cleared of an unfinished birth. */
 import { dirname, join, resolve, sep } from 'node:path';
 import type { FileSystem } from '../base/file-system.ts';
-import { isSystemError } from '../base/node-file-system.ts';
+import { isSystemError } from '../base/system-error.ts';
 import { TEMPORARY_SUFFIX } from '../base/whole-file.ts';
 import { CURRENT_NAME } from '../coordinator/manifest/format.ts';
 import { MillraceError } from '../errors/millrace-error.ts';

@@ -9,6 +9,7 @@ import type { CompactionRunner } from '../compaction/rewrite-job.ts';
 import type { JobRunner } from '../flush/job-runner.ts';
 import type { RequestCounts } from '../object/request-tally.ts';
 import { allocateRing, type RingGeometry } from '../ring/geometry.ts';
+import { keepReserve } from './reserve.ts';
 import { lockStore, type StoreLock } from './lock.ts';
 import { WorkerPool } from './pool.ts';
 import type { WalRunner } from './wal-runner.ts';
@@ -38,6 +39,8 @@ export interface StoreEnvironment {
   allocateRing(geometry: RingGeometry): SharedArrayBuffer;
   makeWal(): WalRunner;
   makePool(size: PoolSize): JobPool;
+  /** Keeps room for the time when the disk is full. Default: none is kept. */
+  keepReserve?(directory: string): void;
   /** A filling with records of so many streams waits for the next one. Default `HELD_STREAMS_MIN`. */
   readonly heldStreamsMin?: number;
 }
@@ -48,6 +51,7 @@ export const systemEnvironment: StoreEnvironment = {
   random: systemRandom,
   timers: systemTimers,
   lock: lockStore,
+  keepReserve: (directory) => keepReserve(new NodeFileSystem(), directory),
   allocateRing,
   makeWal: () => new WalThread(),
   makePool: ({ flushThreads = idleProcessors(), rewriteThreads, flushesAtOnce = 1 }) =>

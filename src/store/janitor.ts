@@ -111,6 +111,8 @@ export class Janitor {
   /** One round, whatever the timer says. */
   async round(deleteAtOnce: number = DELETE_AT_ONCE): Promise<void> {
     try {
+      // First: on a full disk whatever the others write has no room before that.
+      await this.#deletions.take(() => this.#delete(deleteAtOnce));
       await this.#trimming.enforce();
       await this.#coordinator.expire();
       await this.#deletions.take(() => this.#delete(deleteAtOnce));

@@ -342,7 +342,11 @@ export class LocalWriter implements StoreWriter {
     const fillings = this.#held.take();
     if (fillings.length === 0) return;
     const { ring, geometry } = this.#options;
-    this.flush.add({ lane: LANE, ring, geometry }, fillings, this.lane.whenDurable(this.#sealedEnd), snapshots);
+    // All lanes commit in one order: those of producers do not wait for a burst of this one.
+    const ready = this.producers.isEmpty
+      ? this.lane.whenFlushable(this.#sealedEnd)
+      : this.lane.whenDurable(this.#sealedEnd);
+    this.flush.add({ lane: LANE, ring, geometry }, fillings, ready, snapshots);
   }
 }
 

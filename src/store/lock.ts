@@ -11,7 +11,7 @@ import { closeSync, constants, fstatSync, mkdirSync, openSync, realpathSync, rmS
 import { connect, createServer, type Server } from 'node:net';
 import { join, parse } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isSystemError } from '../base/node-file-system.ts';
+import { isSystemError } from '../base/system-error.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { notPlain } from '../object/object-errors.ts';
 

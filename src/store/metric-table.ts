@@ -111,7 +111,7 @@ const ROWS: readonly MetricRow[] = [
   {
     name: 'millrace_tracking_references',
     type: 'gauge',
-    help: 'Consumers with a stored offset, in open streams.',
+    help: 'Consumers whose latest offset this process holds, in open streams.',
     value: ({ tracking }) => tracking?.references,
   },
   {

@@ -5,12 +5,21 @@ import type { StoreEnvironment } from './environment.ts';
 import type { Settings } from './options.ts';
 import type { StorePaths } from './paths.ts';
 
+export interface OpenedManifest extends TimedCoordinator<EmbeddedCoordinator> {
+  /** Resolves with the error when a write has failed, after which nothing is accepted any more. */
+  readonly broken: Promise<Error>;
+}
+
 export async function openManifest(
   { fileSystem, clock, random }: StoreEnvironment,
   settings: Settings,
   paths: StorePaths,
   storeId: Uint8Array,
-): Promise<TimedCoordinator<EmbeddedCoordinator>> {
+): Promise<OpenedManifest> {
+  let failed: ((error: Error) => void) | undefined;
+  const broken = new Promise<Error>((resolve) => {
+    failed = resolve;
+  });
   const coordinator = await openEmbeddedCoordinator({
     fileSystem,
     directory: paths.manifest,
@@ -18,7 +27,8 @@ export async function openManifest(
     clock,
     random,
     readOnly: settings.readOnly,
+    failed,
     times: { deleteGrace: settings.compaction.deleteGrace },
   });
-  return timedCoordinator(coordinator, clock);
+  return { ...timedCoordinator(coordinator, clock), broken };
 }

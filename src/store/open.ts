@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { assert } from '../base/assert.ts';
 import { Announcer } from '../base/channels.ts';
 import { loadChecksum } from '../codec/checksum.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { ObjectStore } from '../object/object-store.ts';
 import { STORE_ID_BYTES } from '../ring/block-format.ts';
 import {
@@ -77,7 +77,9 @@ async function openStore(environment: StoreEnvironment, options: string | OpenOp
     await refuseLostIdentity(environment, paths);
     mayClear = true;
     const openIt = settings.diskless === undefined ? openWritable : openAlone;
-    return await openIt(environment, settings, paths, lock);
+    const store = await openIt(environment, settings, paths, lock);
+    environment.keepReserve?.(paths.root);
+    return store;
   } catch (error) {
     // Without the lock, whatever lies in the directory may be another process's birth by now.
     if (mayClear && !hasIdentity(fileSystem, paths.root)) undoBirth(fileSystem, paths);
@@ -153,7 +155,7 @@ async function openWritable(
     settleWalFolder(fileSystem, paths);
   }
   return closingOnFailure(async (opened) => {
-    const { coordinator, timings } = await openManifest(environment, settings, paths, storeId);
+    const { coordinator, timings, broken } = await openManifest(environment, settings, paths, storeId);
     opened.push(() => coordinator.close());
     const { objects, cache, descriptor } = await openObjects(environment, settings, paths);
     opened.push(() => objects.close());
@@ -171,7 +173,7 @@ async function openWritable(
     // Only now: a store whose log is damaged stays as it is.
     await removeUnfinished(coordinator, objects);
     if (known === undefined) writeIdentity(fileSystem, paths.root, storeId, { wal: true });
-    return assemble(base, log, lanes, objects, { timings, cache, pool: pool.requests }, lock);
+    return assemble(base, log, lanes, objects, { timings, cache, pool: pool.requests }, lock, broken);
   });
 }
 
@@ -182,6 +184,7 @@ async function assemble(
   objects: ObjectStore,
   usage: StoreUsage,
   lock: StoreLock,
+  manifestBroken: Promise<Error>,
 ): Promise<Store> {
   const { environment, settings, paths, storeId, announcer, coordinator, pool } = base;
   const { geometry, ring, recovered, watermarks } = log;
@@ -207,6 +210,10 @@ async function assemble(
     objects: base.objects,
     compression: () => compression,
     followers,
+  });
+  // Whoever appends would hear of it only at the next flush.
+  void manifestBroken.then((error) => {
+    if (isMillraceError(error)) writer.fail(error);
   });
   return new Store({
     settings,

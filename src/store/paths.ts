@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { TEMPORARY_SUFFIX } from '../base/whole-file.ts';
 import { LOCK_FILE, LOCK_GUARD, LOCK_SOCKET } from './lock.ts';
 import { STORE_FILE } from './identity.ts';
+import { RESERVE_FILE } from './reserve.ts';
 
 export interface StorePaths {
   readonly root: string;
@@ -36,6 +37,7 @@ export const STORE_NAMES: ReadonlySet<string> = new Set([
   LOCK_FILE,
   LOCK_SOCKET,
   LOCK_GUARD,
+  RESERVE_FILE,
   'manifest',
   'wal',
   'objects',

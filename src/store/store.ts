@@ -9,7 +9,7 @@ import type { CompactRequest, CompactSummary } from '../compaction/agent.ts';
 import type { Coordinator, ObjectDescription, ObjectFilter } from '../coordinator/coordinator.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { checkProgress, invalid } from '../errors/argument-checks.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import { exposition } from '../metrics/exposition.ts';
@@ -299,8 +299,9 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     this.#refreshing?.stop();
     this.#gauge.stop();
     followers.wakeAll();
-    // A disk that has failed is left alone.
-    const isSound = writer?.lane.failure === undefined;
+    // A disk that has failed is left alone; one that is only full needs what is deleted.
+    const failure = writer?.lane.failure;
+    const isSound = failure === undefined || isMillraceError(failure, 'ERR_MILLRACE_DISK_FULL');
     const closing = closeAll([
       // First: the others may be waiting for the flush.
       async () => writer?.close(),

@@ -1,6 +1,6 @@
 /**
- * What appends take until they are durable. Those of a tick count from its beginning and are measured together: a clock
- * reading for each would cost a good part of the append itself.
+ * What appends take until they are durable. Those of a tick count from its beginning, and those in one block are
+ * measured together: a clock reading for each would cost a good part of the append itself.
  */
 import type { Clock } from '../base/clock.ts';
 import { LatencyHistogram } from '../metrics/latency-histogram.ts';

@@ -1,7 +1,7 @@
 /**
  * A lane: one producer thread's way into the store. It encodes appends into the ring, closes blocks at the end of a
- * tick, settles acknowledgements when the WAL worker publishes durability, and lets appends wait while the ring is
- * full.
+ * tick at the latest, settles acknowledgements when the WAL worker publishes durability, and lets appends wait while
+ * the ring is full.
  */
 import { alignUp } from '../base/bytes.ts';
 import { Announcer } from '../base/channels.ts';
@@ -57,7 +57,7 @@ export interface LaneOptions {
 
 /** What a lane tells its owner. */
 export interface LaneObserver {
-  /** A filling ended; it is to be flushed once durable. */
+  /** A filling ended; it is to be flushed. */
   sealed(slot: SealedSlot): void;
   /** More of the log is durable: followers may go on. */
   durable(): void;
@@ -87,6 +87,8 @@ export class Lane {
   readonly #durability: Durability;
   readonly #queue = new TurnQueue();
   readonly #latency: AppendLatency;
+  /** Flushes that let a burst go first. */
+  readonly #heldBack = new Set<() => void>();
   /** Log position one past the last closed block. */
   #closedEnd: number;
   /** User bytes that may still be placed in this turn of the event loop. */
@@ -112,12 +114,17 @@ export class Lane {
       {
         closing: () => {
           this.#appender.finish();
+          this.#latency.measure();
         },
         closed: (nextBlock, logEnd) => {
           this.#closedEnd = logEnd;
           this.#now = this.#options.clock.now();
           this.#durability.closed(nextBlock, logEnd);
-          announcer.tell('append', () => ({ blockSequence: nextBlock - 1 }));
+          if (!announcer.isHeard('append')) return;
+          // Not now: an append may be half done, and who hears of it may append.
+          setImmediate(() => {
+            announcer.tell('append', () => ({ blockSequence: nextBlock - 1 }));
+          });
         },
         sealed: (slot) => {
           observer.sealed(slot);
@@ -189,6 +196,7 @@ export class Lane {
       this.#latency.placed(this.#tick);
       const promise = new Promise<number>(capture);
       this.#durability.push(capturedResolve, capturedReject, stream.streamId, offset);
+      this.producer.offer(this.#elapsed);
       return promise;
     }
     const bytes = FRAME_HEADER_BYTES + recordBytes(key?.length ?? 0, room);
@@ -221,6 +229,7 @@ export class Lane {
     this.#latency.placed(this.#tick);
     const promise = new Promise<number>(capture);
     this.#durability.push(capturedResolve, capturedReject, stream.streamId, firstOffset);
+    this.producer.offer(this.#elapsed);
     return promise;
   }
 
@@ -284,6 +293,25 @@ export class Lane {
   /** Resolves when everything before `logEnd` is durable; rejects when it never will be. */
   whenDurable(logEnd: number): Promise<void> {
     return this.#durability.whenDurable(logEnd);
+  }
+
+  /**
+   * Resolves when the log up to `logEnd` may be flushed: it is durable, and so is what was appended meanwhile, for a
+   * flush beside a burst takes the disk from the log (docs/decisions/0029). While appends wait for room, the first will
+   * do. Rejects when it never becomes durable.
+   */
+  async whenFlushable(logEnd: number): Promise<void> {
+    await this.whenDurable(logEnd);
+    if (this.#queue.length > 0 || this.durableEnd >= this.#closedEnd) return;
+    await new Promise<void>((resolve) => {
+      this.#heldBack.add(resolve);
+      // A failure behind these records takes nothing from them.
+      const ended = (): void => {
+        this.#heldBack.delete(resolve);
+        resolve();
+      };
+      this.whenDurable(this.#closedEnd).then(ended, ended);
+    });
   }
 
   /** Resolves when everything appended so far is in the ring; rejects when the lane fails. */
@@ -398,7 +426,10 @@ export class Lane {
 
   #wait(waiting: Waiting): Promise<number> {
     // Told once, not for each of the thousands that wait.
-    if (this.#queue.length === 0) this.#observer.pending(true);
+    if (this.#queue.length === 0) {
+      this.#observer.pending(true);
+      for (const resolve of this.#heldBack) resolve();
+    }
     return this.#queue.add(waiting);
   }
 
@@ -421,14 +452,13 @@ export class Lane {
     this.#queue.drain();
     const more = this.#slice <= 0 && this.#queue.length > 0;
     this.#slice = Infinity;
-    this.#latency.measure();
     if (this.producer.hasOpenBlock) this.#scheduleClose();
     if (more) setImmediate(this.#drainQueue);
   };
 
   /**
-   * Blocks close at the end of the tick. `nextTick` runs after all promise callbacks of the turn, so that everything
-   * that was appended by continuations of one batch of acknowledgements shares the next block.
+   * Blocks close at the end of the tick, if not earlier. `nextTick` runs after all promise callbacks of the turn, so
+   * that what was appended by continuations of one batch of acknowledgements shares the next block.
    */
   #scheduleClose(): void {
     if (this.#closeScheduled) return;
@@ -438,10 +468,11 @@ export class Lane {
     process.nextTick(this.#closeTick);
   }
 
+  /** Milliseconds since the tick's first append. */
+  readonly #elapsed = (): number => this.#options.clock.monotonic() - this.#tick.start;
+
   readonly #closeTick = (): void => {
     this.#closeScheduled = false;
-    if (this.#failure !== undefined) return;
-    this.#latency.measure();
-    this.producer.closeBlock();
+    if (this.#failure === undefined) this.producer.closeBlock();
   };
 }

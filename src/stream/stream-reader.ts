@@ -4,6 +4,7 @@ import type { RecordBatch } from '../record/record-batch.ts';
 import { type CursorStart, type CursorTarget, type Halt, readBatchesFrom } from './batch-cursor.ts';
 import type { StreamContext } from './context.ts';
 import { withoutLosing } from './lost-objects.ts';
+import { newestRecord } from './newest-record.ts';
 import { checkOffset, outOfRange } from './offset-checks.ts';
 import { type BatchReadOptions, type ReadFrom, type ReadOptions, timestampOf } from './read-options.ts';
 import type { StoredEnd } from './stream-info.ts';
@@ -34,7 +35,7 @@ export async function* readStream(
   // Where to start is put together of several answers: a truncation between two of them may have voided the first.
   do {
     before = truncations();
-    place = await placeOf(context, stream, from, options);
+    place = await placeOf(context, stream, from, options, halt);
   } while (truncations() !== before);
   // Whoever named an offset wants that one; others want to start where the stream does by now.
   const start = { ...place, exact: typeof from === 'number' };
@@ -47,10 +48,12 @@ export async function* readStream(
  */
 async function placeOf(
   context: StreamContext,
-  { streamId, name, assigned, queryOffset }: ReadStream,
+  stream: ReadStream,
   from: ReadFrom,
-  { onTrimmed }: ReadOptions,
+  options: ReadOptions,
+  halt: Halt,
 ): Promise<Place> {
+  const { streamId, name, assigned, queryOffset } = stream;
   const { coordinator, unflushed, assignsOffsets } = context;
   const found = await coordinator.findRuns(streamId, 0, ONE_RUN);
   const next = context.durableNextOffset(streamId, found);
@@ -58,12 +61,15 @@ async function placeOf(
   const epoch = assignsOffsets ? Math.max(found.epoch, assigned.epoch) : found.epoch;
   if (from === 'first') return { offset: found.firstOffset, epoch };
   if (from === 'next') return { offset: next, epoch };
-  if (from === 'last') return { offset: Math.max(found.firstOffset, next - 1), epoch };
+  if (from === 'last') {
+    const oldest = { offset: found.firstOffset, epoch, exact: false };
+    return { offset: await newestRecord(context, stream, oldest, next, options, halt), epoch };
+  }
   if (typeof from === 'number') {
     checkOffset(from);
     const end = assignsOffsets ? Math.max(next, assigned.nextOffset) : next;
     if (from > end) throw outOfRange(name, from, end);
-    if (from < found.firstOffset && onTrimmed !== 'skip') throw outOfRange(name, from, found.firstOffset);
+    if (from < found.firstOffset && options.onTrimmed !== 'skip') throw outOfRange(name, from, found.firstOffset);
     return { offset: from, epoch };
   }
   if ('reference' in from) {

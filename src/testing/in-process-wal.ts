@@ -1,4 +1,5 @@
 /** The WAL worker's logic in the thread of the application: a write whenever something is closed, a turn later. */
+import type { Clock } from '../base/clock.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { Signal } from '../base/signal.ts';
 import { MillraceError, unpackError } from '../errors/millrace-error.ts';
@@ -20,13 +21,15 @@ export class InProcessWal implements WalRunner {
   };
   readonly bell: SharedArrayBuffer = allocateDoorbell();
   readonly #fileSystem: FileSystem;
+  readonly #clock: Clock;
   readonly #schedule: Schedule;
   readonly #stepped = new Signal();
   #service: WalService | undefined;
   #scheduled = false;
 
-  constructor(fileSystem: FileSystem, schedule: Schedule) {
+  constructor(fileSystem: FileSystem, clock: Clock, schedule: Schedule) {
     this.#fileSystem = fileSystem;
+    this.#clock = clock;
     this.#schedule = schedule;
   }
 
@@ -34,9 +37,10 @@ export class InProcessWal implements WalRunner {
     words.failed || words.durableBlocks(seen) > seen ? undefined : this.#stepped.wait();
 
   start(directory: string, lanes: readonly LaneAssignment[], observer: WalObserver): void {
-    const service = new WalService(this.#fileSystem, directory, (reply) => {
+    const send = (reply: WalReply): void => {
       receive(reply, observer);
-    });
+    };
+    const service = new WalService(this.#fileSystem, directory, send, this.#clock);
     this.#service = service;
     // As from another thread: whoever starts it goes on first.
     this.#schedule(() => {

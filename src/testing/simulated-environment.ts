@@ -109,7 +109,7 @@ export class SimulatedEnvironment implements StoreEnvironment {
 
   /** A WAL that is written in this thread, when the schedule says. */
   makeWal(): WalRunner {
-    return new InProcessWal(this.fileSystem, this.#schedule);
+    return new InProcessWal(this.fileSystem, this.clock, this.#schedule);
   }
 
   /** A pool whose jobs run in this thread. */

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { PAGE_BYTES, viewOf } from '../base/bytes.ts';
 import type { FileHandle, FileSystem } from '../base/file-system.ts';
-import { isSystemError } from '../base/node-file-system.ts';
+import { isSystemError } from '../base/system-error.ts';
 import { allocatePages } from '../base/page-memory.ts';
 import { readFileAtSync, replaceFile, writeWhole } from '../base/whole-file.ts';
 import { xxh64 } from '../codec/checksum.ts';

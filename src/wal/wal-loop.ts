@@ -28,8 +28,8 @@ export class WalService {
   readonly #send: (reply: WalReply) => void;
   #ended = false;
 
-  constructor(fileSystem: FileSystem, directory: string, send: (reply: WalReply) => void) {
-    this.#writer = new WalWriter({ fileSystem, directory });
+  constructor(fileSystem: FileSystem, directory: string, send: (reply: WalReply) => void, clock?: Clock) {
+    this.#writer = new WalWriter({ fileSystem, directory, clock });
     this.#send = send;
   }
 
@@ -75,7 +75,10 @@ export class WalService {
   }
 }
 
-/** Runs until it is told to stop, or something fails. Without a `clock` it sleeps as soon as nothing is left. */
+/**
+ * Runs until it is told to stop, or something fails. Without a `clock` it sleeps as soon as nothing is left, and tells
+ * nobody how long commits take.
+ */
 export async function runWal(
   data: WalWorkerData,
   port: WalPort,
@@ -83,9 +86,10 @@ export async function runWal(
   clock?: Clock,
 ): Promise<void> {
   await loadChecksum();
-  const service = new WalService(fileSystem, data.directory, (reply) => {
+  const send = (reply: WalReply): void => {
     port.send(reply);
-  });
+  };
+  const service = new WalService(fileSystem, data.directory, send, clock);
   for (const lane of data.lanes) service.add(lane);
   const doorbell = new Doorbell(data.doorbell, clock);
   for (let busy = 0; !service.ended;) {

@@ -4,6 +4,7 @@
  */
 import { join } from 'node:path';
 import { assert } from '../base/assert.ts';
+import type { Clock } from '../base/clock.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { checksumOfRanges, type RangeChecksum } from '../codec/checksum.ts';
 import { shortWrite, writeFailure } from '../errors/write-failure.ts';
@@ -13,6 +14,7 @@ import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase, slotIndexOf } from '
 import { LaneWords, NOT_ENDED } from '../ring/lane-words.ts';
 import type { LaneStart } from '../ring/producer.ts';
 import { StreamAccount } from './account.ts';
+import { CommitTime } from './commit-time.ts';
 import { openForWriting, slotFileName, type SlotWriteHandle } from './slot-files.ts';
 
 /** What the writer needs to serve a lane: plain data that survives `postMessage`. */
@@ -32,6 +34,8 @@ export interface WalTarget {
   readonly fileSystem: FileSystem;
   /** Directory of the slot files, which exist. */
   readonly directory: string;
+  /** Tells producers how long commits take. */
+  readonly clock?: Clock | undefined;
 }
 
 /** One lane: a cursor over its blocks, and its files. */
@@ -116,6 +120,11 @@ class LaneWriter {
     return position - writeStart;
   }
 
+  /** Tells the producer how long it waits for a small commit, in milliseconds. */
+  tellCommitTime(milliseconds: number): void {
+    this.#words.publishCommitTime(milliseconds);
+  }
+
   /** Tells the producer that nothing more will become durable. */
   fail(): void {
     this.#words.publishFailed();
@@ -162,6 +171,7 @@ class LaneWriter {
 export class WalWriter {
   readonly #target: WalTarget;
   readonly #lanes: LaneWriter[] = [];
+  readonly #commitTime = new CommitTime();
   /** One for all lanes: a stream may move from lane to lane, and goes on where it ended. */
   #account: StreamAccount | undefined;
   /** What a step threw: every later step throws the same, and no file is touched again. */
@@ -182,14 +192,22 @@ export class WalWriter {
   /** One step of every lane. Returns the bytes written; 0 when all are idle. */
   step(): number {
     if (this.#failure !== undefined) throw this.#failure.error;
+    const begun = this.#target.clock?.monotonic();
     let bytes = 0;
     try {
       for (const lane of this.#lanes) bytes += lane.step();
+      if (begun !== undefined && bytes > 0) this.#timed(bytes, begun);
     } catch (error) {
       this.#failure = { error };
       throw error;
     }
     return bytes;
+  }
+
+  /** A block waits for the commits of all lanes, which come one after the other. */
+  #timed(bytes: number, begun: number): void {
+    this.#commitTime.note(bytes, (this.#target.clock?.monotonic() ?? 0) - begun);
+    for (const lane of this.#lanes) lane.tellCommitTime(this.#commitTime.estimate);
   }
 
   /** Marks every lane as failed: one lost write stops the engine as a whole. */

@@ -46,7 +46,9 @@ test('a restore that is killed leaves no store, or a whole one, and can be run a
   const moments = Array.from({ length: KILLS }, (_, index) => 1 + Math.floor((index * steps) / KILLS));
   for (const step of [...moments, steps]) {
     faults.arm({ operation: 'any', path: '/', first: step, action: 'kill' });
-    assert.deepEqual(await restoreIn(), [null, 'SIGKILL'], `step ${step}`);
+    const ended = await restoreIn();
+    // Threads share the work: one run may need a call or two less than another, and be done before its last one.
+    if (step < steps || ended[0] !== 0) assert.deepEqual(ended, [null, 'SIGKILL'], `step ${step}`);
     const refusal = await open({ dir, readOnly: true }).then(
       (found) => found.close(),
       (error: unknown) => error,

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
 import { percentile, spreadOf } from '../../bench/statistics.ts';
+import { anyShare } from '../support/any-share.ts';
 
 const samples = fc.array(fc.double({ noNaN: true, min: -1e9, max: 1e9 }), { minLength: 1, maxLength: 50 });
 
@@ -31,7 +32,7 @@ suite('spread', () => {
 suite('percentile', () => {
   test('is the smallest sample that enough samples do not exceed', () => {
     fc.assert(
-      fc.property(samples, fc.double({ min: 0, max: 1, noNaN: true }), (values, share) => {
+      fc.property(samples, anyShare(), (values, share) => {
         const found = percentile(Float64Array.from(values), share);
         const below = (limit: number): number => values.filter((value) => value <= limit).length;
         assert.ok(values.includes(found));

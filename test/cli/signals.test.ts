@@ -13,7 +13,12 @@ const HOOKS = {
   /** As soon as the command listens for it. */
   listening: `process.on('newListener', (name) => name === 'SIGNAL' && EMIT());`,
   /** When its store has taken the first records. */
-  appending: `import { subscribe } from 'node:diagnostics_channel'; subscribe('millrace:append', EMIT);`,
+  appending: `
+    import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+    subscribe('millrace:append', function first() {
+      unsubscribe('millrace:append', first);
+      EMIT();
+    });`,
   /** When the first segments are in the store that its last argument names, and others are not. */
   copying: `
     import { existsSync, readdirSync } from 'node:fs';

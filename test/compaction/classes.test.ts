@@ -65,7 +65,7 @@ suite('classes', () => {
 });
 
 test('outputs hold one class each and about the target, and a large run stays whole', () => {
-  const sizes = fc.array(fc.integer({ min: 1, max: 500 }), { minLength: 1, maxLength: 60, size: 'max' });
+  const sizes = fc.array(fc.integer({ min: 1, max: 500 }), { minLength: 1, maxLength: 60 });
   fc.assert(
     fc.property(sizes, fc.integer({ min: 50, max: 400 }), (lengths, targetBytes) => {
       const maxBytes = targetBytes * 4;

@@ -4,6 +4,7 @@ import { suite, test } from 'node:test';
 import fc from 'fast-check';
 import { HASHES_END, KeyIndex } from '../../src/compaction/key-index.ts';
 import { type KeyedRecord, selectLatest } from '../../src/compaction/key-selection.ts';
+import { anyShare } from '../support/any-share.ts';
 
 interface Row {
   readonly key: string;
@@ -66,7 +67,7 @@ suite('the latest record of each key', () => {
   for (const [name, hash] of Object.entries(hashes)) {
     test(`is kept with ${name}`, async () => {
       await fc.assert(
-        fc.asyncProperty(rows, fc.double({ min: 0, max: 1, noNaN: true }), async (all, complete) => {
+        fc.asyncProperty(rows, anyShare(), async (all, complete) => {
           const completeUpTo = Math.floor(all.length * complete);
           const index = new KeyIndex(hash, { keys: 256, bytes: 20_000 });
           assert.deepEqual((await select(all, index, completeUpTo)).kept, expected(all, completeUpTo));

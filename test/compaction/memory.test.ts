@@ -34,7 +34,6 @@ const ranges: fc.Arbitrary<ByteRange[]> = fc
     {
       minLength: 1,
       maxLength: 40,
-      size: 'max',
     },
   )
   .map((parts) => {

@@ -9,6 +9,7 @@ import type { StreamConfig } from '../../src/record/stream-config.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from '../../src/record/tracking-format.ts';
 import { DAY, latestOf, type Part, type SeenRecord, World, type WrittenRecord } from './world.ts';
 import { streamed } from './streamed-store.ts';
+import { anyShare } from '../support/any-share.ts';
 
 const CONFIGS: readonly Partial<StreamConfig>[] = [
   {},
@@ -39,7 +40,7 @@ interface Draft {
 const draft: fc.Arbitrary<Draft> = fc.record({
   stream: fc.nat(CONFIGS.length - 1),
   /** Each picks a key, or none; every seventh is a tombstone. */
-  records: fc.array(fc.nat(30), { maxLength: 12, size: 'max' }),
+  records: fc.array(fc.nat(30), { maxLength: 12 }),
   size: fc.oneof(
     { weight: 5, arbitrary: fc.nat(40) },
     { weight: 1, arbitrary: fc.integer({ min: 50_000, max: 150_000 }) },
@@ -49,7 +50,7 @@ const draft: fc.Arbitrary<Draft> = fc.record({
   tracking: fc.nat(8),
 });
 const stream = fc.nat(CONFIGS.length - 1);
-const share = fc.double({ min: 0, max: 1, noNaN: true });
+const share = anyShare();
 const append = fc.record({
   type: fc.constant('append' as const),
   relative: fc.boolean(),
@@ -190,18 +191,14 @@ suite('random stores', () => {
   test('hold the same records after every compaction', async () => {
     let jobs = 0;
     await fc.assert(
-      fc.asyncProperty(
-        fc.array(step, { minLength: 3, maxLength: 25, size: 'max' }),
-        fc.boolean(),
-        async (steps, costs) => {
-          const model = new Model(await World.open());
-          if (costs) model.world.objects = streamed(model.world.memory);
-          await model.start();
-          for (const current of steps) await model.run(current);
-          await model.run({ type: 'compact', force: true });
-          jobs += model.world.jobs.length;
-        },
-      ),
+      fc.asyncProperty(fc.array(step, { minLength: 3, maxLength: 25 }), fc.boolean(), async (steps, costs) => {
+        const model = new Model(await World.open());
+        if (costs) model.world.objects = streamed(model.world.memory);
+        await model.start();
+        for (const current of steps) await model.run(current);
+        await model.run({ type: 'compact', force: true });
+        jobs += model.world.jobs.length;
+      }),
       { numRuns: 60 },
     );
     assert.ok(jobs > 60, `${jobs} jobs ran`);

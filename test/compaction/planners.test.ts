@@ -13,6 +13,7 @@ import type { JobPlan } from '../../src/coordinator/job.ts';
 import { GIB, KIB, MIB } from '../../src/limits/limits.ts';
 import { object, viewOf } from './facts.ts';
 import { DAY, HOUR, MINUTE, START } from './world.ts';
+import { anyShare } from '../support/any-share.ts';
 
 const settings = compactionSettings();
 
@@ -258,13 +259,13 @@ const anyObject: fc.Arbitrary<ObjectFacts> = fc
   .record({
     age: fc.integer({ min: 0, max: 40 * DAY }),
     bytes: fc.integer({ min: 4 * KIB, max: 1_200 * MIB }),
-    live: fc.double({ min: 0.01, max: 1, noNaN: true }),
+    live: anyShare(0.01, 1),
     generation: fc.oneof(fc.nat(4), fc.integer({ min: COMPACTED_GENERATION, max: COMPACTED_GENERATION + 4 })),
     claimed: fc.boolean(),
     rewriteBy: fc.option(fc.integer({ min: START - DAY, max: START + DAY }), { nil: undefined }),
     liveRuns: fc.integer({ min: 1, max: 30_000 }),
     className: fc.constantFrom('infinite', 'size', 'expires:100', 'keys'),
-    superseded: fc.double({ min: 0, max: 0.5, noNaN: true }),
+    superseded: anyShare(0, 0.5),
     keyedFrom: fc.option(fc.nat(100), { nil: undefined }),
   })
   .map(({ age, live, superseded, keyedFrom, bytes, ...rest }) => {
@@ -280,7 +281,7 @@ const anyObject: fc.Arbitrary<ObjectFacts> = fc
 test('no plan takes an object twice, a claimed one, or more than a job may have', () => {
   let planned = 0;
   fc.assert(
-    fc.property(fc.array(anyObject, { maxLength: 120, size: 'max' }), fc.boolean(), (objects, force) => {
+    fc.property(fc.array(anyObject, { maxLength: 120 }), fc.boolean(), (objects, force) => {
       const byKey = new Map(objects.map((facts) => [facts.key, facts]));
       const jobs = plan(objects, { force });
       const all = jobs.flatMap(({ inputKeys }) => inputKeys);
@@ -307,7 +308,7 @@ test('no plan takes an object twice, a claimed one, or more than a job may have'
 
 test('what is due without force is due with it', () => {
   fc.assert(
-    fc.property(fc.array(anyObject, { maxLength: 40, size: 'max' }), (objects) => {
+    fc.property(fc.array(anyObject, { maxLength: 40 }), (objects) => {
       const forced = new Set(plan(objects, { force: true }).flatMap(({ inputKeys }) => inputKeys));
       const reasons = new Set(['dead bytes', 'superseded tracking', 'deletion deadline', 'lifetime']);
       for (const { hints, inputKeys } of plan(objects)) {

@@ -67,7 +67,7 @@ suite('run structures', () => {
 
   test('rows of a run table keep their values, and freed ones come back as zeros', () => {
     fc.assert(
-      fc.property(fc.array(fc.nat({ max: 99 }), { maxLength: 3000, size: 'max' }), (history) => {
+      fc.property(fc.array(fc.nat({ max: 99 }), { maxLength: 3000 }), (history) => {
         const table = new RunTable();
         const model = new Map<number, number>();
         for (const [index, choice] of history.entries()) {

@@ -6,6 +6,7 @@ import { decodeTracking, TRACKING_ENTRY, type TrackingEntry } from '../../src/re
 import { TrackingState } from '../../src/record/tracking-state.ts';
 import { CHUNK_TYPE } from '../../src/segment/chunk-format.ts';
 import type { DecodedChunk } from '../../src/segment/chunk-reader.ts';
+import { anyShare } from '../support/any-share.ts';
 import { FlushedStream } from '../support/flushed-stream.ts';
 
 const ENTRY: TrackingEntry = { type: TRACKING_ENTRY.offset, reference: 'a', offset: 0 };
@@ -82,14 +83,11 @@ test('a truncation that nothing follows raises the epoch of its run', async () =
 });
 
 test('whatever is flushed and cut, the coordinator takes it and opening finds what the log says', async () => {
+  const share = anyShare();
   const step = fc.oneof(
     fc.record({ do: fc.constant('append' as const), count: fc.integer({ min: 1, max: 4 }), publisher: fc.boolean() }),
-    fc.record({ do: fc.constant('truncate' as const), share: fc.double({ min: 0, max: 1, noNaN: true }) }),
-    fc.record({
-      do: fc.constant('store' as const),
-      reference: fc.constantFrom('a', 'b'),
-      share: fc.double({ min: 0, max: 1, noNaN: true }),
-    }),
+    fc.record({ do: fc.constant('truncate' as const), share }),
+    fc.record({ do: fc.constant('store' as const), reference: fc.constantFrom('a', 'b'), share }),
     fc.record({ do: fc.constant('flush' as const), snapshot: fc.boolean() }),
   );
   await fc.assert(
@@ -98,6 +96,7 @@ test('whatever is flushed and cut, the coordinator takes it and opening finds wh
       const { log, coordinator } = stream;
       const truth = new TrackingState();
       let publishingId = 0;
+      let cuts = false;
       for (const move of [...steps, { do: 'flush' as const, snapshot: false }]) {
         if (move.do === 'append') {
           const values = Array.from({ length: move.count }, (_, index) => `${log.epoch}/${log.nextOffset + index}`);
@@ -107,6 +106,7 @@ test('whatever is flushed and cut, the coordinator takes it and opening finds wh
         } else if (move.do === 'truncate') {
           log.truncate(Math.round(move.share * log.nextOffset));
           truth.cut(log.nextOffset);
+          cuts = true;
         } else if (move.do === 'store') {
           if (log.nextOffset === 0) continue;
           const entry = {
@@ -118,7 +118,9 @@ test('whatever is flushed and cut, the coordinator takes it and opening finds wh
           truth.apply([entry]);
         } else {
           if (log.positions.length === 0) continue;
-          await stream.flush(move.snapshot ? truth.snapshot() : undefined);
+          // Runs that are cut off take their tracking with them: the store puts a snapshot into every flush that cuts.
+          await stream.flush(move.snapshot || cuts ? truth.snapshot() : undefined);
+          cuts = false;
           const totals = await coordinator.streamTotals(stream.streamId);
           assert.deepEqual(
             [totals.nextOffset, totals.epoch, totals.records],

@@ -10,6 +10,7 @@ import { RecordBatch } from '../../src/record/record-batch.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
 import { TrackingState } from '../../src/record/tracking-state.ts';
 import { trackingIn } from '../../src/record/tracking-frames.ts';
+import { anyShare } from '../support/any-share.ts';
 import { FrameLog, type LoggedRecord } from '../support/frame-log.ts';
 
 /** Readable records of what was settled. */
@@ -45,12 +46,12 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     arbitrary: fc.record({
       do: fc.constant('store' as const),
       reference: fc.constantFrom('a', 'b'),
-      share: fc.double({ min: 0, max: 1, noNaN: true }),
+      share: anyShare(),
     }),
   },
   {
     weight: 2,
-    arbitrary: fc.record({ do: fc.constant('truncate' as const), share: fc.double({ min: 0, max: 1, noNaN: true }) }),
+    arbitrary: fc.record({ do: fc.constant('truncate' as const), share: anyShare() }),
   },
   { weight: 1, arbitrary: fc.constant({ do: 'seal' as const }) },
 );

@@ -3,15 +3,19 @@
  * cannot grow, and whatever needs a block of it that was never written gets an error from the device, at the write or
  * only at the sync. Needs root and loop devices.
  */
-import { accessSync, constants, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { runSync } from '../support/child-processes.ts';
-import { fillUp } from './ballast.ts';
+import { run, runSync } from '../support/child-processes.ts';
 import { mountImage } from './image-disk.ts';
 import { type FileSystemName, whyNoImageMounts } from './image-mounts.ts';
 
-const MEMORY_MIB = 160;
-const IMAGE_MIB = 512;
+/** How large the memory disk and the image on it are, in MiB. */
+export interface DiskSize {
+  readonly memory: number;
+  readonly image: number;
+}
+
+const STORE_SIZE: DiskSize = { memory: 160, image: 512 };
 
 /**
  * The loop device calls a write done of which a part was, so a request must not be larger than what is there or not
@@ -36,41 +40,72 @@ function requestLimitOf(device: string): string {
   return join('/sys/block', basename(device), 'queue/max_sectors_kb');
 }
 
+/** A journal that is written in whole pages, so that none of its requests touches two. */
+const FORMAT_OPTIONS: Readonly<Record<FileSystemName, readonly string[]>> = { ext4: [], xfs: ['-s', 'size=4096'] };
+
+/** XFS tries to write metadata again for ever, and whoever waits for its journal hangs as long. */
+function forbidRetries(device: string): void {
+  const settings = join('/sys/fs/xfs', basename(device), 'error', 'metadata');
+  for (const error of existsSync(settings) ? readdirSync(settings) : []) {
+    writeFileSync(join(settings, error, 'max_retries'), '0');
+  }
+}
+
 export class FailingDisk {
   /** Where the file system is mounted. */
   readonly path: string;
   readonly #memory: string;
   readonly #image: string;
+  #mounted = false;
 
-  constructor(directory: string, name: FileSystemName) {
+  constructor(directory: string, name: FileSystemName, size: DiskSize = STORE_SIZE) {
     this.path = join(directory, 'disk');
     this.#memory = join(directory, 'memory');
     this.#image = join(this.#memory, 'image');
     mkdirSync(this.path);
     mkdirSync(this.#memory);
-    runSync('mount', '-t', 'tmpfs', '-o', `size=${MEMORY_MIB}m`, 'none', this.#memory);
-    runSync('truncate', '-s', `${IMAGE_MIB}M`, this.#image);
-    runSync(`mkfs.${name}`, '-q', this.#image);
-    mountImage(this.#image, this.path);
-    const device = runSync('findmnt', '-n', '-o', 'SOURCE', this.path).trim();
-    writeFileSync(requestLimitOf(device), String(REQUEST_KIB));
+    runSync('mount', '-t', 'tmpfs', '-o', `size=${size.memory}m`, 'none', this.#memory);
+    try {
+      runSync('truncate', '-s', `${size.image}M`, this.#image);
+      runSync(`mkfs.${name}`, '-q', ...FORMAT_OPTIONS[name], this.#image);
+      // What was written with zeros has blocks, as the journal of an XFS, and would go on taking writes.
+      runSync('fallocate', '--dig-holes', this.#image);
+      this.#mount();
+    } catch (error) {
+      this.remove();
+      throw error;
+    }
   }
 
-  /** From now on no block can be written that was not written before. */
-  fail(): void {
-    fillUp(join(this.#memory, 'ballast'));
+  /** From then on no block can be written that was not written before. */
+  async fail(): Promise<void> {
+    // By another process, which ends when nothing fits any more, while the caller goes on.
+    await run('sh', ['-c', 'cat /dev/zero > "$1" 2>&- || true', 'sh', join(this.#memory, 'ballast')]);
   }
 
   /** There is room again; what the system still held of the file system is forgotten. */
   repair(): void {
-    runSync('umount', this.path);
+    this.#unmount();
     rmSync(join(this.#memory, 'ballast'));
-    mountImage(this.#image, this.path);
+    this.#mount();
   }
 
   remove(): void {
-    runSync('umount', this.path);
+    if (this.#mounted) this.#unmount();
     // Busy as long as another process has its own view of all mounts, in which the image is mounted.
     runSync('umount', '--lazy', this.#memory);
+  }
+
+  #mount(): void {
+    mountImage(this.#image, this.path);
+    this.#mounted = true;
+    const device = runSync('findmnt', '-n', '-o', 'SOURCE', this.path).trim();
+    writeFileSync(requestLimitOf(device), String(REQUEST_KIB));
+    forbidRetries(device);
+  }
+
+  #unmount(): void {
+    runSync('umount', this.path);
+    this.#mounted = false;
   }
 }

@@ -21,7 +21,14 @@ test('late operations fail as often as early ones, of every kind that there is',
 
 test('a store whose log fails has to refuse appends, whoever is the first to hear of it', () => {
   const calls: Parameters<typeof checkStopped>[1] = [{ operation: 'write', path: '/wal/0/1.wal', outcome: 'EIO' }];
-  const survival = { type: 'survived', errors: [], merge: 'merged', close: 'closed', descriptors: 0 } as const;
+  const survival = {
+    type: 'survived',
+    errors: [],
+    merge: 'merged',
+    read: 'read',
+    close: 'closed',
+    descriptors: 0,
+  } as const;
   checkStopped({ ...survival, append: 'ERR_MILLRACE_WRITE_FAILED' }, calls);
   checkStopped({ ...survival, append: 'ERR_MILLRACE_DISK_FULL' }, calls);
   for (const append of ['appended', 'ERR_MILLRACE_CLOSED']) {

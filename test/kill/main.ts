@@ -5,6 +5,8 @@ import { whyNoShim } from '../support/fault-shim.ts';
 import '../support/published-workers.ts';
 import { type CampaignFigures, runCampaign } from './campaign.ts';
 import { type FaultFigures, runFaultCampaign } from './fault-campaign.ts';
+import { anyFailure, failDevice } from './device-campaign.ts';
+import { whyNoFailingDisk } from './failing-disk.ts';
 import { type FileSystemName, whyNoImageMounts } from './image-mounts.ts';
 import { chooseWeapon } from './moment.ts';
 import { probeSync, WAYS } from './sync-probe.ts';
@@ -24,6 +26,7 @@ Kills processes that write to a store, and checks the store after each kill.
   --power ext4|xfs      the store is on a disk of its own, whose power is cut at each kill
   --faults              nobody is killed: file operations fail, early and late ones with the same chance; with
                         --every one after the other
+  --device ext4|xfs     nobody is killed: the store is on a disk of its own, which fails at any moment
   --workers             nobody is killed: any worker ends in the middle of its work, in any way, with --every one
                         after the other; a thread is blocked for 10 s
   --probe               with --power: no store, but what the system's own answers are worth around a power cut`;
@@ -37,6 +40,7 @@ const options = commandLine(USAGE, {
   from: { type: 'string', default: '1' },
   power: { type: 'string' },
   faults: { type: 'boolean', default: false },
+  device: { type: 'string' },
   workers: { type: 'boolean', default: false },
   probe: { type: 'boolean', default: false },
 });
@@ -47,8 +51,9 @@ const values = {
   kills: numberOf('kills', options.kills),
   from: numberOf('from', options.from),
 };
-const { power, workload } = values;
+const { power, device, workload } = values;
 if (power !== undefined && !isFileSystem(power)) throw new Error('--power is ext4 or xfs');
+if (device !== undefined && !isFileSystem(device)) throw new Error('--device is ext4 or xfs');
 if (workload !== undefined) workloadNamed(workload);
 
 const { weapon, reason } = chooseWeapon();
@@ -60,6 +65,7 @@ if (unable !== undefined) console.log(`skipped, for no power can be cut here: ${
 else if (values.probe) await probe(power);
 else if (values.faults) await fail();
 else if (values.workers) await loseWorkers();
+else if (device !== undefined) await failDevices(device);
 else await run(power);
 
 function isFileSystem(name: string): name is FileSystemName {
@@ -85,6 +91,29 @@ async function fail(): Promise<void> {
     },
   });
   console.log(`${told(figures)}: nothing was tried again, reads went on, all were there`);
+}
+
+async function failDevices(fileSystem: FileSystemName): Promise<void> {
+  const unable = whyNoFailingDisk(fileSystem);
+  if (unable !== undefined) {
+    console.log(`skipped, for no device can be made to fail here: ${unable}`);
+    return;
+  }
+  const seed = values.seed ?? Date.now() % 2 ** 32;
+  console.log(`seed ${seed}`);
+  const end = performance.now() + 1_000 * values.seconds;
+  const figures = { failures: 0, records: 0 };
+  for (const failure of anyFailure(fileSystem, new SeededRandom(seed), workload)) {
+    if (figures.failures >= (values.kills ?? Infinity) || performance.now() >= end) break;
+    figures.records += await failDevice(failure).catch((cause: unknown) => {
+      throw new Error(JSON.stringify(failure), { cause });
+    });
+    figures.failures += 1;
+  }
+  const { failures, records } = figures;
+  console.log(
+    `${failures} devices failed under ${records} acknowledged records: each store stopped, and had all of them`,
+  );
 }
 
 async function loseWorkers(): Promise<void> {

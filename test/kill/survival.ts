@@ -1,7 +1,7 @@
 /** Lets a process survive something, and holds what it says, and the store it leaves, against what was acknowledged. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import type { Content, Expectation } from './expectation.ts';
@@ -25,6 +25,8 @@ export interface SurvivalOptions {
   readonly sampled?: (sample: Sample) => void;
   /** Kills the process when it fires. */
   readonly kill?: AbortSignal;
+  /** A file system that shuts itself down answers nothing any more: reads may fail then. Default false. */
+  readonly shutsDown?: boolean;
   /** Arguments of Node itself. */
   readonly nodeArguments?: readonly string[];
 }
@@ -43,12 +45,13 @@ export async function live(options: SurvivalOptions): Promise<Survival | undefin
   rmSync(seen, { force: true });
   const survival = await run({ ...options.trial, publishFrom: expectation.publishFrom(), seen }, options);
   if (survival === undefined) return undefined;
-  for (const code of [...survival.errors, survival.append, survival.merge, survival.close]) {
+  for (const code of [...survival.errors, survival.append, survival.merge, survival.read, survival.close]) {
     assert.doesNotMatch(code, /^uncoded/);
   }
   assert.ok(survival.descriptors <= 0, `${survival.descriptors} descriptors are left open`);
-  if (survival.close !== 'not open') {
-    assert.ok(existsSync(seen), 'reads go on');
+  const isRefused = options.shutsDown === true && survival.read === 'ERR_MILLRACE_READ_FAILED';
+  if (survival.close !== 'not open' && !isRefused) {
+    assert.equal(survival.read, 'read', 'reads go on');
     expectation.checkSeen(new Map(JSON.parse(readFileSync(seen, 'utf8')) as [string, Content][]));
   }
   return survival;
@@ -78,7 +81,7 @@ function run(
       if (report.type === 'sample') sampled?.(report);
       if (report.type === 'survived') survival = report;
       else expectation.add(report);
-      if (report.type === 'appended' && !hasRecords) {
+      if ((report.type === 'appended' || report.type === 'published') && !hasRecords) {
         hasRecords = true;
         acknowledged?.();
       }

@@ -39,6 +39,8 @@ export interface Survival {
   readonly append: string;
   /** How a merge ended after all that. */
   readonly merge: string;
+  /** How reading everything ended: `read`, or the code of its error. */
+  readonly read: string;
   /** How closing ended: `closed`, or the code of its error. */
   readonly close: string;
   /** Descriptors left behind. */
@@ -153,7 +155,7 @@ if (process.argv[1] === import.meta.filename) {
   } catch (error) {
     errors = [codeOf(error)];
   }
-  let left = { append: 'not open', merge: 'not open', close: 'not open' };
+  let left = { append: 'not open', merge: 'not open', read: 'not open', close: 'not open' };
   if (store !== undefined) {
     report({ type: 'open' });
     const sampler = trial.sampled === true ? new Sampler(store, report) : undefined;
@@ -161,8 +163,8 @@ if (process.argv[1] === import.meta.filename) {
     await sampler?.stop();
     const append = await appendOnce(store, 'stream-0', `${trial.seed}.last`);
     const merge = await outcome(store.compact({ force: true }), 'merged');
-    await readAll(store, trial);
-    left = { append, merge, close: await outcome(store.close(), 'closed') };
+    const read = await outcome(readAll(store, trial), 'read');
+    left = { append, merge, read, close: await outcome(store.close(), 'closed') };
   }
   report({ type: 'survived', errors, ...left, descriptors: await descriptorsLeft(before) });
 }

@@ -15,7 +15,7 @@ const SOURCE: string = join(import.meta.dirname, '..', '..', '..', 'test', 'kill
 const RECORD_BYTES = 4096;
 const WORK_MAX = 20;
 
-export const WAYS = ['append', 'overwrite'] as const;
+export const WAYS = ['append', 'check', 'overwrite'] as const;
 
 export interface ProbeFigures {
   cuts: number;

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { Memtable } from '../../src/memtable/memtable.ts';
 import { allocateRing, logPosition } from '../../src/ring/geometry.ts';
+import { anyShare } from '../support/any-share.ts';
 
 const GEOMETRY = { slots: 2, slotBytes: 64 * 1024 };
 const STREAMS = 4;
@@ -20,7 +21,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ do: fc.constant('leave' as const), streamId }) },
   {
     weight: 3,
-    arbitrary: fc.record({ do: fc.constant('durable' as const), share: fc.double({ min: 0, max: 1, noNaN: true }) }),
+    arbitrary: fc.record({ do: fc.constant('durable' as const), share: anyShare() }),
   },
 );
 

@@ -132,7 +132,7 @@ const other = fc.record({
 const flush = fc.record({ do: fc.constant('flush' as const) });
 const steps = fc.array(
   fc.oneof({ weight: 5, arbitrary: append }, { weight: 4, arbitrary: other }, { weight: 1, arbitrary: flush }),
-  { minLength: 10, maxLength: 100, size: 'max' },
+  { minLength: 10, maxLength: 100 },
 );
 
 describe('a memtable', () => {

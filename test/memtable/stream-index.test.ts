@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { StreamIndex } from '../../src/memtable/stream-index.ts';
 import { logPosition } from '../../src/ring/geometry.ts';
+import { anyShare } from '../support/any-share.ts';
 
 interface Frame {
   readonly firstOffset: number;
@@ -66,7 +67,7 @@ describe('the index of a stream', () => {
       fc.oneof(
         fc.record({ add: fc.integer({ min: 1, max: 60 }) }),
         fc.record({ drop: fc.nat(5) }),
-        fc.record({ keep: fc.double({ min: 0, max: 1, noNaN: true }) }),
+        fc.record({ keep: anyShare() }),
       ),
       { maxLength: 40 },
     );

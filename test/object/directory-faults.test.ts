@@ -109,6 +109,17 @@ test('a signal that fires during a read ends it', async () => {
   await assert.rejects(store.read('k', 0, 10, controller.signal), withCode('ERR_MILLRACE_ABORTED'));
 });
 
+test('objects are written below a directory that cannot be, and not into one', async () => {
+  disk.on('syncDirectory', ({ path }) => {
+    if (path === directory.path) throw systemError('EROFS');
+  });
+  await putObject(store, 'folder/key', patternBytes(10));
+  disk.on('syncDirectory', ({ path }) => {
+    if (path === root) throw systemError('EROFS');
+  });
+  await assert.rejects(putObject(store, 'other/key', patternBytes(10)), withCode('ERR_MILLRACE_WRITE_FAILED'));
+});
+
 test('delete syncs each directory once per call', async () => {
   const keys = Array.from({ length: 20 }, (_, index) => `d${index % 2}/${index}`);
   for (const key of keys) await putObject(store, key, patternBytes(1));

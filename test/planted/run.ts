@@ -1,6 +1,7 @@
 /** Runs a suite in a scratch tree, and says what it noticed. */
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import type { Suite } from './bug.ts';
 import type { ScratchTree } from './tree.ts';
 
@@ -37,7 +38,9 @@ export async function runSuite(tree: ScratchTree, suite: Suite, patience: number
 
 function argumentsOf({ root }: ScratchTree, { file, only }: Suite): string[] {
   const pattern = only.replace(/[^\w ]/g, '\\$&');
-  return ['--test-reporter=tap', `--test-name-pattern=${pattern}`, join(root, 'dist/test', `${file}.test.js`)];
+  const tests = join(root, 'dist/test');
+  const preloaded = `--import=${pathToFileURL(join(tests, 'support/long-samples.js')).href}`;
+  return [preloaded, '--test-reporter=tap', `--test-name-pattern=${pattern}`, join(tests, `${file}.test.js`)];
 }
 
 function run(

@@ -17,7 +17,7 @@ const written: fc.Arbitrary<WrittenRecord[]> = fc.array(
     value: fc.option(fc.string({ maxLength: 30 }), { nil: null }),
     timestamp: fc.integer({ min: -1_000, max: 1_000 }),
   }),
-  { minLength: 1, maxLength: 30, size: 'max' },
+  { minLength: 1, maxLength: 30 },
 );
 const corrupt = (problem: string): MillraceError => new MillraceError('ERR_MILLRACE_SEGMENT_CORRUPT', problem);
 

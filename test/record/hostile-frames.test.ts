@@ -108,7 +108,7 @@ describe('a frame that was changed', () => {
 
   it('is read inside its bounds or refused when it is made of noise', () => {
     fc.assert(
-      fc.property(fc.uint8Array({ minLength: 48, maxLength: 400, size: 'max' }), (noise) => {
+      fc.property(fc.uint8Array({ minLength: 48, maxLength: 400 }), (noise) => {
         readUnordered(guarded(noise));
       }),
       { numRuns: 2_000 },

@@ -14,7 +14,7 @@ import { encodeFrame, type FrameRecord } from '../support/frames.ts';
 const ORIGIN = { name: 'test', baseOffset: 0 };
 
 const bytes = (maxLength: number): fc.Arbitrary<Uint8Array | null> =>
-  fc.option(fc.uint8Array({ maxLength, size: 'max' }), { nil: null });
+  fc.option(fc.uint8Array({ maxLength }), { nil: null });
 const record: fc.Arbitrary<FrameRecord> = fc.record({
   key: bytes(40),
   value: bytes(200),
@@ -71,6 +71,26 @@ describe('a batch of records', () => {
         assert.equal(batch.nextOffset, end);
         assert.equal(batch.firstOffset, expected[0]!.offset);
       }),
+    );
+  });
+
+  it('keeps its records when one of them is sent away together with its memory', () => {
+    const texts = ['one', 'two', 'three'];
+    const frame = encodeFrame(
+      texts.map((text) => ({ key: null, value: Buffer.from(text), timestamp: 0 })),
+      { firstOffset: 0, epoch: 0 },
+    );
+    const [first, ...rest] = [...RecordBatch.decode(Uint8Array.from(frame), ORIGIN, 0, Infinity)];
+    const { value } = first!;
+    try {
+      // Node 20 sends a copy of what must stay; later versions refuse.
+      assert.equal(String(Buffer.from(structuredClone(value!, { transfer: [value!.buffer as ArrayBuffer] }))), 'one');
+    } catch (error) {
+      assert.equal((error as Error).name, 'DataCloneError');
+    }
+    assert.deepEqual(
+      rest.map((record) => String(record.value)),
+      ['two', 'three'],
     );
   });
 

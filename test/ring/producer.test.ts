@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
-import { BLOCK_BYTES_TARGET, KIB, MIB } from '../../src/limits/limits.ts';
+import { BLOCK_BYTES_OFFERED, BLOCK_BYTES_TARGET, KIB, MIB } from '../../src/limits/limits.ts';
 import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, blockBytes } from '../../src/ring/block-format.ts';
 import { allocateDoorbell, Doorbell } from '../../src/ring/doorbell.ts';
 import {
@@ -195,6 +195,40 @@ describe('a ring producer', () => {
     assert.throws(() => producer.advance(at - 8), { name: 'AssertionError' });
     assert.throws(() => producer.advance(at + SMALL.slotBytes), { name: 'AssertionError' });
   });
+
+  describe('with a large block open', () => {
+    const geometry = { slots: 2, slotBytes: MIB };
+    const offerAfter = (ring: Ring, elapsed: number): number => {
+      assert.ok(write(ring, BLOCK_BYTES_OFFERED, 1));
+      ring.producer.offer(() => elapsed);
+      return ring.producer.blockSequence;
+    };
+
+    it('publishes it at once to a worker that has nothing to write, and not to one that has', () => {
+      const ring = makeRing(geometry);
+      ring.producer.words.publishCommitTime(0);
+      assert.equal(offerAfter(ring, 0), 1);
+      assert.equal(offerAfter(ring, 0), 1);
+      ring.producer.words.publishDurable(1);
+      assert.equal(offerAfter(ring, 0), 2);
+    });
+
+    it('keeps it while it is smaller', () => {
+      const ring = makeRing(geometry);
+      ring.producer.words.publishCommitTime(0);
+      assert.ok(write(ring, BLOCK_BYTES_OFFERED / 2, 1));
+      ring.producer.offer(() => 0);
+      assert.equal(ring.producer.blockSequence, 0);
+    });
+
+    it('keeps it until it has been at it for as long as a commit takes', () => {
+      const ring = makeRing(geometry);
+      assert.equal(offerAfter(ring, 1_000), 0, 'nothing was committed yet');
+      ring.producer.words.publishCommitTime(5);
+      assert.equal(offerAfter(ring, 4.9), 0);
+      assert.equal(offerAfter(ring, 5), 1);
+    });
+  });
 });
 
 type Command =
@@ -303,7 +337,7 @@ describe('a ring as a queue of blocks', () => {
       fc.assert(
         fc.property(
           fc.integer({ min: 2, max: 4 }),
-          fc.array(command, { minLength: 20, maxLength: 150, size: 'max' }),
+          fc.array(command, { minLength: 20, maxLength: 150 }),
           (slots, commands) => {
             const model = new Model({ slots, slotBytes: 64 * KIB }, start);
             for (const step of commands) model.run(step);

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { test } from 'node:test';
+import { MIB } from '../../src/limits/limits.ts';
 import { StoreFolder } from '../support/test-store.ts';
 
 test('who subscribes to the channels hears what a store does', async (t) => {
@@ -49,4 +50,28 @@ test('who subscribes to the channels hears what a store does', async (t) => {
   const ids = new Set([...heard.values()].flat().map(({ storeId }) => storeId));
   assert.equal(ids.size, 1);
   assert.match(String([...ids][0]), /^[0-9a-f]{32}$/);
+});
+
+test('who hears of an append may write to the store: nothing is lost', async (t) => {
+  const folder = new StoreFolder(t);
+  const wal = { slots: 4, slotBytes: 4 * MIB };
+  const store = await folder.open({ wal });
+  const [stream, audit] = [await store.stream('orders'), await store.stream('audit')];
+  await audit.append('first');
+  const writes: Promise<unknown>[] = [];
+  const hear = (): void => {
+    if (writes.length < 5) writes.push(audit.append('heard'), audit.storeOffset('reader', 0, { durable: true }));
+  };
+  subscribe('millrace:append', hear);
+  t.after(() => unsubscribe('millrace:append', hear));
+  // The group closes the block that the first record opened.
+  const group = Array.from({ length: 970 }, () => Buffer.alloc(1_000));
+  await Promise.all([stream.append(Buffer.alloc(60_000)), stream.appendMany(group)]);
+  while (writes.length < 5) await new Promise(setImmediate);
+  await Promise.all(writes);
+  await store.close();
+  const again = await folder.open({ wal });
+  let records = 0;
+  for await (const batch of (await again.stream('orders')).readBatches()) records += batch.length;
+  assert.equal(records, 971);
 });

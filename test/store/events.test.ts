@@ -56,15 +56,15 @@ test('retention that moves a log start is a trim too', async (t) => {
   assert.deepEqual([name, firstOffset], ['bounded', 1]);
 });
 
-/** A store whose log cannot be written any more. */
-async function failing(t: TestContext): Promise<Store> {
+/** A store whose log, or manifest, cannot be written any more. */
+async function failing(t: TestContext, what: 'wal' | 'manifest' = 'wal'): Promise<Store> {
   const disk = new SimulatedDisk();
   const wal = { slots: 2, slotBytes: 64 * 1024 };
   const environment = new SimulatedEnvironment({ fileSystem: disk });
   const store = await openIn(environment, { dir: '/store', wal, compaction: false });
   t.after(() => store.close().catch(() => undefined));
   await (await store.stream('s')).append('kept');
-  disk.onCall = ({ operation, path }) => (operation === 'write' && path.includes('wal') ? { error: 'EIO' } : undefined);
+  disk.onCall = ({ operation, path }) => (operation === 'write' && path.includes(what) ? { error: 'EIO' } : undefined);
   return store;
 }
 
@@ -81,6 +81,19 @@ test('a store that fails emits once, with the error that appends are refused wit
   await new Promise(setImmediate);
   assert.ok(isMillraceError(refused, 'ERR_MILLRACE_WRITE_FAILED'));
   assert.deepEqual(heard, [['failed', refused]]);
+});
+
+test('a store whose manifest fails emits that at once, and refuses appends', async (t) => {
+  const store = await failing(t, 'manifest');
+  const heard = record(store);
+  const stream = await store.stream('s');
+  await assert.rejects(store.stream('new'), { code: 'ERR_MILLRACE_WRITE_FAILED' });
+  await new Promise(setImmediate);
+  assert.deepEqual(
+    heard.map(([name]) => name),
+    ['failed'],
+  );
+  await assert.rejects(stream.append('lost'), { code: 'ERR_MILLRACE_WRITE_FAILED' });
 });
 
 test('a store that fails while nobody listens harms nobody: no event is named error', async (t) => {

@@ -5,13 +5,14 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import fc from 'fast-check';
 import type { Store } from '../../src/index.ts';
-import { coded, numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
+import { anyShare } from '../support/any-share.ts';
+import { coded, flushesSettled, numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
 const NAMES = ['a', 'b', 'c'];
 const GEOMETRIES = [SMALL_WAL, { ...SMALL_WAL, slots: 3 }, { ...SMALL_WAL, slotBytes: 2 * SMALL_WAL.slotBytes }];
 
 const name = fc.constantFrom(...NAMES);
-const share = fc.double({ min: 0, max: 1, noNaN: true });
+const share = anyShare();
 const step = fc.oneof(
   {
     weight: 8,
@@ -124,8 +125,7 @@ class Run {
     const { dir, parent } = this.#folder;
     const copy = join(parent, 'copy');
     if (killed) {
-      // A flush under way would change files while they are copied one after the other.
-      await settled(this.#store);
+      await flushesSettled(this.#store);
       cpSync(dir, copy, { recursive: true });
     }
     await this.#store.close();
@@ -151,11 +151,6 @@ class Run {
       assert.ok(cut ? userBytes >= bytes : userBytes === bytes, `${userBytes} user bytes, ${bytes} expected`);
     }
   }
-}
-
-/** Waits until no flush is under way. */
-async function settled(store: Store): Promise<void> {
-  while ((store.stats().flush?.waiting ?? 0) > 0) await new Promise((resolve) => setTimeout(resolve, 5));
 }
 
 test('any history of a store reads as plain lists would, before and after kills', async (t) => {

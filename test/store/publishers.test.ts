@@ -250,3 +250,25 @@ test('a publisher that resends everything after each kill -9 leaves each record 
   await checkPublished(store, new Map(PUBLISHERS.map((name) => [name, 1_500])));
   assert.deepEqual((await store.verify()).problems, []);
 });
+
+test('a store that is closed under calls of a publisher keeps those that it acknowledges, and none that it refuses', async (t) => {
+  for (const turns of [0, 1, 3]) {
+    const folder = new StoreFolder(t);
+    const store = await folder.open();
+    const publisher = (await store.stream('a')).publisher('p');
+    const send = (publishingId: number): Promise<string> =>
+      publisher.append(publishingId, `${publishingId}`).then(
+        () => `${publishingId}`,
+        (error: unknown) => (error as { code: string }).code,
+      );
+    const answers = Array.from({ length: 20 }, (_, index) => send(index + 1));
+    for (let turn = 0; turn < turns; turn += 1) await nextTurn();
+    const closed = store.close();
+    answers.push(send(21));
+    const acknowledged = (await Promise.all(answers)).filter((answer) => answer !== 'ERR_MILLRACE_CLOSED');
+    await closed;
+    const again = await folder.open();
+    assert.deepEqual(await texts((await again.stream('a')).read()), acknowledged);
+    await again.close();
+  }
+});

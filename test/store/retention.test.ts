@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { open, type Retention, type Store, type Stream } from '../../src/index.ts';
+import { anyShare } from '../support/any-share.ts';
 import { until } from '../support/child-processes.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { coded, collect, numbered, openStore, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
@@ -245,7 +246,7 @@ test('info counts exactly after any mixture of appends, flushes, trims and limit
       count: fc.integer({ min: 1, max: 20 }),
       bytes: fc.nat({ max: 3_000 }),
     }),
-    fc.record({ do: fc.constant('trim' as const), share: fc.double({ min: 0, max: 1, noNaN: true }) }),
+    fc.record({ do: fc.constant('trim' as const), share: anyShare() }),
     fc.record({
       do: fc.constant('limit' as const),
       retention: fc.constantFrom<Retention>({}, { maxBytes: 1 }, { maxBytes: 20_000 }, { maxAge: HOUR }),

@@ -9,7 +9,8 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import fc from 'fast-check';
 import { open, type RecordBatch, type Store, type Stream } from '../../src/index.ts';
-import { coded, openStore, SMALL_WAL } from '../support/test-store.ts';
+import { anyShare } from '../support/any-share.ts';
+import { coded, flushesSettled, openStore, SMALL_WAL } from '../support/test-store.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 interface ModelRecord {
@@ -26,7 +27,7 @@ type Step =
   | { readonly do: 'store'; readonly reference: string; readonly share: number; readonly durable: boolean }
   | { readonly do: 'flush' | 'reopen' | 'kill' | 'compact' | 'read' };
 
-const share = fc.double({ min: 0, max: 1, noNaN: true });
+const share = anyShare();
 const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 6,
@@ -81,9 +82,12 @@ class History {
   #next = 0;
   #epoch = 0;
   readonly #publishers = new Map<string, { readonly id: number; readonly offset: number }>();
-  /** Stored offsets, and those that a kill may take back to. */
   readonly #offsets = new Map<string, number>();
-  readonly #durable = new Map<string, number>();
+  /**
+   * Offsets that a kill may take a consumer back to, `undefined` for none: what was stored since it was certainly
+   * durable, for the timer takes what has gathered to the log whenever it is due.
+   */
+  readonly #possible = new Map<string, (number | undefined)[]>();
   /** Reads a batch now and then. */
   #reader: SlowReader | undefined;
 
@@ -105,7 +109,7 @@ class History {
     else if (move.do === 'truncate') await this.#truncate(this.#place(move.share));
     else if (move.do === 'trim') await this.#trim(this.#place(move.share));
     else if (move.do === 'store') await this.#storeOffset(move.reference, this.#place(move.share), move.durable);
-    else if (move.do === 'flush') await this.#store.flush();
+    else if (move.do === 'flush') await this.#flush();
     else if (move.do === 'read') await this.#readOn();
     else if (move.do === 'compact') await this.#store.compact({ force: true });
     else if (move.do === 'kill') await this.#kill();
@@ -179,19 +183,30 @@ class History {
     if (this.#reader !== undefined) this.#reader.lowestCut = Math.min(this.#reader.lowestCut, nextOffset);
     this.#records = this.#records.filter(({ offset }) => offset < nextOffset);
     for (const [name, { offset }] of this.#publishers) if (offset >= nextOffset) this.#publishers.delete(name);
-    for (const offsets of [this.#offsets, this.#durable]) {
-      for (const [reference, offset] of offsets) {
-        if (offset < nextOffset) continue;
-        if (nextOffset === 0) offsets.delete(reference);
-        else offsets.set(reference, nextOffset - 1);
-      }
-      this.#evict(offsets);
-    }
+    this.#moveOffsets((offset) => Math.min(offset, nextOffset - 1));
   }
 
-  /** A consumer that a truncation takes back below the log start is evicted when the stream is opened next. */
-  #evict(offsets: Map<string, number>): void {
-    for (const [reference, offset] of offsets) if (offset < this.#first) offsets.delete(reference);
+  /** Consumers beyond a cut go back to the end. Those below the log start are evicted. */
+  #moveOffsets(move: (offset: number) => number): void {
+    const moved = (offset: number | undefined): number | undefined =>
+      offset === undefined || move(offset) < this.#first ? undefined : move(offset);
+    for (const [reference, offset] of this.#offsets) this.#setOffset(reference, moved(offset));
+    for (const [reference, offsets] of this.#possible) this.#possible.set(reference, offsets.map(moved));
+  }
+
+  #setOffset(reference: string, offset: number | undefined): void {
+    if (offset === undefined) this.#offsets.delete(reference);
+    else this.#offsets.set(reference, offset);
+  }
+
+  /** All that was stored so far is durable. */
+  #settleOffsets(): void {
+    for (const reference of this.#possible.keys()) this.#possible.set(reference, [this.#offsets.get(reference)]);
+  }
+
+  async #flush(): Promise<void> {
+    await this.#store.flush();
+    this.#settleOffsets();
   }
 
   async #trim(before: number): Promise<void> {
@@ -200,38 +215,39 @@ class History {
     // What it is in the middle of may be gone.
     this.#reader = undefined;
     this.#records = this.#records.filter(({ offset }) => offset >= before);
-    this.#evict(this.#offsets);
-    this.#evict(this.#durable);
+    this.#moveOffsets((offset) => offset);
   }
 
   async #storeOffset(reference: string, offset: number, durable: boolean): Promise<void> {
     if (offset >= this.#next) return;
     await this.#stream.storeOffset(reference, offset, { durable });
-    this.#offsets.set(reference, offset);
+    const before = this.#possible.get(reference) ?? [undefined];
+    this.#possible.set(reference, [...before, offset]);
+    this.#setOffset(reference, offset);
     // A delta takes along whatever had gathered.
-    if (durable) for (const [name, stored] of this.#offsets) this.#durable.set(name, stored);
+    if (durable) this.#settleOffsets();
   }
 
   async #reopen(): Promise<void> {
     await this.#store.close();
+    this.#settleOffsets();
     await this.#open();
   }
 
   async #kill(): Promise<void> {
     const before = join(this.#root, `${this.#copies}`);
     this.#copies += 1;
+    await flushesSettled(this.#store);
     cpSync(before, join(this.#root, `${this.#copies}`), { recursive: true });
     const lost = this.#store;
     await this.#open();
     await lost.close();
-    // Whatever had not reached the log is as it was; what had gathered may have reached it by its timer or a flush.
-    for (const [reference, offset] of this.#offsets) {
+    for (const [reference, possible] of this.#possible) {
       const found = await this.#stream.queryOffset(reference);
-      if (found === offset) continue;
-      assert.equal(found, this.#durable.get(reference));
-      if (found === undefined) this.#offsets.delete(reference);
-      else this.#offsets.set(reference, found);
+      assert.ok(possible.includes(found), `${reference} at ${String(found)}, not at any of ${possible.join(', ')}`);
+      this.#setOffset(reference, found);
     }
+    this.#settleOffsets();
   }
 
   async #open(): Promise<void> {

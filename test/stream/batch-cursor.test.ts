@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
 import type { RecordBatch, Store, Stream, StreamRecord } from '../../src/index.ts';
+import { anyShare } from '../support/any-share.ts';
 import { coded, collect, numbered, openStore, SMALL_WAL, texts } from '../support/test-store.ts';
 
 /** Takes records until `count` have come. */
@@ -251,8 +252,8 @@ test('any mix of appends, flushes and trims reads as a list would', async (t) =>
       arbitrary: fc.record({ append: fc.integer({ min: 1, max: 30 }), bytes: fc.constantFrom(0, 10, 3_000) }),
     },
     { weight: 2, arbitrary: fc.constant({ flush: true }) },
-    { weight: 1, arbitrary: fc.record({ trim: fc.double({ min: 0, max: 1, noNaN: true }) }) },
-    { weight: 3, arbitrary: fc.record({ read: fc.double({ min: 0, max: 1, noNaN: true }), limit: fc.nat(50) }) },
+    { weight: 1, arbitrary: fc.record({ trim: anyShare() }) },
+    { weight: 3, arbitrary: fc.record({ read: anyShare(), limit: fc.nat(50) }) },
   );
   const store = await openStore(t, { wal: { ...SMALL_WAL, slots: 3 } });
   let name = 0;

@@ -9,20 +9,10 @@ import { measureGroup } from '../../src/stream/group-size.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { systemError } from '../../src/testing/disk/calls.ts';
 import { DIRECTORY, recover, recoveredText } from '../support/stepped-lane.ts';
+import { stateOf } from '../support/state-of.ts';
 import { SteppedWal } from '../support/stepped-wal.ts';
 
 const FAILURE = new MillraceError('ERR_MILLRACE_WRITE_FAILED', 'the disk is gone');
-
-/** The state of a promise, without waiting for it. */
-async function stateOf(promise: Promise<unknown>): Promise<string> {
-  const pending = Symbol('pending');
-  try {
-    const first = await Promise.race([promise, Promise.resolve(pending)]);
-    return first === pending ? 'pending' : 'resolved';
-  } catch {
-    return 'rejected';
-  }
-}
 
 const line = (value: string, bytes: number): string => value.padEnd(bytes, '-');
 
@@ -54,6 +44,24 @@ describe('appends to a lane', () => {
     assert.deepEqual(order, ['1:0', '2:0', '1:1', '1:2']);
     assert.equal(wal.pending, false);
     await Promise.all(promises);
+  });
+
+  it('of a long turn are written before it ends, while the worker has nothing else to do', async () => {
+    const wal = await SteppedWal.open({ geometry: { slots: 4, slotBytes: 2 * MIB } });
+    const append = (): void => void wal.lane.append(wal.stream(1), line('', 40_000), null, undefined);
+    append();
+    // From now on it is known how long a commit takes.
+    await wal.write();
+    append();
+    assert.equal(wal.writer.step(), 0, 'too little for a write of its own');
+    append();
+    for (let more = 0; more < 10; more += 1) append();
+    assert.equal(wal.lane.producer.blockSequence, 2, 'the worker has not written the one before yet');
+    assert.ok(wal.writer.step() > 80_000);
+    append();
+    append();
+    assert.equal(wal.lane.producer.blockSequence, 3);
+    await wal.write();
   });
 
   it('of one turn share a block, those of the next have another', async () => {
@@ -267,7 +275,7 @@ describe('a group of records', () => {
     );
     const group = fc.array(
       fc.record({ value, timestamp }).map((input) => (input.timestamp === undefined ? input.value : (input as never))),
-      { minLength: 1, maxLength: 60, size: 'max' },
+      { minLength: 1, maxLength: 60 },
     );
     await fc.assert(
       fc.asyncProperty(fc.array(group, { minLength: 1, maxLength: 12 }), fc.boolean(), async (groups, apart) => {
@@ -280,7 +288,9 @@ describe('a group of records', () => {
           const opened = wal.lane.producer.hasOpenBlock;
           void wal.lane.appendMany(wal.stream(1), records);
           const closed = wal.lane.producer.blockSequence - sequence;
-          assert.ok(closed <= (opened ? 1 : 0), 'only the block in front of the group was closed');
+          // A large one is offered as soon as it is whole.
+          const offered = wal.lane.producer.hasOpenBlock ? 0 : 1;
+          assert.ok(closed <= (opened ? 1 : 0) + offered, 'only the block in front of the group was closed');
           if (apart) await wal.turn();
         }
         await wal.write();
@@ -376,7 +386,7 @@ describe('a lane that failed', () => {
     const wal = await SteppedWal.open();
     const promises = await fillRing(wal, 10_000);
     promises.push(wal.lane.appendMany(wal.stream(2), ['a', 'b']));
-    const others = [wal.lane.barrier(), wal.lane.drained(), wal.lane.whenDurable(Infinity)];
+    const others = [wal.lane.barrier(), wal.lane.drained(), wal.lane.whenFlushable(Infinity)];
     wal.lane.fail(FAILURE);
     const reasons = await Promise.allSettled([...promises, ...others]);
     assert.ok(reasons.every((result) => result.status === 'rejected' && result.reason === FAILURE));

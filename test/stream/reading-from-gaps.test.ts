@@ -46,3 +46,25 @@ test('a read that begins where no record is left goes on at the next one', async
     { numRuns: 25 },
   );
 });
+
+test('a read from the last record finds it where compaction has taken away what was behind it', async (t) => {
+  const store = await new StoreFolder(t).open({ wal: WAL, compaction: false });
+  let number = 0;
+  await fc.assert(
+    fc.asyncProperty(records, fc.nat(), async (values, cut) => {
+      number += 1;
+      const stream = await store.stream(`s${number}`, { cleanup: 'compact' });
+      for (const { key, bytes } of values) await stream.append(Buffer.alloc(bytes, key), { key });
+      await store.flush();
+      await store.compact({ stream: stream.name, force: true });
+      await stream.truncate({ after: cut % values.length });
+      const left = await offsetsFrom(stream, 0);
+      const last = async (): Promise<number[]> =>
+        (await collect(stream.read({ from: 'last' }))).map(({ offset }) => offset);
+      assert.deepEqual(await last(), left.slice(-1));
+      await stream.append('behind it');
+      assert.deepEqual(await last(), [(cut % values.length) + 1]);
+    }),
+    { numRuns: 25 },
+  );
+});

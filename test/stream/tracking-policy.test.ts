@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { RecentBytes, TRACKING_SETTINGS_DEFAULT, waitBeforeDelta } from '../../src/stream/tracking-policy.ts';
+import { anyShare } from '../support/any-share.ts';
 import { type LoggedTracking, SimulatedTracker } from '../support/simulated-tracker.ts';
 
 interface Phase {
@@ -22,7 +23,7 @@ const phase: fc.Arbitrary<Phase> = fc.record({
 
 test('for any workload, either tracking is within its budget of user bytes or the interval is at its maximum', () => {
   const settings = fc.record({
-    budget: fc.double({ min: 0.001, max: 1, noNaN: true }),
+    budget: anyShare(0.001, 1),
     maxInterval: fc.integer({ min: 1, max: 20_000 }),
   });
   fc.assert(

@@ -3,6 +3,7 @@
  * hand. A crash is an exception out of the middle of a write, after which a new lane recovers from the same disk.
  */
 import { join } from 'node:path';
+import type { Clock } from '../../src/base/clock.ts';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import type { FileSystem } from '../../src/base/file-system.ts';
 import { Memtable } from '../../src/memtable/memtable.ts';
@@ -35,6 +36,8 @@ export interface LaneSettings {
   readonly salvage: boolean;
   /** Where it goes on after a clean close. */
   readonly clean?: LaneStart;
+  /** Times commits. */
+  readonly clock?: Clock;
 }
 
 const DEFAULTS: LaneSettings = {
@@ -138,7 +141,7 @@ export class SteppedLane {
     }
     const nextOffsets = new Float64Array(64);
     for (const { streamId, nextOffset } of this.#streams.values()) nextOffsets[streamId] = nextOffset;
-    this.writer = new WalWriter({ fileSystem, directory: DIRECTORY });
+    this.writer = new WalWriter({ fileSystem, directory: DIRECTORY, clock: settings.clock });
     this.writer.addLane({ lane, ring, geometry, start: recovered.start, nextOffsets });
   }
 

@@ -61,7 +61,7 @@ export class SteppedWal {
         },
       },
     );
-    this.writer = new WalWriter({ fileSystem, directory: DIRECTORY });
+    this.writer = new WalWriter({ fileSystem, directory: DIRECTORY, clock });
     this.writer.addLane({ lane: 0, ring, geometry, start, nextOffsets: new Float64Array(64) });
   }
 

@@ -66,6 +66,11 @@ export function openStore(t: TestContext, options: Partial<OpenOptions> = {}): P
   return new StoreFolder(t).open(options);
 }
 
+/** Waits until no flush is under way: it would change files while they are copied one after the other. */
+export async function flushesSettled(store: Store): Promise<void> {
+  while ((store.stats().flush?.waiting ?? 0) > 0) await new Promise((resolve) => setTimeout(resolve, 5));
+}
+
 export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
   const all: T[] = [];
   for await (const item of items) all.push(item);

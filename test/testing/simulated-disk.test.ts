@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import type { FileHandle } from '../../src/base/file-system.ts';
-import { isSystemError } from '../../src/base/node-file-system.ts';
+import { isSystemError } from '../../src/base/system-error.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { randomSurvival, type Survival, survivingPages } from '../../src/testing/disk/power-loss.ts';

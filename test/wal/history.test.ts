@@ -213,7 +213,7 @@ const steps = fc.array(
     { weight: 2, arbitrary: crash },
     { weight: 1, arbitrary: reopen },
   ),
-  { minLength: 10, maxLength: 80, size: 'max' },
+  { minLength: 10, maxLength: 80 },
 );
 
 describe('a lane that keeps losing power', () => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { before, beforeEach, describe, it } from 'node:test';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
+import { ManualClock } from '../../src/base/clock.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
 import { MIB, WRITE_BYTES_MAX } from '../../src/limits/limits.ts';
@@ -59,6 +60,17 @@ describe('a WAL writer', () => {
       [[slotPath(0), 3 * PAGE_BYTES]],
     );
     assert.equal(durableBlocks(lane), 3);
+  });
+
+  it('tells the producer how long a commit took', async () => {
+    const clock = new ManualClock();
+    const lane = await SteppedLane.open(disk, { clock });
+    disk.on('write', () => {
+      clock.advance(4);
+    });
+    assert.equal(lane.producer.words.commitTime, Infinity);
+    lane.batch(1, 'x');
+    assert.equal(lane.producer.words.commitTime, 4);
   });
 
   it('does nothing while nothing is closed', async () => {

@@ -9,7 +9,7 @@
  * ```
  */
 import { join } from 'node:path';
-import { isSystemError } from '../../base/node-file-system.ts';
+import { isSystemError } from '../../base/system-error.ts';
 import type { FileHandle } from '../../base/file-system.ts';
 import { replaceFile, TEMPORARY_SUFFIX, writeWhole } from '../../base/whole-file.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';

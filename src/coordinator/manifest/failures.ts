@@ -1,6 +1,6 @@
 /** The manifest's coded errors, each with the file, the position and the remedy. */
 import { AssertionError } from '../../base/assert.ts';
-import { isSystemError } from '../../base/node-file-system.ts';
+import { isSystemError } from '../../base/system-error.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { PayloadError } from './byte-reader.ts';
 

@@ -4,7 +4,7 @@
  */
 import { dirname, join } from 'node:path';
 import type { FileHandle } from '../../base/file-system.ts';
-import { isSystemError } from '../../base/node-file-system.ts';
+import { isSystemError } from '../../base/system-error.ts';
 import { TEMPORARY_SUFFIX, replaceFile, writeWhole } from '../../base/whole-file.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { writeFailure } from '../../errors/write-failure.ts';

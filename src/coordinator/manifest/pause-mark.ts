@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import type { FileSystem } from '../../base/file-system.ts';
-import { isSystemError } from '../../base/node-file-system.ts';
+import { isSystemError } from '../../base/system-error.ts';
 import { writeFailure } from '../../errors/write-failure.ts';
 
 /** Empty. */

@@ -7,6 +7,7 @@ import {
   layOutStretch,
   replaceStretch,
   RowFinder,
+  rowsOf,
   type Replacement,
   type StreamReplacement,
 } from './replace-runs.ts';
@@ -68,7 +69,7 @@ export function applyJobCommitted(state: State, event: JobCommitted): void {
   }
   for (const output of event.outputs) {
     const object = state.object(output.objectNumber);
-    if (rewriteBy !== Infinity && holdsDeadBytes(state, object, output.runs)) object.rewriteBy = rewriteBy;
+    if (rewriteBy !== Infinity && mayHoldDeadBytes(state, object, output)) object.rewriteBy = rewriteBy;
     settleObject(state, object);
   }
   for (const object of inputs) assert(object.liveBytes === 0, 'a job covers every live run of its inputs');
@@ -99,10 +100,12 @@ function makeRows(
 }
 
 /** Some of the output died between the claim and the commit, or is cut by a log start or a truncation. */
-function holdsDeadBytes(state: State, object: ObjectRow, runs: JobCommitted['outputs'][number]['runs']): boolean {
+function mayHoldDeadBytes(state: State, object: ObjectRow, { runs }: JobCommitted['outputs'][number]): boolean {
   if (object.liveRuns < runs.length) return true;
-  return runs.some((run) => {
-    const stream = state.stream(run.streamId);
-    return run.firstOffset < stream.firstOffset || run.nextOffset > stream.nextOffset;
-  });
+  for (const row of rowsOf(state, object)) {
+    if (state.runs.get(row, RUN.endOffset) < state.runs.get(row, RUN.nextOffset)) return true;
+    const { firstOffset } = state.stream(state.runs.get(row, RUN.streamId));
+    if (state.runs.get(row, RUN.firstOffset) < firstOffset && state.runs.get(row, RUN.records) > 0) return true;
+  }
+  return false;
 }

@@ -155,6 +155,11 @@ export class Producers {
     });
   }
 
+  /** Whether no thread has a lane of its own. */
+  get isEmpty(): boolean {
+    return this.#hosts().length === 0;
+  }
+
   #check(): void {
     if (this.#closed !== undefined) throw this.#closed;
   }

@@ -7,6 +7,14 @@ const ACCESS = 'src/server/access.ts';
 
 export const OBJECT_BUGS: readonly PlantedBug[] = [
   {
+    name: 'sync believed without asking for the journal',
+    file: 'src/base/journal.ts',
+    source: `const TIMES = 2;`,
+    replacement: `const TIMES = 1;`,
+    breaks: 'what a sync was answered for is there after a disk that failed was repaired',
+    caughtBy: test('base/journal', 'only when asked again'),
+  },
+  {
     name: 'object visible before its sync',
     file: WRITER,
     source: `      this.#openFile().syncSync();`,

@@ -1,0 +1,32 @@
+/** Finds the newest record of a stream, behind which key compaction may have taken others away. */
+import { ONE_RUN } from '../coordinator/coordinator.ts';
+import { type BatchSource, type CursorStart, type CursorTarget, type Halt, readBatchesFrom } from './batch-cursor.ts';
+import type { BatchReadOptions } from './read-options.ts';
+
+/** So many times further back each look begins: the records of all looks together are few against those of the last. */
+const STEP = 8;
+
+/** Its offset, or that of `oldest` when there is none from there on. `next` is where the stream goes on. */
+export async function newestRecord(
+  source: BatchSource,
+  target: CursorTarget,
+  oldest: CursorStart,
+  next: number,
+  { signal }: BatchReadOptions,
+  halt: Halt,
+): Promise<number> {
+  const { offset: first } = oldest;
+  const options = { reuse: true, ...(signal === undefined ? {} : { signal }) };
+  const newest = Math.max(first, next - 1);
+  const [run] = (await source.coordinator.findRuns(target.streamId, newest, ONE_RUN)).runs;
+  // Records that are in no run yet are without gaps, as those of most runs.
+  if (run === undefined || run.records === run.nextOffset - run.firstOffset) return newest;
+  for (let span = 1; ; span *= STEP) {
+    const offset = Math.max(first, next - span);
+    let found: number | undefined;
+    for await (const batch of readBatchesFrom(source, target, { ...oldest, offset }, options, halt)) {
+      found = batch.offset(batch.length - 1);
+    }
+    if (found !== undefined || offset === first) return found ?? first;
+  }
+}
