@@ -59,8 +59,9 @@ async function build(fingerprint) {
   writeFileSync(join(ROOT, STAMP), fingerprint);
 }
 
+/** Emits only: `npm run types` is the type check. */
 function compile() {
-  return runNode([join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', 'tsconfig.json']);
+  return runNode([join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', 'tsconfig.json', '--noCheck']);
 }
 
 /** Removes what earlier builds left for sources that are gone. */

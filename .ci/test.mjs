@@ -1,16 +1,17 @@
 /**
  * `npm test [-- filter... --option...]`: makes the checkout ready, then runs the compiled tests with node:test, all but
- * those that `npm run test:system` runs.
+ * those that `suites.mjs` lists. `--system` or `--disks` runs that suite instead.
  *
- * A filter is a part of a test file's path, such as `wal` or `test/ring/ring.test.ts`, and finds files of both; options
- * go to node as they are (`--test-name-pattern=recovery`).
+ * A filter is a part of a test file's path, such as `wal` or `test/ring/ring.test.ts`, and matches in every suite.
+ * Other options go to node as they are (`--test-name-pattern=recovery`).
  */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { filesBelow, ROOT } from './paths.mjs';
 import { prepare } from './prepare.mjs';
 import { runNode } from './run-command.mjs';
-import { SYSTEM_TESTS } from './system-tests.mjs';
+import { testSeed } from './seed.mjs';
+import { staleEntries, suiteOf, SUITES } from './suites.mjs';
 
 /** Test files are processes. Many wait for a disk or a server: one more than there are cores fills the gaps. */
 const CONCURRENCY = 3;
@@ -18,31 +19,30 @@ const CONCURRENCY = 3;
 const TIMEOUT_MS = 900_000;
 
 /** In the process of each test file. */
-const PRELOADED = ['dist/test/support/published-workers.js', 'dist/test/support/long-samples.js'];
-
-const SYSTEM = '--system';
+const PRELOADED = ['dist/test/support/published-workers.js', 'dist/test/support/property-settings.js'];
 
 const args = process.argv.slice(2);
-const options = args.filter((arg) => arg.startsWith('-') && arg !== SYSTEM);
+const suite = Object.keys(SUITES).find((name) => args.includes(`--${name}`));
+const options = args.filter((arg) => arg.startsWith('-') && arg !== `--${suite}`);
 const filters = args.filter((arg) => !arg.startsWith('-')).map(compiledName);
 
 await prepare();
 
 const files = filesBelow('dist/test').filter((file) => file.endsWith('.test.js'));
-const absent = SYSTEM_TESTS.filter((file) => !files.includes(file));
+const absent = staleEntries(files);
 if (absent.length > 0) {
-  console.error(`millrace: .ci/system-tests.mjs names files that are not there: ${absent.join(', ')}`);
+  console.error(`millrace: .ci/suites.mjs names files that are not there: ${absent.join(', ')}`);
   process.exit(1);
 }
-const meant = args.includes(SYSTEM)
-  ? SYSTEM_TESTS
-  : files.filter((file) => filters.length > 0 || !SYSTEM_TESTS.includes(file));
+const meant = suite === undefined && filters.length > 0 ? files : files.filter((file) => suiteOf(file) === suite);
 const chosen = meant.filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)));
 if (chosen.length === 0) {
-  console.error(`millrace: none of ${files.length} test files has ${filters.join(' or ')} in its path`);
+  console.error(`millrace: none of ${meant.length} test files has ${filters.join(' or ')} in its path`);
   process.exit(1);
 }
 
+const banner = `millrace: test files: ${chosen.length}, MILLRACE_SEED=${await testSeed()}`;
+console.log(banner);
 process.exitCode = await runNode([
   '--enable-source-maps',
   ...PRELOADED.map((file) => `--import=${pathToFileURL(join(ROOT, file))}`),
@@ -53,6 +53,7 @@ process.exitCode = await runNode([
   ...options,
   ...chosen,
 ]);
+console.log(banner);
 
 function compiledName(filter) {
   return filter.replaceAll('\\', '/').replace(/^\.\//, '').replace(/\.ts$/, '.js');

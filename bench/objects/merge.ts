@@ -3,7 +3,7 @@ import { appendFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isInMemory } from '../../src/cli/machine.ts';
 import { MIB } from '../../src/limits/limits.ts';
-import { installCeph, startCeph } from '../../test/support/ceph-server.ts';
+import { whyNoCeph, startCeph } from '../../test/support/ceph-server.ts';
 import { makeDirectory } from '../options.ts';
 import { runChild } from '../processes.ts';
 import { spreadOf } from '../statistics.ts';
@@ -61,7 +61,7 @@ export async function directoryRows(dir: string, bytes: number, rounds: number, 
 
 /** What counts on S3 is memory: parts are held until they have arrived. */
 export async function bucketRows(dir: string, bytes: number): Promise<Row[]> {
-  const obstacle = await installCeph();
+  const obstacle = whyNoCeph();
   if (obstacle !== undefined) {
     process.stderr.write(`npm run bench:objects: merges on S3 are left out: ${obstacle}\n`);
     return [];

@@ -17,7 +17,7 @@ export async function measurePostgres(
   commits: number,
   timeout: number,
 ): Promise<PostgresMeasured | string> {
-  const programs = await findPostgres();
+  const programs = findPostgres();
   if ('missing' in programs) return programs.missing;
   const server = await PostgresServer.start(programs.bin, SETTINGS);
   try {

@@ -352,9 +352,13 @@ function histories(store: () => ObjectStore, { test }: TestFunctions): void {
   test('any history of puts, deletes and reads ends as it would in a map', async () => {
     const property = fc.asyncProperty(fc.array(step, { maxLength: 20, size: 'max' }), async (steps) => {
       const model = new Map<string, Uint8Array>();
-      for (const one of steps) await play(store(), model, one);
-      assert.deepEqual(await keysOf(store()), [...model.keys()].sort());
-      await store().delete([...model.keys()]);
+      try {
+        for (const one of steps) await play(store(), model, one);
+        assert.deepEqual(await keysOf(store()), [...model.keys()].sort());
+      } finally {
+        // Objects left by a failed history would fail every smaller one, and hide the cause.
+        await store().delete([...model.keys()]);
+      }
     });
     await fc.assert(property, { numRuns: 15 });
   });

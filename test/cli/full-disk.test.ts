@@ -1,6 +1,5 @@
 /** A store that has filled the disk it is on, until it does not open any more. */
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { statfsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +9,10 @@ import { ImageDisk } from '../kill/image-disk.ts';
 import { whyNoImageMounts } from '../kill/image-mounts.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { finished, runCli, startCli } from './cli-process.ts';
+import { SeededRandom } from '../../src/base/random.ts';
+import { SEED } from '../support/seed.ts';
 
+const random = new SeededRandom(SEED);
 const skip = whyNoImageMounts('ext4') ?? false;
 const WAL = { slots: 4, slotBytes: 2 ** 20, flushInterval: 60_000 };
 const DISK_MIB = 32;
@@ -27,7 +29,7 @@ async function fill(options: OpenOptions, path: string): Promise<void> {
   try {
     for (;;) {
       const size = freeBytes(path) > 2 ** 21 ? 1_000 : 10;
-      await stream.appendMany(Array.from({ length: 500 }, () => randomBytes(size)));
+      await stream.appendMany(Array.from({ length: 500 }, () => random.bytes(size)));
       await store.flush();
     }
   } catch (error) {
@@ -86,7 +88,7 @@ test('a server whose disk is full says so, and ends with 1', { skip }, async (t)
       ({ status } = await fetch(new URL('/v1/streams/a/records?create=true', url), {
         method: 'POST',
         headers: { 'Content-Type': 'application/octet-stream' },
-        body: randomBytes(2 ** 19),
+        body: random.bytes(2 ** 19),
       }));
     }
     assert.equal(status, 507);

@@ -10,9 +10,10 @@ import { commandFor, replay, runCampaign, workloadOf } from './campaign.ts';
 import { NO_FAULT, runFaultCase } from './disk-errors.ts';
 import { explore, newCounts } from './explore.ts';
 import { runSharedCase } from './shared.ts';
+import { SEED } from '../support/seed.ts';
 
 /** An ordinary run takes a slice of it; `npm run test:faults` goes on for longer. */
-const SLICE = { seed: 20_260_104, seconds: Infinity, workloads: 2 };
+const SLICE = { seed: SEED, seconds: Infinity, workloads: 10 };
 const CALLS_FAILED = 40;
 /** What waits for nothing but the thread itself; files, timers, workers and sockets have other kinds. */
 const IN_THE_LOOP = ['PROMISE', 'Immediate', 'TickObject', 'Microtask'];

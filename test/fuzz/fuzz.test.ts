@@ -4,18 +4,16 @@ import { suite, test } from 'node:test';
 import { applyEdits } from './edits.ts';
 import { everyTarget, Finding, Fuzzer } from './fuzzer.ts';
 import type { Target } from './target.ts';
+import { SEED } from '../support/seed.ts';
 
 const CASES_PER_TARGET = 150;
-/** Of requests that are never whole, each takes its time. */
-const TIME_PER_TARGET = 300;
 
 suite('hostile bytes', () => {
-  test('are decoded or refused, by every decoder', async () => {
+  test('are decoded or refused, by every decoder', async (t) => {
     for (const target of await everyTarget()) {
-      const fuzzer = new Fuzzer(target, 1);
-      const end = performance.now() + TIME_PER_TARGET;
-      while (fuzzer.done < CASES_PER_TARGET && performance.now() < end) await fuzzer.next();
-      await target.close?.();
+      const fuzzer = new Fuzzer(target, SEED);
+      t.after(() => target.close?.());
+      while (fuzzer.done < CASES_PER_TARGET) await fuzzer.next();
     }
   });
 

@@ -35,18 +35,20 @@ export interface RoundOptions {
   /** Name of the workload. */
   readonly workload: string;
   readonly moment: Moment;
+  /** Waits for the moment however slow the machine is, and fails if it never comes. Default false. */
+  readonly byProgress?: boolean;
   readonly weapon: Weapon;
   readonly expectation: Expectation;
   /** The disk that the store is on: then its power is cut, and the process killed after that. */
   readonly disk?: CuttableDisk;
 }
 
-/** How long a process may take until its store is open, in milliseconds: only a hang takes longer. */
+/** How long a process may take to open its store or reach its moment, in milliseconds: only a hang takes longer. */
 const PATIENCE = 120_000;
 
 /** How the process ended. */
 export interface Death {
-  /** At its operation, or by the clock because its moment was a time, or never came. */
+  /** At its operation, or by its parent because its moment was of another kind, or never came. */
   readonly by: 'operation' | 'time';
   /** What it did until then, where that is counted. */
   readonly counts: OperationCounts | undefined;
@@ -94,7 +96,7 @@ function walOptions({ random, workload }: RoundOptions): WalOptions {
 }
 
 function workUntilKilled(options: RoundOptions): Promise<Death> {
-  const { dir, scratch, random, expectation, workload, moment, disk } = options;
+  const { dir, scratch, random, expectation, workload, moment, disk, byProgress = false } = options;
   const publishFrom = expectation.publishFrom();
   const task: Task = { dir, workload, seed: random.uint32(), wal: walOptions(options), publishFrom };
   const { wrapper, environment, counts } = prepareKill(moment, options.weapon, dir, scratch);
@@ -130,14 +132,18 @@ function workUntilKilled(options: RoundOptions): Promise<Death> {
   });
   const reader = new ReportReader();
   const reports: TimedReport[] = [];
+  let outstanding = 'acknowledgements' in moment ? moment.acknowledgements : Infinity;
   const pipe = child.stdio[REPORT_DESCRIPTOR] as Readable;
   pipe.setEncoding('utf8').on('data', (text: string) => {
     for (const report of reader.push(text)) {
-      if (report.type === 'open' && killedAt === undefined) {
+      if (report.type === 'open' && killedAt === undefined && !byProgress) {
         // A rule may name an operation that never comes.
         wait(isTimed(moment) ? moment.milliseconds : 4 * longest);
       }
       reports.push(report);
+      if (isIntention(report)) continue;
+      outstanding -= 1;
+      if (outstanding === 0) wait(0);
     }
   });
   return new Promise((resolve, reject) => {
@@ -149,8 +155,10 @@ function workUntilKilled(options: RoundOptions): Promise<Death> {
       // Of a kill everything counts; of a power cut what was told before it, and whatever was asked for.
       const end = disk === undefined ? Infinity : (killedAt ?? 0);
       for (const report of reports) if (report.at < end || isIntention(report)) expectation.add(report);
+      const hung = byProgress && !died && killedAt !== undefined && outstanding > 0;
+      if (hung) reject(new Error(`the process did not reach its moment within ${PATIENCE} ms`));
       // Between a power cut and the kill the process may have met the dead disk, and ended by itself.
-      if (killedAt !== undefined || died) resolve({ by: died ? 'operation' : 'time', counts: counts?.() });
+      else if (killedAt !== undefined || died) resolve({ by: died ? 'operation' : 'time', counts: counts?.() });
       else reject(new Error(`the process ended by itself with ${code ?? signal ?? 'nothing'}\n${complaint}`));
     });
   });

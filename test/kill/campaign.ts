@@ -9,7 +9,7 @@ import { type Death, killRound } from './campaign-round.ts';
 import { CuttableDisk } from './cuttable-disk.ts';
 import { Expectation } from './expectation.ts';
 import type { FileSystemName } from './image-mounts.ts';
-import { chooseWeapon, isTimed, type Moment, randomMoment, type Weapon, WORK_MAX } from './moment.ts';
+import { chooseWeapon, isTimed, type Moment, progressMoment, randomMoment, type Weapon, WORK_MAX } from './moment.ts';
 import { WORKLOADS, workloadNamed } from './workloads.ts';
 
 /** A store is thrown away after so many at most, so that checking it stays quick. */
@@ -28,6 +28,8 @@ export interface CampaignOptions {
   readonly workloads?: readonly string[];
   /** Before and after one file operation after the other, from this one on. Default: at random moments. */
   readonly every?: number;
+  /** No process is killed by the clock, so the same moments come on a machine of any speed. Default false. */
+  readonly byProgress?: boolean;
   /** Cut the power of a disk with this file system, too. */
   readonly power?: FileSystemName;
   readonly weapon?: Weapon;
@@ -55,7 +57,7 @@ function isWhole(moment: Moment, { by }: Death): boolean {
 }
 
 /** Moments one after the other: before and after each operation, the same for every workload. */
-function* everyMoment(first: number): Generator<Moment> {
+function* everyMoment(first: number): Generator<Moment, never> {
   for (let number = first; ; number += 1) {
     for (const after of [false, true]) yield { rule: { operation: 'any', first: number }, after };
   }
@@ -67,7 +69,7 @@ function* everyMoment(first: number): Generator<Moment> {
  */
 export async function runCampaign(options: CampaignOptions): Promise<CampaignFigures> {
   const { seed, seconds, kills: most = Infinity, power, progress, every } = options;
-  const { weapon = chooseWeapon().weapon, killsPerStore } = options;
+  const { weapon = chooseWeapon().weapon, killsPerStore, byProgress = false } = options;
   await loadChecksum();
   const random = new SeededRandom(seed);
   const workloads = options.workloads ?? shuffled(Object.keys(WORKLOADS), random);
@@ -85,17 +87,18 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignFig
     const expectation = new Expectation(workloadNamed(workload));
     const { records } = figures;
     const longest = every === undefined ? 1 + random.below(KILLS_PER_STORE) : KILLS_PER_STORE;
-    const rounds = workloadNamed(workload).births === true ? KILLS_PER_BIRTH : (killsPerStore ?? longest);
+    const rounds = killsPerStore ?? (workloadNamed(workload).births === true ? KILLS_PER_BIRTH : longest);
     for (let round = 0; round < rounds && !isDone(); round += 1) {
       const next = every === undefined ? undefined : sweeps.get(workload)?.next();
       const moment: Moment =
-        next === undefined || next.done === true
-          ? randomMoment(random, weapon, { work: workloadNamed(workload).work, counts: counts.get(workload) })
-          : next.value;
+        next?.value ??
+        (byProgress
+          ? progressMoment(random, weapon, round, workloadNamed(workload).work)
+          : randomMoment(random, weapon, { work: workloadNamed(workload).work, counts: counts.get(workload) }));
       const what = `${workload}, seed ${seed}, kill ${figures.kills + 1}, ${JSON.stringify(moment)}, ${dir}`;
       const where = disk === undefined ? {} : { disk };
       const shared = { dir, scratch: directory.path, random, workload, moment, weapon, expectation, ...where };
-      const death = await killRound(shared).catch((cause: unknown) => {
+      const death = await killRound({ ...shared, byProgress }).catch((cause: unknown) => {
         throw new Error(what, { cause });
       });
       const operation = 'rule' in moment ? moment.rule.first : figures.operation;

@@ -1,7 +1,6 @@
 /** Fails the device under one store after the other, at any moment of any work. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
@@ -17,14 +16,14 @@ const STOPPED = /^ERR_MILLRACE_(WRITE_FAILED|DISK_FULL)$/;
 const STOPPED_OR_SHUT = /^ERR_MILLRACE_(WRITE_FAILED|DISK_FULL|READ_FAILED)$/;
 /** Far more than it takes until the failing disk is noticed, which ends the work. */
 const PATIENCE = 120_000;
-const DELAY_MAX = 1_000;
+const APPENDS_MAX = 1_000;
 
 export interface DeviceFailure {
   readonly fileSystem: FileSystemName;
   readonly workload: string;
   readonly seed: number;
-  /** Milliseconds from the first acknowledged record until the device fails. */
-  readonly delay: number;
+  /** The device fails after this many acknowledged appends. */
+  readonly appends: number;
 }
 
 /** Without an end: of one workload, or of any. */
@@ -41,18 +40,16 @@ export function* anyFailure(
       fileSystem,
       workload: only ?? any,
       seed: random.uint32(),
-      delay: random.below(1 + random.below(DELAY_MAX)),
+      appends: 1 + random.below(1 + random.below(APPENDS_MAX)),
     };
   }
 }
 
 /** Throws unless the store stops, reads on, and has all that was acknowledged once the disk is repaired: so many. */
-export async function failDevice({ fileSystem, workload, seed, delay }: DeviceFailure): Promise<number> {
+export async function failDevice({ fileSystem, workload, seed, appends }: DeviceFailure): Promise<number> {
   await loadChecksum();
   const directory = temporaryDirectory();
   const disk = new FailingDisk(directory.path, fileSystem);
-  const controller = new AbortController();
-  const { signal } = controller;
   let failing: Promise<void> | undefined;
   try {
     const dir = join(disk.path, 'store');
@@ -68,8 +65,8 @@ export async function failDevice({ fileSystem, workload, seed, delay }: DeviceFa
       scratch: directory.path,
       expectation,
       shutsDown: fileSystem === 'xfs',
-      acknowledged: () => {
-        failing = sleep(delay, undefined, { signal }).then(() => disk.fail());
+      acknowledged: (count) => {
+        if (count === appends) failing = disk.fail();
       },
     });
     await failing;
@@ -80,7 +77,6 @@ export async function failDevice({ fileSystem, workload, seed, delay }: DeviceFa
     await checkStore(workload, dir, expectation);
     return expectation.records;
   } finally {
-    controller.abort();
     await failing?.catch(() => undefined);
     disk.remove();
     directory.remove();

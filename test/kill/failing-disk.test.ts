@@ -3,10 +3,11 @@ import { test } from 'node:test';
 import { failDevice } from './device-campaign.ts';
 import { whyNoFailingDisk } from './failing-disk.ts';
 import type { FileSystemName } from './image-mounts.ts';
+import { SEED } from '../support/seed.ts';
 
 for (const fileSystem of ['ext4', 'xfs'] satisfies FileSystemName[]) {
   const skip = whyNoFailingDisk(fileSystem) ?? false;
   test(`a ${fileSystem} whose device fails stops the store, and loses nothing`, { skip }, async () => {
-    await failDevice({ fileSystem, workload: 'merges', seed: 1, delay: 300 });
+    await failDevice({ fileSystem, workload: 'merges', seed: SEED, appends: 200 });
   });
 }

@@ -3,7 +3,7 @@
  * nothing is tried again, reads go on, errors have codes, and opening again has everything that was acknowledged.
  */
 import assert from 'node:assert/strict';
-import { rmSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Random, SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
@@ -12,7 +12,7 @@ import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { checkStore } from './campaign-round.ts';
 import { Expectation } from './expectation.ts';
 import { survive } from './survival.ts';
-import type { Survival } from './survivor.ts';
+import type { Survival, Trial } from './survivor.ts';
 import { workloadNamed } from './workloads.ts';
 
 type FaultKind = Pick<FaultRule, 'operation' | 'action'>;
@@ -32,9 +32,11 @@ export const FAULT_KINDS: readonly FaultKind[] = [
 ];
 
 /** Workloads that between them make every kind of file. */
-const FAULT_WORKLOADS = ['everything', 'no WAL', 'endless', 'keys', 'lanes', 'deletions'] as const;
+export const FAULT_WORKLOADS = ['everything', 'no WAL', 'endless', 'keys', 'lanes', 'deletions'] as const;
 const ROUNDS_PER_STORE = 8;
 const WORK = 250;
+/** How long a process may take to reach its fault, in milliseconds: only a hang takes longer. */
+const PATIENCE = 120_000;
 /** More operations than a process does. */
 const NEVER = 2 ** 30;
 
@@ -95,6 +97,33 @@ export async function runFaultCampaign(options: FaultCampaignOptions): Promise<F
   return figures;
 }
 
+/** One process that works until the rule has failed an operation, however slow the machine is. */
+export async function failOperation(workload: string, rule: FaultRule, seed: number): Promise<Outcome> {
+  await loadChecksum();
+  const directory = temporaryDirectory();
+  const scratch = directory.path;
+  const dir = join(scratch, 'store');
+  const expectation = new Expectation(workloadNamed(workload));
+  const until = join(scratch, 'failed');
+  const faults = new Faults(dir, scratch);
+  const watch = setInterval(() => {
+    // The last line of the log may be incomplete.
+    if (faults.calls().some(({ outcome }) => !'ok'.startsWith(outcome))) writeFileSync(until, '');
+  }, 50);
+  try {
+    const outcome = await faultRound({ dir, scratch, workload, seed, expectation }, rule, {
+      milliseconds: PATIENCE,
+      until,
+    });
+    directory.remove();
+    return outcome;
+  } catch (cause) {
+    throw new Error(`${workload}, ${JSON.stringify(rule)}, ${dir}`, { cause });
+  } finally {
+    clearInterval(watch);
+  }
+}
+
 /** Every kind at the first operation, then at the second: once each, or from then on. */
 function* everyFault(from: number): Generator<FaultRule, never> {
   for (let first = from; ; first += 1) {
@@ -107,7 +136,7 @@ function* everyFault(from: number): Generator<FaultRule, never> {
 }
 
 /** `once`: not from then on. */
-function ruleOf(kind: FaultKind, first: number, once: boolean): FaultRule {
+export function ruleOf(kind: FaultKind, first: number, once: boolean): FaultRule {
   return { ...kind, path: '/', first, last: once ? first : 2 ** 31 };
 }
 
@@ -134,11 +163,15 @@ interface Outcome {
   readonly counts: OperationCounts;
 }
 
-async function faultRound(place: Place, rule: FaultRule): Promise<Outcome> {
+async function faultRound(
+  place: Place,
+  rule: FaultRule,
+  end: Pick<Trial, 'milliseconds' | 'until'> = { milliseconds: WORK },
+): Promise<Outcome> {
   const { dir, scratch, workload, seed, expectation } = place;
   const faults = new Faults(dir, scratch);
   faults.arm(rule);
-  const trial = { dir, workload, seed, wal: { slots: 3, slotBytes: 64 * 1024, flushInterval: 20 }, milliseconds: WORK };
+  const trial = { dir, workload, seed, wal: { slots: 3, slotBytes: 64 * 1024, flushInterval: 20 }, ...end };
   const survival = await survive({ trial, scratch, expectation, environment: faults.environment });
   const calls = faults.calls();
   const failed = calls.findIndex(({ outcome }) => outcome !== 'ok');

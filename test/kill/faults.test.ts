@@ -3,10 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SeededRandom } from '../../src/base/random.ts';
 import { whyNoShim } from '../support/fault-shim.ts';
-import { anyFault, checkStopped, FAULT_KINDS, runFaultCampaign } from './fault-campaign.ts';
-
-/** The births of stores have `test/store/fail-stop.test.ts`, which fails each of their steps. */
-const SECONDS = 5;
+import { anyFault, checkStopped, failOperation, FAULT_KINDS, FAULT_WORKLOADS, ruleOf } from './fault-campaign.ts';
+import { SEED } from '../support/seed.ts';
 
 test('late operations fail as often as early ones, of every kind that there is', () => {
   const random = new SeededRandom(1);
@@ -39,8 +37,13 @@ test('a store whose log fails has to refuse appends, whoever is the first to hea
 const skip = whyNoShim() ?? false;
 
 test('a process whose disk fails stops, keeps reading, and leaves all that it was told', { skip }, async () => {
-  const options = { seed: 20_260_103, seconds: SECONDS, faults: FAULT_KINDS.length };
-  const { faults, records } = await runFaultCampaign(options);
-  assert.ok(faults > 0, 'an operation has failed');
-  assert.ok(records > 0);
+  const random = new SeededRandom(SEED);
+  for (const [index, kind] of FAULT_KINDS.entries()) {
+    // After the store's creation, each step of which `test/store/fail-stop.test.ts` fails.
+    const first = { write: 40, sync: 30, open: 30 }[kind.operation as string] ?? 8;
+    const rule = ruleOf(kind, first + random.below(first), random.below(2) === 0);
+    const workload = FAULT_WORKLOADS[index % FAULT_WORKLOADS.length]!;
+    const { failed } = await failOperation(workload, rule, random.uint32());
+    assert.ok(failed !== undefined, `${workload} never reached ${JSON.stringify(rule)}`);
+  }
 });

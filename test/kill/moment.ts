@@ -17,7 +17,12 @@ export interface TimedMoment {
   readonly milliseconds: number;
 }
 
-export type Moment = OperationMoment | TimedMoment;
+export interface ProgressMoment {
+  /** Killed once it has reported this many durable changes. */
+  readonly acknowledgements: number;
+}
+
+export type Moment = OperationMoment | TimedMoment | ProgressMoment;
 
 export function isTimed(moment: Moment): moment is TimedMoment {
   return 'milliseconds' in moment;
@@ -27,6 +32,7 @@ export function isTimed(moment: Moment): moment is TimedMoment {
 export const WORK_MAX = 250;
 /** File operations that a process may get through in that time, where they are not counted. */
 const OPERATIONS_MAX = 400;
+const ACKNOWLEDGEMENTS_MAX = 200;
 
 export type Weapon = 'shim' | 'strace' | 'clock';
 
@@ -69,6 +75,14 @@ export function randomMoment(
   return { rule: { operation, first }, after: random.below(2) === 0 };
 }
 
+/** A moment that the seed alone decides: in turn after a number of acknowledgements, and at a file operation. */
+export function progressMoment(random: Random, weapon: Weapon, round: number, work: number = WORK_MAX): Moment {
+  // Workloads with merges or producer threads need longer to get going.
+  const upTo = (most: number): number => 1 + random.below(Math.ceil((most * work) / WORK_MAX));
+  if (weapon !== 'shim' || round % 2 === 0) return { acknowledgements: upTo(ACKNOWLEDGEMENTS_MAX) };
+  return { rule: { operation: 'any', first: upTo(OPERATIONS_MAX) }, after: random.below(2) === 0 };
+}
+
 /** A guess: processes that are killed before they have done so many are killed by the clock. */
 function operationsIn(milliseconds: number): OperationCounts {
   const often = Math.ceil((OPERATIONS_MAX * milliseconds) / WORK_MAX);
@@ -86,7 +100,7 @@ export interface Preparation {
 
 export function prepareKill(moment: Moment, weapon: Weapon, dir: string, scratch: string): Preparation {
   if (weapon === 'shim') return prepareShim(moment, dir, scratch);
-  if (isTimed(moment) || weapon === 'clock') return { wrapper: [], environment: {} };
+  if (!('rule' in moment) || weapon === 'clock') return { wrapper: [], environment: {} };
   const injection = `${CALLS[moment.rule.operation]}:signal=KILL:when=${moment.rule.first}`;
   return { wrapper: ['strace', '-f', '-qq', '-o', '/dev/null', '-e', `inject=${injection}`], environment: {} };
 }
@@ -94,7 +108,7 @@ export function prepareKill(moment: Moment, weapon: Weapon, dir: string, scratch
 /** Also where the clock kills: what a process does until then is counted. */
 function prepareShim(moment: Moment, dir: string, scratch: string): Preparation {
   const faults = new Faults(dir, scratch);
-  if (isTimed(moment)) faults.arm();
+  if (!('rule' in moment)) faults.arm();
   else faults.arm({ ...moment.rule, path: '/', action: moment.after ? 'kill-after' : 'kill' });
   return { wrapper: [], environment: faults.environment, counts: () => faults.counts() };
 }

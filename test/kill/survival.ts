@@ -20,8 +20,8 @@ export interface SurvivalOptions {
   readonly environment?: Readonly<Record<string, string>>;
   /** Called when its store is open. */
   readonly opened?: () => void;
-  /** Called when its first record was acknowledged. */
-  readonly acknowledged?: () => void;
+  /** Called after each acknowledged append, with their number so far. */
+  readonly acknowledged?: (count: number) => void;
   readonly sampled?: (sample: Sample) => void;
   /** Kills the process when it fires. */
   readonly kill?: AbortSignal;
@@ -73,7 +73,7 @@ function run(
   const end = (): boolean => child.kill('SIGKILL');
   kill?.addEventListener('abort', end);
   let survival: Survival | undefined;
-  let hasRecords = false;
+  let appends = 0;
   const reader = new ReportReader();
   (child.stdio[REPORT_DESCRIPTOR] as Readable).setEncoding('utf8').on('data', (text: string) => {
     for (const report of reader.push(text)) {
@@ -81,9 +81,9 @@ function run(
       if (report.type === 'sample') sampled?.(report);
       if (report.type === 'survived') survival = report;
       else expectation.add(report);
-      if ((report.type === 'appended' || report.type === 'published') && !hasRecords) {
-        hasRecords = true;
-        acknowledged?.();
+      if (report.type === 'appended' || report.type === 'published') {
+        appends += 1;
+        acknowledged?.(appends);
       }
     }
   });

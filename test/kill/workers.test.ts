@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { blockThread, deathsAt, loseWorker } from './worker-campaign.ts';
+import { SEED } from '../support/seed.ts';
 
 const skip = process.platform === 'linux' ? false : 'open descriptors are counted in /proc';
 
@@ -16,10 +17,10 @@ const DEATHS = deathsAt(2).filter(
 for (const death of DEATHS) {
   const { worker, job = 'its loop', end } = death;
   test(`a ${worker} worker that ends by ${end} in ${job} takes nothing with it`, { skip }, async () => {
-    assert.ok(await loseWorker(death, 1), 'it has come to its end');
+    assert.ok(await loseWorker(death, SEED), 'it has come to its end');
   });
 }
 
 test('a thread that is blocked for longer than leases last loses nothing', { skip }, async () => {
-  await blockThread(1_000, 1);
+  await blockThread(1_000, SEED);
 });

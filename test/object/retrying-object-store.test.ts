@@ -40,7 +40,9 @@ objectStoreContract('faulty without faults', async () => {
 let seed = 100;
 objectStoreContract('retrying over a store that fails before and after the effect', async () => {
   const rates = { unavailable: 0.1, lost: 0.1, timeoutAfterSuccess: 0.2, unconfirmed: 0.2 };
-  const store = retrying(faulty(rates, (seed += 1)).store);
+  // After a lost reply a commit needs five requests in a row to succeed, which one attempt in nine achieves.
+  const options = { policy: { ...POLICY, attempts: 1_000 }, environment: environmentOf() };
+  const store = new RetryingObjectStore(faulty(rates, (seed += 1)).store, options);
   return { store, dispose: () => store.close() };
 });
 

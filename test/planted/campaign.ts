@@ -1,7 +1,7 @@
 /** `npm run test:planted`: plants known bugs, and fails when the tests miss one. */
 import { writeFileSync } from 'node:fs';
 import { commandLine, numberOf } from '../support/command-line.ts';
-import { isPostgresThere } from '../support/postgres-server.ts';
+import { findPostgres } from '../support/postgres-server.ts';
 import type { PlantedBug } from './bug.ts';
 import { PLANTED_BUGS, tableOf, turnOf } from './catalogue.ts';
 import { huntAll, runGreen, type Verdict } from './schedule.ts';
@@ -65,7 +65,7 @@ async function hunt(bugs: readonly PlantedBug[]): Promise<number> {
 
 /** Says of the others why they are left out. */
 function possible(bugs: readonly PlantedBug[]): PlantedBug[] {
-  const missing = isPostgresThere() ? undefined : 'its tests need PostgreSQL, which is not installed here';
+  const missing = 'bin' in findPostgres() ? undefined : 'its tests need PostgreSQL, which is not installed here';
   const [left, kept] = [bugs.filter(({ needs }) => needs !== undefined && missing !== undefined), new Set(bugs)];
   for (const bug of left) {
     kept.delete(bug);

@@ -39,7 +39,7 @@ export async function runSuite(tree: ScratchTree, suite: Suite, patience: number
 function argumentsOf({ root }: ScratchTree, { file, only }: Suite): string[] {
   const pattern = only.replace(/[^\w ]/g, '\\$&');
   const tests = join(root, 'dist/test');
-  const preloaded = `--import=${pathToFileURL(join(tests, 'support/long-samples.js')).href}`;
+  const preloaded = `--import=${pathToFileURL(join(tests, 'support/property-settings.js')).href}`;
   return [preloaded, '--test-reporter=tap', `--test-name-pattern=${pattern}`, join(tests, `${file}.test.js`)];
 }
 

@@ -4,18 +4,16 @@ import { once } from 'node:events';
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { suite, test } from 'node:test';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { until } from '../support/child-processes.ts';
 import { numbered } from '../support/test-store.ts';
 import { responseOf, served, type ServedStore } from './server-fixture.ts';
+import { collectGarbage } from '../support/garbage.ts';
 
 const FOLLOW = '/v1/streams/orders/follow';
 
 /** What is reachable, in bytes. */
 function memoryInUse(): number {
-  setFlagsFromString('--expose-gc');
-  (runInNewContext('gc') as () => void)();
+  collectGarbage();
   const { heapUsed, external } = process.memoryUsage();
   return heapUsed + external;
 }

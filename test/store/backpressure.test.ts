@@ -184,20 +184,23 @@ test('reading a long stream takes memory for a few batches, not for the stream',
   const stream = await store.stream('a', { compression: 'none' });
   const megabyte = Array.from({ length: 16 }, () => Buffer.alloc(64 * 1024 - 100, 'm'));
   for (let index = 0; index < 96; index += 1) await stream.appendMany(megabyte);
+  await store.flush();
   collectGarbage();
   const before = process.memoryUsage();
-  let most = 0;
+  let most = -Infinity;
+  let nextSample = 64;
   let records = 0;
   for await (const batch of stream.readBatches()) {
     records += batch.length;
     // A collection for each batch would take most of the time: one for each 4 MiB.
-    if (records % 64 !== 0) continue;
+    if (records < nextSample) continue;
+    nextSample += 64;
     collectGarbage();
     const { arrayBuffers } = process.memoryUsage();
     most = Math.max(most, arrayBuffers - before.arrayBuffers);
     await new Promise(setImmediate);
   }
   assert.equal(records, 96 * 16);
-  assert.ok(most > 0);
+  assert.ok(Number.isFinite(most), 'memory was sampled');
   assert.ok(most < 16 * 1024 * 1024, `${most} bytes of buffers for 96 MiB of records`);
 });

@@ -161,3 +161,12 @@ test('any history of a store reads as plain lists would, before and after kills'
   });
   await fc.assert(property, { numRuns: 15, endOnFailure: true });
 });
+
+test('truncating the small records of a run never counts fewer user bytes than its large ones hold', async (t) => {
+  const run = await Run.start(t);
+  await run.take({ does: 'append', name: 'a', count: 4, bytes: 2_000, many: true });
+  await run.take({ does: 'append', name: 'a', count: 4, bytes: 50, many: true });
+  await run.take({ does: 'flush' });
+  await run.take({ does: 'truncate', name: 'a', share: 0.5 });
+  await run.finish();
+});

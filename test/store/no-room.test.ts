@@ -1,12 +1,13 @@
 /** A disk that is full, at birth and later, and directories that may not be written. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
 import { chmodSync, chownSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { StoreProcess } from '../support/store-process.ts';
 import { listing, numbered, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
+import { SeededRandom } from '../../src/base/random.ts';
+import { SEED } from '../support/seed.ts';
 
 const SMALL_DISK = 'mount -t tmpfs -o size=8m none "$0" && exec "$@"';
 const CHILD = join(import.meta.dirname, '..', 'support', 'store-child.js');
@@ -32,6 +33,8 @@ async function onSmallDisk(t: TestContext): Promise<{ child: StoreProcess; dir: 
   return { child, disk, dir: join(disk, 'store') };
 }
 
+const random = new SeededRandom(SEED);
+const noise = () => Buffer.from(random.bytes(18)).toString('hex');
 const smallDisk = { skip: whyNoSmallDisk() };
 const FULL = { code: 'ERR_MILLRACE_DISK_FULL', message: /make room/ };
 
@@ -87,11 +90,11 @@ test(
     const { child, dir, disk } = await onSmallDisk(t);
     const options = { dir, wal: SMALL_WAL, compaction: { deleteGrace: 0 } };
     await child.call('open', options);
-    const old = Array.from({ length: 200 }, (_, index) => `${index} `.padEnd(5_000, randomUUID()));
+    const old = Array.from({ length: 200 }, (_, index) => `${index} `.padEnd(5_000, noise()));
     await child.call('appendMany', 'a', old);
     await child.call('flush');
     await child.call('fill', join(disk, 'ballast'), 2 ** 24);
-    const large = Array.from({ length: 60 }, () => randomUUID().repeat(140));
+    const large = Array.from({ length: 60 }, () => noise().repeat(140));
     const outcomes = await child.call('append', 'a', large);
     assert.deepEqual(outcomes.at(-1), { code: 'ERR_MILLRACE_DISK_FULL' });
     const acknowledged = outcomes.filter((outcome) => 'offset' in outcome).length;

@@ -1,10 +1,10 @@
 /** Compaction that is paused for all processes. */
 import assert from 'node:assert/strict';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { suite, test } from 'node:test';
 import type { Store } from '../../src/index.ts';
 import { until } from '../support/child-processes.ts';
 import { StoreFolder } from '../support/test-store.ts';
+import { EmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 
 const AT_ONCE = {
   minFirstGenerationAge: 0,
@@ -23,12 +23,15 @@ async function segments(store: Store, count: number): Promise<void> {
 suite('compaction', () => {
   test('paused from a reader stops in the process that writes, and goes on when resumed', async (t) => {
     const folder = new StoreFolder(t);
+    const checks = t.mock.method(EmbeddedCoordinator.prototype, 'compactionPaused').mock;
     const writer = await folder.open({ compaction: AT_ONCE });
     const reader = await folder.open({ readOnly: true });
     await reader.setCompactionPaused(true);
     await until('the pause', async () => writer.stats().compaction?.paused === true);
     await segments(writer, 3);
-    await sleep(50);
+    // Each round of compaction starts with this check, so a whole round lies between two.
+    checks.resetCalls();
+    await until('a round of compaction', async () => checks.callCount() >= 2);
     assert.equal((await writer.objects()).length, 3);
     assert.equal(await writer.compactionPaused(), true);
     await reader.setCompactionPaused(false);

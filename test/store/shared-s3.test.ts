@@ -4,7 +4,7 @@ import { open, type Store } from '../../src/index.ts';
 import { postgres as describePostgres } from '../../src/postgres.ts';
 import { s3 } from '../../src/s3/index.ts';
 import { finished, runCli, startCli } from '../cli/cli-process.ts';
-import { installCeph, type S3Server, startCeph } from '../support/ceph-server.ts';
+import { whyNoCeph, type S3Server, startCeph } from '../support/ceph-server.ts';
 import { FaultProxy } from '../support/fault-proxy.ts';
 import { newSchema } from '../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
@@ -50,8 +50,8 @@ async function checkWhole(store: Store, records: number): Promise<void> {
   assert.deepEqual([orphans, young, foreign], [0, 0, []], 'every object in the bucket is known');
 }
 
-const postgres = await findPostgres();
-const obstacle = 'missing' in postgres ? postgres.missing : await installCeph();
+const postgres = findPostgres();
+const obstacle = 'missing' in postgres ? postgres.missing : whyNoCeph();
 
 if ('missing' in postgres || obstacle !== undefined) {
   console.log(`the test of a store over S3 and PostgreSQL is skipped: ${obstacle}`);

@@ -12,8 +12,9 @@ import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { checkStream, WriterProcess } from '../support/shared-world.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { coded, collect } from '../support/test-store.ts';
+import { until } from '../support/child-processes.ts';
 
-const postgres = await findPostgres();
+const postgres = findPostgres();
 
 /** One shared store: where it is, and everything that was opened of it. */
 class SharedStore {
@@ -214,7 +215,8 @@ if ('missing' in postgres) {
       const appends: Promise<unknown>[] = [];
       let next = 0;
       const append = setInterval(() => appends.push(publisher.append(next, `p:${next++}`)), 2);
-      await new Promise((resolve) => setTimeout(resolve, 100));
+      t.after(() => clearInterval(append));
+      await until('the first commits', async () => (await stream.info()).records >= 20);
       await server.halt('immediate');
       await server.restart();
       clearInterval(append);

@@ -88,7 +88,13 @@ for (const [what, read] of [
     const append = stream.append('one more').then(() => {
       acknowledged = true;
     });
-    while (!acknowledged) await read(stream);
+    let readsInTurn = 0;
+    while (!acknowledged) {
+      if (readsInTurn === 0) setImmediate(() => (readsInTurn = 0));
+      readsInTurn += 1;
+      assert.ok(readsInTurn < 100_000, 'reads starve the event loop');
+      await read(stream);
+    }
     await append;
   });
 }

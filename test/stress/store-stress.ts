@@ -14,6 +14,8 @@ export interface StressOptions {
   readonly dir: string;
   readonly seed: number;
   readonly seconds: number;
+  /** Continues until this many records are acknowledged. Default 1. */
+  readonly records?: number;
 }
 
 export interface StressFigures {
@@ -48,10 +50,10 @@ interface Lane {
 }
 
 /** Goes on beyond its time until something was appended, flushed and read. Rejects with what is wrong. */
-export async function runStress({ dir, seed, seconds }: StressOptions): Promise<StressFigures> {
+export async function runStress({ dir, seed, seconds, records = 1 }: StressOptions): Promise<StressFigures> {
   await loadChecksum();
   const store = await open({ dir, wal: WAL, compaction: COMPACTION });
-  const stress = new Stress(store, seed, performance.now() + 1_000 * seconds);
+  const stress = new Stress(store, seed, performance.now() + 1_000 * seconds, records);
   try {
     return await stress.run(dir);
   } finally {
@@ -63,15 +65,17 @@ class Stress {
   readonly #store: Store;
   readonly #seed: number;
   readonly #end: number;
+  readonly #records: number;
   readonly #lanes: Lane[] = [];
   #failed = false;
   #appended = 0;
   #read = 0;
 
-  constructor(store: Store, seed: number, end: number) {
+  constructor(store: Store, seed: number, end: number, records: number) {
     this.#store = store;
     this.#seed = seed;
     this.#end = end;
+    this.#records = records;
   }
 
   async run(dir: string): Promise<StressFigures> {
@@ -109,7 +113,7 @@ class Stress {
 
   get #over(): boolean {
     if (this.#failed) return true;
-    if (performance.now() < this.#end || this.#appended === 0 || this.#read === 0) return false;
+    if (performance.now() < this.#end || this.#appended < this.#records || this.#read === 0) return false;
     return (this.#store.stats().flush?.segments ?? 0) > 0;
   }
 

@@ -1,6 +1,6 @@
 /**
  * A real S3 server for tests: Ceph's gateway over one monitor and one storage daemon that keeps its objects in
- * memory, all on the loopback interface. Installed from Debian's packages when missing; started in about two seconds.
+ * memory, all on the loopback interface. Starts in about two seconds.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -10,25 +10,12 @@ import type { S3Credentials } from '../../src/object/s3/options.ts';
 import { freePorts, hasProgram, run, ServerProcess, until } from './child-processes.ts';
 import { temporaryDirectory, type TemporaryDirectory } from './temporary-directory.ts';
 
-const PACKAGES = ['ceph-mon', 'ceph-osd', 'radosgw', 'ceph-common'];
 const PROGRAMS = ['ceph-mon', 'ceph-osd', 'radosgw', 'radosgw-admin', 'ceph', 'monmaptool', 'ceph-authtool'];
-const INSTALL_TIMEOUT = 240_000;
 
-/** Installs what is missing. Returns why there can be no server on this machine, or `undefined` when there can. */
-export async function installCeph(): Promise<string | undefined> {
-  const isComplete = (): boolean => PROGRAMS.every(hasProgram);
-  if (isComplete()) return undefined;
-  if (!hasProgram('apt-get')) return 'no radosgw, and no apt-get to install it';
-  if (process.getuid?.() !== 0) return 'no radosgw, and only root may install it';
-  try {
-    await run('apt-get', ['update'], INSTALL_TIMEOUT);
-    // Another test run on the same machine may be installing just now.
-    const patience = ['-o', 'DPkg::Lock::Timeout=120'];
-    await run('apt-get', [...patience, 'install', '-y', '--no-install-recommends', ...PACKAGES], INSTALL_TIMEOUT);
-  } catch (error) {
-    return `no radosgw, and apt-get could not install it: ${error instanceof Error ? error.message : String(error)}`;
-  }
-  return isComplete() ? undefined : 'the packages of radosgw lack a program';
+/** Why there can be no server on this machine, or `undefined` when there can. */
+export function whyNoCeph(): string | undefined {
+  const missing = PROGRAMS.find((program) => !hasProgram(program));
+  return missing === undefined ? undefined : `${missing} is not installed: run .ci/install-services`;
 }
 
 export interface S3Server {

@@ -14,8 +14,7 @@ export function hasProgram(name: string): boolean {
 
 /** Runs a program to its end and returns what it printed; rejects with its error output when it fails. */
 export async function run(program: string, args: readonly string[], timeout = 60_000): Promise<string> {
-  const environment = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
-  const { stdout } = await execFilePromise(program, args, { timeout, env: environment, maxBuffer: 64 * 1024 * 1024 });
+  const { stdout } = await execFilePromise(program, args, { timeout, maxBuffer: 64 * 1024 * 1024 });
   return stdout;
 }
 

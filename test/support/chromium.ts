@@ -1,10 +1,7 @@
-/** A real browser for tests: Debian's Chromium, found on the machine or installed from Debian's packages. */
-import { existsSync } from 'node:fs';
+/** A real browser for tests: the Chromium on PATH. */
 import { type Browser, chromium } from 'playwright-core';
 import { hasProgram, run } from './child-processes.ts';
 
-const PROGRAM = '/usr/bin/chromium';
-const INSTALL_TIMEOUT = 240_000;
 /** Nothing but what the test asks for leaves the machine. */
 const ARGUMENTS: readonly string[] = [
   '--headless',
@@ -19,19 +16,10 @@ const ARGUMENTS: readonly string[] = [
 
 /** A running browser, or why there can be none on this machine. */
 export async function startChromium(): Promise<{ browser: Browser } | { missing: string }> {
-  if (!existsSync(PROGRAM)) {
-    if (!hasProgram('apt-get')) return { missing: 'no Chromium, and no apt-get to install it' };
-    if (process.getuid?.() !== 0) return { missing: 'no Chromium, and only root may install it' };
-    try {
-      await run('apt-get', ['update'], INSTALL_TIMEOUT);
-      const patience = ['-o', 'DPkg::Lock::Timeout=120'];
-      await run('apt-get', [...patience, 'install', '-y', '--no-install-recommends', 'chromium'], INSTALL_TIMEOUT);
-    } catch (error) {
-      return { missing: `no Chromium, and apt-get could not install it: ${String(error)}` };
-    }
-  }
+  if (!hasProgram('chromium')) return { missing: 'Chromium is not installed: run .ci/install-services' };
+  const executablePath = (await run('sh', ['-c', 'command -v chromium'])).trim();
   try {
-    return { browser: await chromium.launch({ executablePath: PROGRAM, args: [...ARGUMENTS] }) };
+    return { browser: await chromium.launch({ executablePath, args: [...ARGUMENTS] }) };
   } catch (error) {
     return { missing: `Chromium does not start here: ${String(error)}` };
   }

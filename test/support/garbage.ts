@@ -10,4 +10,6 @@ export function collectGarbage(): void {
     collect = runInNewContext('gc') as () => void;
   }
   collect();
+  // Another thread frees the buffers that a collection found dead; the next collection waits for it.
+  collect();
 }

@@ -1,6 +1,6 @@
 /**
  * A real PostgreSQL for tests, on the loopback interface, with a data directory of its own. Its programs are found on
- * the machine, in PATH too, or installed from Debian's packages.
+ * the machine, in PATH too.
  */
 import { randomUUID } from 'node:crypto';
 import { chownSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,6 @@ import { freePorts, hasProgram, run, ServerProcess, until } from './child-proces
 import { temporaryDirectory, type TemporaryDirectory } from './temporary-directory.ts';
 
 const DEBIAN_VERSIONS = '/usr/lib/postgresql';
-const INSTALL_TIMEOUT = 240_000;
 const START_ATTEMPTS = 3;
 const ROLE = 'postgres';
 const DATABASE = 'postgres';
@@ -20,26 +19,9 @@ const DATABASE = 'postgres';
 const IS_ROOT = process.getuid?.() === 0;
 
 /** The directory of the programs, or why there can be none on this machine. */
-export async function findPostgres(): Promise<{ bin: string } | { missing: string }> {
-  const found = findPrograms();
-  if (found !== undefined) return { bin: found };
-  if (!hasProgram('apt-get')) return { missing: 'initdb of PostgreSQL is not in PATH, and there is no apt-get' };
-  if (!IS_ROOT) return { missing: 'initdb of PostgreSQL is not in PATH, and only root may install it' };
-  try {
-    await run('apt-get', ['update'], INSTALL_TIMEOUT);
-    // Another test run on the same machine may be installing just now.
-    const patience = ['-o', 'DPkg::Lock::Timeout=120'];
-    await run('apt-get', [...patience, 'install', '-y', '--no-install-recommends', 'postgresql'], INSTALL_TIMEOUT);
-  } catch (error) {
-    return { missing: `no PostgreSQL, and apt-get could not install it: ${String(error)}` };
-  }
-  const installed = findPrograms();
-  return installed === undefined ? { missing: 'the package of PostgreSQL lacks its programs' } : { bin: installed };
-}
-
-/** Without installing anything. */
-export function isPostgresThere(): boolean {
-  return findPrograms() !== undefined;
+export function findPostgres(): { bin: string } | { missing: string } {
+  const bin = findPrograms();
+  return bin === undefined ? { missing: 'PostgreSQL is not installed: run .ci/install-services' } : { bin };
 }
 
 /** Debian keeps them out of PATH, one directory a version. */

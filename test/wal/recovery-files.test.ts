@@ -267,13 +267,17 @@ describe('the birth of slot files', () => {
     await createSlotFiles(laneOn(new SimulatedDisk({ directories: [DIRECTORY], direct: false })), SMALL_RING);
     const refusing = new RecordingFileSystem(disk);
     let direct = false;
+    let refused = 0;
     refusing.on('open', ({ mode }) => {
       direct = mode?.direct === true;
     });
     refusing.on('write', () => {
-      if (direct) throw systemError('EINVAL');
+      if (!direct) return;
+      refused += 1;
+      throw systemError('EINVAL');
     });
     await createSlotFiles(laneOn(refusing), SMALL_RING);
+    assert.ok(refused > 0, 'a direct write was refused');
     await recover(disk);
   });
 

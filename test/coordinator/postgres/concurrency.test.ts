@@ -27,7 +27,7 @@ const EXPECTED_REFUSALS = [
   'ERR_MILLRACE_OFFSET_OUT_OF_RANGE',
 ] as const;
 
-const postgres = await findPostgres();
+const postgres = findPostgres();
 const skip = 'missing' in postgres ? postgres.missing : false;
 
 describe('PostgreSQL coordinator with several writers', { skip }, () => {

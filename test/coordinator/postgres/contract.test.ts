@@ -23,7 +23,7 @@ const firstRuns: fc.UniversalPlugin = () => {
 };
 fc.installGlobalPlugin(firstRuns);
 
-const postgres = await findPostgres();
+const postgres = findPostgres();
 
 if ('missing' in postgres) {
   test('the contract against PostgreSQL', { skip: postgres.missing });

@@ -15,7 +15,7 @@ const HISTORIES = 10;
 /** Moves between two comparisons of everything. */
 const COMPARE_EVERY = 12;
 
-const postgres = await findPostgres();
+const postgres = findPostgres();
 const skip = 'missing' in postgres ? postgres.missing : false;
 
 describe('PostgreSQL and the embedded coordinator', { skip }, () => {

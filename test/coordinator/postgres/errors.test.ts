@@ -76,7 +76,7 @@ describe('options of the PostgreSQL coordinator', () => {
   }
 });
 
-const found = await findPostgres();
+const found = findPostgres();
 const skip = 'missing' in found ? found.missing : false;
 
 describe('what an error of the driver means', () => {

@@ -16,8 +16,9 @@ import {
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
 import { PostgresProxy, type ProxyFate } from '../../support/postgres-proxy.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
+import { until } from '../../support/child-processes.ts';
 
-const postgres = await findPostgres();
+const postgres = findPostgres();
 const skip = 'missing' in postgres ? postgres.missing : false;
 
 describe('PostgreSQL coordinator under faults', { skip }, () => {
@@ -169,14 +170,19 @@ describe('PostgreSQL coordinator under faults', { skip }, () => {
         }
       }
     };
-    const writers = streamIds.map(write);
-    for (let crash = 0; crash < 3; crash += 1) {
-      await new Promise((resolve) => setTimeout(resolve, 150));
-      await server.halt('immediate');
-      await server.restart();
-    }
-    isOver = true;
-    await Promise.all(writers);
+    const crashes = async () => {
+      for (let crash = 0; crash < 3; crash += 1) {
+        const before = new Map(committed);
+        await until('commits to every stream', async () =>
+          streamIds.every((id) => committed.get(id)! > before.get(id)!),
+        );
+        const refused = unavailable;
+        await server.halt('immediate');
+        await until('a refused call', async () => unavailable > refused);
+        await server.restart();
+      }
+    };
+    await Promise.all([...streamIds.map(write), crashes().finally(() => (isOver = true))]);
     assert.ok(unavailable > 0, 'somebody noticed the crashes');
     for (const streamId of streamIds) {
       assert.equal((await witness.streamTotals(streamId)).nextOffset, committed.get(streamId));

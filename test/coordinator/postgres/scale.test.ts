@@ -15,7 +15,7 @@ import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 
 const RUNS = 12_000;
 
-const postgres = await findPostgres();
+const postgres = findPostgres();
 const skip = 'missing' in postgres ? postgres.missing : false;
 
 describe('PostgreSQL coordinator with a long stream', { skip }, () => {

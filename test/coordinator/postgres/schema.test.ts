@@ -10,7 +10,7 @@ import { commitRuns, makeStream, PLAIN, sampleRun } from '../../../src/testing/c
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 
-const postgres = await findPostgres();
+const postgres = findPostgres();
 const skip = 'missing' in postgres ? postgres.missing : false;
 const VERSIONS = MIGRATIONS.map((_, index) => index + 1);
 

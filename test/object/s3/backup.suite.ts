@@ -10,6 +10,7 @@ import { runCli } from '../../cli/cli-process.ts';
 import type { S3Server } from '../../support/ceph-server.ts';
 import { coded, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 import { freshOptions } from './s3-fixture.ts';
+import { SEED } from '../../support/seed.ts';
 
 export function s3BackupSuite(server: () => S3Server): void {
   describe('backups in S3', () => {
@@ -76,10 +77,8 @@ export function s3BackupSuite(server: () => S3Server): void {
 
     test('killed in the midst of a backup, the bucket holds whole ones', async (t) => {
       const options = freshOptions(server());
-      const seed = Date.now() % 1_000_000;
-      t.diagnostic(`seed ${seed}`);
       const place = { argument: JSON.stringify(options), target: s3(options) };
-      await killAndCheck(new StoreFolder(t), place, 1, new SeededRandom(seed));
+      await killAndCheck(new StoreFolder(t), place, 1, new SeededRandom(SEED));
     });
   });
 }

@@ -1,7 +1,7 @@
 /** The S3 store against a real server: one server for all suites, started here and stopped at the end. */
 import { after, before, describe, test } from 'node:test';
 import { objectStoreContract } from '../../../src/testing/object-store-contract.ts';
-import { installCeph, startCeph, type S3Server } from '../../support/ceph-server.ts';
+import { whyNoCeph, startCeph, type S3Server } from '../../support/ceph-server.ts';
 import { s3BackupSuite } from './backup.suite.ts';
 import { s3DamageSuite } from './damage.suite.ts';
 import { s3FaultSuite } from './faults.suite.ts';
@@ -11,7 +11,7 @@ import { BUCKET, freshStore } from './s3-fixture.ts';
 import { s3SecretSuite } from './secrets.suite.ts';
 import { s3WritingSuite } from './writing.suite.ts';
 
-const obstacle = await installCeph();
+const obstacle = whyNoCeph();
 if (obstacle !== undefined) {
   console.log(`the tests of the S3 store against a real server are skipped: ${obstacle}`);
   test('the S3 store against a real server', { skip: obstacle }, () => undefined);

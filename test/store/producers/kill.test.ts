@@ -6,22 +6,23 @@ import { SeededRandom } from '../../../src/base/random.ts';
 import { open, type Store } from '../../../src/index.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { STREAMS } from './kill-report.ts';
+import { SEED } from '../../support/seed.ts';
 
 const CHILD = join(import.meta.dirname, 'kill-process.js');
 const ROUNDS = 4;
-const WORK_MAX = 400;
+const APPENDS_MAX = 60;
 
 /** By stream and offset, the beginning of the value that was acknowledged there. */
 type Acknowledged = Map<string, Map<number, string>>;
 
-/** Lets a process work, kills it, and notes what it had reported. */
-async function workUntilKilled(dir: string, milliseconds: number, acknowledged: Acknowledged): Promise<void> {
+/** Kills a process once its producer threads have reported so many appends, and notes what it had reported. */
+async function workUntilKilled(dir: string, appends: number, acknowledged: Acknowledged): Promise<void> {
   const child = spawn(process.execPath, [CHILD, dir], { stdio: ['ignore', 'pipe', 'inherit'] });
-  let [output, timer]: [string, NodeJS.Timeout | undefined] = ['', undefined];
+  let output = '';
   child.stdout.setEncoding('utf8');
   child.stdout.on('data', (text: string) => {
     output += text;
-    timer ??= setTimeout(() => child.kill('SIGKILL'), milliseconds);
+    if ((output.match(/ t\d+\./g)?.length ?? 0) >= appends) child.kill('SIGKILL');
   });
   const [code, signal] = await new Promise<[number | null, NodeJS.Signals | null]>((resolve) => {
     child.once('close', (...ended) => {
@@ -63,10 +64,10 @@ async function check(store: Store, acknowledged: Acknowledged): Promise<number> 
 
 test('kills at any moment lose nothing that any thread was told of, and every stream goes on', async () => {
   const directory = temporaryDirectory();
-  const random = new SeededRandom(7);
+  const random = new SeededRandom(SEED);
   const acknowledged: Acknowledged = new Map();
   for (let round = 0; round < ROUNDS; round += 1) {
-    await workUntilKilled(join(directory.path, 'store'), random.below(WORK_MAX), acknowledged);
+    await workUntilKilled(join(directory.path, 'store'), 1 + random.below(APPENDS_MAX), acknowledged);
     const store = await open({ dir: join(directory.path, 'store'), compaction: false });
     const found = await check(store, acknowledged);
     await store.close();

@@ -1,0 +1,42 @@
+# Sourced by `run` and `explore`. A failed stage fails the run; later stages still run, so one run shows every failure.
+
+ran=()
+failed=()
+logs=$(mktemp -d) || exit 1
+trap 'rm -r "$logs"' EXIT
+trap 'exit 130' INT
+
+# Lines of a failed stage's output that the summary repeats.
+readonly LINES_AGAIN=80
+# Only ends a hang: a busy machine may take many times as long as an idle one.
+readonly STAGE_SECONDS_MAX=1800
+
+# stage NAME COMMAND...: runs the command once, under a heading, and reports how long it took.
+stage() {
+  local name=$1
+  shift
+  printf '\n=== %s: %s\n' "$name" "$*"
+  local started=$SECONDS
+  # No pipe: a process that a stage left running would keep it open, and the run would wait for it.
+  if timeout --foreground --kill-after=10 "$STAGE_SECONDS_MAX" "$@" </dev/null > >(tee "$logs/$name") 2>&1; then
+    ran+=("$name $((SECONDS - started))s")
+  else
+    ran+=("$name FAILED $((SECONDS - started))s")
+    failed+=("$name")
+  fi
+  printf '=== %s\n' "${ran[-1]}"
+}
+
+# Prints the summary. Fails if a stage failed.
+summarize() {
+  local name joined
+  for name in ${failed[@]+"${failed[@]}"}; do
+    printf '\n=== the end of what %s printed\n' "$name"
+    tail -n "$LINES_AGAIN" "$logs/$name"
+  done
+  joined=$(printf ', %s' "${ran[@]}")
+  printf '\nran in %ss: %s\n' "$SECONDS" "${joined:2}"
+  ((${#failed[@]} == 0)) && return
+  printf 'failed: %s\n' "${failed[*]}"
+  return 1
+}

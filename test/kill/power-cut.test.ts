@@ -1,0 +1,15 @@
+/** Power cuts on real file systems; `npm run test:kill -- --power` runs many more. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { SEED } from '../support/seed.ts';
+import { runCampaign } from './campaign.ts';
+import { type FileSystemName, whyNoImageMounts } from './image-mounts.ts';
+
+for (const power of ['ext4', 'xfs'] satisfies FileSystemName[]) {
+  const skip = whyNoImageMounts(power) ?? false;
+  test(`a power cut on ${power} loses nothing that was told before it`, { skip }, async () => {
+    const options = { seed: SEED, seconds: Infinity, kills: 6, killsPerStore: 2, byProgress: true, power };
+    const { records } = await runCampaign(options);
+    assert.ok(records > 0);
+  });
+}

@@ -1,0 +1,35 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { parseSeed, SEED } from './seed.ts';
+
+function casesOfNewProcess(seed: string) {
+  const preload = `--import=${new URL('property-settings.js', import.meta.url).href}`;
+  const program = 'import fc from "fast-check"; console.log(fc.sample(fc.nat(), 20).join())';
+  return execFileSync(process.execPath, [preload, '--input-type=module', '-e', program], {
+    cwd: import.meta.dirname,
+    env: { ...process.env, MILLRACE_SEED: seed },
+    encoding: 'utf8',
+  });
+}
+
+test('the test runner gives properties the seed of the run', () => {
+  assert.deepEqual(fc.sample(fc.nat(), 20), fc.sample(fc.nat(), { numRuns: 20, seed: SEED }));
+});
+
+test('every process draws the same cases unless MILLRACE_SEED changes them', () => {
+  const cases = casesOfNewProcess('');
+  assert.equal(casesOfNewProcess(''), cases);
+  assert.notEqual(casesOfNewProcess('77'), cases);
+});
+
+test('a negative seed from a fast-check report draws the cases of that report', () => {
+  assert.equal(casesOfNewProcess('-5').trim(), fc.sample(fc.nat(), { numRuns: 20, seed: -5 }).join());
+});
+
+test('a seed that is not a 32-bit integer is refused', () => {
+  for (const text of ['abc', '1.5', ' ', '1e3', '4294967296', '-2147483649']) {
+    assert.throws(() => parseSeed(text), /MILLRACE_SEED must be a 32-bit integer/);
+  }
+});

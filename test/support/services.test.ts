@@ -1,0 +1,22 @@
+/** Tests skip when their service is missing. These fail instead, so the system suite cannot pass without one. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { whyNoCeph } from './ceph-server.ts';
+import { startChromium } from './chromium.ts';
+import { whyNoShim } from './fault-shim.ts';
+import { findPostgres } from './postgres-server.ts';
+
+test('PostgreSQL is installed', () => {
+  const postgres = findPostgres();
+  if ('missing' in postgres) assert.fail(postgres.missing);
+});
+
+test('the S3 server is installed', () => assert.ifError(whyNoCeph()));
+
+test('a C compiler for the fault shim is installed', () => assert.ifError(whyNoShim()));
+
+test('Chromium starts', async () => {
+  const chromium = await startChromium();
+  if ('missing' in chromium) assert.fail(chromium.missing);
+  await chromium.browser.close();
+});
