@@ -5,11 +5,10 @@
 import { resolve } from 'node:path';
 import { NodeFileSystem } from '../base/node-file-system.ts';
 import { loadChecksum } from '../codec/checksum.ts';
-import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
 import { openFailure, refuseRestoring } from '../store/birth.ts';
 import { hasLog, readIdentity } from '../store/identity.ts';
 import { open } from './engine.ts';
-import { giveUpReserve } from '../store/reserve.ts';
 import type { OpenOptions } from '../store/options.ts';
 import type { Store } from '../store/store.ts';
 import type { Stream } from '../stream/stream.ts';
@@ -17,8 +16,8 @@ import type { Stream } from '../stream/stream.ts';
 type DirectoryOptions = OpenOptions & { readonly dir: string };
 
 /** Throws `ERR_MILLRACE_STORE_NOT_FOUND` instead of making a store. One without a WAL is opened without it. */
-export async function openExisting(options: DirectoryOptions, mayTakeReserve = true): Promise<Store> {
-  const store = await openAsMade(options, mayTakeReserve);
+export async function openExisting(options: DirectoryOptions): Promise<Store> {
+  const store = await openAsMade(options);
   if (store !== undefined) return store;
   const { dir } = options;
   refuseRestoring(new NodeFileSystem(), resolve(dir));
@@ -29,18 +28,15 @@ export async function openExisting(options: DirectoryOptions, mayTakeReserve = t
 
 /** As `openExisting`, but makes a store where there is none, and calls `made` then. */
 export async function openOrMake(options: DirectoryOptions, made?: () => void): Promise<Store> {
-  const found = await openAsMade(options, false);
+  const found = await openAsMade(options);
   if (found !== undefined) return found;
   const store = await open(options);
   made?.();
   return store;
 }
 
-/**
- * `undefined` where there is no store. A command that changes what is there may take the reserve of one that has filled
- * its disk, and deletes at once what is to go: it may be there to make room.
- */
-async function openAsMade(options: DirectoryOptions, mayTakeReserve: boolean): Promise<Store | undefined> {
+/** `undefined` where there is no store. */
+async function openAsMade(options: DirectoryOptions): Promise<Store | undefined> {
   await loadChecksum();
   const fileSystem = new NodeFileSystem();
   const root = resolve(options.dir);
@@ -49,14 +45,7 @@ async function openAsMade(options: DirectoryOptions, mayTakeReserve: boolean): P
   } catch (error) {
     throw openFailure(root, error);
   }
-  const asMade: OpenOptions = hasLog(fileSystem, root) ? options : { ...options, wal: false };
-  try {
-    return await open(asMade);
-  } catch (error) {
-    const isFull = isMillraceError(error, 'ERR_MILLRACE_DISK_FULL');
-    if (!isFull || !mayTakeReserve || !giveUpReserve(fileSystem, root)) throw error;
-    return open({ ...asMade, compaction: { deleteGrace: 0 } });
-  }
+  return open(hasLog(fileSystem, root) ? options : { ...options, wal: false });
 }
 
 /** The stream of that name. Throws `ERR_MILLRACE_STREAM_NOT_FOUND` instead of making one. */

@@ -29,7 +29,7 @@ const APPEND_OPTIONS: ReadonlySet<string> = new Set(['key', 'timestamp', 'signal
 const RECORD_FIELDS: ReadonlySet<string> = new Set(['value', 'key', 'timestamp', 'publishingId', 'offset', 'epoch']);
 
 /** A UTF-16 unit takes at most three bytes: a bound that needs no pass over the text. */
-const TEXT_BYTES_PER_UNIT = 3;
+export const TEXT_BYTES_PER_UNIT = 3;
 /** Above this, an exact count is worth its pass. */
 const TEXT_EXACT_FROM = 4_096;
 
@@ -39,6 +39,11 @@ export function valueRoom(value: RecordValue): number {
   if (typeof value !== 'string') return value.length;
   if (value.length >= TEXT_EXACT_FROM) return Buffer.byteLength(value);
   return value.length * TEXT_BYTES_PER_UNIT;
+}
+
+/** As `valueRoom`, and exact for all text, at the cost of a pass over it. */
+export function exactValueRoom(value: RecordValue): number {
+  return typeof value === 'string' ? Buffer.byteLength(value) : valueRoom(value);
 }
 
 /** The key as bytes; throws `ERR_MILLRACE_INVALID_ARGUMENT` or `ERR_MILLRACE_RECORD_TOO_LARGE`. */

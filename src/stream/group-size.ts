@@ -30,7 +30,11 @@ export interface GroupContext {
  * An upper bound of the bytes that the records take as frames: with so much room in a block, they all go into it.
  * Throws when a record cannot be taken.
  */
-export function measureGroup(records: readonly RecordInput[], context: GroupContext): number {
+export function measureGroup(
+  records: readonly RecordInput[],
+  context: GroupContext,
+  roomOf: typeof valueRoom = valueRoom,
+): number {
   checkRecordList(records);
   let bytes = 0;
   let earliest = context.now;
@@ -38,13 +42,13 @@ export function measureGroup(records: readonly RecordInput[], context: GroupCont
   for (const record of records) {
     if (isBareValue(record)) {
       checkRecord(record, 0, context.maxRecordBytes);
-      bytes += recordBytes(0, valueRoom(record));
+      bytes += recordBytes(0, roomOf(record));
       continue;
     }
     checkRecordObject(record);
     const keyLength = keyBytes(record.key)?.length ?? 0;
     checkRecord(record.value, keyLength, context.maxRecordBytes);
-    bytes += recordBytes(keyLength, valueRoom(record.value));
+    bytes += recordBytes(keyLength, roomOf(record.value));
     if (record.timestamp === undefined) continue;
     checkTimestamp(record.timestamp);
     earliest = Math.min(earliest, record.timestamp);

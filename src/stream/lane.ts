@@ -122,7 +122,7 @@ export class Lane {
           this.#durability.closed(nextBlock, logEnd);
           if (!announcer.isHeard('append')) return;
           // Not now: an append may be half done, and who hears of it may append.
-          setImmediate(() => {
+          queueMicrotask(() => {
             announcer.tell('append', () => ({ blockSequence: nextBlock - 1 }));
           });
         },
@@ -340,12 +340,17 @@ export class Lane {
 
   #measure(group: RecordGroup, published: PublishedBatch | undefined): number {
     const extensionBytes = published === undefined ? 0 : publisherExtensionBytes(published.tag.reference.length);
-    return group.measure({ maxRecordBytes: this.#options.maxRecordBytes, now: this.#now, extensionBytes });
+    const context = { maxRecordBytes: this.#options.maxRecordBytes, now: this.#now, extensionBytes };
+    return group.measure(context, this.#blockBytes);
+  }
+
+  get #blockBytes(): number {
+    return Math.min(BLOCK_BYTES_TARGET, blockPayloadMax(this.#options.geometry, BLOCK_HEADER_BYTES));
   }
 
   /** Whether a group of `bytes` enters the log in one block, so that a crash keeps all of it or none. */
   #fitsBlock(bytes: number): boolean {
-    return bytes <= Math.min(BLOCK_BYTES_TARGET, blockPayloadMax(this.#options.geometry, BLOCK_HEADER_BYTES));
+    return bytes <= this.#blockBytes;
   }
 
   /** Opens a block that takes all of a group, if a block can; false when the ring is full. */

@@ -1,6 +1,13 @@
 /** The records of one `appendMany`, in the forms that they come in: they enter the log together, in one turn. */
 import { PackedValues } from '../record/packed-values.ts';
-import { isBareValue, keyBytes, type RecordInput, valueRoom } from '../record/record-input.ts';
+import {
+  exactValueRoom,
+  isBareValue,
+  keyBytes,
+  type RecordInput,
+  TEXT_BYTES_PER_UNIT,
+  valueRoom,
+} from '../record/record-input.ts';
 import type { FrameAppender, PublisherTag, WritableStreamState } from './frame-appender.ts';
 import { type GroupContext, measureGroup, measurePacked } from './group-size.ts';
 import { RECORD_HEADER_BYTES } from '../record/frame-format.ts';
@@ -17,8 +24,11 @@ export interface PublishedBatch {
 
 export interface RecordGroup {
   readonly length: number;
-  /** An upper bound of the bytes that the records take as frames. Throws when one of them cannot be taken. */
-  measure(context: GroupContext): number;
+  /**
+   * An upper bound of the bytes that the records take as frames. Text is counted exactly where that decides whether
+   * they fit `blockBytes`. Throws when one of them cannot be taken.
+   */
+  measure(context: GroupContext, blockBytes: number): number;
   /**
    * Writes records from `index` on, until the ring is full or more than `slice` bytes are written. Returns the index of
    * the first that was not.
@@ -32,8 +42,15 @@ export interface RecordGroup {
 class ListGroup implements RecordGroup {
   readonly #records: readonly RecordInput[];
   readonly #published: PublishedBatch | undefined;
+  /** Placing asks for no more room than measuring counted, or a block could end inside the group. */
+  #roomOf: typeof valueRoom;
 
-  constructor(records: readonly RecordInput[], published: PublishedBatch | undefined) {
+  constructor(
+    records: readonly RecordInput[],
+    published: PublishedBatch | undefined,
+    roomOf: typeof valueRoom = valueRoom,
+  ) {
+    this.#roomOf = roomOf;
     this.#records = records;
     this.#published = published;
   }
@@ -42,13 +59,18 @@ class ListGroup implements RecordGroup {
     return this.#records.length;
   }
 
-  measure(context: GroupContext): number {
-    return measureGroup(this.#records, context);
+  measure(context: GroupContext, blockBytes: number): number {
+    const bound = measureGroup(this.#records, context);
+    if (bound <= blockBytes || bound > TEXT_BYTES_PER_UNIT * blockBytes) return bound;
+    const exact = measureGroup(this.#records, context, exactValueRoom);
+    if (exact <= blockBytes) this.#roomOf = exactValueRoom;
+    return exact;
   }
 
   place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {
     const records = this.#records;
     const published = this.#published;
+    const roomOf = this.#roomOf;
     const tag = published?.tag;
     let left = slice;
     for (; index < records.length; index += 1) {
@@ -57,12 +79,12 @@ class ListGroup implements RecordGroup {
       const before = stream.userBytes;
       if (published !== undefined) published.tag.publishingId = published.publishingIds[index] as number;
       const fits = isBareValue(record)
-        ? appender.append(stream, null, record, valueRoom(record), now, tag)
+        ? appender.append(stream, null, record, roomOf(record), now, tag)
         : appender.append(
             stream,
             keyBytes(record.key),
             record.value,
-            valueRoom(record.value),
+            roomOf(record.value),
             record.timestamp ?? now,
             tag,
           );
@@ -75,7 +97,7 @@ class ListGroup implements RecordGroup {
 
   held(): RecordGroup {
     // The array may be used again.
-    return new ListGroup([...this.#records], this.#published);
+    return new ListGroup([...this.#records], this.#published, this.#roomOf);
   }
 }
 

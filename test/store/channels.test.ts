@@ -75,3 +75,14 @@ test('who hears of an append may write to the store: nothing is lost', async (t)
   for await (const batch of (await again.stream('orders')).readBatches()) records += batch.length;
   assert.equal(records, 971);
 });
+
+test('a subscriber hears of an append before it resolves', async (t) => {
+  const stream = await (await new StoreFolder(t).open({ wal: { slots: 2, slotBytes: 4 * MIB } })).stream('a');
+  const hear = t.mock.fn();
+  subscribe('millrace:append', hear);
+  t.after(() => unsubscribe('millrace:append', hear));
+  for (let count = 1; count <= 500; count += 1) {
+    await stream.append('x');
+    assert.equal(hear.mock.callCount(), count);
+  }
+});
