@@ -1,5 +1,4 @@
 /** Records as a reader gets them: a batch of one stream over private bytes, decoded in place. */
-import { markAsUntransferable } from 'node:worker_threads';
 import { bufferOver } from '../base/buffer-over.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -183,8 +182,6 @@ class RecordDecoder {
     this.#from = from;
     this.#to = to;
     this.nextOffset = from;
-    // Records share it: who sent one to another thread with its memory would empty all the others.
-    markAsUntransferable(bytes.buffer);
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     const frames: { header: FrameHeader; at: number }[] = [];
     let capacity = 0;

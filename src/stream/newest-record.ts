@@ -25,7 +25,9 @@ export async function newestRecord(
     const offset = Math.max(first, next - span);
     let found: number | undefined;
     for await (const batch of readBatchesFrom(source, target, { ...oldest, offset }, options, halt)) {
-      found = batch.offset(batch.length - 1);
+      // Records appended since the read began must not move its start.
+      for (let index = 0; index < batch.length && batch.offset(index) < next; index += 1) found = batch.offset(index);
+      if (batch.nextOffset >= next) break;
     }
     if (found !== undefined || offset === first) return found ?? first;
   }

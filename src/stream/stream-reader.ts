@@ -1,5 +1,6 @@
 /** Reads a stream from where it is asked to: a place becomes an offset of the stream as it is now. */
 import { ONE_RUN } from '../coordinator/coordinator.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import { type CursorStart, type CursorTarget, type Halt, readBatchesFrom } from './batch-cursor.ts';
 import type { StreamContext } from './context.ts';
@@ -30,13 +31,16 @@ export async function* readStream(
   stream.check();
   const { from = 'first' } = options;
   const truncations = (): number => context.unflushed.truncations(stream.streamId, Infinity).count;
-  let place: Place;
+  let place: Place | undefined;
   let before: number;
   // Where to start is put together of several answers: a truncation between two of them may have voided the first.
   do {
     before = truncations();
-    place = await placeOf(context, stream, from, options, halt);
-  } while (truncations() !== before);
+    place = await placeOf(context, stream, from, options, halt).catch((error: unknown) => {
+      if (isMillraceError(error, 'ERR_MILLRACE_STREAM_TRUNCATED')) return undefined;
+      throw error;
+    });
+  } while (place === undefined || truncations() !== before);
   // Whoever named an offset wants that one; others want to start where the stream does by now.
   const start = { ...place, exact: typeof from === 'number' };
   yield* readBatchesFrom(context, stream, start, options, halt);

@@ -74,26 +74,6 @@ describe('a batch of records', () => {
     );
   });
 
-  it('keeps its records when one of them is sent away together with its memory', () => {
-    const texts = ['one', 'two', 'three'];
-    const frame = encodeFrame(
-      texts.map((text) => ({ key: null, value: Buffer.from(text), timestamp: 0 })),
-      { firstOffset: 0, epoch: 0 },
-    );
-    const [first, ...rest] = [...RecordBatch.decode(Uint8Array.from(frame), ORIGIN, 0, Infinity)];
-    const { value } = first!;
-    try {
-      // Node 20 sends a copy of what must stay; later versions refuse.
-      assert.equal(String(Buffer.from(structuredClone(value!, { transfer: [value!.buffer as ArrayBuffer] }))), 'one');
-    } catch (error) {
-      assert.equal((error as Error).name, 'DataCloneError');
-    }
-    assert.deepEqual(
-      rest.map((record) => String(record.value)),
-      ['two', 'three'],
-    );
-  });
-
   it('has the records that a search of the frames finds one by one, as copies', () => {
     fc.assert(
       fc.property(frames, fc.nat(1_000), (groups, base) => {

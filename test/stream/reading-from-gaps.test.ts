@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import type { Stream } from '../../src/index.ts';
 import { collect, StoreFolder } from '../support/test-store.ts';
+import { LoopShare } from '../../src/base/loop-share.ts';
 
 const WAL = { slots: 2, slotBytes: 2 * 1024 * 1024 };
 
@@ -68,3 +69,24 @@ test('a read from the last record finds it where compaction has taken away what 
     { numRuns: 25 },
   );
 });
+
+for (const [what, change, expected] of [
+  ['an append', (stream: Stream) => stream.appendMany(['x', 'y', 'z']), [5, 6, 7, 8]],
+  ['a truncation', (stream: Stream) => stream.truncate({ after: 2 }), [0]],
+] as const) {
+  test(`a read from the last record misses nothing when ${what} overtakes its search`, async (t) => {
+    const store = await new StoreFolder(t).open({ wal: WAL, compaction: false });
+    const stream = await store.stream('s', { cleanup: 'compact' });
+    for (const key of 'abbbbc') await stream.append(key, { key });
+    await store.flush();
+    await store.compact({ force: true });
+    // The first thing that the search's cursor waits for.
+    const overtake = async () => void (await change(stream));
+    t.mock.method(LoopShare.prototype, 'pause', overtake, { times: 1 });
+    const found = await collect(stream.read({ from: 'last' }));
+    assert.deepEqual(
+      found.map(({ offset }) => offset),
+      expected,
+    );
+  });
+}
