@@ -111,11 +111,13 @@ export class Janitor {
   /** One round, whatever the timer says. */
   async round(deleteAtOnce: number = DELETE_AT_ONCE): Promise<void> {
     try {
-      // First: on a full disk whatever the others write has no room before that.
-      await this.#deletions.take(() => this.#delete(deleteAtOnce));
-      await this.#trimming.enforce();
-      await this.#coordinator.expire();
-      await this.#deletions.take(() => this.#delete(deleteAtOnce));
+      try {
+        await this.#trimming.enforce();
+        await this.#coordinator.expire();
+      } finally {
+        // Also when those failed: on a full disk only deletion makes room for what they write.
+        await this.#deletions.take(() => this.#delete(deleteAtOnce));
+      }
       await this.#sweep();
       this.counters.lastSuccessAt = (await this.#coordinator.stats()).now;
     } catch (error) {

@@ -152,3 +152,13 @@ suite('a process that ends before the first round', () => {
     await assert.rejects(coordinator.streams(), { code: 'ERR_MILLRACE_CLOSED' });
   });
 });
+
+test('an object store that refuses deletions does not stop retention', async (t) => {
+  const made = await house();
+  const { janitor, world } = made;
+  const streamId = await world.stream('aging', { retention: { maxBytes: 1 } });
+  for (let index = 0; index < 2; index += 1) await world.append({ streamId, records: plain(2) });
+  t.mock.method(world.memory, 'delete', () => Promise.reject(new Error('refused')));
+  await deleteUntil(assert.rejects(janitor.round(), /refused/), made);
+  assert.equal((await world.coordinator.streamTotals(streamId)).firstOffset, 2);
+});
