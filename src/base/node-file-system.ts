@@ -17,6 +17,7 @@ import {
   renameSync,
   rmdirSync,
   rmSync,
+  statfsSync,
   write,
   writeSync,
 } from 'node:fs';
@@ -174,5 +175,15 @@ export function realPath(path: string): string {
   } catch (error) {
     if (!isSystemError(error, 'ENOENT') || dirname(path) === path) throw error;
     return join(realPath(dirname(path)), basename(path));
+  }
+}
+
+/** Bytes that an unprivileged user may still write to the disk of `path`; `Infinity` where that is unknown. */
+export function freeBytes(path: string): number {
+  try {
+    const { blocks, bavail, bsize } = statfsSync(path);
+    return blocks > 0 ? bavail * bsize : Infinity;
+  } catch {
+    return Infinity;
   }
 }

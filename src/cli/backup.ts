@@ -78,9 +78,14 @@ const READ_ONLY_AFTER: ReadonlySet<ErrorCode> = new Set([
 
 /** For writing, so that what is in the log comes along; beside another writer for reading. */
 async function openEitherWay(where: OpenOptions & { readonly dir: string }): Promise<Store> {
+  let store: Store | undefined;
   try {
-    return await openExisting({ ...where, compaction: false }, false);
+    store = await openExisting({ ...where, compaction: false });
+    // A disk may have room to open the store, and none for the flush that a backup starts with.
+    await store.flush();
+    return store;
   } catch (error) {
+    await store?.close().catch(() => undefined);
     if (isMillraceError(error) && READ_ONLY_AFTER.has(error.code)) return open({ ...where, readOnly: true });
     throw error;
   }

@@ -3,7 +3,8 @@ import { Command } from 'commander';
 import { parseDirectory, parseStreamName } from './arguments.ts';
 import { usageError } from './failure.ts';
 import { examples } from './help.ts';
-import { existingStream, openExisting } from './open-existing.ts';
+import { openToMakeRoom } from './make-room.ts';
+import { existingStream } from './open-existing.ts';
 import { print, printJson } from './output.ts';
 import { objectsGiven, objectsOption } from './place.ts';
 import { describeConfig, type StreamSettings, streamOptionsOf, withStreamSettings } from './stream-settings.ts';
@@ -35,7 +36,7 @@ export function configureCommand(): Command {
 
 async function configure(dir: string, name: string, { json, objects, ...settings }: ConfigureOptions): Promise<void> {
   if (Object.keys(settings).length === 0) throw usageError('name a setting to change');
-  const store = await openExisting({ dir, ...(await objectsGiven(objects)) });
+  const store = await openToMakeRoom({ dir, ...(await objectsGiven(objects)) });
   try {
     const stream = await existingStream(store, name);
     await stream.configure(streamOptionsOf(settings, stream.config));

@@ -9,7 +9,7 @@ import type { CompactionRunner } from '../compaction/rewrite-job.ts';
 import type { JobRunner } from '../flush/job-runner.ts';
 import type { RequestCounts } from '../object/request-tally.ts';
 import { allocateRing, type RingGeometry } from '../ring/geometry.ts';
-import { keepReserve } from './reserve.ts';
+import { isNearlyFull, keepReserve } from './reserve.ts';
 import { lockStore, type StoreLock } from './lock.ts';
 import { WorkerPool } from './pool.ts';
 import type { WalRunner } from './wal-runner.ts';
@@ -51,7 +51,9 @@ export const systemEnvironment: StoreEnvironment = {
   random: systemRandom,
   timers: systemTimers,
   lock: lockStore,
-  keepReserve: (directory) => keepReserve(new NodeFileSystem(), directory),
+  keepReserve: (directory) => {
+    if (!isNearlyFull(directory)) keepReserve(new NodeFileSystem(), directory);
+  },
   allocateRing,
   makeWal: () => new WalThread(),
   makePool: ({ flushThreads = idleProcessors(), rewriteThreads, flushesAtOnce = 1 }) =>

@@ -5,16 +5,24 @@
  */
 import { join } from 'node:path';
 import type { FileSystem } from '../base/file-system.ts';
+import { freeBytes } from '../base/node-file-system.ts';
 import { MIB } from '../limits/limits.ts';
+import { STORE_FILE } from './identity.ts';
 
 export const RESERVE_FILE = 'RESERVE';
 const RESERVE_BYTES: number = MIB;
+
+/** Whether the disk has too little room to spare a reserve. False where the file system does not say. */
+export function isNearlyFull(root: string): boolean {
+  return freeBytes(root) < 2 * RESERVE_BYTES;
+}
 
 /** Makes the reserve where it is missing and the disk has room for it. Never throws: a store is as good without it. */
 export function keepReserve(fileSystem: FileSystem, root: string): void {
   const path = join(root, RESERVE_FILE);
   try {
-    if (fileSystem.statSync(path) !== undefined) return;
+    if (fileSystem.statSync(path)?.size === RESERVE_BYTES) return;
+    fileSystem.removeSync(path);
     if (isWritten(fileSystem, path)) return;
     fileSystem.removeSync(path);
   } catch {
@@ -38,7 +46,13 @@ function isWritten(fileSystem: FileSystem, path: string): boolean {
 /** Gives the reserve to whoever writes next. Returns whether there was one. */
 export function giveUpReserve(fileSystem: FileSystem, root: string): boolean {
   const path = join(root, RESERVE_FILE);
-  const found = fileSystem.statSync(path) !== undefined;
-  fileSystem.removeSync(path);
-  return found;
+  try {
+    if (fileSystem.statSync(path) === undefined || fileSystem.statSync(join(root, STORE_FILE)) === undefined)
+      return false;
+    fileSystem.removeSync(path);
+    return true;
+  } catch {
+    // Opening the store reports what is wrong with its directory.
+    return false;
+  }
 }

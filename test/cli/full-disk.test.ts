@@ -1,7 +1,7 @@
 /** A store that has filled the disk it is on, until it does not open any more. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { statfsSync } from 'node:fs';
+import { appendFileSync, existsSync, statfsSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { isMillraceError, open, type OpenOptions } from '../../src/index.ts';
@@ -65,6 +65,8 @@ test('a store that has filled its disk can be backed up and trimmed, though it o
   assert.ok(refused, 'it still opens');
   const backup = await runCli(['backup', dir, join(elsewhere, 'backup')]);
   assert.equal(backup.code, 0, backup.stderr);
+  await runCli(['recover', dir]);
+  assert.ok(existsSync(join(dir, 'RESERVE')), 'a command that frees nothing leaves the reserve');
   const trim = await runCli(['trim', dir, 'a', '5000']);
   assert.equal(trim.code, 0, trim.stderr);
   assert.ok(freeBytes(disk.path) > 2 ** 21);
@@ -72,6 +74,34 @@ test('a store that has filled its disk can be backed up and trimmed, though it o
   await (await store.stream('a')).append('there is room again');
   await store.flush();
   await store.close();
+});
+
+test('a store with room to open but not to flush can be backed up and trimmed', { skip }, async (t) => {
+  const { disk, elsewhere } = smallDisk(t);
+  const dir = join(disk.path, 'store');
+  const store = await open({ dir, wal: WAL });
+  const stream = await store.stream('a');
+  for (let segment = 0; segment < 8; segment += 1) {
+    await stream.append(random.bytes(2 ** 19));
+    await store.flush();
+  }
+  await stream.append(random.bytes(2 ** 19));
+  const ballast = join(disk.path, 'ballast');
+  assert.throws(
+    () => {
+      for (;;) appendFileSync(ballast, Buffer.alloc(2 ** 16), { flush: true });
+    },
+    { code: 'ENOSPC' },
+  );
+  truncateSync(ballast, statSync(ballast).size - 2 ** 17);
+  await assert.rejects(store.flush(), { code: 'ERR_MILLRACE_DISK_FULL' });
+  await store.close().catch(() => undefined);
+  const backup = await runCli(['backup', dir, join(elsewhere, 'backup')]);
+  assert.equal(backup.code, 0, backup.stderr);
+  assert.match(backup.stderr, /1 newer record .* in the write-ahead log only/);
+  const trim = await runCli(['trim', dir, 'a', '8']);
+  assert.equal(trim.code, 0, trim.stderr);
+  assert.ok(freeBytes(disk.path) > 2 ** 21);
 });
 
 test('a server whose disk is full says so, and ends with 1', { skip }, async (t) => {

@@ -11,6 +11,8 @@ test('a reserve is made once, and given up once', () => {
   keepReserve(disk, '/store');
   keepReserve(disk, '/store');
   assert.equal(disk.statSync(PATH)?.size, 2 ** 20);
+  assert.equal(giveUpReserve(disk, '/store'), false, 'outside a store, a file of that name is not ours');
+  disk.openSync('/store/STORE', { access: 'create' }).closeSync();
   assert.equal(giveUpReserve(disk, '/store'), true);
   assert.equal(disk.statSync(PATH), undefined);
 });
@@ -23,3 +25,10 @@ for (const error of ['ENOSPC', 'EIO'] as const) {
     assert.equal(disk.statSync(PATH), undefined);
   });
 }
+
+test('a reserve that a crash left empty is written again', () => {
+  const disk = new SimulatedDisk({ directories: ['/store'] });
+  disk.openSync(PATH, { access: 'create' }).closeSync();
+  keepReserve(disk, '/store');
+  assert.equal(disk.statSync(PATH)?.size, 2 ** 20);
+});
