@@ -4,8 +4,7 @@ export const SUITES = {
   disks: ['kill/failing-disk.', 'kill/lost-journal.', 'kill/power-cut.'],
   /** `npm run test:system`: needs a service, a shell or a compiler, starts many processes, or simulates at length. */
   system: [
-    'backup/kill.',
-    'backup/killed-restore.',
+    'backup/',
     'bench/heat-death.',
     'bench/load.',
     'bench/sim/simulation.',

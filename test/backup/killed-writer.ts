@@ -3,14 +3,13 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type BackupTarget, backups, restore, verifyBackup } from '../../src/index.ts';
 import type { SeededRandom } from '../../src/base/random.ts';
 import { numbered, type StoreFolder, texts } from '../support/test-store.ts';
 
 const WRITER: string = join(import.meta.dirname, 'writer-process.js');
-/** Milliseconds after the start of a backup. */
-const WAIT_MAX = 60;
+/** Objects that are copied before the kill, at most. */
+const COPIES_MAX = 4;
 
 /** Where backups go: as the killed process is told, and as one looks at them. */
 export interface KillTarget {
@@ -25,15 +24,16 @@ async function runUntilKilled(dir: string, target: string, random: SeededRandom)
   const done = new Map<number, number>();
   const startsWanted = 2 + random.below(4);
   let starts = 0;
+  let copiesLeft = 1 + random.below(COPIES_MAX);
   for await (const line of createInterface({ input: child.stdout })) {
     const [what, ...numbers] = line.split(' ');
     if (what === 'done') done.set(Number(numbers[0]), Number(numbers[1]));
-    else starts += 1;
-    if (starts !== startsWanted || what !== 'start') continue;
-    await sleep(random.below(WAIT_MAX));
-    child.kill('SIGKILL');
+    else if (what === 'start') starts += 1;
+    else if (starts >= startsWanted) copiesLeft -= 1;
+    if (copiesLeft === 0) child.kill('SIGKILL');
   }
   await closed;
+  assert.equal(child.signalCode, 'SIGKILL');
   return done;
 }
 

@@ -1,7 +1,7 @@
 /**
  * The process that is going to be killed: appends without a pause, by itself and through lanes that come and go, and
  * takes one backup after the other. Arguments: the store's directory, and the target: a directory, or options of S3 as
- * JSON. Prints how many records are acknowledged before each backup, and its number after.
+ * JSON. Prints how many records are acknowledged before each backup, a line for each copy, and its number after.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { attachProducer, open } from '../../src/index.ts';
@@ -51,7 +51,7 @@ async function backUp(): Promise<never> {
   for (;;) {
     const before = acknowledged.own + acknowledged.lane;
     process.stdout.write(`start ${before}\n`);
-    const { backup } = await store.backup(target, { keep: 3 });
+    const { backup } = await store.backup(target, { keep: 3, progress: () => process.stdout.write('copied\n') });
     process.stdout.write(`done ${backup} ${before}\n`);
     if (backup % 3 === 0) void store.compact({ force: true });
   }

@@ -80,11 +80,12 @@ function exchange(port: number, bytes: Uint8Array): Promise<string> {
       socket.destroy();
       resolve(answer);
     };
-    socket.setTimeout(PATIENCE, done);
     socket.on('data', (data) => (answer += data.toString('latin1')));
     socket.on('end', done);
     socket.on('error', done);
-    socket.end(bytes);
+    // An unedited request is answered, however slow the machine is.
+    if (SAMPLES.includes(bytes)) socket.write(bytes);
+    else socket.setTimeout(PATIENCE, done).end(bytes);
   });
 }
 
@@ -110,7 +111,7 @@ export function httpTarget(): Target {
     run: async (bytes) => {
       const server = await served.get();
       const answer = await exchange(Number(new URL(server.url).port), bytes);
-      if (answer === '') return;
+      if (answer === '' && !SAMPLES.includes(bytes)) return;
       const status = Number(/^HTTP\/1\.1 (\d{3}) /.exec(answer)?.[1]);
       assert.ok(status >= 200 && (status < 500 || EXCUSED.has(status)), answer.slice(0, 300));
       assert.equal(served.store?.stats().wal?.failure, undefined, 'the store takes appends');

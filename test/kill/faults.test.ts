@@ -38,9 +38,11 @@ const skip = whyNoShim() ?? false;
 
 test('a process whose disk fails stops, keeps reading, and leaves all that it was told', { skip }, async () => {
   const random = new SeededRandom(SEED);
-  for (const [index, kind] of FAULT_KINDS.entries()) {
+  // Only the recovery of a torn manifest truncates a file.
+  const kinds = FAULT_KINDS.filter(({ operation }) => operation !== 'truncate');
+  for (const [index, kind] of kinds.entries()) {
     // After the store's creation, each step of which `test/store/fail-stop.test.ts` fails.
-    const first = { write: 40, sync: 30, open: 30 }[kind.operation as string] ?? 8;
+    const first = { write: 40, sync: 25, open: 20, rename: 8 }[kind.operation as string] ?? 4;
     const rule = ruleOf(kind, first + random.below(first), random.below(2) === 0);
     const workload = FAULT_WORKLOADS[index % FAULT_WORKLOADS.length]!;
     const { failed } = await failOperation(workload, rule, random.uint32());

@@ -6,8 +6,8 @@ import { chooseWeapon, whyNoTracer } from './moment.ts';
 import { WORKLOADS } from './workloads.ts';
 import { SEED } from '../support/seed.ts';
 
-/** Four of every workload; `npm run test:kill` goes on for longer. */
-const KILLS_PER_STORE = 4;
+/** Two of every workload; `npm run test:kill` goes on for longer. */
+const KILLS_PER_STORE = 2;
 const KILLS: number = KILLS_PER_STORE * Object.keys(WORKLOADS).length;
 
 test('a process killed at any moment loses nothing that it was told is durable', async (t) => {

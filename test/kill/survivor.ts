@@ -26,7 +26,7 @@ export interface Trial extends Task {
   readonly seen: string;
   /** Tell of itself once a second. Default false. */
   readonly sampled?: boolean;
-  /** For how long its thread is blocked in the middle, in milliseconds. Default not at all. */
+  /** Milliseconds for which its thread is blocked once a merge runs; its time starts after that. Default none. */
   readonly blocked?: number;
 }
 
@@ -64,11 +64,21 @@ async function work(store: Store, trial: Trial): Promise<string[]> {
   const controller = new AbortController();
   const errors = new Set<string>();
   const { milliseconds, until, blocked, seed, publishFrom } = trial;
-  const timers = [setTimeout(() => controller.abort(), milliseconds)];
+  const timers: NodeJS.Timeout[] = [];
+  const countDown = (): void => void timers.push(setTimeout(() => controller.abort(), milliseconds));
   if (until !== undefined) {
     timers.push(setInterval(() => existsSync(until) && controller.abort(), 20));
   }
-  if (blocked !== undefined) timers.push(setTimeout(block, milliseconds / 2, blocked));
+  if (blocked === undefined) countDown();
+  else {
+    const watch = setInterval(() => {
+      if ((store.stats().compaction?.running ?? 0) === 0) return;
+      clearInterval(watch);
+      block(blocked);
+      countDown();
+    }, 1);
+    timers.push(watch);
+  }
   let appends = 0;
   const nextName = (): string => {
     appends += 1;

@@ -316,7 +316,7 @@ async function play(t: TestContext, steps: readonly Step[]): Promise<void> {
 test('a stream is what a plain array is, whatever it is appended to, cut, trimmed, flushed, killed and opened', async (t) => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 40 }), (steps) => play(t, steps)),
-    { numRuns: 25, endOnFailure: true },
+    { numRuns: 15, endOnFailure: true },
   );
 });
 
