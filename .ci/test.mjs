@@ -21,11 +21,17 @@ const TIMEOUT_MS = 900_000;
 /** In the process of each test file. */
 const PRELOADED = ['dist/test/support/published-workers.js', 'dist/test/support/property-settings.js'];
 
+const USAGE = 'usage: [MILLRACE_SEED=n] npm test -- [--system | --disks] [part of a path...] [--node-option=value...]';
+
 const args = process.argv.slice(2);
 const suite = Object.keys(SUITES).find((name) => args.includes(`--${name}`));
 const options = args.filter((arg) => arg.startsWith('-') && arg !== `--${suite}`);
 const filters = args.filter((arg) => !arg.startsWith('-')).map(compiledName);
 
+if (options.includes('--help') || options.includes('-h')) {
+  console.log(USAGE);
+  process.exit();
+}
 await prepare();
 
 const files = filesBelow('dist/test').filter((file) => file.endsWith('.test.js'));
@@ -36,8 +42,10 @@ if (absent.length > 0) {
 }
 const meant = suite === undefined && filters.length > 0 ? files : files.filter((file) => suiteOf(file) === suite);
 const chosen = meant.filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)));
-if (chosen.length === 0) {
-  console.error(`millrace: none of ${meant.length} test files has ${filters.join(' or ')} in its path`);
+const unmatched = filters.filter((filter) => !chosen.some((file) => file.includes(filter)));
+if (unmatched.length > 0) {
+  const among = suite === undefined ? '' : ` of the ${suite} suite`;
+  console.error(`millrace: no test file${among} has ${unmatched.join(' or ')} in its path\n${USAGE}`);
   process.exit(1);
 }
 
@@ -46,11 +54,12 @@ console.log(banner);
 process.exitCode = await runNode([
   '--enable-source-maps',
   ...PRELOADED.map((file) => `--import=${pathToFileURL(join(ROOT, file))}`),
-  '--test',
   '--test-reporter=spec',
   `--test-concurrency=${CONCURRENCY}`,
   `--test-timeout=${TIMEOUT_MS}`,
   ...options,
+  // Last, so that node refuses an option without `=value` instead of taking the first file as its value.
+  '--test',
   ...chosen,
 ]);
 console.log(banner);

@@ -81,7 +81,9 @@ for (const [what, change, expected] of [
     await store.flush();
     await store.compact({ force: true });
     // The first thing that the search's cursor waits for.
-    const overtake = async () => void (await change(stream));
+    const overtake = async () => {
+      await change(stream);
+    };
     t.mock.method(LoopShare.prototype, 'pause', overtake, { times: 1 });
     const found = await collect(stream.read({ from: 'last' }));
     assert.deepEqual(

@@ -11,9 +11,9 @@ test('PostgreSQL is installed', () => {
   if ('missing' in postgres) assert.fail(postgres.missing);
 });
 
-test('the S3 server is installed', () => assert.ifError(whyNoCeph()));
+test('the S3 server is installed', () => assert.equal(whyNoCeph(), undefined, whyNoCeph()));
 
-test('a C compiler for the fault shim is installed', () => assert.ifError(whyNoShim()));
+test('a C compiler for the fault shim is installed', () => assert.equal(whyNoShim(), undefined, whyNoShim()));
 
 test('Chromium starts', async () => {
   const chromium = await startChromium();
