@@ -1,4 +1,5 @@
 import { setTimeout as sleepFor } from 'node:timers/promises';
+import { beforeExit } from './before-exit.ts';
 
 /** Waiting as an interface, so that simulations drive it. Times are in milliseconds. */
 export interface Timers {
@@ -10,6 +11,8 @@ export interface Timers {
   sleep(milliseconds: number, signal?: AbortSignal): Promise<void>;
   /** Keeps the process alive until the result is called. */
   hold(): () => void;
+  /** Calls `action` once, when the process is about to end by itself; the result cancels that. */
+  beforeExit?(action: () => void): () => void;
 }
 
 /** The longest that a timer can wait. */
@@ -34,6 +37,7 @@ export const systemTimers: Timers = {
     const options = signal === undefined ? {} : { ref: false, signal };
     await sleepFor(milliseconds, undefined, options).catch(() => undefined);
   },
+  beforeExit,
   hold: () => {
     const timer = setInterval(() => undefined, LONGEST);
     return () => {

@@ -1,5 +1,5 @@
 /** Records as callers hand them in. */
-import { isDate } from 'node:util/types';
+import { isDate, isUint8Array } from 'node:util/types';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
@@ -50,7 +50,8 @@ export function exactValueRoom(value: RecordValue): number {
 export function keyBytes(key: string | Uint8Array | null | undefined): Uint8Array | null {
   if (key === null || key === undefined) return null;
   const bytes = typeof key === 'string' ? Buffer.from(key) : key;
-  if (!(bytes instanceof Uint8Array)) throw invalid(`a key is a string, bytes, or null, not ${describe(key)}`);
+  if (!isBytes(bytes)) throw invalid(`a key is a string, bytes, or null, not ${describe(key)}`);
+  if (bytes.length === 0) checkAttached(bytes);
   if (bytes.length > KEY_BYTES_MAX) {
     throw new MillraceError(
       'ERR_MILLRACE_RECORD_TOO_LARGE',
@@ -83,7 +84,8 @@ export function checkRecord(value: unknown, keyLength: number, maxRecordBytes: n
   let bytes = keyLength;
   if (typeof value === 'string') {
     bytes += keyLength + value.length * TEXT_BYTES_PER_UNIT > maxRecordBytes ? Buffer.byteLength(value) : 0;
-  } else if (value instanceof Uint8Array) {
+  } else if (isBytes(value)) {
+    if (value.length === 0) checkAttached(value);
     bytes += value.length;
   } else if (value !== null) {
     throw invalid(`a value is a string, bytes, or null, not ${describe(value)}`);
@@ -120,5 +122,19 @@ export function checkRecordObject(input: unknown): void {
 
 /** Whether an input is a bare value. */
 export function isBareValue(input: RecordInput): input is RecordValue {
-  return input === null || typeof input === 'string' || input instanceof Uint8Array;
+  return input === null || typeof input === 'string' || isBytes(input);
+}
+
+/** Whether it is a `Uint8Array` of any realm. */
+export function isBytes(value: unknown): value is Uint8Array {
+  return value instanceof Uint8Array || (ArrayBuffer.isView(value) && isUint8Array(value));
+}
+
+/** A view of a transferred buffer looks empty, and copying it would throw in the middle of a frame. */
+function checkAttached(bytes: Uint8Array): void {
+  try {
+    bytes.at(0);
+  } catch {
+    throw invalid('the buffer of a key or value must not be detached');
+  }
 }

@@ -24,7 +24,7 @@ export interface DisklessOptions {
   readonly interval?: number;
   /** Objects that may be gathered, uploaded and committed at the same time. Default 8. */
   readonly slots?: number;
-  /** Bytes of appends that may wait, by reference, while all slots are in use. Default 64 MiB. */
+  /** Bytes of appends that may wait while all slots are in use. Default 64 MiB. */
   readonly maxQueuedBytes?: number;
 }
 

@@ -35,7 +35,7 @@ export interface WalOptions {
    * thousand streams do. Default 10,000.
    */
   readonly flushInterval?: number;
-  /** Bytes of appends that may wait, by reference, while the ring is full. Default 64 MiB. */
+  /** Bytes of appends that may wait while the ring is full. Default 64 MiB. */
   readonly maxQueuedBytes?: number;
 }
 

@@ -11,6 +11,8 @@ import type { TrackingStats } from './trackers.ts';
 
 /** The consumers and publishers of all open streams. */
 export interface StoreTrackers {
+  /** Writes all buffered offsets; resolves when they are durable. */
+  flush(): Promise<void>;
   /** `recovered`: what the WAL held of the stream when the store was opened. */
   open(
     name: string,

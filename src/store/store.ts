@@ -22,6 +22,7 @@ import type { BackupTarget } from './backup-target.ts';
 import { CatalogueGauge } from './catalogue-gauge.ts';
 import { closeAll } from './closing.ts';
 import { type DescribedObject, describeObject } from './describe-object.ts';
+import { ExitFlush } from './exit-flush.ts';
 import { Janitor } from './janitor.ts';
 import { checkObjectFilter } from './object-filter.ts';
 import { OpenStreams } from './open-streams.ts';
@@ -48,6 +49,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   readonly #parts: StoreParts;
   readonly #gauge: CatalogueGauge;
   readonly #streams: OpenStreams;
+  readonly #exitFlush: ExitFlush;
   /** Absent in a read-only store, like the janitor. */
   readonly #trimming: Trimming | undefined;
   readonly #janitor: Janitor | undefined;
@@ -69,7 +71,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     const segments = new SegmentAccess(parts.objects, parts.storeId, parts.settings.cacheBytes);
     const removals = new Removals();
     this.#trimming = parts.writer && trimmingOf(parts, parts.writer, removals);
-    const context = streamContext(parts, segments, removals, {
+    this.#exitFlush = new ExitFlush(parts.timers, () => this.#writer().trackers.flush());
+    const context = streamContext(parts, segments, removals, this.#exitFlush, {
       check: () => {
         this.#check();
         // Who writes meets what is wrong by writing, and an outage that passes must refuse no append.
@@ -298,6 +301,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     const { writer, coordinator, objects, lock, closePool, followers } = this.#parts;
     this.#refreshing?.stop();
     this.#gauge.stop();
+    this.#exitFlush.stop();
     followers.wakeAll();
     // A disk that has failed is left alone; one that is only full needs what is deleted.
     const failure = writer?.lane.failure;

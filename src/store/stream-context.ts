@@ -4,6 +4,7 @@ import type { Removals } from '../stream/removals.ts';
 import type { SegmentAccess } from '../stream/segment-access.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Truncations } from '../stream/truncations.ts';
+import type { ExitFlush } from './exit-flush.ts';
 import type { StoreParts } from './parts.ts';
 import type { StoreWriter, UnflushedMemory } from './store-writer.ts';
 import type { Trimming } from './trimming.ts';
@@ -24,6 +25,7 @@ export function streamContext(
   parts: Parts,
   segments: SegmentAccess,
   removals: Removals,
+  exitFlush: ExitFlush,
   guards: StoreGuards,
 ): StreamContext {
   const { coordinator, writer, followers, compression } = parts;
@@ -45,15 +47,7 @@ export function streamContext(
     },
     loopShare: new LoopShare(),
     assignsOffsets,
-    unflushed: {
-      firstOffset: (streamId) => memory(streamId)?.memtable.firstOffset(streamId),
-      voidFrom: (streamId, storedEpoch) => truncations.voidFrom(streamId, storedEpoch),
-      truncations: (streamId, since) => truncations.since(streamId, since),
-      read: (streamId, offset, maxBytes) => {
-        const held = memory(streamId);
-        return held?.memtable.read(streamId, offset, held.durableEnd, maxBytes);
-      },
-    },
+    unflushed: unflushedOf(memory, truncations),
     check: () => {
       guards.check();
     },
@@ -83,9 +77,25 @@ export function streamContext(
     },
     trim: (streamId, beforeOffset) => guards.trimming().trim(streamId, beforeOffset),
     whileUntrimmed: (work) => guards.trimming().exclusively(work),
+    offsetStored: (streamId, reference, offset) => exitFlush.stored(streamId, reference, offset),
     configured: ({ streamId, config }) => {
       if (config.compression === 'lz4') compression.delete(streamId);
       else compression.set(streamId, config.compression);
+    },
+  };
+}
+
+function unflushedOf(
+  memory: (streamId: number) => UnflushedMemory | undefined,
+  truncations: Truncations,
+): StreamContext['unflushed'] {
+  return {
+    firstOffset: (streamId) => memory(streamId)?.memtable.firstOffset(streamId),
+    voidFrom: (streamId, storedEpoch) => truncations.voidFrom(streamId, storedEpoch),
+    truncations: (streamId, since) => truncations.since(streamId, since),
+    read: (streamId, offset, maxBytes) => {
+      const held = memory(streamId);
+      return held?.memtable.read(streamId, offset, held.durableEnd, maxBytes);
     },
   };
 }

@@ -20,6 +20,8 @@ export interface StreamContext extends BatchSource, InfoSource {
   trim(streamId: number, beforeOffset: number): Promise<void>;
   /** Runs `work` while no log start moves. */
   whileUntrimmed<T>(work: () => Promise<T>): Promise<T>;
+  /** A consumer's offset was stored, or deleted. */
+  offsetStored(streamId: number, reference: string, offset: number | undefined): void;
   /** A stream's config has changed. */
   configured(stream: StreamDescription): void;
   /** A stream goes on there. */

@@ -6,7 +6,7 @@ import { assert } from '../base/assert.ts';
 import { FRAME_BYTES_TARGET } from '../limits/limits.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { RingProducer } from '../ring/producer.ts';
-import { alignUp } from '../base/bytes.ts';
+import { alignUp, copyInto } from '../base/bytes.ts';
 import {
   FRAME_ALIGNMENT,
   FRAME_HEADER_BYTES,
@@ -18,9 +18,11 @@ import { type FrameFacts, FrameMemory, finishFrame, writeRecord, writeTextRecord
 import type { PackedValues } from '../record/packed-values.ts';
 import type { RecordValue } from '../record/record-input.ts';
 import { publisherExtensionBytes, writePublisherExtension } from '../record/tracking-format.ts';
+import type { RefusalOwner } from './refused-ids.ts';
+import type { StagingCursor } from './staging-arena.ts';
 
 /** A stream's state on the writing side. Owned by the thread of its lane. */
-export interface WritableStreamState {
+export interface WritableStreamState extends RefusalOwner {
   readonly streamId: number;
   /** Offset of the next record. */
   nextOffset: number;
@@ -40,6 +42,8 @@ export interface PublisherTag {
 
 /** Ends of frames are padded to 8 while records are padded to 4. */
 const FRAME_PADDING = 4;
+/** Up to here, copying word by word is cheaper than making a view to copy from. */
+const WORD_COPY_BYTES_MAX = 256;
 const DELTA_MAX = 2 ** 31 - 1;
 const NO_STREAM: WritableStreamState = { streamId: 0, nextOffset: 0, epoch: 0, userBytes: 0, trackingBytes: 0 };
 
@@ -138,6 +142,42 @@ export class FrameAppender {
     this.#memory.bytes.set(packed.bytes, at);
     this.#wrote(stream, at + packed.bytes.length, packed.count, packed.userBytes);
     return packed.count;
+  }
+
+  /**
+   * Moves up to `most` staged records into one frame, and the cursor past them. Returns how many; 0, with nothing
+   * changed, when the ring is full.
+   */
+  appendStaged(
+    stream: WritableStreamState,
+    cursor: StagingCursor,
+    most: number,
+    timestamp: number,
+    publisher?: PublisherTag,
+  ): number {
+    const { chunk, at: from } = cursor;
+    const { words } = chunk.memory;
+    const needed = recordBytes(0, contentBytes(words, from)) + FRAME_PADDING;
+    if (!this.#extends(stream, needed, timestamp, publisher)) {
+      if (!this.#begin(stream, needed, timestamp, publisher)) return 0;
+    }
+    if (publisher !== undefined) this.#publishingId = publisher.publishingId;
+    const room = Math.max(needed, Math.min(this.#start + FRAME_BYTES_TARGET - this.#end, this.#producer.room));
+    let to = from;
+    let count = 0;
+    let userBytes = 0;
+    for (; count < most && to < chunk.end; count += 1) {
+      const content = contentBytes(words, to);
+      const next = to + recordBytes(0, content);
+      if (next - from + FRAME_PADDING > room) break;
+      words[(to >>> 2) + 2] = timestamp - this.#timestamp;
+      userBytes += content;
+      to = next;
+    }
+    copyRecords(this.#memory, this.#end, chunk.memory, from, to - from);
+    cursor.at = to;
+    this.#wrote(stream, this.#end + to - from, count, userBytes);
+    return count;
   }
 
   /** Writes a record into the open frame, which has the room. */
@@ -244,5 +284,20 @@ export class FrameAppender {
     this.#count = 0;
     this.#userBytes = 0;
     return true;
+  }
+}
+
+/** Bytes of the key and the value of the record at `at`; an absent one has a negative length. */
+function contentBytes(words: Int32Array, at: number): number {
+  return Math.max(0, words[at >>> 2] as number) + Math.max(0, words[(at >>> 2) + 1] as number);
+}
+
+function copyRecords(target: FrameMemory, at: number, source: FrameMemory, from: number, bytes: number): void {
+  if (bytes > WORD_COPY_BYTES_MAX) {
+    copyInto(target.bytes, at, new Uint8Array(source.view.buffer, from, bytes));
+    return;
+  }
+  for (let word = 0; word < bytes >>> 2; word += 1) {
+    target.words[(at >>> 2) + word] = source.words[(from >>> 2) + word] as number;
   }
 }

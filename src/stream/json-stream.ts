@@ -2,7 +2,8 @@
 import { invalid } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
-import { type AppendOptions, checkRecordList, checkRecordObject, type RecordInput } from '../record/record-input.ts';
+import { type AppendOptions, checkRecordObject, type RecordInput } from '../record/record-input.ts';
+import { copyRecord, plainRecord, snapshotKey, snapshotRecords } from '../record/record-snapshot.ts';
 import type { AppendControl } from './append-control.ts';
 import type { ReadOptions } from './read-options.ts';
 
@@ -47,10 +48,12 @@ export class JsonStream<T> {
 
   /** As `Stream.appendMany`, of records with a value and, where given, a key and a timestamp. */
   async appendMany(records: readonly JsonInput<T>[], options?: AppendControl): Promise<number> {
-    checkRecordList(records);
-    const inputs = records.map((record): RecordInput => {
+    const inputs = snapshotRecords(records, (record) => {
       checkRecordObject(record);
-      return { ...record, value: textOf(record.value) };
+      const { key, timestamp, value } = record;
+      const input = plainRecord(textOf(value), snapshotKey(key), timestamp);
+      // The next record's `toJSON` may fill the same key buffer.
+      return typeof key === 'object' ? copyRecord(input) : input;
     });
     return this.#stream.appendMany(inputs, options);
   }

@@ -32,8 +32,9 @@ import { type Durability, type DurabilityObserver, type WaitDurable, WalDurabili
 import { FrameAppender, type WritableStreamState } from './frame-appender.ts';
 import { type Settle, type Turn, TurnQueue, type Waiting, WaitingTurn } from './turn-queue.ts';
 import { beyondEnd, queueFull } from './lane-errors.ts';
-import { groupOf, type PublishedBatch, type RecordGroup } from './record-group.ts';
+import { groupOf, type PlaceableGroup, type PublishedBatch, type RecordGroup } from './record-group.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
+import { StagingArena } from './staging-arena.ts';
 
 export interface LaneOptions {
   readonly ring: SharedArrayBuffer;
@@ -45,7 +46,7 @@ export interface LaneOptions {
   readonly doorbell: Pick<Doorbell, 'ring'>;
   readonly clock: Clock;
   readonly maxRecordBytes: number;
-  /** Bytes of appends that may wait, by reference, for a full ring. */
+  /** Bytes of appends that may wait for a full ring. */
   readonly maxQueuedBytes: number;
   /** How the WAL worker's word is waited for. Default: in shared memory. */
   readonly waitDurable?: WaitDurable | undefined;
@@ -81,11 +82,13 @@ const DRAIN_SLICE_BYTES: number = 2 * MIB;
 export class Lane {
   readonly memtable: Memtable;
   readonly producer: RingProducer;
+  readonly clock: Clock;
   readonly #options: LaneOptions;
   readonly #observer: LaneObserver;
   readonly #appender: FrameAppender;
   readonly #durability: Durability;
   readonly #queue = new TurnQueue();
+  readonly #arena = new StagingArena();
   readonly #latency: AppendLatency;
   /** Flushes that let a burst go first. */
   readonly #heldBack = new Set<() => void>();
@@ -100,6 +103,7 @@ export class Lane {
 
   constructor(options: LaneOptions, observer: LaneObserver) {
     this.#options = options;
+    this.clock = options.clock;
     this.#observer = observer;
     this.#latency = new AppendLatency(options.clock, this.#settleDurable);
     this.memtable = new Memtable(options.ring, options.geometry, options.followed);
@@ -201,7 +205,9 @@ export class Lane {
     }
     const bytes = FRAME_HEADER_BYTES + recordBytes(key?.length ?? 0, room);
     this.#refuseFull(bytes);
-    return this.#wait(new QueuedAppend(this.#queued, bytes, stream, value, key, timestamp, this.#tick));
+    const queued = new QueuedAppend(this.#queued, bytes, stream, this.#arena.tail, timestamp, this.#tick);
+    this.#arena.stage(key, value);
+    return this.#wait(queued);
   }
 
   /**
@@ -334,6 +340,7 @@ export class Lane {
     if (this.#failure !== undefined) return;
     this.#failure = error;
     const queued = this.#queue.clear();
+    this.#arena.clear();
     this.#durability.fail(error);
     for (const { reject } of queued) reject(error);
   }
@@ -359,7 +366,7 @@ export class Lane {
   }
 
   /** Writes records from `index` on; returns the index of the first that found the ring full. */
-  #place(stream: WritableStreamState, group: RecordGroup, index: number): number {
+  #place(stream: WritableStreamState, group: PlaceableGroup, index: number): number {
     if (this.#slice <= 0) return index;
     const before = stream.userBytes;
     const next = group.place(this.#appender, stream, index, this.#now, this.#slice);
@@ -383,7 +390,7 @@ export class Lane {
     firstOffset: number,
   ): Promise<number> {
     let [next, first] = [index, firstOffset];
-    const waiting = group.held();
+    const waiting = group.held(this.#arena, index);
     const place = (): boolean => {
       if (this.#slice <= 0 || (next === 0 && !this.#makeRoom(bytes))) return false;
       if (next === 0) first = stream.nextOffset;
@@ -402,10 +409,12 @@ export class Lane {
   }
 
   readonly #queued: QueuedAppendLane = {
-    place: ({ stream, value, key, timestamp, tick, bytes }) => {
+    place: (queued) => {
       if (this.#slice <= 0) return false;
-      if (!this.#appender.append(stream, key, value, valueRoom(value), timestamp ?? tick.now)) return false;
-      this.#slice -= bytes;
+      this.#arena.seek(queued);
+      if (this.#appender.appendStaged(queued.stream, queued, 1, queued.timestamp ?? queued.tick.now) === 0)
+        return false;
+      this.#slice -= queued.bytes;
       return true;
     },
     placed: ({ stream, tick, resolve, reject }, offset) => {
@@ -455,6 +464,7 @@ export class Lane {
     this.#now = this.#options.clock.now();
     this.#slice = DRAIN_SLICE_BYTES;
     this.#queue.drain();
+    if (this.#queue.length === 0) this.#arena.clear();
     const more = this.#slice <= 0 && this.#queue.length > 0;
     this.#slice = Infinity;
     if (this.producer.hasOpenBlock) this.#scheduleClose();

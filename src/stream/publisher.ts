@@ -1,17 +1,22 @@
 /** A publisher: appends each record once, however often it is sent. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { invalid, shown } from '../errors/argument-checks.ts';
+import { checkOptionNames } from '../errors/option-names.ts';
+import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import {
-  type AppendOptions,
-  checkAppendOptions,
-  checkRecordList,
-  checkRecordObject,
-  isBareValue,
-  type RecordInput,
-  type RecordValue,
-} from '../record/record-input.ts';
+  copyRecord,
+  plainRecord,
+  snapshotKey,
+  snapshotRecord,
+  snapshotRecords,
+  snapshotValue,
+} from '../record/record-snapshot.ts';
 import type { PublisherTag, WritableStreamState } from './frame-appender.ts';
 import type { Lane } from './lane.ts';
+import { refusalsOf, type RefusedIds } from './refused-ids.ts';
 import type { PublisherReferences } from './stream-references.ts';
+
+const APPEND_OPTIONS: ReadonlySet<string> = new Set(['key', 'timestamp']);
 
 /** What became of a published record. */
 export interface Published {
@@ -40,11 +45,21 @@ export interface PublisherHost {
 interface Claim {
   readonly publishingId: number;
   readonly offset: Promise<number>;
+  isDurable: boolean;
+}
+
+/** One call, read once. */
+interface Call {
+  readonly ids: readonly number[];
+  readonly records: readonly RecordInput[];
+  /** Whether a full queue refuses it. */
+  readonly bounded: boolean;
 }
 
 /**
  * A deduplicating producer, by `stream.publisher(reference)`: of a publishing id that is not above its last one nothing
- * is appended, also after a restart.
+ * is appended, also after a restart. After a retryable refusal, higher ids are refused too until the refused ones are
+ * sent again, in order.
  */
 export class Publisher {
   /** The name that its ids are stored under. */
@@ -52,6 +67,12 @@ export class Publisher {
   readonly #host: PublisherHost;
   readonly #tag: PublisherTag;
   #claim: Claim | undefined;
+  /** A commit failed, and the claims made after it are still in flight. */
+  #isInDoubt = false;
+  /** The promise of `references.ready` that is known to have resolved. */
+  #loaded: Promise<void> | undefined;
+  /** Calls that wait until the last id is known, in order. Each is told of a failure to load it. */
+  readonly #waiting: ((failure?: { readonly error: unknown }) => void)[] = [];
 
   /** @internal */
   constructor(reference: string, host: PublisherHost) {
@@ -65,50 +86,137 @@ export class Publisher {
    * duplicate: it is answered once the original is durable, and nothing is appended.
    */
   async append(publishingId: number, value: RecordValue, options: AppendOptions = {}): Promise<Published> {
-    checkAppendOptions(options);
-    const [published] = await this.#append([{ ...options, publishingId, value }], true);
+    checkPublishingId(publishingId);
+    const ids = [publishingId];
+    const [published] = await this.#submit(ids, true, () => {
+      checkAppendOptions(options);
+      checkOptionNames(options, APPEND_OPTIONS, 'append');
+      return [plainRecord(snapshotValue(value), snapshotKey(options.key), options.timestamp)];
+    });
     return published as Published;
   }
 
   /** Appends many; ids that do not grow, also within the call, are duplicates. One answer a record, in order. */
   async appendMany(records: readonly PublishedInput[]): Promise<Published[]> {
-    checkRecordList(records);
-    return this.#append(records, false);
+    const ids: number[] = [];
+    return this.#submit(ids, false, () =>
+      snapshotRecords(records, (record) => {
+        const publishingId = (record as PublishedInput | undefined)?.publishingId;
+        checkPublishingId(publishingId);
+        ids.push(publishingId);
+        return snapshotRecord(record);
+      }),
+    );
   }
 
   /** The highest id published so far; `undefined` when there is none. */
   async lastPublishingId(): Promise<number | undefined> {
-    await this.#host.references().ready(this.reference);
-    return this.#lastId();
+    return this.#isReady() ? this.#lastId() : this.#whenReady([], () => this.#lastId());
   }
 
-  async #append(records: readonly PublishedInput[], bounded: boolean): Promise<Published[]> {
-    const loading = this.#host.references().ready(this.reference);
-    if (loading !== undefined) await loading;
-    const last = this.#lastId();
-    const fresh: RecordInput[] = [];
-    const publishingIds: number[] = [];
-    let highest = last;
-    for (const record of records) {
-      checkPublishingId((record as PublishedInput | undefined)?.publishingId);
-      checkRecordObject(record);
-      if (highest !== undefined && record.publishingId <= highest) continue;
-      highest = record.publishingId;
-      publishingIds.push(record.publishingId);
-      fresh.push(withoutId(record));
+  /**
+   * Gives up the records refused so far, so that higher ids are accepted at once. Once a higher id is appended, sending
+   * a skipped one rejects with `ERR_MILLRACE_INVALID_ARGUMENT`.
+   */
+  skipRefused(): void {
+    this.#refusals?.dropAll();
+  }
+
+  /** @internal Notes that the ids were not appended. */
+  refused(ids: readonly number[], error: unknown): void {
+    refusalsOf(this.#host.stream, this.reference).refused(ids.filter(risingAbove(-1)), error);
+  }
+
+  get #refusals(): RefusedIds | undefined {
+    return this.#host.stream.refusals?.get(this.reference);
+  }
+
+  /** `read` runs user code and may fill `ids`; no state is looked at before it returns. */
+  #submit(ids: readonly number[], bounded: boolean, read: () => RecordInput[]): Promise<Published[]> {
+    try {
+      const records = read();
+      if (this.#isReady()) return this.#append({ ids, records, bounded });
+      const copies = records.map(copyRecord);
+      return this.#whenReady(ids, () => this.#append({ ids, records: copies, bounded }));
+    } catch (error) {
+      this.refused(ids, error);
+      throw error;
     }
-    const firstOffset = this.#appendFresh(fresh, publishingIds, bounded);
-    const claim = this.#claim;
-    const first = (await firstOffset) ?? 0;
-    let appended = 0;
+  }
+
+  #isReady(): boolean {
+    const references = this.#host.references();
+    return this.#waiting.length === 0 && !this.#isInDoubt && references.ready(this.reference) === this.#loaded;
+  }
+
+  /** Runs `work` after the calls that already wait. A refusal is noted before the next call runs. */
+  #whenReady<T>(ids: readonly number[], work: () => T | Promise<T>): Promise<T> {
+    return new Promise<T>((resolve, reject) => {
+      this.#waiting.push((failure) => {
+        try {
+          if (failure !== undefined) throw failure.error;
+          resolve(work());
+        } catch (error) {
+          this.refused(ids, error);
+          reject(error);
+        }
+      });
+      if (this.#waiting.length === 1) void this.#load();
+    });
+  }
+
+  async #load(): Promise<void> {
+    let failure: { readonly error: unknown } | undefined;
+    try {
+      if (this.#isInDoubt) await this.#claim?.offset.catch(() => undefined);
+      this.#isInDoubt = false;
+      const loading = this.#host.references().ready(this.reference);
+      await loading;
+      this.#loaded = loading;
+    } catch (error) {
+      failure = { error };
+    }
+    for (const run of this.#waiting.splice(0)) run(failure);
+  }
+
+  /** Throws, with nothing appended, when the call is refused. */
+  #append({ ids, records, bounded }: Call): Promise<Published[]> {
+    const lane = this.#host.lane();
+    if (lane.failure !== undefined) throw lane.failure;
+    const last = this.#lastId() ?? -1;
+    const isFresh = ids.map(risingAbove(last));
+    const freshIds = ids.filter((_, index) => isFresh[index]);
+    const refusals = this.#refusals;
+    if (refusals !== undefined) {
+      for (const id of ids) if (id <= last) refusals.checkDuplicate(id);
+      const error = refusals.block(
+        last,
+        freshIds,
+        this.#claim?.isDurable === false ? undefined : lane.clock.monotonic(),
+      );
+      // A turn later: a loop that retries without a pause must not starve the retry that it waits for.
+      if (error !== undefined) return nextTurn().then(() => Promise.reject(error));
+    }
+    const fresh = { ids: freshIds, records: records.filter((_, index) => isFresh[index]), bounded };
+    // An original that is still in flight may yet be refused, and its duplicate with it.
+    const durable =
+      freshIds.length > 0
+        ? this.#appendFresh(lane, fresh, last)
+        : Promise.all([lane.barrier(), this.#claim?.offset]).then(() => 0);
+    return this.#answer(ids, isFresh, durable, this.#claim);
+  }
+
+  async #answer(
+    ids: readonly number[],
+    isFresh: readonly boolean[],
+    firstOffset: Promise<number>,
+    claim: Claim | undefined,
+  ): Promise<Published[]> {
+    let offset = await firstOffset;
     const answers: Published[] = [];
-    for (const record of records) {
-      if (publishingIds[appended] === record.publishingId) {
-        answers.push({ offset: first + appended, duplicate: false });
-        appended += 1;
-      } else {
-        answers.push({ offset: await this.#offsetOf(record.publishingId, claim), duplicate: true });
-      }
+    for (let index = 0; index < ids.length; index += 1) {
+      if (isFresh[index] === true) answers.push({ offset: offset++, duplicate: false });
+      else answers.push({ offset: await this.#offsetOf(ids[index] as number, claim), duplicate: true });
     }
     return answers;
   }
@@ -121,37 +229,38 @@ export class Publisher {
     };
   }
 
-  /**
-   * Resolves with the first offset; with `undefined`, once all that was sent before is durable, when nothing is new.
-   */
-  #appendFresh(
-    records: readonly RecordInput[],
-    publishingIds: readonly number[],
-    bounded: boolean,
-  ): Promise<number | undefined> {
-    const { stream } = this.#host;
-    const lane = this.#host.lane();
-    const highest = publishingIds.at(-1);
-    if (highest === undefined) return lane.barrier().then(() => undefined);
+  /** Resolves with the first offset. */
+  #appendFresh(lane: Lane, { ids, records, bounded }: Call, last: number): Promise<number> {
     const references = this.#host.references();
     // Throws before anything is claimed: a refused record can be sent again under its id.
-    const firstOffset = lane.appendMany(stream, records, {
+    const firstOffset = lane.appendMany(this.#host.stream, records, {
       tag: this.#tag,
-      publishingIds,
+      publishingIds: ids,
       bounded,
       placed: (publishingId, offset) => {
         references.published(this.reference, publishingId, offset);
       },
     });
-    const offset = firstOffset.then((first) => first + records.length - 1);
-    const claim = { publishingId: highest, offset };
+    this.#refusals?.accepted(last, ids);
+    const offset = firstOffset.then(
+      (first) => {
+        claim.isDurable = true;
+        return first + ids.length - 1;
+      },
+      (error: unknown) => {
+        this.refused(ids, error);
+        this.#refusals?.rewind(last);
+        this.#isInDoubt = this.#claim !== claim;
+        if (this.#claim === claim) {
+          this.#claim = undefined;
+          references.forget(this.reference);
+        }
+        throw error;
+      },
+    );
+    offset.catch(() => undefined);
+    const claim: Claim = { publishingId: ids.at(-1) as number, offset, isDurable: false };
     this.#claim = claim;
-    // Nothing of it was appended, so that it can be sent again; a lane that failed refuses that by itself.
-    offset.catch(() => {
-      if (this.#claim !== claim) return;
-      this.#claim = undefined;
-      references.forget(this.reference);
-    });
     return firstOffset;
   }
 
@@ -169,12 +278,16 @@ export class Publisher {
   }
 }
 
-function withoutId(record: PublishedInput): RecordInput {
-  if (isBareValue(record.value) && record.key === undefined && record.timestamp === undefined) return record.value;
-  return record;
+/** A predicate for ids in call order: true of each that is above `highest` and above all before it. */
+function risingAbove(highest: number): (id: number) => boolean {
+  return (id) => {
+    if (id <= highest) return false;
+    highest = id;
+    return true;
+  };
 }
 
-function checkPublishingId(publishingId: unknown): void {
+function checkPublishingId(publishingId: unknown): asserts publishingId is number {
   if (Number.isSafeInteger(publishingId) && (publishingId as number) >= 0) return;
   throw invalid(`publishing id ${shown(publishingId)} is not a whole number from 0 to ${Number.MAX_SAFE_INTEGER}`);
 }

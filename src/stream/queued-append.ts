@@ -3,8 +3,8 @@
  * object with what it needs, and not a closure for each step. It holds no number that would be an object of its own:
  * the times of its tick are those of all appends of the tick.
  */
-import type { RecordValue } from '../record/record-input.ts';
 import type { WritableStreamState } from './frame-appender.ts';
+import type { StagingChunk, StagingCursor } from './staging-arena.ts';
 import { Waiting } from './turn-queue.ts';
 
 /** Between two turns of the event loop. */
@@ -23,10 +23,10 @@ export interface QueuedAppendLane {
   placed(append: QueuedAppend, offset: number): void;
 }
 
-export class QueuedAppend extends Waiting {
+export class QueuedAppend extends Waiting implements StagingCursor {
   readonly stream: WritableStreamState;
-  readonly value: RecordValue;
-  readonly key: Uint8Array | null;
+  chunk: StagingChunk;
+  at: number;
   /** As given; else that of its tick holds. */
   readonly timestamp: number | undefined;
   /** In which it came. */
@@ -38,16 +38,15 @@ export class QueuedAppend extends Waiting {
     lane: QueuedAppendLane,
     bytes: number,
     stream: WritableStreamState,
-    value: RecordValue,
-    key: Uint8Array | null,
+    tail: StagingChunk,
     timestamp: number | undefined,
     tick: Tick,
   ) {
     super(bytes);
     this.#lane = lane;
     this.stream = stream;
-    this.value = value;
-    this.key = key;
+    this.chunk = tail;
+    this.at = tail.end;
     this.timestamp = timestamp;
     this.tick = tick;
   }

@@ -11,6 +11,7 @@ import {
 import type { FrameAppender, PublisherTag, WritableStreamState } from './frame-appender.ts';
 import { type GroupContext, measureGroup, measurePacked } from './group-size.ts';
 import { RECORD_HEADER_BYTES } from '../record/frame-format.ts';
+import type { StagingArena, StagingChunk, StagingCursor } from './staging-arena.ts';
 
 /** Records of a publisher. Ids are in the order of the records. */
 export interface PublishedBatch {
@@ -22,35 +23,33 @@ export interface PublishedBatch {
   readonly bounded: boolean;
 }
 
-export interface RecordGroup {
+export interface PlaceableGroup {
   readonly length: number;
-  /**
-   * An upper bound of the bytes that the records take as frames. Text is counted exactly where that decides whether
-   * they fit `blockBytes`. Throws when one of them cannot be taken.
-   */
-  measure(context: GroupContext, blockBytes: number): number;
   /**
    * Writes records from `index` on, until the ring is full or more than `slice` bytes are written. Returns the index of
    * the first that was not.
    */
   place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number;
-  /** The same, for as long as it has to wait for room: what the caller has in hand may change meanwhile. */
-  held(): RecordGroup;
 }
 
-/** Records one by one. Their values stay with the caller until there is room. */
+export interface RecordGroup extends PlaceableGroup {
+  /**
+   * An upper bound of the bytes that the records take as frames. Text is counted exactly where that decides whether
+   * they fit `blockBytes`. Throws when one of them cannot be taken.
+   */
+  measure(context: GroupContext, blockBytes: number): number;
+  /** A copy of the records from `index` on, which wait for room: the caller may change its own meanwhile. */
+  held(arena: StagingArena, index: number): PlaceableGroup;
+}
+
+/** Records one by one, as plain data: see `record-snapshot.ts`. */
 class ListGroup implements RecordGroup {
   readonly #records: readonly RecordInput[];
   readonly #published: PublishedBatch | undefined;
   /** Placing asks for no more room than measuring counted, or a block could end inside the group. */
-  #roomOf: typeof valueRoom;
+  #roomOf: typeof valueRoom = valueRoom;
 
-  constructor(
-    records: readonly RecordInput[],
-    published: PublishedBatch | undefined,
-    roomOf: typeof valueRoom = valueRoom,
-  ) {
-    this.#roomOf = roomOf;
+  constructor(records: readonly RecordInput[], published: PublishedBatch | undefined) {
     this.#records = records;
     this.#published = published;
   }
@@ -95,9 +94,55 @@ class ListGroup implements RecordGroup {
     return index;
   }
 
-  held(): RecordGroup {
-    // The array may be used again.
-    return new ListGroup([...this.#records], this.#published, this.#roomOf);
+  held(arena: StagingArena, index: number): PlaceableGroup {
+    return new StagedGroup(arena, this.#records, index, this.#published);
+  }
+}
+
+/** Records in the staging arena: frame by frame, unless each has its own timestamp or publishing id. */
+class StagedGroup implements PlaceableGroup, StagingCursor {
+  readonly length: number;
+  chunk: StagingChunk;
+  at: number;
+  readonly #arena: StagingArena;
+  readonly #published: PublishedBatch | undefined;
+  /** By index; absent when no record sets one. */
+  readonly #timestamps: (number | undefined)[] | undefined;
+
+  constructor(arena: StagingArena, records: readonly RecordInput[], from: number, published?: PublishedBatch) {
+    this.length = records.length;
+    this.chunk = arena.tail;
+    this.at = arena.tail.end;
+    this.#arena = arena;
+    this.#published = published;
+    for (let index = from; index < records.length; index += 1) {
+      const record = records[index] as RecordInput;
+      if (isBareValue(record)) {
+        arena.stage(null, record);
+        continue;
+      }
+      arena.stage(keyBytes(record.key), record.value);
+      if (record.timestamp !== undefined)
+        (this.#timestamps ??= new Array<number>(records.length))[index] = record.timestamp;
+    }
+  }
+
+  place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {
+    const published = this.#published;
+    const timestamps = this.#timestamps;
+    let left = slice;
+    while (index < this.length && left > 0) {
+      const most = published === undefined && timestamps === undefined ? this.length - index : 1;
+      if (published !== undefined) published.tag.publishingId = published.publishingIds[index] as number;
+      this.#arena.seek(this);
+      const from = this.at;
+      const count = appender.appendStaged(stream, this, most, timestamps?.[index] ?? now, published?.tag);
+      if (count === 0) break;
+      published?.placed(published.tag.publishingId, stream.nextOffset - 1);
+      left -= this.at - from;
+      index += count;
+    }
+    return index;
   }
 }
 
@@ -130,7 +175,7 @@ class PackedGroup implements RecordGroup {
     return index;
   }
 
-  held(): RecordGroup {
+  held(): PlaceableGroup {
     return new PackedGroup(this.#values.kept());
   }
 }

@@ -2,6 +2,7 @@
 import { Writable } from 'node:stream';
 import { MIB } from '../limits/limits.ts';
 import { isBareValue, type RecordInput, valueRoom } from '../record/record-input.ts';
+import { copyRecord, snapshotRecord } from '../record/record-snapshot.ts';
 
 /** Values that it holds while a call of `appendMany` is under way, and their bytes: chunks of a file are large. */
 const VALUES_MAX = 4_096;
@@ -35,11 +36,33 @@ export class RecordWritable extends Writable {
 
   /** Node counts values alone, and asks for no pause before there are many: large ones would fill the memory. */
   override write(record: unknown, encoding?: unknown, done?: unknown): boolean {
-    this.#waitingBytes += roomOf(record as RecordInput);
-    const goesOn = super.write(record, encoding as BufferEncoding, done as Done);
+    const goesOn = super.write(this.#take(record), encoding as BufferEncoding, done as Done);
     if (!goesOn || this.#waitingBytes < BYTES_MAX) return goesOn;
     this.#wantsDrain = true;
     return false;
+  }
+
+  override end(record?: unknown, encoding?: unknown, done?: unknown): this {
+    const last = record === undefined || typeof record === 'function' ? record : this.#take(record);
+    return super.end(last, encoding as BufferEncoding, done as Done);
+  }
+
+  /** Copies a record, which may wait in Node's buffer while the caller reuses its bytes. */
+  #take(record: unknown): unknown {
+    if (record === null) return null;
+    try {
+      // A bare `null` would be an error of the `Writable`, not a tombstone.
+      const copy = copyRecord(snapshotRecord(record as RecordInput)) ?? { value: null };
+      this.#waitingBytes += roomOf(copy);
+      return copy;
+    } catch (error) {
+      // The append fails with it in its turn, after the records written before.
+      return {
+        get value(): never {
+          throw error;
+        },
+      };
+    }
   }
 
   #settle(records: readonly RecordInput[]): void {
@@ -52,9 +75,6 @@ export class RecordWritable extends Writable {
 
 /** 0 for what is no record: the append says so. */
 function roomOf(record: RecordInput): number {
-  if (typeof record !== 'object' || record === null || isBareValue(record)) {
-    return typeof record === 'string' || record instanceof Uint8Array ? valueRoom(record) : 0;
-  }
-  const { value } = record;
-  return typeof value === 'string' || value instanceof Uint8Array ? valueRoom(value) : 0;
+  const value = isBareValue(record) ? record : record.value;
+  return isBareValue(value) ? valueRoom(value) : 0;
 }

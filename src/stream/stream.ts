@@ -10,13 +10,8 @@ import { checkOptionNames } from '../errors/option-names.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
 import { findRecord } from '../record/record-find.ts';
-import {
-  type AppendOptions,
-  checkAppendOptions,
-  keyBytes,
-  type RecordInput,
-  type RecordValue,
-} from '../record/record-input.ts';
+import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
+import { snapshotKey, snapshotRecord, snapshotRecords, snapshotValue } from '../record/record-snapshot.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import { BatchIterator } from './batch-iterator.ts';
 import { type ConsumerOffset, consumerOffsets, storedOffsets } from './consumers.ts';
@@ -88,21 +83,32 @@ export class Stream {
   }
 
   /**
-   * Appends one record. Resolves with its offset once it is durable. Bytes are copied before the call returns, unless
-   * the ring is full: do not change them until the promise settles.
+   * Appends one record. Resolves with its offset once it is durable. Bytes are copied before the call returns, so
+   * the caller may reuse its buffers at once.
    */
   append(value: RecordValue, options?: AppendOptions & AppendControl): Promise<number> {
     try {
-      const lane = this.#lane();
+      const bytes = snapshotValue(value);
+      if (options === undefined) return this.#lane().append(this.#state, bytes, null, undefined);
       checkAppendOptions(options);
-      if (options?.signal !== undefined) {
-        const { signal, ...rest } = options;
-        return unlessAborted(signal, () => this.append(value, rest));
-      }
-      return lane.append(this.#state, value, options === undefined ? null : keyBytes(options.key), options?.timestamp);
+      const { signal, timestamp } = options;
+      const key = snapshotKey(options.key);
+      const lane = this.#lane();
+      if (signal === undefined) return lane.append(this.#state, bytes, key, timestamp);
+      return this.#appendUnlessAborted(signal, bytes, key, timestamp);
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  /** A method of its own, so that other appends allocate no closure. */
+  #appendUnlessAborted(
+    signal: AbortSignal,
+    value: RecordValue,
+    key: Uint8Array | null,
+    timestamp?: number,
+  ): Promise<number> {
+    return unlessAborted(signal, () => this.#lane().append(this.#state, value, key, timestamp));
   }
 
   /**
@@ -116,15 +122,15 @@ export class Stream {
         checkOptionNames(options, APPEND_MANY_OPTIONS, 'appendMany');
         return unlessAborted(options.signal, () => this.appendMany(records));
       }
-      return this.appendOrThrow(records);
+      return this.appendOrThrow(snapshotRecords(records, snapshotRecord));
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
   /**
-   * @internal As `appendMany`, but throws when it is refused. The memory of packed values may be used again when the
-   * call returns.
+   * @internal As `appendMany` for plain records, but throws when it is refused. The memory of packed values may be used
+   * again when the call returns.
    */
   appendOrThrow(records: readonly RecordInput[] | PackedValues): Promise<number> {
     return this.#lane().appendMany(this.#state, records);
@@ -209,9 +215,10 @@ export class Stream {
     this.#writer();
     checkOptionNames(options, TRUNCATE_OPTIONS, 'truncate');
     if (!this.#context.assignsOffsets) throw cannotTruncate(this.name);
+    const { after } = options;
     // Anything else would be taken for an offset by the addition.
-    if (!Number.isSafeInteger(options.after)) checkOffset(options.after);
-    const nextOffset = options.after + 1;
+    if (!Number.isSafeInteger(after)) checkOffset(after);
+    const nextOffset = after + 1;
     checkOffset(nextOffset);
     await this.#context.whileUntrimmed(() => this.#truncate(nextOffset));
   }
@@ -230,17 +237,18 @@ export class Stream {
 
   /**
    * Stores how far a consumer has come: the offset of the last record it is done with. Stored offsets gather in memory
-   * and become durable after `tracking.maxInterval` at the latest; with `durable` before the promise resolves. May go
-   * backwards; below the first record that is left, the consumer is forgotten.
+   * and become durable after `tracking.maxInterval` at the latest, or when the program ends by itself; with `durable`
+   * before the promise resolves. May go backwards; below the first record that is left, the consumer is forgotten.
    */
   async storeOffset(reference: string, offset: number, options: { readonly durable?: boolean } = {}): Promise<void> {
-    const references = this.#requireReferences();
     checkOptionNames(options, STORE_OPTIONS, 'storeOffset');
     const durable = flag('durable', options.durable);
+    const references = this.#requireReferences();
     checkReference(reference);
     checkOffset(offset);
     const end = this.#context.assignsOffsets ? this.#assignedEnd(offset) : await this.#endBeyond(offset);
     if (offset >= end) throw beyondLast(this.name, offset, end - 1);
+    this.#context.offsetStored(this.#state.streamId, reference, offset);
     await references.store(reference, offset, durable);
   }
 
@@ -254,11 +262,12 @@ export class Stream {
 
   /** Forgets a consumer. Returns false when there is none of that name. */
   async deleteOffset(reference: string, options: { readonly durable?: boolean } = {}): Promise<boolean> {
-    const references = this.#requireReferences();
     checkOptionNames(options, STORE_OPTIONS, 'deleteOffset');
     const durable = flag('durable', options.durable);
+    const references = this.#requireReferences();
     checkReference(reference);
     if ((await references.offset(reference)) === undefined) return false;
+    this.#context.offsetStored(this.#state.streamId, reference, undefined);
     await references.store(reference, undefined, durable);
     return true;
   }

@@ -1,7 +1,4 @@
-/**
- * What found the ring full, and what came behind it: everything enters the log in the order of its call. Values stay
- * with the caller until there is room.
- */
+/** What found the ring full, and what came after it: everything enters the log in the order of its call. */
 import { capture, capturedReject, capturedResolve } from '../base/promise-ends.ts';
 
 export interface Settle {
@@ -60,7 +57,7 @@ export class TurnQueue {
     return this.#queue.length;
   }
 
-  /** Bytes of values that wait, by reference. */
+  /** Bytes of values that wait. */
   get bytes(): number {
     return this.#bytes;
   }

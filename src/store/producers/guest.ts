@@ -5,9 +5,9 @@
 import type { MessagePort } from 'node:worker_threads';
 import { systemClock } from '../../base/clock.ts';
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
-import { type AppendOptions, checkAppendOptions, keyBytes } from '../../record/record-input.ts';
+import { type AppendOptions, checkAppendOptions } from '../../record/record-input.ts';
 import type { RecordInput, RecordValue } from '../../record/record-input.ts';
-import type { PublisherMark } from '../../record/tracking-state.ts';
+import { snapshotKey, snapshotRecord, snapshotRecords, snapshotValue } from '../../record/record-snapshot.ts';
 import { Doorbell } from '../../ring/doorbell.ts';
 import { FillingAge } from '../../stream/filling-age.ts';
 import type { WritableStreamState } from '../../stream/frame-appender.ts';
@@ -15,10 +15,18 @@ import { Lane, type TrackingSource } from '../../stream/lane.ts';
 import { checkStreamName } from '../../stream/name.ts';
 import { Publisher } from '../../stream/publisher.ts';
 import { checkReference } from '../../stream/reference.ts';
+import { refusalsOf } from '../../stream/refused-ids.ts';
 import type { StreamOptions } from '../../stream/stream-options.ts';
 import { PortCalls } from '../../thread/port-calls.ts';
 import { HeldPublishers } from './held-publishers.ts';
-import type { GrantedStream, LaneHandover, ProducerHandle, ProducerRequest, StoreRequest } from './handle.ts';
+import type {
+  GrantedStream,
+  KnownPublisher,
+  LaneHandover,
+  ProducerHandle,
+  ProducerRequest,
+  StoreRequest,
+} from './handle.ts';
 
 /**
  * Takes over a lane that `store.producer()` made in another thread. The handle comes by `postMessage` or in
@@ -137,7 +145,7 @@ export class Producer {
       },
       release: (streamId) => this.#release(streamId),
       publisher: async (streamId, reference) =>
-        (await this.#ask({ type: 'publisher', streamId, reference })) as PublisherMark | undefined,
+        (await this.#ask({ type: 'publisher', streamId, reference })) as KnownPublisher,
     });
     this.#streams.set(granted.streamId, stream);
     return stream;
@@ -145,14 +153,22 @@ export class Producer {
 
   async #release(streamId: number): Promise<void> {
     await this.#settle();
+    this.#returnRefusals(streamId);
     await this.#ask({ type: 'release', streamId });
     this.#streams.delete(streamId);
+  }
+
+  #returnRefusals(streamId: number): void {
+    for (const [reference, { state }] of this.#streams.get(streamId)?.state.refusals ?? []) {
+      this.#calls.tell({ type: 'refused', streamId, reference, refusals: state });
+    }
   }
 
   async #close(): Promise<void> {
     for (const stream of this.#streams.values()) stream.bar();
     try {
       await this.#settle();
+      for (const streamId of this.#streams.keys()) this.#returnRefusals(streamId);
       await this.#ask({ type: 'close' });
     } catch (error) {
       // A store that was closed before has everything already.
@@ -222,7 +238,7 @@ interface ProducerStreamHost {
   lane(): Lane;
   release(streamId: number): Promise<void>;
   /** The latest record of a publisher, as the store knows it. */
-  publisher(streamId: number, reference: string): Promise<PublisherMark | undefined>;
+  publisher(streamId: number, reference: string): Promise<KnownPublisher>;
 }
 
 /** A stream that takes appends of this thread only. It is read from the store's thread. */
@@ -241,15 +257,21 @@ export class ProducerStream {
     this.name = name;
     this.state = { streamId, nextOffset, epoch, userBytes: 0, trackingBytes: 0 };
     this.#host = host;
-    this.#references = new HeldPublishers((reference) => host.publisher(streamId, reference));
+    this.#references = new HeldPublishers(async (reference) => {
+      const { mark, refusals } = await host.publisher(streamId, reference);
+      if (refusals !== undefined) refusalsOf(this.state, reference).merge(refusals);
+      return mark;
+    });
   }
 
   /** As `Stream.append`: resolves with the offset once the record is durable. */
   append(value: RecordValue, options?: AppendOptions): Promise<number> {
     try {
-      const lane = this.#lane();
+      const bytes = snapshotValue(value);
       checkAppendOptions(options);
-      return lane.append(this.state, value, options === undefined ? null : keyBytes(options.key), options?.timestamp);
+      const timestamp = options?.timestamp;
+      const key = snapshotKey(options?.key);
+      return this.#lane().append(this.state, bytes, key, timestamp);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -258,7 +280,8 @@ export class ProducerStream {
   /** As `Stream.appendMany`: resolves with the first offset once all are durable. */
   appendMany(records: readonly RecordInput[]): Promise<number> {
     try {
-      return this.#lane().appendMany(this.state, records);
+      const snapshots = snapshotRecords(records, snapshotRecord);
+      return this.#lane().appendMany(this.state, snapshots);
     } catch (error) {
       return Promise.reject(error);
     }

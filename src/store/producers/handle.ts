@@ -3,6 +3,8 @@ import type { MessagePort } from 'node:worker_threads';
 import type { ErrorData } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneIdentity, LaneStart } from '../../ring/producer.ts';
+import type { PublisherMark } from '../../record/tracking-state.ts';
+import type { RefusalState } from '../../stream/refused-ids.ts';
 import type { StreamOptions } from '../../stream/stream-options.ts';
 
 /** The ring of a producer. */
@@ -60,8 +62,10 @@ export type ProducerRequest =
   | { readonly type: 'sealed' }
   /** Asks for a stream; answered with `GrantedStream`. */
   | { readonly type: 'stream'; readonly name: string; readonly options: StreamOptions }
-  /** Asks for the latest record of a publisher of a stream that it has; answered with its mark, if there is one. */
+  /** Asks for the latest record of a publisher of a stream that it has; answered with `KnownPublisher`. */
   | { readonly type: 'publisher'; readonly streamId: number; readonly reference: string }
+  /** A publisher's refused ids, before its stream is given back. Told. */
+  | { readonly type: 'refused'; readonly streamId: number; readonly reference: string; readonly refusals: RefusalState }
   /** Gives a stream back; everything appended to it is durable, and its filling has ended. */
   | { readonly type: 'release'; readonly streamId: number }
   /** Gives everything back; everything appended is durable, and the last filling has ended. */
@@ -85,4 +89,10 @@ export interface GrantedStream {
   readonly name: string;
   readonly nextOffset: number;
   readonly epoch: number;
+}
+
+/** What the store's thread knows of a publisher. */
+export interface KnownPublisher {
+  readonly mark: PublisherMark | undefined;
+  readonly refusals: RefusalState | undefined;
 }

@@ -14,8 +14,9 @@ import { Doorbell } from '../../ring/doorbell.ts';
 import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 import type { WritableStreamState } from '../../stream/frame-appender.ts';
 import type { TrackingSource } from '../../stream/lane.ts';
+import { refusalsOf } from '../../stream/refused-ids.ts';
 import { PortCalls } from '../../thread/port-calls.ts';
-import type { GrantedStream, ProducerRequest, StoreRequest } from './handle.ts';
+import type { GrantedStream, KnownPublisher, ProducerRequest, StoreRequest } from './handle.ts';
 import { LaneView } from './lane-view.ts';
 
 /** A lane whose files the WAL worker has open. */
@@ -171,7 +172,7 @@ export class ProducerHost {
     }
   }
 
-  async #handle(request: ProducerRequest): Promise<GrantedStream | PublisherMark | undefined> {
+  async #handle(request: ProducerRequest): Promise<GrantedStream | KnownPublisher | undefined> {
     switch (request.type) {
       case 'attached':
         this.#attached = true;
@@ -192,7 +193,15 @@ export class ProducerHost {
       case 'publisher':
         // What this producer has published before is known when all that is durable was seen.
         this.look();
-        return this.#options.publishers.publisher(request.streamId, request.reference);
+        return {
+          mark: this.#options.publishers.publisher(request.streamId, request.reference),
+          refusals: this.#held.get(request.streamId)?.refusals?.get(request.reference)?.state,
+        };
+      case 'refused': {
+        const state = this.#held.get(request.streamId);
+        if (state !== undefined) refusalsOf(state, request.reference).merge(request.refusals);
+        return undefined;
+      }
       case 'release':
         this.look();
         await this.#options.flush.drain();

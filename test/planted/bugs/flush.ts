@@ -87,8 +87,8 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   {
     name: 'duplicate not noticed by its publisher',
     file: 'src/stream/publisher.ts',
-    source: `if (highest !== undefined && record.publishingId <= highest) continue;`,
-    replacement: `if (highest !== undefined && record.publishingId < highest) continue;`,
+    source: `if (id <= highest) return false;`,
+    replacement: `if (id < highest) return false;`,
     breaks: 'an id at or below the last one is a duplicate, and appends nothing',
     caughtBy: test('store/publishers', 'an id at or below the last one is a duplicate, and appends nothing'),
   },

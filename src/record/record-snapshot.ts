@@ -1,0 +1,82 @@
+/**
+ * Reads a caller's records once, into plain data. Getters, proxies and subclasses run here, before any state changes,
+ * so they may append, close the store or throw.
+ */
+import { isProxy } from 'node:util/types';
+import { invalid } from '../errors/argument-checks.ts';
+import {
+  checkRecordList,
+  checkRecordObject,
+  isBareValue,
+  isBytes,
+  keyBytes,
+  type RecordInput,
+  type RecordValue,
+} from './record-input.ts';
+
+type Key = string | Uint8Array | null | undefined;
+
+/** Finds inherited getters too, and allocates no property descriptor. */
+const getterOf = Reflect.get(Object.prototype, '__lookupGetter__') as (this: object, name: string) => unknown;
+
+/** The value in a form that runs no user code when it is measured or copied. The lane checks its type. */
+export function snapshotValue<T>(value: T): T | Uint8Array {
+  if (typeof value !== 'object' || !isBytes(value)) return value;
+  if (ArrayBuffer.isView(value)) {
+    const prototype: unknown = Object.getPrototypeOf(value);
+    if (prototype === Buffer.prototype || prototype === Uint8Array.prototype) return value;
+  }
+  try {
+    return new Uint8Array(value);
+  } catch (error) {
+    throw invalid(`the bytes of a record cannot be read: ${String(error)}`);
+  }
+}
+
+export function snapshotKey(key: Key): Uint8Array | null {
+  return keyBytes(snapshotValue(key));
+}
+
+/** A plain record of fields that were already read. */
+export function plainRecord(value: RecordValue, key: Uint8Array | null, timestamp: number | undefined): RecordInput {
+  if (timestamp !== undefined) return { value, key, timestamp };
+  return key === null && isBareValue(value) ? value : { value, key };
+}
+
+/** Bytes still belong to the caller, unless a getter made them: the next getter may fill the same buffer. */
+export function snapshotRecord(record: RecordInput): RecordInput {
+  if (isBareValue(record)) return snapshotValue(record);
+  checkRecordObject(record);
+  const key = keyBytes(snapshotField(record, 'key', record.key));
+  return plainRecord(snapshotField(record, 'value', record.value), key, record.timestamp);
+}
+
+/** Reads the length and each element once. `read` makes the snapshot of one element. */
+export function snapshotRecords<T>(records: readonly T[], read: (record: T) => RecordInput): RecordInput[] {
+  checkRecordList(records);
+  const { length } = records;
+  const isComputed = isProxy(records);
+  const snapshots = new Array<RecordInput>(length);
+  for (let index = 0; index < length; index += 1) {
+    const snapshot = read(records[index] as T);
+    snapshots[index] = isComputed ? copyRecord(snapshot) : snapshot;
+  }
+  return snapshots;
+}
+
+/** A snapshot with bytes of its own, for a record that waits before it reaches a lane. */
+export function copyRecord(record: RecordInput): RecordInput {
+  if (isBareValue(record)) return copyBytes(record);
+  return { ...record, value: copyBytes(record.value), key: copyBytes(record.key ?? null) };
+}
+
+function snapshotField<T>(record: object, name: 'key' | 'value', content: T): T | Uint8Array {
+  if (typeof content !== 'object' || content === null) return content;
+  const snapshot = snapshotValue(content);
+  return isProxy(record) || getterOf.call(record, name) !== undefined ? copyBytes(snapshot) : snapshot;
+}
+
+/** Small copies share Node's buffer pool. A detached buffer stays as it is, for the lane to refuse. */
+function copyBytes<T>(content: T): T | Uint8Array {
+  return isBytes(content) && content.length > 0 ? Buffer.from(content) : content;
+}

@@ -1,0 +1,47 @@
+/** Writes buffered consumer offsets when the program ends by itself without `close()`. */
+import type { Timers } from '../base/timers.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
+
+export class ExitFlush {
+  readonly #timers: Timers;
+  readonly #flush: () => Promise<void>;
+  #cancel: (() => void) | undefined;
+  /**
+   * Offsets stored since the first flush. Each flush causes another `beforeExit`, so a listener of the program that
+   * stores the same offset every time would otherwise never let it end.
+   */
+  #late: Map<string, number | undefined> | undefined;
+
+  constructor(timers: Timers, flush: () => Promise<void>) {
+    this.#timers = timers;
+    this.#flush = flush;
+  }
+
+  /** A consumer's offset was stored, or deleted. */
+  stored(streamId: number, reference: string, offset: number | undefined): void {
+    if (this.#late !== undefined) {
+      const key = `${streamId} ${reference}`;
+      if (this.#late.has(key) && this.#late.get(key) === offset) return;
+      this.#late.set(key, offset);
+    }
+    this.#cancel ??= this.#timers.beforeExit?.(() => void this.#run());
+  }
+
+  stop(): void {
+    this.#cancel?.();
+  }
+
+  async #run(): Promise<void> {
+    this.#cancel = undefined;
+    this.#late ??= new Map();
+    const release = this.#timers.hold();
+    try {
+      await this.#flush();
+    } catch (error) {
+      const message = `millrace could not write consumer offsets at an exit without close(): ${String(error)}`;
+      process.emitWarning(message, isMillraceError(error) ? { code: error.code } : {});
+    } finally {
+      release();
+    }
+  }
+}

@@ -1,0 +1,174 @@
+/**
+ * The ids of one publisher that were refused. Deduplication compares with the last id only, so an id that passed a
+ * refused one would make its retry look like a duplicate. Higher ids are therefore refused until the retry comes; if
+ * the sender moves on instead, the gap is remembered and a late retry gets an error.
+ */
+import type { ErrorCode } from '../errors/codes.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+
+/** Milliseconds for which a sender may offer only higher ids before it counts as having dropped the refused ones. */
+const RETRY_WINDOW = 5_000;
+/** Refused ids beyond this many count as dropped. */
+const AWAITED_MAX: number = 2 ** 20;
+/** At least this many of the latest gaps are remembered. */
+const GAPS_KEPT = 65_536;
+
+/** Both ends included; empty when `from` is above `to`. */
+type IdRange = readonly [from: number, to: number];
+const EMPTY: IdRange = [Infinity, -Infinity];
+
+/** Plain data: it moves to another thread with its stream. */
+export interface RefusalState {
+  /** Ids whose retry is expected, ascending. Those up to the publisher's last id have no effect. */
+  awaited: number[];
+  /** Why the latest of them was refused. */
+  cause: { readonly code: ErrorCode; readonly message: string } | undefined;
+  /** Covers the refused ids that higher ones may pass. */
+  dropped: IdRange;
+  /** Gaps between appended ids that hold a refused id, ascending. */
+  gaps: IdRange[];
+}
+
+/** Where the refused ids of a stream are kept, by publisher; absent until there is one. */
+export interface RefusalOwner {
+  refusals?: Map<string, RefusedIds>;
+}
+
+export function refusalsOf(stream: RefusalOwner, reference: string): RefusedIds {
+  stream.refusals ??= new Map();
+  const refusals = stream.refusals.get(reference) ?? new RefusedIds(reference);
+  stream.refusals.set(reference, refusals);
+  return refusals;
+}
+
+/** In all methods, `ids` ascend and `last` is the publisher's last id, or -1. */
+export class RefusedIds {
+  readonly state: RefusalState = { awaited: [], cause: undefined, dropped: EMPTY, gaps: [] };
+  readonly #reference: string;
+  /** Since when only higher ids were offered. */
+  #blockedSince: number | undefined;
+  /** The sender let the retry window pass and has not retried since: it sheds load, and is not held back again. */
+  #isShedding = false;
+
+  constructor(reference: string) {
+    this.#reference = reference;
+  }
+
+  /** Only a retryable error holds higher ids back. */
+  refused(ids: readonly number[], error: unknown): void {
+    if (isMillraceError(error) && error.retryable) {
+      this.state.cause = { code: error.code, message: error.message };
+      this.#blockedSince = undefined;
+      this.#await(ids);
+      return;
+    }
+    const { awaited } = this.state;
+    const [from = Infinity, to = -Infinity] = [ids[0], ids.at(-1)];
+    const first = countUpTo(awaited, from - 1);
+    awaited.splice(first, countUpTo(awaited, to) - first);
+    this.#drop([from, to]);
+  }
+
+  /**
+   * The error for new ids that would pass a refused one; they are then refused too. `now` is absent while earlier
+   * appends are in flight: the sender may be waiting for those before it retries.
+   */
+  block(last: number, ids: readonly number[], now: number | undefined): MillraceError | undefined {
+    const { awaited, cause } = this.state;
+    let next = countUpTo(awaited, last);
+    if (ids.length > 0 && ids[0] === awaited[next]) this.#isShedding = false;
+    for (const id of ids) if (id === awaited[next]) next += 1;
+    const missing = awaited[next];
+    if (cause === undefined || missing === undefined || missing > (ids.at(-1) ?? last)) return undefined;
+    this.#isShedding ||= now !== undefined && now - (this.#blockedSince ??= now) >= RETRY_WINDOW;
+    if (this.#isShedding) {
+      this.dropAll();
+      return undefined;
+    }
+    this.#await(ids);
+    return new MillraceError(
+      cause.code,
+      `publisher ${this.#reference} must resend refused id ${missing} before higher ids (${cause.message})`,
+      { details: { reference: this.#reference, refusedPublishingId: missing } },
+    );
+  }
+
+  /** Throws if an id at or below the last one was skipped, not stored. */
+  checkDuplicate(publishingId: number): void {
+    const { gaps } = this.state;
+    const gap = gaps[partitionPoint(gaps, ([, to]) => to < publishingId)];
+    if (gap === undefined || gap[0] > publishingId) return;
+    this.#isShedding = false;
+    throw new MillraceError(
+      'ERR_MILLRACE_INVALID_ARGUMENT',
+      `id ${publishingId} of publisher ${this.#reference} is not stored: after a refusal the publisher continued ` +
+        `with id ${gap[1] + 1}. Send the record under a new id`,
+      { details: { reference: this.#reference, skippedPublishingId: publishingId } },
+    );
+  }
+
+  accepted(last: number, ids: readonly number[]): void {
+    this.rewind(last);
+    const { state } = this;
+    const [from, to] = state.dropped;
+    for (const id of ids) {
+      if (id > last + 1 && id > from && last < to) state.gaps.push([last + 1, id - 1]);
+      last = id;
+    }
+    if (last >= to) state.dropped = EMPTY;
+    if (state.gaps.length > 2 * GAPS_KEPT) state.gaps = state.gaps.slice(-GAPS_KEPT);
+    const done = countUpTo(state.awaited, last);
+    if (2 * done > state.awaited.length) state.awaited.splice(0, done);
+    this.#blockedSince = undefined;
+  }
+
+  /** The ids above `last` were truncated or not committed: gaps among them can be filled again. */
+  rewind(last: number): void {
+    const { gaps } = this.state;
+    for (const gap of gaps.splice(partitionPoint(gaps, ([from]) => from <= last))) this.#drop(gap);
+  }
+
+  /** No retry is expected any more. */
+  dropAll(): void {
+    this.refused(this.state.awaited, undefined);
+  }
+
+  /** Takes over the state of the thread that had the stream before. */
+  merge({ awaited, cause, dropped, gaps }: RefusalState): void {
+    this.#await(awaited);
+    this.#drop(dropped);
+    this.state.cause ??= cause;
+    if (gaps.length > 0) this.state.gaps = gaps;
+  }
+
+  #await(ids: readonly number[]): void {
+    const { awaited } = this.state;
+    for (const id of ids) {
+      const at = countUpTo(awaited, id);
+      if (awaited[at - 1] !== id) awaited.splice(at, 0, id);
+      if (awaited.length <= AWAITED_MAX) continue;
+      const highest = awaited.pop() as number;
+      this.#drop([highest, highest]);
+    }
+  }
+
+  #drop([from, to]: IdRange): void {
+    const { dropped } = this.state;
+    this.state.dropped = [Math.min(dropped[0], from), Math.max(dropped[1], to)];
+  }
+}
+
+function countUpTo(ascending: readonly number[], limit: number): number {
+  return partitionPoint(ascending, (id) => id <= limit);
+}
+
+/** How many items at the front satisfy `isBefore`, by binary search. */
+function partitionPoint<T>(items: readonly T[], isBefore: (item: T) => boolean): number {
+  let [low, high] = [0, items.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(items[middle] as T)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

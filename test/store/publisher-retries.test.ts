@@ -1,0 +1,82 @@
+/** No publishing id passes a refused one unnoticed. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { attachProducer } from '../../src/index.ts';
+import { sharedStores } from '../support/shared-stores.ts';
+import { coded, collect, openStore, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
+
+const LARGE = 'x'.repeat(40_000);
+const NO_QUEUE = { wal: { ...SMALL_WAL, maxQueuedBytes: 0 } };
+const LANE = { slots: 2, slotBytes: SMALL_WAL.slotBytes };
+
+test('skipRefused lets higher ids pass, and a late retry gets an error', async (t) => {
+  const publisher = (await (await openStore(t, NO_QUEUE)).stream('s')).publisher('p');
+  await Promise.allSettled([0, 1, 2, 3].map((id) => publisher.append(id, LARGE)));
+  await assert.rejects(publisher.append(4, 'e'), coded('ERR_MILLRACE_QUEUE_FULL', 'refused id 3'));
+  publisher.skipRefused();
+  assert.deepEqual(await publisher.append(4, 'e'), { offset: 3, duplicate: false });
+  await assert.rejects(publisher.append(3, LARGE), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'id 3', 'not stored'));
+  assert.equal((await publisher.append(2, LARGE)).duplicate, true);
+});
+
+test('an invalid batch holds nothing back, and its records are never called duplicates', async (t) => {
+  const publisher = (await (await openStore(t)).stream('s')).publisher('p');
+  const batch = ['fine', LARGE + LARGE].map((value, publishingId) => ({ publishingId, value }));
+  await assert.rejects(publisher.appendMany(batch), coded('ERR_MILLRACE_RECORD_TOO_LARGE'));
+  assert.equal((await publisher.append(2, 'next')).offset, 0);
+  await assert.rejects(publisher.append(0, 'fine'), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'not stored'));
+});
+
+for (const ending of ['release', 'close']) {
+  test(`refused ids go to a producer with their stream, and come back on ${ending}`, async (t) => {
+    const store = await openStore(t, NO_QUEUE);
+    const here = (await store.stream('s')).publisher('p');
+    await using producer = await attachProducer(await store.producer(LANE));
+    const held = await producer.stream('s');
+    const there = held.publisher('p');
+    await assert.rejects(here.append(0, LARGE), coded('ERR_MILLRACE_STREAM_HELD'));
+    await assert.rejects(there.append(1, LARGE), coded('ERR_MILLRACE_STREAM_HELD', 'refused id 0'));
+    await Promise.allSettled([0, 1, 2, 3].map((id) => there.append(id, LARGE)));
+    await (ending === 'release' ? held.release() : producer.close());
+    await assert.rejects(here.append(4, 'e'), /refused id 3/);
+    for (const id of [3, 4]) assert.deepEqual(await here.append(id, 'v'), { offset: id, duplicate: false });
+  });
+}
+
+test('after a refused commit, neither a duplicate in flight nor a prompt retry is acknowledged without its record', async (t) => {
+  const { options } = await sharedStores(1_000_000);
+  const folder = new StoreFolder(t);
+  const ours = await (await folder.open(options)).stream('s');
+  const theirs = await (await folder.open(options)).stream('s');
+  const publisher = ours.publisher('p');
+  assert.equal(await publisher.lastPublishingId(), undefined);
+  await theirs.publisher('p').append(0, LARGE, { key: '0' });
+  const send = (id: number) => publisher.append(id, LARGE, { key: String(id) });
+  const conflict = coded('ERR_MILLRACE_CONFLICT');
+  const retried = [1, 2, 3].map((id) => assert.rejects(send(id), conflict).then(() => send(id)));
+  await assert.rejects(send(1), conflict);
+  assert.deepEqual(
+    await Promise.all(retried),
+    [1, 2, 3].map((offset) => ({ offset, duplicate: false })),
+  );
+  assert.deepEqual(
+    (await collect(ours.read())).map(({ key }) => String(key)),
+    ['0', '1', '2', '3'],
+  );
+});
+
+test('a getter that publishes gets its own id, and each answer describes the record as it was sent', async (t) => {
+  const stream = await (await openStore(t)).stream('s');
+  const publisher = stream.publisher('p');
+  const record = {
+    publishingId: 2,
+    get value() {
+      void publisher.append(1, 'inner');
+      return 'outer';
+    },
+  };
+  const answers = publisher.appendMany([record]);
+  record.publishingId = 3;
+  assert.deepEqual(await answers, [{ offset: 1, duplicate: false }]);
+  assert.deepEqual(await texts(stream.read()), ['inner', 'outer']);
+});
