@@ -50,7 +50,7 @@ export class AppendTally implements AppendTarget {
   }
 
   async #publish(publisher: Publisher, records: readonly RecordInput[] | PackedValues): Promise<number> {
-    const list = records instanceof PackedValues ? records.kept().values() : records;
+    const list = records instanceof PackedValues ? records.values() : records;
     const published = await publisher.appendMany(list.map((record) => this.#withId(record)));
     for (const { offset, duplicate } of published) {
       if (duplicate) this.#duplicates += 1;
@@ -58,6 +58,11 @@ export class AppendTally implements AppendTarget {
     }
     this.#settledPublishingId += published.length;
     return 0;
+  }
+
+  /** The request failed: the rest of its ids, if it had any, never reached the publisher. */
+  failed(error: unknown): void {
+    if (this.#settledPublishingId === this.#nextPublishingId) this.#publisher?.refused([this.#nextPublishingId], error);
   }
 
   /** What is durable by now. `ranges` is left out when there are too many. */

@@ -3,7 +3,7 @@ import { MillraceError, isMillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
 import { BoundedAppender } from '../lines/bounded-appender.ts';
 import { LineAppender } from '../lines/line-appender.ts';
-import { lineReader } from '../lines/line-reader.ts';
+import { type LineReader, lineReader } from '../lines/line-reader.ts';
 import type { AppendOptions } from '../record/record-input.ts';
 import type { Stream } from '../stream/stream.ts';
 import { AppendTally, type PublisherPosition } from './append-tally.ts';
@@ -38,17 +38,43 @@ async function targetOf(exchange: Exchange): Promise<Stream> {
   return exchange.queryFlag('create') ? store.stream(name) : streamOf(store, name);
 }
 
-async function appendOne(exchange: Exchange): Promise<void> {
+/** `sent` lets the publisher's next request go on before this one is answered. */
+type AppendBody = (stream: Stream, position?: PublisherPosition, sent?: () => void) => Promise<void>;
+
+/** Finds the stream and, for a publisher, waits for its requests with lower ids. */
+async function inTurn(exchange: Exchange, appendBody: AppendBody): Promise<void> {
+  const headers = publisherOf(exchange);
+  if (headers === undefined) return appendBody(await targetOf(exchange));
+  const { reference, firstPublishingId } = headers;
+  const turn = exchange.context.publisherOrder.enter(exchange.parameter('stream'), reference, firstPublishingId);
+  const refused = (error: unknown): never => {
+    turn.refused(error);
+    throw error;
+  };
+  try {
+    const stream = await targetOf(exchange).catch(refused);
+    const publisher = stream.publisher(reference);
+    await exchange.patiently(turn.wait(publisher)).catch(refused);
+    await appendBody(stream, { publisher, firstPublishingId }, () => turn.end());
+  } finally {
+    turn.end();
+  }
+}
+
+function appendOne(exchange: Exchange): Promise<void> {
   const options = optionsOf(exchange);
-  const stream = await targetOf(exchange);
-  const position = publisherOf(exchange, stream);
-  // The store says what it takes; lines that carry a record take more bytes than it has.
-  const value = await bytesOf(exchange, exchange.context.settings.maxLineBytes);
-  const answer =
-    position === undefined
-      ? { offset: await exchange.patiently(stream.append(value, options)), duplicate: false }
-      : await exchange.patiently(position.publisher.append(position.firstPublishingId, value, options));
-  exchange.json(answer);
+  return inTurn(exchange, async (stream, position, sent) => {
+    // The store says what it takes; lines that carry a record take more bytes than it has.
+    const value = await bytesOf(exchange, exchange.context.settings.maxLineBytes).catch((error: unknown) => {
+      position?.publisher.refused([position.firstPublishingId], error);
+      throw error;
+    });
+    const answer =
+      position?.publisher.append(position.firstPublishingId, value, options) ??
+      stream.append(value, options).then((offset) => ({ offset, duplicate: false }));
+    sent?.();
+    exchange.json(await exchange.patiently(answer));
+  });
 }
 
 function optionsOf(exchange: Exchange): AppendOptions {
@@ -68,21 +94,30 @@ async function appendLines(exchange: Exchange): Promise<void> {
   const format = exchange.queryChoice('format', 'records', ['records', 'lines']);
   if (keyField !== undefined && format !== 'lines')
     throw badRequest(400, 'query parameter keyField needs format=lines');
-  const stream = await targetOf(exchange);
-  const position = publisherOf(exchange, stream);
+  return inTurn(exchange, (stream, position) =>
+    appendBodyLines(exchange, lineReader(format, keyField), stream, position),
+  );
+}
+
+async function appendBodyLines(
+  exchange: Exchange,
+  reader: LineReader | undefined,
+  stream: Stream,
+  position: PublisherPosition | undefined,
+): Promise<void> {
   const tally = new AppendTally(stream, position);
   // Were later ids taken while earlier ones are refused, sending those again would find them below the last one.
   const inFlightBytes = position === undefined ? IN_FLIGHT_BYTES_MAX : 0;
   const appender = new BoundedAppender(tally, inFlightBytes);
   const { lineMemory, settings } = exchange.context;
   const { maxLineBytes } = settings;
-  const reader = lineReader(format, keyField);
   try {
     await appendChunks(exchange, new LineAppender(lineMemory, appender, { maxLineBytes, reader }));
     await exchange.patiently(appender.finish());
   } catch (error) {
     // What is on its way may become durable, and is counted then.
     await exchange.patiently(appender.settled());
+    tally.failed(error);
     if (!isMillraceError(error)) throw error;
     const { problem, headers } = problemOf(error);
     for (const [name, value] of Object.entries(headers)) exchange.response.setHeader(name, value);
@@ -108,7 +143,7 @@ async function appendChunks(exchange: Exchange, lines: LineAppender): Promise<vo
 }
 
 /** Both headers, or none. */
-function publisherOf({ request }: Exchange, stream: Stream): PublisherPosition | undefined {
+function publisherOf({ request }: Exchange): { reference: string; firstPublishingId: number } | undefined {
   const reference = request.headers[PUBLISHER_HEADER];
   const id = request.headers[PUBLISHING_ID_HEADER];
   if (reference === undefined && id === undefined) return undefined;
@@ -118,5 +153,5 @@ function publisherOf({ request }: Exchange, stream: Stream): PublisherPosition |
       'a publisher sends both Millrace-Publisher, its name, and Millrace-Publishing-Id, a whole number from 0 on',
     );
   }
-  return { publisher: stream.publisher(decoded(reference)), firstPublishingId: Number(id) };
+  return { reference: decoded(reference), firstPublishingId: Number(id) };
 }

@@ -7,6 +7,7 @@ import type { RequestMetrics } from './request-metrics.ts';
 import { HttpError } from './problem.ts';
 import type { ServerSettings } from './options.ts';
 import type { Layout } from './layout.ts';
+import type { PublisherOrder } from './publisher-order.ts';
 import type { Sampler } from './sampler.ts';
 
 export interface ServerContext {
@@ -16,6 +17,7 @@ export interface ServerContext {
   readonly sampler: Sampler;
   readonly layout: Layout;
   readonly bodyMemory: BodyMemory;
+  readonly publisherOrder: PublisherOrder;
   /** Where all of them cut lines, by turns: nobody keeps anything there while it waits. */
   readonly lineMemory: LineMemory;
   /** Aborted when the server is about to close. */

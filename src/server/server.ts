@@ -15,6 +15,7 @@ import { Layout } from './layout.ts';
 import { ClientGone, Exchange, SAFE_HEADERS } from './exchange.ts';
 import { type ServeOptions, serverSettings, type ServerSettings } from './options.ts';
 import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
+import { PublisherOrder } from './publisher-order.ts';
 import { RequestMetrics } from './request-metrics.ts';
 import { type Match, Router } from './router.ts';
 import { ROUTES } from './routes.ts';
@@ -99,6 +100,7 @@ export async function serve(store: Store, options: ServeOptions = {}): Promise<S
     sampler: new Sampler(store, monotonic),
     layout: new Layout(store, monotonic),
     bodyMemory: new BodyMemory(settings.maxLineBytes),
+    publisherOrder: new PublisherOrder(),
     lineMemory: lineMemory(1, CHUNK_BYTES),
     stopping: stopping.signal,
   };

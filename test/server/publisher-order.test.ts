@@ -1,0 +1,71 @@
+import assert from 'node:assert/strict';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { test, type TestContext } from 'node:test';
+import { until } from '../support/child-processes.ts';
+import { sharedStores } from '../support/shared-stores.ts';
+import { texts } from '../support/test-store.ts';
+import { answerOf, served, type ServedStore } from './server-fixture.ts';
+
+const PATH = '/v1/streams/s/records';
+const LINES = `${PATH}?format=lines`;
+const headersOf = (id: number) => ({
+  'content-type': 'text/plain',
+  'millrace-publisher': 'p',
+  'millrace-publishing-id': id,
+});
+const post = (client: ServedStore, path: string, id: number, body: string) =>
+  client.ask('POST', path, { headers: headersOf(id), body });
+
+/** A request that has sent id 0 and is not finished. */
+async function stalled(t: TestContext) {
+  const client = await served(t);
+  const stream = await client.store.stream('s');
+  const request = client.start('POST', LINES, headersOf(0));
+  const answer = answerOf(request);
+  request.write('a\n');
+  await until('the first line', async () => (await stream.get(0)) !== undefined);
+  return { client, stream, request, answer };
+}
+
+test('a request does not pass ids whose body is still arriving', async (t) => {
+  const { client, stream, request, answer } = await stalled(t);
+  let hasArrived = false;
+  const arrived = () => (hasArrived = true);
+  subscribe('http.server.request.start', arrived);
+  t.after(() => unsubscribe('http.server.request.start', arrived));
+  const later = post(client, PATH, 2, 'c');
+  await until('the later request', async () => hasArrived);
+  request.end('b\n');
+  await Promise.all([answer, later]);
+  assert.deepEqual(await texts(stream.read()), ['a', 'b', 'c']);
+});
+
+test('a request that resumes after the last id does not wait for a stalled one', async (t) => {
+  const { client, request, answer } = await stalled(t);
+  assert.equal((await post(client, LINES, 1, 'b\n')).json().records, 1);
+  request.end('b\n');
+  assert.equal((await answer).json().duplicates, 1);
+});
+
+test('the rest of a broken request is not called a duplicate after a higher id', async (t) => {
+  const { client, request, answer } = await stalled(t);
+  request.destroy();
+  await assert.rejects(answer);
+  assert.equal((await post(client, PATH, 2, 'c')).status, 200);
+  assert.match((await post(client, LINES, 0, 'a\nb\n')).text, /id 1 of publisher p is not stored/);
+});
+
+for (const path of [PATH, LINES]) {
+  test(`${path}: a request refused before its stream was found holds higher ids back`, async (t) => {
+    const { options, service } = await sharedStores();
+    const client = await served(t, {}, options);
+    const stream = await client.store.stream('s');
+    service.setRates({ unavailable: 1 });
+    assert.equal((await post(client, path, 0, 'a')).status, 503);
+    service.setRates({});
+    const early = await post(client, path, 1, 'b');
+    assert.deepEqual([early.status, early.json().details], [503, { reference: 'p', refusedPublishingId: 0 }]);
+    for (const [id, body] of ['a', 'b'].entries()) assert.equal((await post(client, path, id, body)).status, 200);
+    assert.deepEqual(await texts(stream.read()), ['a', 'b']);
+  });
+}
