@@ -3,7 +3,7 @@ import { chunkRead, chunkWrite } from './micro/chunks.ts';
 import { checksum, compression, decompression } from './micro/codecs.ts';
 import { coordinatorCommit, coordinatorFind } from './micro/coordinator.ts';
 import { frameRead, frameWrite } from './micro/frames.ts';
-import { memtableAdd, memtableFind, ringAppend } from './micro/ring.ts';
+import { memtableAdd, memtableFind, ringAppend, ringStaged } from './micro/ring.ts';
 import type { Workload } from './workload.ts';
 import { burst } from './workloads/burst.ts';
 import { idleFollowers } from './workloads/idle-followers.ts';
@@ -22,6 +22,7 @@ import { window } from './workloads/window.ts';
 
 export const WORKLOADS: readonly Workload[] = [
   ringAppend,
+  ringStaged,
   frameWrite,
   frameRead,
   memtableAdd,

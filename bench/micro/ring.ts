@@ -9,6 +9,8 @@ import { FrameAppender, type WritableStreamState } from '../../src/stream/frame-
 import type { Workload } from '../workload.ts';
 import { recordPool } from '../../src/cli/load/records.ts';
 import { micro, type MicroSides } from './micro.ts';
+import { StagingArena } from '../../src/stream/staging-arena.ts';
+import { groupOf } from '../../src/stream/record-group.ts';
 
 const GEOMETRY: RingGeometry = { slots: SLOTS_DEFAULT, slotBytes: SLOT_BYTES_DEFAULT };
 const RECORD_BYTES = 100;
@@ -27,6 +29,14 @@ export const ringAppend: Workload = micro({
   prepare: () => ({ millrace: appendToRing(), floor: copyToMemory() }),
 });
 
+export const ringStaged: Workload = micro({
+  name: 'ring-staged',
+  what: 'copies batches of 100 B records into the staging arena and from there into the ring, as when the ring is full',
+  floor: 'puts the same records straight into the ring',
+  amount: { items: RECORDS },
+  prepare: () => ({ millrace: appendToRing(new StagingArena()), floor: appendToRing() }),
+});
+
 export const memtableAdd: Workload = micro({
   name: 'memtable-add',
   what: 'adds frames of 64 streams to the memtable, and drops them with their slot',
@@ -43,7 +53,7 @@ export const memtableFind: Workload = micro({
   prepare: findFrames,
 });
 
-function appendToRing(): () => void {
+function appendToRing(arena?: StagingArena): () => void {
   const pool = recordPool(RECORD_BYTES);
   const ring = allocateRing(GEOMETRY);
   const memtable = new Memtable(ring, GEOMETRY);
@@ -72,6 +82,13 @@ function appendToRing(): () => void {
       producer.release(slotSequence);
     }
   };
+  if (arena !== undefined) {
+    const group = groupOf(pool.slice(0, RECORDS), undefined);
+    return () => {
+      if (group.held(arena, 0).place(appender, stream, 0, 0, Infinity) < RECORDS) throw new Error('the ring is full');
+      release();
+    };
+  }
   return () => {
     for (let index = 0; index < RECORDS; index += 1) {
       if (!appender.append(stream, null, pool[index]!, RECORD_BYTES, 0)) throw new Error('the ring is full');
