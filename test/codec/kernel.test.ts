@@ -150,11 +150,13 @@ describe('the LZ4 kernel', () => {
 
   it('joins blocks, with other bytes between them, to one that holds to the format', () => {
     const kernel = startChunkKernel();
-    kernel.memory.grow(16);
-    const memory = new Uint8Array(kernel.memory.buffer);
-    const table = new DataView(kernel.memory.buffer);
     const parts = Math.ceil(kernel.__heap_base.value / 64) * 64;
-    const [blocks, input, output] = [parts + 1_024, parts + 200_000, parts + 400_000];
+    const blocks = parts + 1_024;
+    const large: [Buffer, boolean][] = [
+      [noise(250_000, 1), true],
+      [records(250_000, 2), false],
+      [records(250_001, 3), true],
+    ];
     const content = fc.oneof(
       fc.tuple(fc.integer({ min: 1, max: 30_000 }), fc.nat(9)).map(([length, seed]) => records(length, seed)),
       fc.tuple(fc.integer({ min: 1, max: 9_000 }), fc.nat()).map(([length, seed]) => noise(length, seed)),
@@ -164,6 +166,12 @@ describe('the LZ4 kernel', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(content, fc.boolean()), { maxLength: 6 }), (chosen) => {
         const raw = Buffer.concat(chosen.map(([bytes]) => bytes));
+        // Holds incompressible input as blocks, plus the kernel's slack and the guard bytes.
+        const area = 2 * raw.length + 8_192;
+        const [input, output] = [blocks + area, blocks + 2 * area];
+        kernel.memory.grow(Math.ceil(Math.max(0, output + area - kernel.memory.buffer.byteLength) / 65_536));
+        const memory = new Uint8Array(kernel.memory.buffer);
+        const table = new DataView(kernel.memory.buffer);
         memory.set(raw, input);
         let [from, block, count] = [input, blocks, 0];
         for (const [bytes, isPart] of chosen) {
@@ -190,7 +198,7 @@ describe('the LZ4 kernel', () => {
         );
         assert.ok(decodeStrictly(memory.subarray(output, output + length)).equals(raw));
       }),
-      { numRuns: 300 },
+      { numRuns: 301, examples: [[large]] },
     );
   });
 
