@@ -1,7 +1,9 @@
 /**
  * `npm run check:package`: packs the package as it would be published, asks publint and attw about the tarball, and
- * uses it from an empty project, in JavaScript, in TypeScript and from the command line.
+ * uses it from an empty project, in JavaScript, in TypeScript and from the command line. Then installs it from a
+ * git URL, which must give the same files.
  */
+import { deepStrictEqual } from 'node:assert';
 import { execFileSync } from 'node:child_process';
 import {
   existsSync,
@@ -16,6 +18,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { ROOT } from './paths.mjs';
 import { prepare } from './prepare.mjs';
 import { runNode, runNpm } from './run-command.mjs';
@@ -42,7 +45,7 @@ const folder = mkdtempSync(join(tmpdir(), `${manifest.name}-package-`));
 const project = join(folder, 'project');
 try {
   await checkPackage();
-  console.log(`package: installed, imported (${entries.join(', ')}), type checked and run`);
+  console.log(`package: installed from a tarball and from git, imported (${entries.join(', ')}), type checked and run`);
 } catch (error) {
   console.error(`package: ${error.message}`);
   process.exitCode = 1;
@@ -58,25 +61,9 @@ async function checkPackage() {
     runNode([tool('@arethetypeswrong/cli', 'dist/index.js'), tarball, '--profile', 'esm-only', '--no-color']),
   );
 
-  mkdirSync(project);
-  write('package.json', JSON.stringify({ private: true, type: 'module' }));
-  const install = [
-    'install',
-    tarball,
-    '--ignore-scripts',
-    '--omit=peer',
-    '--no-audit',
-    '--no-fund',
-    '--prefer-offline',
-  ];
-  await step('install', runNpm(install, { cwd: project }));
+  const fromTarball = await installAndRun(tarball, '--ignore-scripts');
   checkFigures();
   checkLinks(join(project, 'node_modules', manifest.name));
-
-  write('readme.mjs', program);
-  const output = execFileSync(process.execPath, ['readme.mjs'], { cwd: project, encoding: 'utf8', timeout: 300_000 });
-  if (output !== PROGRAM_OUTPUT) throw new Error(`the program of the README printed ${JSON.stringify(output)}`);
-  await step('command line', runNode([join('node_modules', '.bin', manifest.name), '--help'], { cwd: project }));
 
   linkDevelopmentPackages();
   write('entries.mjs', entries.map((entry) => `await import('${entry}');`).join('\n'));
@@ -84,12 +71,43 @@ async function checkPackage() {
   write('entries.ts', entries.map((entry, index) => `export * as entry${index} from '${entry}';`).join('\n'));
   write('tsconfig.json', JSON.stringify({ compilerOptions: consumerOptions(), files: ['entries.ts'] }));
   await step('types', runNode([tool('typescript', 'bin/tsc'), '-p', '.'], { cwd: project }));
+
+  const fromGit = await installAndRun(commitWorkingTree());
+  deepStrictEqual(fromGit, fromTarball);
+}
+
+/** Installs into an empty project, runs the README's program and the CLI, and returns the package's file names. */
+async function installAndRun(source, ...flags) {
+  rmSync(project, { recursive: true, force: true });
+  mkdirSync(project);
+  write('package.json', JSON.stringify({ private: true, type: 'module' }));
+  const install = ['install', source, ...flags, '--omit=peer', '--no-audit', '--no-fund', '--prefer-offline'];
+  await step(`install of ${source}`, runNpm(install, { cwd: project }));
+  write('readme.mjs', program);
+  const output = execFileSync(process.execPath, ['readme.mjs'], { cwd: project, encoding: 'utf8', timeout: 300_000 });
+  if (output !== PROGRAM_OUTPUT) throw new Error(`the program of the README printed ${JSON.stringify(output)}`);
+  await step('command line', runNode([join('node_modules', '.bin', manifest.name), '--help'], { cwd: project }));
+  return readdirSync(join(project, 'node_modules', manifest.name), { recursive: true }).sort();
+}
+
+/** Returns the URL of a temporary repository with the files as they are now, committed here or not. */
+function commitWorkingTree() {
+  const repository = join(folder, 'repository.git');
+  // Within a git hook these variables would point to the developer's own repository and index.
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('GIT_')));
+  const git = (...args) => execFileSync('git', ['--git-dir', repository, ...args], { cwd: ROOT, env });
+  const author = ['-c', 'user.name=check', '-c', 'user.email=check@example.invalid'];
+  git('init', '--quiet', '--bare');
+  git('--work-tree', ROOT, 'add', '--all');
+  git('--work-tree', ROOT, ...author, 'commit', '--quiet', '--no-gpg-sign', '--no-verify', '--message=check');
+  return `git+${pathToFileURL(repository)}`;
 }
 
 /** Packs into the temporary folder and returns the path of the tarball. */
 function pack() {
   const npm = process.env.npm_execpath;
-  const args = ['pack', '--json', '--ignore-scripts', '--pack-destination', folder];
+  // npm 10 runs `prepare` despite --ignore-scripts; in the foreground its banner would precede the JSON.
+  const args = ['pack', '--json', '--ignore-scripts', '--foreground-scripts=false', '--pack-destination', folder];
   const options = { cwd: ROOT, encoding: 'utf8' };
   const output = npm ? execFileSync(process.execPath, [npm, ...args], options) : execFileSync('npm', args, options);
   const [packed] = JSON.parse(output);

@@ -12,8 +12,10 @@ export async function ensureDependencies() {
   const reason = whyStale();
   if (reason === undefined) return;
   console.error(`millrace: ${reason}; running npm ci`);
-  // Nothing here needs an install script, and some of them try to download.
-  const code = await runNpm(['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=warn']);
+  // Nothing here needs an install script, and some of them try to download. Our own `prepare` would recurse.
+  // The other flags override what an outer npm passes down in the environment.
+  const flags = ['--ignore-scripts', '--include=dev', '--global=false'];
+  const code = await runNpm(['ci', ...flags, '--no-audit', '--no-fund', '--loglevel=warn']);
   if (code !== 0) throw new Error(`npm ci failed with exit code ${code}`);
 }
 
