@@ -62,6 +62,29 @@ const engine = {
   },
 };
 
+const FAKEABLE = ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'setImmediate', 'queueMicrotask'];
+const USE_EVENT_LOOP = 'Fake timers replace it: import it from src/base/event-loop.ts.';
+
+/** The library also runs inside its users' tests: in another realm, with fake timers. */
+const library = {
+  files: ['src/**/*.ts'],
+  ignores: ['src/cli/**', 'src/base/any-error.ts'],
+  rules: {
+    'no-restricted-globals': [
+      'error',
+      ...[...FAKEABLE, 'performance'].map((name) => ({ name, message: USE_EVENT_LOOP })),
+    ],
+    'no-restricted-properties': ['error', { object: 'process', property: 'nextTick', message: USE_EVENT_LOOP }],
+    'no-restricted-syntax': [
+      'error',
+      {
+        selector: "[operator='instanceof'][right.name=/^((Type|Range)?Error|.*Array(Buffer)?|Date|Map|Set|Promise)$/]",
+        message: 'False across realms: use src/base/any-error.ts, or `types` of node:util.',
+      },
+    ],
+  },
+};
+
 const commandLine = { files: ['src/cli/**/*.ts'], rules: { 'no-console': 'off' } };
 
 /** Tests and benchmarks may be blunt where an assertion catches the mistake anyway. */
@@ -112,6 +135,7 @@ export default defineConfig(
   everywhere,
   typeAware,
   engine,
+  library,
   commandLine,
   proving,
   scripts,

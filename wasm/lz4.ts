@@ -3,6 +3,7 @@
  * package `lz4-wasm-nodejs` (docs/decisions/0007); where it cannot run, the package does the work. Both write the same
  * format.
  */
+import { asOutOfMemory } from '../src/errors/out-of-memory.ts';
 import { type ChunkKernel, KERNEL_SLACK_BYTES, startChunkKernel } from './kernel.ts';
 import { compressWithPackage, decompressWithPackage } from './lz4-package.ts';
 
@@ -20,7 +21,9 @@ function acquire(bytes: number): { kernel: ChunkKernel; input: number } | undefi
   if (kernel !== undefined && kernel.memory.buffer.byteLength > MEMORY_BYTES_KEPT) kernel = undefined;
   try {
     kernel ??= startChunkKernel();
-  } catch {
+  } catch (error) {
+    // The package needs a memory as well, and a shortage may pass.
+    if (asOutOfMemory(error) !== undefined) throw error;
     unsupported = true;
     return undefined;
   }

@@ -1,3 +1,5 @@
+import { performance } from './event-loop.ts';
+
 /** Time as an interface, so that tests and simulations drive it. */
 export interface Clock {
   /** Wall time in milliseconds since the epoch. May jump; nothing orders records by it. */

@@ -2,8 +2,8 @@
  * Lets the event loop turn. Reads that memory answers wait for nothing: a loop of them takes no turn of the event loop,
  * and timers, sockets and the acknowledgements of writes would wait until it ends.
  */
-import { setImmediate } from 'node:timers/promises';
 import { KIB, MIB } from '../limits/limits.ts';
+import { setImmediate } from './event-loop.ts';
 
 /** A turn costs microseconds; reading so many bytes takes a millisecond or more. */
 const BYTES_A_TURN: number = MIB;
@@ -18,6 +18,6 @@ export class LoopShare {
     this.#bytes += bytes;
     if (this.#bytes < BYTES_A_TURN) return undefined;
     this.#bytes = 0;
-    return setImmediate();
+    return new Promise((resolve) => setImmediate(resolve));
   }
 }

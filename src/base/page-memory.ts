@@ -2,6 +2,7 @@
  * Page-aligned memory. Direct I/O refuses any other address (EINVAL), and neither a plain `ArrayBuffer` nor a plain
  * `SharedArrayBuffer` promises it; the buffer of a `WebAssembly.Memory` does.
  */
+import { asOutOfMemory } from '../errors/out-of-memory.ts';
 import { alignUp, PAGE_BYTES } from './bytes.ts';
 
 /** The one class used here: the type libraries declare WebAssembly only together with a browser's whole DOM. */
@@ -20,10 +21,18 @@ export function isInPages({ buffer, byteOffset }: Uint8Array): boolean {
   return byteOffset % PAGE_BYTES === 0 && inPages.has(buffer);
 }
 
+function newMemory(bytes: number, shared: boolean): { readonly buffer: unknown } {
+  const pages = alignUp(bytes, MEMORY_PAGE_BYTES) / MEMORY_PAGE_BYTES;
+  try {
+    return new Memory({ initial: pages, maximum: pages, shared });
+  } catch (error) {
+    throw asOutOfMemory(error) ?? error;
+  }
+}
+
 /** Zeroed, page-aligned memory for one thread. */
 export function allocatePages(bytes: number): Uint8Array {
-  const pages = alignUp(bytes, MEMORY_PAGE_BYTES) / MEMORY_PAGE_BYTES;
-  const buffer = new Memory({ initial: pages, maximum: pages }).buffer as ArrayBuffer;
+  const buffer = newMemory(bytes, false).buffer as ArrayBuffer;
   inPages.add(buffer);
   return new Uint8Array(buffer, 0, bytes);
 }
@@ -33,8 +42,7 @@ const memories = new WeakMap<SharedArrayBuffer, object>();
 
 /** Zeroed, page-aligned memory that threads share. */
 export function allocateSharedPages(bytes: number): SharedArrayBuffer {
-  const pages = alignUp(bytes, MEMORY_PAGE_BYTES) / MEMORY_PAGE_BYTES;
-  const memory = new Memory({ initial: pages, maximum: pages, shared: true });
+  const memory = newMemory(bytes, true);
   const buffer = memory.buffer as SharedArrayBuffer;
   memories.set(buffer, memory);
   return buffer;

@@ -3,6 +3,7 @@
  * for some only once there are 32 MiB of them: a bound of the engine's own that no option moves. Node gives each read
  * of a socket 64 KiB, so that whoever reads a long answer holds that much beside what is in use.
  */
+import { types } from 'node:util';
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 
 /** Its other end is closed: what is sent is nobody's any more. */
@@ -13,7 +14,7 @@ let nowhere: MessagePort | undefined;
  * loop releases goes at its end. Memory that Node shares between small buffers, and what cannot be detached, stays.
  */
 export function releaseMemory({ buffer }: Uint8Array): void {
-  if (!(buffer instanceof ArrayBuffer)) return;
+  if (!types.isArrayBuffer(buffer)) return;
   nowhere ??= openNowhere();
   try {
     nowhere.postMessage(undefined, [buffer]);

@@ -3,6 +3,7 @@
  * until the next full collection, and make that come sooner: reading 512 MiB into fresh memory causes some twenty. And
  * fresh pages are two to three times slower on their first use.
  */
+import { types } from 'node:util';
 
 /** Few: what was used up makes room for what is read. */
 const IDLE_DEFAULT = 4;
@@ -32,7 +33,7 @@ export class SpareMemory {
    * smallest goes, the oldest of several.
    */
   recycle({ buffer, byteLength }: Uint8Array): void {
-    if (!(buffer instanceof ArrayBuffer) || buffer.byteLength === 0 || this.#idle.includes(buffer)) return;
+    if (!types.isArrayBuffer(buffer) || buffer.byteLength === 0 || this.#idle.includes(buffer)) return;
     if (byteLength < buffer.byteLength && !this.#own.has(buffer)) return;
     this.#idle.push(buffer);
     if (this.#idle.length <= this.#idleMax) return;

@@ -1,4 +1,5 @@
 import { constants } from 'node:os';
+import { isError } from './any-error.ts';
 
 const SYSTEM_NUMBERS: Readonly<Partial<Record<string, number>>> = constants.errno;
 
@@ -7,7 +8,7 @@ const SYSTEM_NUMBERS: Readonly<Partial<Record<string, number>>> = constants.errn
  * calls them unknown.
  */
 export function isSystemError(error: unknown, ...codes: string[]): boolean {
-  if (!(error instanceof Error)) return false;
+  if (!isError(error)) return false;
   const { code, errno } = error as NodeJS.ErrnoException;
   if (code !== undefined && codes.includes(code)) return true;
   return errno !== undefined && codes.some((name) => SYSTEM_NUMBERS[name] === -errno);

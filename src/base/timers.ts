@@ -1,5 +1,6 @@
 import { setTimeout as sleepFor } from 'node:timers/promises';
 import { beforeExit } from './before-exit.ts';
+import { clearInterval, clearTimeout, setInterval, setTimeout } from './event-loop.ts';
 
 /** Waiting as an interface, so that simulations drive it. Times are in milliseconds. */
 export interface Timers {

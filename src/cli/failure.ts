@@ -2,6 +2,7 @@
 import { CommanderError } from 'commander';
 import { type ErrorCode, type ErrorKind } from '../errors/codes.ts';
 import { type ErrorDetails, isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { asOutOfMemory } from '../errors/out-of-memory.ts';
 import { BrokenPipe } from './output.ts';
 import { forShell } from './shell-words.ts';
 
@@ -43,7 +44,7 @@ export function reportFailure(error: unknown, json: boolean, command?: string): 
   // The help or the version was printed: because it was asked for, or because nothing was.
   if (error instanceof CommanderError && error.exitCode === 0) return EXIT.ok;
   if (error instanceof CommanderError && error.code === 'commander.help') return EXIT.usage;
-  const failure = describe(error, command);
+  const failure = describe(asOutOfMemory(error) ?? error, command);
   process.stderr.write(json ? asJson(failure) : `millrace: ${failure.code}: ${failure.message}\n`);
   if (failure.kind === 'bug' && error instanceof Error) process.stderr.write(`${error.stack ?? ''}\n`);
   return failure.exit;

@@ -5,6 +5,7 @@
 import { startRingKernel } from '../../wasm/kernel.ts';
 import { loadXxhash, type Xxhash64 } from '../../wasm/xxhash.ts';
 import { assert } from '../base/assert.ts';
+import { asOutOfMemory } from '../errors/out-of-memory.ts';
 
 /**
  * Larger input is hashed piece by piece: the piece copied into WebAssembly memory stays in the processor's cache, and
@@ -17,9 +18,16 @@ let xxhash: Xxhash64 | undefined;
 
 /** Makes `xxh64` usable in this thread. Idempotent. */
 export function loadChecksum(): Promise<void> {
-  loading ??= loadXxhash().then((loaded) => {
-    xxhash = loaded;
-  });
+  loading ??= loadXxhash().then(
+    (loaded) => {
+      xxhash = loaded;
+    },
+    (error: unknown) => {
+      // Memory may be available at the next attempt.
+      loading = undefined;
+      throw asOutOfMemory(error) ?? error;
+    },
+  );
   return loading;
 }
 

@@ -8,6 +8,7 @@ import { assert } from '../base/assert.ts';
 import { alignUp, viewOf } from '../base/bytes.ts';
 import { MEMORY_PAGE_BYTES } from '../base/page-memory.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { asOutOfMemory } from '../errors/out-of-memory.ts';
 import { CHUNK_RAW_BYTES_TARGET, KIB, MIB } from '../limits/limits.ts';
 import { xxh64 } from './checksum.ts';
 import { type Codec, CODEC, compress, corruptBlock, decompressForNow } from './compression.ts';
@@ -154,7 +155,10 @@ export class ChunkMemory {
       }
     } catch (cause) {
       const message = `no memory for a chunk of ${this.#gathered} bytes; the process may be out of memory`;
-      throw new MillraceError('ERR_MILLRACE_WRITE_FAILED', message, { details: { bytes: this.#gathered }, cause });
+      throw (
+        asOutOfMemory(cause) ??
+        new MillraceError('ERR_MILLRACE_WRITE_FAILED', message, { details: { bytes: this.#gathered }, cause })
+      );
     }
     this.#view = viewOf(this.#bytes);
   }
@@ -181,8 +185,8 @@ function startKernel(): ChunkKernel | undefined {
   if (unsupported) return undefined;
   try {
     return startChunkKernel();
-  } catch {
-    unsupported = true;
+  } catch (error) {
+    unsupported = asOutOfMemory(error) === undefined;
     return undefined;
   }
 }

@@ -4,6 +4,7 @@
  */
 import { compressLz4Block, decompressLz4Block } from '../../wasm/lz4.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { asOutOfMemory } from '../errors/out-of-memory.ts';
 import { CHUNK_RAW_BYTES_MAX } from '../limits/limits.ts';
 
 /** Codec ids on disk. An id is never given a second meaning. */
@@ -34,7 +35,10 @@ export function compress(codec: Codec, bytes: Uint8Array): Uint8Array {
     return compressLz4Block(bytes);
   } catch (cause) {
     const message = `LZ4 failed to compress ${bytes.length} bytes; the process may be out of memory`;
-    throw new MillraceError('ERR_MILLRACE_WRITE_FAILED', message, { details: { bytes: bytes.length }, cause });
+    throw (
+      asOutOfMemory(cause) ??
+      new MillraceError('ERR_MILLRACE_WRITE_FAILED', message, { details: { bytes: bytes.length }, cause })
+    );
   }
 }
 
@@ -70,7 +74,9 @@ export function decompressForNow(codec: Codec, bytes: Uint8Array, rawBytes: numb
   } catch (error) {
     cause = error;
   }
-  if (output === undefined) throw corruptBlock(codec, bytes, rawBytes, 'the LZ4 block is malformed', cause);
+  if (output === undefined) {
+    throw asOutOfMemory(cause) ?? corruptBlock(codec, bytes, rawBytes, 'the LZ4 block is malformed', cause);
+  }
   return output;
 }
 

@@ -56,6 +56,11 @@ export const ERROR_CODES = {
   ERR_MILLRACE_TOO_MANY_REQUESTS: { kind: 'limit', retryable: true },
   /** A store has reached its number of producers in other threads. */
   ERR_MILLRACE_TOO_MANY_PRODUCERS: { kind: 'limit', retryable: true },
+  /**
+   * Memory or a thread cannot be allocated, usually under an address-space limit (`ulimit -v`). Raise the limit, or
+   * start Node with `--disable-wasm-trap-handler`. Acknowledged records are kept.
+   */
+  ERR_MILLRACE_OUT_OF_MEMORY: { kind: 'limit', retryable: false },
   /** The store, or the producer, was closed. */
   ERR_MILLRACE_CLOSED: { kind: 'closed', retryable: false },
   /** The caller's `AbortSignal` ended the operation. */

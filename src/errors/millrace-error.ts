@@ -1,3 +1,4 @@
+import { isError, messageOf } from '../base/any-error.ts';
 import { ERROR_CODES, type ErrorCode, type ErrorKind } from './codes.ts';
 
 /** Marks errors across copies of the package, where `instanceof` fails. */
@@ -51,8 +52,8 @@ export function packError(error: unknown, fallback: ErrorCode): ErrorData {
     const cause = error.cause === undefined ? undefined : String(error.cause);
     return { code: error.code, message: error.message, details: error.details, cause };
   }
-  const message = error instanceof Error ? error.message : String(error);
-  const cause = error instanceof Error ? error.stack : undefined;
+  const message = messageOf(error);
+  const cause = isError(error) ? error.stack : undefined;
   return { code: fallback, message, details: {}, cause };
 }
 

@@ -1,4 +1,5 @@
 /** Failed writes as coded errors: the file, what happened, and the remedy, wherever the bytes were to go. */
+import { messageOf } from '../base/any-error.ts';
 import { AssertionError } from '../base/assert.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { isMillraceError, MillraceError } from './millrace-error.ts';
@@ -16,7 +17,7 @@ export function shortWrite(file: string, written: number, length: number, positi
 export function writeFailure(file: string, error: unknown): Error {
   if (isMillraceError(error) || error instanceof AssertionError) return error;
   const full = isSystemError(error, 'ENOSPC', 'EDQUOT');
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   return new MillraceError(
     full ? 'ERR_MILLRACE_DISK_FULL' : 'ERR_MILLRACE_WRITE_FAILED',
     `${file}: ${reason}: ${full ? 'make room' : 'check the disk'}, then open the store again`,

@@ -1,7 +1,9 @@
 /** Reads one chunk that lies in memory. Nothing is believed before its lengths and its checksum were checked. */
+import { messageOf } from '../base/any-error.ts';
 import { viewOf } from '../base/bytes.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { type Codec, decompress, decompressForNow } from '../codec/compression.ts';
+import { asOutOfMemory } from '../errors/out-of-memory.ts';
 import {
   CHUNK_CHECKED_FROM,
   CHUNK_FIELD,
@@ -112,8 +114,8 @@ export function restored<T>(chunk: StoredChunk, decode: (codec: Codec, stored: U
   try {
     return decode(codec as Codec, stored, rawBytes);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw segmentCorrupt(chunk.objectKey, chunk.position, `its body is not what the header says: ${why}`, error);
+    const why = `its body is not what the header says: ${messageOf(error)}`;
+    throw asOutOfMemory(error) ?? segmentCorrupt(chunk.objectKey, chunk.position, why, error);
   }
 }
 

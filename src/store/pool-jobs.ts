@@ -10,6 +10,7 @@ import { loadChecksum } from '../codec/checksum.ts';
 import type { RewriteEnvironment } from '../compaction/rewrite.ts';
 import type { RewriteJob, RewriteResult } from '../compaction/rewrite-job.ts';
 import { packError } from '../errors/millrace-error.ts';
+import { asOutOfMemory } from '../errors/out-of-memory.ts';
 import { type FlushJob, runFlushJob } from '../flush/flush-job.ts';
 import type { JobAnswer } from '../flush/job-runner.ts';
 import { packSegment, type PackedSegment } from '../flush/segment-message.ts';
@@ -37,7 +38,8 @@ export async function runPoolJob(job: PoolJob): Promise<JobAnswer<PoolResult>> {
     const value = await runJob(job);
     return { ok: true, value, requests: await requestsSince(name) };
   } catch (error) {
-    return { ok: false, error: packError(error, 'ERR_MILLRACE_WORKER_DIED'), requests: await requestsSince(name) };
+    const packed = packError(asOutOfMemory(error) ?? error, 'ERR_MILLRACE_WORKER_DIED');
+    return { ok: false, error: packed, requests: await requestsSince(name) };
   }
 }
 

@@ -6,6 +6,7 @@ import type { FlushedSegment, FlushJob } from '../flush/flush-job.ts';
 import { type PackedSegment, unpackSegment } from '../flush/segment-message.ts';
 import type { JobAnswer, JobRunner } from '../flush/job-runner.ts';
 import { MIB } from '../limits/limits.ts';
+import { DIRECTORY_MODULE, S3_MODULE } from '../object/own-modules.ts';
 import { RequestCounts, type RequestTally } from '../object/request-tally.ts';
 import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
 import type { CopiedSegment } from '../segment/copy.ts';
@@ -95,8 +96,10 @@ function logBytes({ slots }: FlushJob): number {
 }
 
 async function answerOf<T>(pool: WorkerGroup, job: FlushJob | RewriteJob | CopyJob): Promise<JobAnswer<T>> {
+  const stores = job.type === 'copy' ? [job.from, job.to] : [job.objects];
+  const loadsUserCode = stores.some(({ module }) => module !== DIRECTORY_MODULE && module !== S3_MODULE);
   try {
-    return (await pool.run(job)) as JobAnswer<T>;
+    return (await pool.run(job, loadsUserCode)) as JobAnswer<T>;
   } catch (cause) {
     if (isMillraceError(cause)) throw cause;
     const message = `a pool worker ended in the middle of a ${job.type}: ${String(cause)}`;

@@ -8,6 +8,7 @@ import type {
   Messages,
   TrimMessage,
 } from '../base/channels.ts';
+import { nextTick } from '../base/event-loop.ts';
 
 /**
  * What a store emits, and with which arguments. None is named `error`, which ends a program that does not listen: what
@@ -67,7 +68,7 @@ export function emitMessages(emitter: EventEmitter<StoreEvents>, announcer: Anno
 
 /** Not within the engine's own turn: what a listener throws must not pass for a failure of the engine. */
 export function emitLater(emitter: EventEmitter<StoreEvents>, event: keyof StoreEvents, ...args: unknown[]): void {
-  process.nextTick(() => {
+  nextTick(() => {
     (emitter as EventEmitter).emit(event, ...args);
   });
 }

@@ -2,10 +2,12 @@
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { MillraceError, unpackError } from '../errors/millrace-error.ts';
+import { asOutOfMemory } from '../errors/out-of-memory.ts';
 import { allocateDoorbell, Doorbell } from '../ring/doorbell.ts';
+import { workerOptions } from '../thread/worker-options.ts';
 import type { LaneAssignment } from '../wal/writer.ts';
 import type { WalReply, WalRequest, WalWorkerData } from '../wal/messages.ts';
-import { WORKER_ARGUMENTS, workerFiles } from '../thread/worker-files.ts';
+import { workerFiles } from '../thread/worker-files.ts';
 import type { WalObserver, WalRunner } from './wal-runner.ts';
 
 export class WalThread implements WalRunner {
@@ -27,13 +29,13 @@ export class WalThread implements WalRunner {
     this.#starting = lanes.length;
     const workerData: WalWorkerData = { directory, doorbell: this.bell, lanes };
     const file = fileURLToPath(workerFiles.wal);
-    const worker = new Worker(file, { workerData, name: 'millrace-wal', execArgv: WORKER_ARGUMENTS });
+    const worker = new Worker(file, { workerData, name: 'millrace-wal', ...workerOptions() });
     this.#worker = worker;
     worker.on('message', (reply: WalReply) => {
       this.#receive(reply);
     });
     worker.on('error', (error: Error) => {
-      this.#fail(died(error, file));
+      this.#fail(asOutOfMemory(error) ?? died(error, file));
     });
     worker.on('exit', (status) => {
       this.#fail(died(new Error(`it exited with status ${status}`), file));

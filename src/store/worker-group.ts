@@ -1,8 +1,10 @@
 /** Threads of one kind, which start when there is work: jobs outlive the threads that end before they took one. */
 import { fileURLToPath } from 'node:url';
 import type { Piscina } from 'piscina';
+import { setImmediate } from '../base/event-loop.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { WORKER_ARGUMENTS, workerFiles } from '../thread/worker-files.ts';
+import { workerFiles } from '../thread/worker-files.ts';
+import { checkRoomForThread, threadsThatFit, workerOptions } from '../thread/worker-options.ts';
 
 /** Idle workers end after this; the next job starts new ones. */
 const IDLE_TIMEOUT = 30_000;
@@ -43,12 +45,16 @@ export class WorkerGroup {
     return this.#unfinished > 0 || (this.#pool?.threads.length ?? 0) > 0;
   }
 
-  /** Rejects with what ended the thread that had the job, or with a coded error when no thread starts. */
-  async run(job: object): Promise<unknown> {
+  /**
+   * Rejects with what ended the thread that had the job, or with a coded error when no thread starts. `loadsUserCode`
+   * is that of `workerOptions`, and the same for all jobs of a group.
+   */
+  async run(job: object, loadsUserCode = false): Promise<unknown> {
     this.#unfinished += 1;
     try {
       for (;;) {
-        const pool = await this.#openPool();
+        const pool = await this.#openPool(loadsUserCode);
+        if (pool.threads.length === 0) checkRoomForThread();
         try {
           return await pool.run(job);
         } catch (error) {
@@ -68,22 +74,23 @@ export class WorkerGroup {
   }
 
   /** Loaded for the first job: it took a fifth of the processor time of importing millrace. */
-  async #openPool(): Promise<Piscina> {
+  async #openPool(loadsUserCode: boolean): Promise<Piscina> {
     const loaded = await import('piscina');
     if (this.#closed) throw new Error('the pool is closed');
-    return (this.#pool ??= this.#startPool(loaded.Piscina));
+    return (this.#pool ??= this.#startPool(loaded.Piscina, loadsUserCode));
   }
 
-  #startPool(Pool: typeof Piscina): Piscina {
+  #startPool(Pool: typeof Piscina, loadsUserCode: boolean): Piscina {
+    const options = workerOptions(loadsUserCode);
+    if (this.#youngMib !== undefined) options.resourceLimits.maxYoungGenerationSizeMb = this.#youngMib;
     const pool = new Pool({
       filename: this.#file,
-      execArgv: WORKER_ARGUMENTS,
+      ...options,
       name: 'run',
       minThreads: 0,
-      maxThreads: this.#threads,
+      maxThreads: threadsThatFit(this.#threads),
       idleTimeout: IDLE_TIMEOUT,
       concurrentTasksPerWorker: this.#jobsPerThread,
-      ...(this.#youngMib === undefined ? {} : { resourceLimits: { maxYoungGenerationSizeMb: this.#youngMib } }),
     });
     // A worker that ends without a job, or one that takes long to close: the group goes on, so the process has to.
     pool.on('error', (error) => {

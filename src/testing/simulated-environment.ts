@@ -3,6 +3,7 @@
  * is simulated, chance has a seed, and the WAL and the pool run in the thread of the application. With the same seed
  * and the same calls, all happens again in the same order.
  */
+import { setImmediate } from '../base/event-loop.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { type Random, SeededRandom } from '../base/random.ts';
 import { MillraceError } from '../errors/millrace-error.ts';

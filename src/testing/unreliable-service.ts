@@ -2,6 +2,7 @@
  * A way to a service that is not to be relied on, by a seed: requests and answers are lost, done twice, done too late,
  * or refused for a while. Every fault ends in `ERR_MILLRACE_UNAVAILABLE`, as the caller cannot tell them apart.
  */
+import { setImmediate } from '../base/event-loop.ts';
 import type { Random } from '../base/random.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 

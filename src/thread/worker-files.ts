@@ -48,8 +48,3 @@ function isFile(url: URL): boolean {
     return false;
   }
 }
-
-/**
- * Workers inherit none of the process's own flags: `--input-type`, for one, is refused for a file and ends the worker.
- */
-export const WORKER_ARGUMENTS: string[] = [];

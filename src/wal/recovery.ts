@@ -3,6 +3,7 @@
  * to be flushed. It writes nothing, so that recovering twice, or being killed in between, gives the same.
  */
 import { join } from 'node:path';
+import { messageOf } from '../base/any-error.ts';
 import { bytesEqual, PAGE_BYTES } from '../base/bytes.ts';
 import type { FileHandle } from '../base/file-system.ts';
 import { xxh64 } from '../codec/checksum.ts';
@@ -386,7 +387,7 @@ function fileError(path: string, label: string, decision: 'create' | 'damaged' |
 }
 
 function readFailure(path: string, error: unknown): MillraceError {
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   return new MillraceError(
     'ERR_MILLRACE_READ_FAILED',
     `${path}: ${reason}: check the disk and the file's permissions`,

@@ -1,7 +1,8 @@
 /** A sender in another thread, as the command sees it. */
 import { Worker } from 'node:worker_threads';
-import { WORKER_ARGUMENTS, workerFiles } from '../../thread/worker-files.ts';
+import { workerFiles } from '../../thread/worker-files.ts';
 import type { ProducerHandle } from '../../store/producers/handle.ts';
+import { workerOptions } from '../../thread/worker-options.ts';
 import { TimeHistogram } from './histogram.ts';
 import type { Segment } from './profile.ts';
 import { addCounts, type LoadSource, newCounts, type SenderCounts } from './sender.ts';
@@ -21,7 +22,7 @@ export class ThreadSender implements LoadSource {
       workerData: data,
       transferList: handle.transferList,
       name: 'millrace-load',
-      execArgv: WORKER_ARGUMENTS,
+      ...workerOptions(),
     });
     this.#ready = this.#awaited();
     this.#worker.on('message', (reply: LoadReply) => {

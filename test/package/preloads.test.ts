@@ -1,0 +1,57 @@
+/** What worker threads get of NODE_OPTIONS. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CLI, LIBRARY, project, TOUR } from './project.ts';
+
+const OBJECTS = JSON.stringify(new URL('../../src/object/directory-object-store.js', import.meta.url));
+const LOG = `process.getBuiltinModule('fs').writeSync(1, 'preloaded\\n');`;
+const FILES = {
+  'a "b" -c.cjs': LOG,
+  'pre.cjs': LOG,
+  'pre.mjs': LOG,
+  'app.mjs': `import { tour } from ${TOUR}; await tour(await import(${LIBRARY}), '.');`,
+};
+
+for (const NODE_OPTIONS of [
+  String.raw`-r ./pre.cjs  --require="./a \"b\" -c.cjs" "--import" ./pre.mjs`,
+  '--loader ./pre.mjs --experimental_loader=./pre.cjs',
+  '--title app --use-openssl-ca --import=./pre.mjs --max-old-space-size=512 --disable-wasm-trap-handler',
+]) {
+  test(`WAL and pool threads run no preload of ${NODE_OPTIONS}`, (t) => {
+    const run = project(t, { ...FILES, 'empty.mjs': '' });
+    const withoutStore = run([process.execPath, 'empty.mjs'], { NODE_OPTIONS });
+    assert.match(withoutStore, /preloaded/);
+    assert.equal(run([process.execPath, 'app.mjs'], { NODE_OPTIONS }), withoutStore);
+  });
+}
+
+test('load threads run no preload', (t) => {
+  const load = 'load store --threads 1 --seconds 1 --warm-up 0 --rate 10 --slot-bytes 65536'.split(' ');
+  // The exit code says whether the machine kept up.
+  const command = ['sh', '-c', '"$@" --json || true', 'sh', process.execPath, CLI, ...load] as const;
+  assert.match(project(t, FILES)(command, { NODE_OPTIONS: '-r ./pre.cjs' }), /^preloaded\n\{/);
+});
+
+test("threads keep the environment, the other options and Yarn's resolver", (t) => {
+  const report = `require('fs').writeSync(1, process.env.AWS_REGION + ' ' + require('http').maxHeaderSize + '\\n');`;
+  const run = project(t, { ...FILES, '.pnp.cjs': report, 'dotenv.cjs': `process.env.AWS_REGION += '-1';` });
+  const NODE_OPTIONS = '-r ./dotenv.cjs --title app --require ./.pnp.cjs --max-http-header-size 12345';
+  const lines = run([process.execPath, 'app.mjs'], { NODE_OPTIONS, AWS_REGION: 'test' }).trim().split('\n');
+  assert.ok(lines.length >= 4, 'the main thread, two WAL threads and a pool thread');
+  assert.deepEqual([...new Set(lines)], ['test-1 12345']);
+});
+
+test("an application's own object store module still gets its loader", (t) => {
+  const run = project(t, {
+    'loader.mjs': `export const resolve = (name, context, next) => next(name === 'alias' ? ${OBJECTS} : name);`,
+    'app.mjs': `
+      import { open } from ${LIBRARY};
+      import { openObjectStore } from 'alias';
+      import { tour } from ${TOUR};
+      const descriptor = { module: 'alias', options: { root: process.cwd() + '/objects' } };
+      const objects = { descriptor, open: async () => openObjectStore(descriptor.options) };
+      await tour({ open: (options) => open({ ...options, objects }) }, '.');
+    `,
+  });
+  run([process.execPath, 'app.mjs'], { NODE_OPTIONS: '--loader ./loader.mjs' });
+});
