@@ -66,7 +66,7 @@ function decodeStrictly(block: Uint8Array): Buffer {
   for (;;) {
     const token = block[at++]!;
     const literals = length(token >> 4);
-    out.push(...block.subarray(at, at + literals));
+    for (const byte of block.subarray(at, at + literals)) out.push(byte);
     at += literals;
     if (at === block.length) {
       assert.ok(lastMatchAt === -Infinity || literals >= 5, 'a block with a match ends with five literals or more');
