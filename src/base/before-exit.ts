@@ -1,5 +1,5 @@
 /** Last work of a thread whose event loop has run empty. One listener serves any number of stores. */
-import { setImmediate } from 'node:timers';
+import { setImmediate } from './event-loop.ts';
 
 const actions = new Set<() => void>();
 

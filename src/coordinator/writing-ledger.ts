@@ -5,6 +5,7 @@
  * judged, before they are durable. Nobody sees that: answers wait for the sync, and a read that arrives in between
  * waits for it too. When the sync fails, the state is read back from what is durable, and nothing more is accepted.
  */
+import { isError } from '../base/any-error.ts';
 import type { Clock } from '../base/clock.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { writeFailure } from '../errors/write-failure.ts';
@@ -213,7 +214,7 @@ export class WritingLedger implements Ledger {
       this.#state = loaded.state;
       this.#settle([]);
     } catch (loading) {
-      this.#unreadable = loading instanceof Error ? loading : new Error(String(loading));
+      this.#unreadable = isError(loading) ? loading : new Error(String(loading));
       for (const read of this.#reads) read.reject(loading);
       this.#reads = [];
     }

@@ -3,6 +3,7 @@
  * same: what reading JSON would round or replace is refused, or one record would take the place of another.
  */
 import { isUtf8 } from 'node:buffer';
+import { messageOf } from '../base/any-error.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { isExactNumber } from './exact-number.ts';
 
@@ -23,7 +24,7 @@ function parse(text: string, line: number): object {
   try {
     parsed = JSON.parse(text);
   } catch (error) {
-    throw refuse(line, `it is not JSON (${error instanceof Error ? error.message : String(error)})`);
+    throw refuse(line, `it is not JSON (${messageOf(error)})`);
   }
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed))
     throw refuse(line, 'it is no JSON object');

@@ -3,6 +3,7 @@
  * they are.
  */
 import { isUtf8 } from 'node:buffer';
+import { messageOf } from '../base/any-error.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { RecordInput } from '../record/record-input.ts';
 import { keyedRecord } from './keyed-record.ts';
@@ -64,7 +65,7 @@ function parse(text: string, line: number): Record<string, unknown> {
   try {
     parsed = JSON.parse(text);
   } catch (error) {
-    throw refuse(line, `it is not JSON (${error instanceof Error ? error.message : String(error)})`);
+    throw refuse(line, `it is not JSON (${messageOf(error)})`);
   }
   if (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed)) return parsed as Record<string, unknown>;
   throw refuse(line, 'it is no JSON object such as {"value":"text"}; format=lines takes lines as they are');

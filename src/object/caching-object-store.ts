@@ -2,6 +2,7 @@
  * An object store that keeps recently read blocks in memory. Reads of the same tick that miss are fetched together:
  * neighbouring blocks in one request, and no block twice at a time, however many readers wait for it.
  */
+import { queueMicrotask } from '../base/event-loop.ts';
 import { throwIfAborted } from '../errors/aborted.ts';
 import { assert, required } from '../base/assert.ts';
 import { KIB, MIB } from '../limits/limits.ts';

@@ -1,4 +1,5 @@
 /** The coded errors that all object stores raise, so that a caller sees the same ones from a directory and from S3. */
+import { messageOf } from '../base/any-error.ts';
 import { AssertionError } from '../base/assert.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
@@ -92,5 +93,5 @@ export function checkRange(position: number, length: number): void {
 }
 
 function reasonOf(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
+  return messageOf(cause);
 }

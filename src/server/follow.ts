@@ -1,4 +1,5 @@
 /** `GET /v1/streams/{stream}/follow`: records as server-sent events, each with its offset as the event's id. */
+import { clearInterval, clearTimeout, setInterval, setTimeout } from '../base/event-loop.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';

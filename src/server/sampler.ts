@@ -1,4 +1,5 @@
 /** Takes figures of the store at an interval and keeps the last few minutes, so that a page has a past as it opens. */
+import { clearInterval, setInterval } from '../base/event-loop.ts';
 import { quantileOf } from '../metrics/latency-histogram.ts';
 import type { Store } from '../store/store.ts';
 

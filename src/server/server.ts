@@ -2,7 +2,9 @@
 import { lookup } from 'node:dns/promises';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
+import { messageOf } from '../base/any-error.ts';
 import { systemClock } from '../base/clock.ts';
+import { clearTimeout, setTimeout } from '../base/event-loop.ts';
 import { lineMemory } from '../codec/line-memory.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
@@ -152,7 +154,7 @@ function listen(server: Server, port: number, address: string): Promise<void> {
 }
 
 function cannotListen(where: string, error: unknown): MillraceError {
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   return new MillraceError(
     'ERR_MILLRACE_UNAVAILABLE',
     `cannot listen on ${where}: ${reason}: choose another port or host`,

@@ -1,5 +1,6 @@
 /** From a path to a directory that holds a store: made, checked, and cleared of an unfinished birth. */
 import { dirname, join, resolve, sep } from 'node:path';
+import { isError } from '../base/any-error.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { TEMPORARY_SUFFIX } from '../base/whole-file.ts';
@@ -159,7 +160,7 @@ export function openFailure(root: string, error: unknown): unknown {
 }
 
 function isAnySystemError(error: unknown): error is NodeJS.ErrnoException {
-  return error instanceof Error && 'syscall' in error;
+  return isError(error) && 'syscall' in error;
 }
 
 function remedyOf(error: NodeJS.ErrnoException): string {

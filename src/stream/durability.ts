@@ -1,4 +1,5 @@
 /** How the appends of a lane become durable, and who is told. */
+import { nextTick } from '../base/event-loop.ts';
 import type { LaneWords } from '../ring/lane-words.ts';
 import { AckQueue } from './ack-queue.ts';
 
@@ -121,7 +122,7 @@ export class WalDurability implements Durability {
 
   #wait(): void {
     const wait = this.#waitDurable(this.#words, this.#durableBlocks);
-    if (wait === undefined) process.nextTick(this.#onDurable);
+    if (wait === undefined) nextTick(this.#onDurable);
     else void wait.then(this.#onDurable);
   }
 

@@ -2,6 +2,7 @@
  * Readers at the end of their streams. Each is woken when its own stream has more: with one signal for the store, a
  * thousand that wait at idle streams took 4 ms of a processor for each record that another stream got.
  */
+import { clearInterval, setInterval } from '../base/event-loop.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 
 /** The longest that a timer can wait. */

@@ -6,6 +6,7 @@
 import { alignUp } from '../base/bytes.ts';
 import { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
+import { nextTick, queueMicrotask, setImmediate } from '../base/event-loop.ts';
 import { capture, capturedReject, capturedResolve } from '../base/promise-ends.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
 import { BLOCK_BYTES_TARGET, MIB } from '../limits/limits.ts';
@@ -480,7 +481,7 @@ export class Lane {
     this.#closeScheduled = true;
     this.#now = this.#options.clock.now();
     this.#tick = { now: this.#now, start: this.#options.clock.monotonic() };
-    process.nextTick(this.#closeTick);
+    nextTick(this.#closeTick);
   }
 
   /** Milliseconds since the tick's first append. */

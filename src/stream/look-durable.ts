@@ -4,12 +4,11 @@
  * a turn of the event loop instead. Whatever else there is to do goes on in between.
  */
 import type { Clock } from '../base/clock.ts';
+import { setImmediate } from '../base/event-loop.ts';
 import type { WaitDurable } from './durability.ts';
 
 /** A wait of so many milliseconds was short, and is not looked for longer. */
 const SHORT = 0.25;
-/** Taken before a program's tests may replace it by one that stands still. */
-const nextTurn = setImmediate;
 
 /** `hasProcessor`: whether looking keeps no other thread of the store from its work. */
 export function lookBeforeWaiting(clock: Clock, hasProcessor: () => boolean): WaitDurable {
@@ -27,10 +26,10 @@ export function lookBeforeWaiting(clock: Clock, hasProcessor: () => boolean): Wa
         ended();
         if (isDurable()) resolve(undefined);
         // Of a failure the thread hears by a message: to call the wait over would have it wait again, and hear nothing.
-        else if (wasShort && !words.failed && hasProcessor()) nextTurn(look);
+        else if (wasShort && !words.failed && hasProcessor()) setImmediate(look);
         else resolve(words.waitDurable(seen));
       };
-      nextTurn(look);
+      setImmediate(look);
     });
   };
 }

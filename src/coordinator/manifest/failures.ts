@@ -1,4 +1,5 @@
 /** The manifest's coded errors, each with the file, the position and the remedy. */
+import { messageOf } from '../../base/any-error.ts';
 import { AssertionError } from '../../base/assert.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
@@ -22,7 +23,7 @@ export function contentFailure(file: string, position: number, error: unknown): 
 export function readFailure(directory: string, error: unknown): Error {
   if (isMillraceError(error) || error instanceof AssertionError) return error;
   const refused = isSystemError(error, 'EACCES', 'EPERM', 'ENOTDIR', 'EISDIR', 'ELOOP');
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   return new MillraceError(
     refused ? 'ERR_MILLRACE_DIRECTORY_UNUSABLE' : 'ERR_MILLRACE_READ_FAILED',
     `the manifest in ${directory} cannot be read: ${reason}`,

@@ -2,6 +2,7 @@
  * What an error of the driver or the server means. Only a code, a place and a redacted message go on: errors of `pg`
  * can lead back to the client, and that to the password.
  */
+import { isError } from '../../base/any-error.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { ErrorCode } from '../../errors/codes.ts';
 
@@ -51,7 +52,7 @@ export function failureKind(error: unknown): FailureKind {
 
 /** Broken invariants are thrown by name; whatever else has no SQLSTATE comes from the driver or the network. */
 function isFromDriver(error: unknown): boolean {
-  return !(error instanceof Error) || error.name === 'Error' || error.name === 'AggregateError';
+  return !isError(error) || error.name === 'Error' || error.name === 'AggregateError';
 }
 
 /** The coded form of an error. Coded errors and broken invariants stay what they are. */

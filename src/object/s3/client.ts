@@ -1,5 +1,6 @@
 /** Builds the SDK's client so that it does one thing: send one request and report what came of it. */
 import { createHash } from 'node:crypto';
+import { types } from 'node:util';
 import { S3Client, type S3ClientConfig } from '@aws-sdk/client-s3';
 import { RETRY_DEFAULT, systemRetryEnvironment, type RetryEnvironment } from '../retry.ts';
 import { ATTEMPTS_DEFAULT, REQUEST_TIMEOUT_DEFAULT, type S3Options } from './options.ts';
@@ -60,7 +61,7 @@ function addDigestToDeletes(client: S3Client): void {
     (next, context) => (args) => {
       const request = args.request as { readonly headers: Record<string, string>; readonly body?: unknown };
       const isDelete = context.commandName === 'DeleteObjectsCommand';
-      if (isDelete && (typeof request.body === 'string' || request.body instanceof Uint8Array)) {
+      if (isDelete && (typeof request.body === 'string' || types.isUint8Array(request.body))) {
         request.headers['content-md5'] = md5Base64(request.body);
       }
       return next(args);

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { GetObjectCommand, type GetObjectCommandOutput, type S3Client } from '@aws-sdk/client-s3';
+import { clearTimeout, setTimeout } from '../../base/event-loop.ts';
 import { releaseMemory } from '../../base/release-memory.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { objectEndsEarly, objectNotFound } from '../object-errors.ts';

@@ -2,6 +2,7 @@
  * Sends requests to one bucket: one place for attempts, timeouts, error codes and counters. The SDK's own retries are
  * off: they would multiply with these, and they know neither our clock nor our signal.
  */
+import { clearTimeout, setTimeout } from '../../base/event-loop.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import type { S3Client } from '@aws-sdk/client-s3';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
