@@ -30,6 +30,7 @@ export class Excerpt {
   /** What this transaction has locked, and so may change. */
   readonly lockedStreams: Set<number> = new Set();
   readonly lockedObjects: Set<number> = new Set();
+  readonly lockedCounters: Set<string> = new Set();
   /** Of each stream, the positions of its loaded runs by key. */
   readonly positions: Map<number, Map<string, number>> = new Map();
   readonly nextPositions: Map<number, number> = new Map();

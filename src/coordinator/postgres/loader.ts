@@ -56,6 +56,14 @@ export class Loader {
     for (const record of await this.#streams(ids, '')) this.excerpt.addStream(record);
   }
 
+  /** Returns whether it exists. One statement: without a lock, a second one might find the row deleted. */
+  async readStreamNamed(name: string): Promise<boolean> {
+    const text = `SELECT * FROM ${this.tables.streams} WHERE name = $1`;
+    const [record] = await this.session.rows<StreamRecord>(text, [name]);
+    if (record !== undefined) this.excerpt.addStream(record);
+    return record !== undefined;
+  }
+
   async #streams(ids: Iterable<number>, lock: string): Promise<StreamRecord[]> {
     const wanted = storable(ids);
     if (wanted.length === 0) return [];
@@ -173,6 +181,7 @@ export class Loader {
   async lockCounter(name: Counter): Promise<void> {
     this.#enter(5);
     await this.#counter(name, 'FOR UPDATE');
+    this.excerpt.lockedCounters.add(name);
   }
 
   /** Enough for judging whether a number was ever handed out. */

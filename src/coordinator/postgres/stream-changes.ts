@@ -24,10 +24,10 @@ export async function makeStream(
   return change(
     database,
     async (loader) => {
-      if (await loadByName(loader, name)) return;
+      if (await loader.readStreamNamed(name)) return;
       // Whoever has this lock is the only one to make streams: looking again is enough to keep names unique.
       await loader.lockCounter('stream');
-      await loadByName(loader, name);
+      await loader.readStreamNamed(name);
     },
     (state) => createStream(state, name, config),
   );
@@ -38,13 +38,6 @@ function unstorable(): MillraceError {
     'ERR_MILLRACE_INVALID_STREAM_NAME',
     'a stream name in PostgreSQL is well-formed text without U+0000',
   );
-}
-
-async function loadByName(loader: Loader, name: string): Promise<boolean> {
-  const text = `SELECT stream_id FROM ${loader.tables.streams} WHERE name = $1`;
-  const [row] = await loader.session.rows<{ stream_id: number }>(text, [name]);
-  if (row !== undefined) await loader.readStreams([row.stream_id]);
-  return row !== undefined;
 }
 
 export function configure(

@@ -32,7 +32,10 @@ export async function writeChanges(session: Session, tables: Tables, changes: Ch
 }
 
 /** A change to what was not locked would overwrite somebody else's. */
-export function checkLocks(excerpt: Excerpt, { streams, objects }: Changes): void {
+export function checkLocks(excerpt: Excerpt, { counters, streams, objects }: Changes): void {
+  for (const { name } of counters.updated as readonly { name: string }[]) {
+    assert(excerpt.lockedCounters.has(name), 'only locked counters change');
+  }
   for (const record of [...streams.updated, ...streams.deleted] as readonly StreamRecord[]) {
     assert(excerpt.lockedStreams.has(record.stream_id), 'only locked streams change');
   }

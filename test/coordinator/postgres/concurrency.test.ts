@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
 import { SeededRandom } from '../../../src/base/random.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
+import { Session } from '../../../src/coordinator/postgres/session.ts';
 import { isMillraceError } from '../../../src/errors/millrace-error.ts';
 import {
   allRuns,
@@ -126,6 +127,24 @@ describe('PostgreSQL coordinator with several writers', { skip }, () => {
     await other.end();
     assert.notEqual(await first().claimJob('w', plan, LEASE), undefined);
   });
+
+  for (const name of ['first', 'second']) {
+    test(`creating the ${name} stream again while it is deleted reuses no id`, async (t) => {
+      await makeStream(first(), 'first');
+      const highest = await makeStream(first(), 'second');
+      const { stream } = await first().createStream(name, PLAIN);
+      // The deletion commits right after the creation's first statement.
+      const rows = t.mock.method(Session.prototype, 'rows', async function (this: Session, text: string, values: []) {
+        rows.mock.restore();
+        const found = await this.rows(text, values);
+        assert.equal(await coordinators[1]!.deleteStream(stream.streamId), true);
+        return found;
+      });
+      assert.deepEqual(await first().createStream(name, PLAIN), { stream, created: false });
+      assert.equal(await makeStream(first(), name), highest + 1);
+      assert.deepEqual(await first().verify(), []);
+    });
+  }
 
   test('everything at once: no deadlock reaches anybody, and the invariants hold', async () => {
     const steps = 40;
