@@ -25,6 +25,9 @@ import { isObjectKey } from './object-key.ts';
 import type { ObjectEntry, ObjectStore, ObjectStoreDescriptor, ObjectWriter } from './object-store.ts';
 import { DIRECTORY_MODULE } from './own-modules.ts';
 import { OpenHandles, type OpenObject } from './open-handles.ts';
+import { Fence, type FenceData } from '../base/fence.ts';
+import { fencedFileSystem } from '../base/fenced-file-system.ts';
+import { LOST_AND_FOUND } from '../base/volume.ts';
 
 const OPEN_FILES_DEFAULT = 64;
 const NONCE_BYTES = 4;
@@ -264,6 +267,7 @@ export class DirectoryObjectStore implements ObjectStore {
     const directory = join(this.#folders.root, folder);
     try {
       const entries = this.#fileSystem.listSync(directory).flatMap((name): FolderEntry[] => {
+        if (name === LOST_AND_FOUND) return [];
         const stat = this.#fileSystem.statSync(join(directory, name));
         // It may have been deleted since the directory was read.
         if (stat === undefined) return [];
@@ -287,7 +291,7 @@ export function describeDirectoryStore(
 
 /** Builds the store a descriptor of this module describes. */
 export async function openObjectStore(options: ObjectStoreDescriptor['options']): Promise<DirectoryObjectStore> {
-  const { root, maxOpenFiles, direct } = options;
+  const { root, maxOpenFiles, direct, fence } = options;
   const valid =
     typeof root === 'string' &&
     (maxOpenFiles === undefined || (Number.isInteger(maxOpenFiles) && Number(maxOpenFiles) > 0)) &&
@@ -300,6 +304,9 @@ export async function openObjectStore(options: ObjectStoreDescriptor['options'])
   }
   return new DirectoryObjectStore({
     root,
+    ...(fence === undefined
+      ? {}
+      : { fileSystem: fencedFileSystem(new NodeFileSystem(), new Fence(fence as FenceData)) }),
     ...(maxOpenFiles === undefined ? {} : { maxOpenFiles: Number(maxOpenFiles) }),
     ...(direct === undefined ? {} : { direct }),
   });

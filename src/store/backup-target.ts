@@ -8,8 +8,10 @@ import { DirectoryObjectStore } from '../object/directory-object-store.ts';
 import type { ObjectStoreComponent, ObjectStoreDescriptor } from '../object/object-store.ts';
 import { makeParents, openFailure } from './birth.ts';
 import { hasIdentity } from './identity.ts';
-import { lockStore, type StoreLock } from './lock.ts';
+import { lockStore, type FencedLock } from './lock.ts';
 import { checkComponent, invalid, isDirectoryPath } from '../errors/argument-checks.ts';
+import { fencedFileSystem } from '../base/fenced-file-system.ts';
+import { fencedDescriptor } from './fenced-objects.ts';
 
 /** A directory, or an object store such as `s3({ bucket, prefix })` whose prefix nothing else uses. */
 export type BackupTarget = string | ObjectStoreComponent;
@@ -25,11 +27,11 @@ export async function withTarget<T>(
   const component = componentOf(target);
   const lock = typeof target === 'string' && access === 'write' ? await claim(resolve(target)) : undefined;
   try {
-    const objects = await openTarget(target, component);
+    const objects = await openTarget(target, component, lock);
     try {
       // What a backup that was killed left half written: nobody else writes here.
       if (lock !== undefined) await objects.removeUnfinished(Infinity);
-      return await work({ objects, descriptor: component.descriptor });
+      return await work({ objects, descriptor: fencedDescriptor(component.descriptor, lock?.fence) });
     } finally {
       await objects.close();
     }
@@ -50,12 +52,17 @@ function componentOf(target: BackupTarget): ObjectStoreComponent {
 }
 
 /** A directory is not made by looking into it. */
-function openTarget(target: BackupTarget, component: ObjectStoreComponent): Promise<BackupPlace['objects']> {
+function openTarget(
+  target: BackupTarget,
+  component: ObjectStoreComponent,
+  lock: FencedLock | undefined,
+): Promise<BackupPlace['objects']> {
   if (typeof target !== 'string') return component.open();
-  return Promise.resolve(new DirectoryObjectStore({ root: resolve(target), fileSystem: new NodeFileSystem() }));
+  const fileSystem = lock ? fencedFileSystem(new NodeFileSystem(), lock.fence) : new NodeFileSystem();
+  return Promise.resolve(new DirectoryObjectStore({ root: resolve(target), fileSystem }));
 }
 
-async function claim(root: string): Promise<StoreLock> {
+async function claim(root: string): Promise<FencedLock> {
   try {
     refuseInside(root);
     makeParents(new NodeFileSystem(), root, []);

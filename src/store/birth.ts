@@ -7,8 +7,8 @@ import { TEMPORARY_SUFFIX } from '../base/whole-file.ts';
 import { CURRENT_NAME } from '../coordinator/manifest/format.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { readIdentity, STORE_FILE } from './identity.ts';
-import { LOCK_FILE } from './lock.ts';
 import { RESTORE_MARK, STORE_NAMES, type StorePaths, storePaths } from './paths.ts';
+import { LOST_AND_FOUND } from '../base/volume.ts';
 
 /** Where a store is or will be, and which directories had to be made for it, outermost first. */
 export interface PreparedDirectory {
@@ -51,7 +51,7 @@ export function undoBirth(fileSystem: FileSystem, paths: StorePaths): void {
       clearFolder(fileSystem, folder);
       fileSystem.removeDirectorySync(folder);
     }
-    for (const name of [STORE_FILE + TEMPORARY_SUFFIX, LOCK_FILE]) fileSystem.removeSync(join(paths.root, name));
+    fileSystem.removeSync(join(paths.root, STORE_FILE + TEMPORARY_SUFFIX));
   } catch {
     // What stays is an unfinished birth, which the next `open` clears.
   }
@@ -85,7 +85,7 @@ export function findStore(fileSystem: FileSystem, paths: StorePaths): Uint8Array
     return storeId;
   }
   refuseRestoring(fileSystem, paths.root);
-  const stranger = fileSystem.listSync(paths.root).find((name) => !STORE_NAMES.has(name));
+  const stranger = fileSystem.listSync(paths.root).find((name) => !STORE_NAMES.has(name) && name !== LOST_AND_FOUND);
   if (stranger !== undefined) {
     throw unusable(
       paths.root,

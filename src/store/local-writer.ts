@@ -3,6 +3,7 @@
  * into segments.
  */
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import type { LaneAssignment } from '../wal/writer.ts';
 import { memoryBehind } from '../base/page-memory.ts';
 import type { Announcer } from '../base/channels.ts';
@@ -32,6 +33,8 @@ import { type IdleLane, Producers, type ProducersHost } from './producers/produc
 import type { StoreWriter, UnflushedMemory } from './store-writer.ts';
 import { Trackers } from './trackers.ts';
 import type { WalRunner } from './wal-runner.ts';
+import type { Fence } from '../base/fence.ts';
+import { slotFileName } from '../wal/slot-files.ts';
 
 export interface LocalWriterOptions {
   readonly settings: Settings;
@@ -39,6 +42,8 @@ export interface LocalWriterOptions {
   readonly announcer: Announcer;
   readonly environment: StoreEnvironment;
   readonly walDirectory: string;
+  /** Absent on a simulated disk. */
+  readonly fence: Fence | undefined;
   readonly ring: SharedArrayBuffer;
   readonly geometry: RingGeometry;
   readonly maxRecordBytes: number;
@@ -135,19 +140,28 @@ export class LocalWriter implements StoreWriter {
       },
     );
     for (const { header, slotSequence, at } of recovered.frames) this.lane.recover(header, slotSequence, at);
-    this.#wal.start(options.walDirectory, [assignmentOf(options)], {
-      ready: (mode) => {
-        this.#mode = mode;
-      },
-      failed: (error) => {
-        this.fail(error);
-      },
-    });
+    this.#startWal();
     for (const slot of recovered.fillings) {
       this.flush.add({ lane: LANE, ring, geometry }, [slot], Promise.resolve(), options.cuts.get(slot.slotSequence));
     }
     this.producers = new Producers(this.#producersHost(), options.idleLanes);
     this.trackers = new Trackers(options.coordinator, this.producers, environment, settings.tracking);
+  }
+
+  #startWal(): void {
+    const { walDirectory, fence } = this.#options;
+    const failed = (error: MillraceError): void => {
+      this.fail(error);
+    };
+    fence?.onLost(failed);
+    // This thread writes marks and new lanes next to the slot files, so it must notice a swapped log by itself.
+    fence?.pin(join(walDirectory, slotFileName(LANE, 0)));
+    this.#wal.start(walDirectory, [assignmentOf(this.#options)], {
+      ready: (mode) => {
+        this.#mode = mode;
+      },
+      failed,
+    });
   }
 
   /** How writes become durable; `starting` until the WAL worker has probed its files. */
@@ -351,6 +365,14 @@ export class LocalWriter implements StoreWriter {
 }
 
 /** What the WAL worker is told of the lane. */
-function assignmentOf({ ring, geometry, recovered, nextOffsets }: LocalWriterOptions): LaneAssignment {
-  return { lane: LANE, ring, memory: memoryBehind(ring), geometry, start: recovered.start, nextOffsets };
+function assignmentOf({ ring, geometry, recovered, nextOffsets, fence }: LocalWriterOptions): LaneAssignment {
+  return {
+    lane: LANE,
+    ring,
+    memory: memoryBehind(ring),
+    geometry,
+    start: recovered.start,
+    nextOffsets,
+    fence: fence?.data,
+  };
 }

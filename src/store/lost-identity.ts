@@ -21,6 +21,7 @@ import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
 import { parseSlotFileName } from '../wal/slot-files.ts';
 import { hasIdentity, STORE_FILE } from './identity.ts';
 import type { StorePaths } from './paths.ts';
+import { LOST_AND_FOUND } from '../base/volume.ts';
 
 /** A birth that fails closes its manifest: a second block without an event follows the first. Any event takes more. */
 const BIRTH_LOG_BYTES_MAX: number = 2 * EMPTY_LOG_BYTES;
@@ -51,6 +52,7 @@ export async function refuseLostIdentity(
 function objectBelow(fileSystem: FileSystem, folder: string): string | undefined {
   if (fileSystem.statSync(folder) === undefined) return undefined;
   for (const name of fileSystem.listSync(folder)) {
+    if (name === LOST_AND_FOUND) continue;
     const path = join(folder, name);
     const kind = fileSystem.statSync(path)?.kind;
     if (kind === 'file' && !name.endsWith(TEMPORARY_SUFFIX)) return path;

@@ -84,7 +84,7 @@ export async function openAlone(
   return closingOnFailure(async (opened) => {
     const { coordinator, timings } = await openManifest(environment, settings, paths, storeId);
     opened.push(() => coordinator.close());
-    const objects = await openObjects(environment, settings, paths);
+    const objects = await openObjects(environment, settings, paths, lock.fence);
     opened.push(() => objects.objects.close());
     await refuseMisplaced(fileSystem, paths, settings, coordinator, objects.objects);
     await removeUnfinished(coordinator, objects.objects);
@@ -152,6 +152,7 @@ async function assemble(parts: OpenedParts, opened: Closer[]): Promise<Store> {
     compression: () => compression,
     followers,
   });
+  lock?.fence?.onLost((error) => writer.fail(error));
   const agentParts = { environment, settings, storeId, announcer, coordinator, pool };
   const compaction = makeCompactionAgent({ ...agentParts, objects: descriptor });
   const usage = { timings, cache, pool: pool.requests };

@@ -7,6 +7,8 @@ import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.
 import type { StoreEnvironment } from './environment.ts';
 import type { Settings } from './options.ts';
 import type { StorePaths } from './paths.ts';
+import type { Fence } from '../base/fence.ts';
+import { fencedDescriptor, FencedObjectStore } from './fenced-objects.ts';
 
 export interface OpenedObjects {
   readonly objects: ObjectStore;
@@ -20,17 +22,18 @@ export async function openObjects(
   { fileSystem, random, clock }: StoreEnvironment,
   settings: Settings,
   paths: StorePaths | undefined,
+  fence?: Fence,
 ): Promise<OpenedObjects> {
   const { objects: component } = settings;
   if (component !== undefined) {
-    const remote = new MeteredObjectStore(await component.open());
+    const remote = new FencedObjectStore(await component.open(), fence);
     const objects = new CachingObjectStore(remote, { maxBytes: settings.cacheBytes });
-    return { objects, cache: objects.counters, descriptor: component.descriptor };
+    return { objects, cache: objects.counters, descriptor: fencedDescriptor(component.descriptor, fence) };
   }
   assert(paths !== undefined, 'a store without a directory says where its objects are');
   const directory = new DirectoryObjectStore({ root: paths.objects, fileSystem, random, clock });
   // What a crash left of objects in the making; only a lone writer may judge that.
   if (!settings.readOnly && settings.coordinator === undefined) await directory.removeUnfinished(Infinity);
-  const descriptor = describeDirectoryStore({ root: paths.objects });
+  const descriptor = fencedDescriptor(describeDirectoryStore({ root: paths.objects }), fence);
   return { objects: new MeteredObjectStore(directory), cache: undefined, descriptor };
 }

@@ -42,6 +42,7 @@ import { type StorePaths, storePaths } from './paths.ts';
 import { type RecoveredStream, recoveredStreams } from './recovered-streams.ts';
 import { Store } from './store.ts';
 import { settleWalFolder } from './wal-folder.ts';
+import { fencedFileSystem } from '../base/fenced-file-system.ts';
 
 /**
  * Opens the store in a directory, or makes one there.
@@ -71,19 +72,22 @@ async function openStore(environment: StoreEnvironment, options: string | OpenOp
   const { paths } = prepared;
   let lock: StoreLock | undefined;
   let mayClear = false;
+  let fenced = environment;
   try {
     findStore(fileSystem, paths);
     lock = await environment.lock(paths.root);
+    if (lock.fence !== undefined) fenced = { ...environment, fileSystem: fencedFileSystem(fileSystem, lock.fence) };
     await refuseLostIdentity(environment, paths);
     mayClear = true;
     const openIt = settings.diskless === undefined ? openWritable : openAlone;
-    const store = await openIt(environment, settings, paths, lock);
-    environment.keepReserve?.(paths.root);
+    const store = await openIt(fenced, settings, paths, lock);
+    if (lock.fence?.holdsLock !== false) environment.keepReserve?.(paths.root);
     return store;
   } catch (error) {
     // Without the lock, whatever lies in the directory may be another process's birth by now.
-    if (mayClear && !hasIdentity(fileSystem, paths.root)) undoBirth(fileSystem, paths);
-    await lock?.release();
+    const isUnborn = mayClear && !hasIdentity(fileSystem, paths.root);
+    if (isUnborn) undoBirth(fenced.fileSystem, paths);
+    await lock?.release(isUnborn ? 'unborn' : 'existing');
     removeMade(fileSystem, prepared.made);
     throw openFailure(paths.root, error);
   }
@@ -157,7 +161,7 @@ async function openWritable(
   return closingOnFailure(async (opened) => {
     const { coordinator, timings, broken } = await openManifest(environment, settings, paths, storeId);
     opened.push(() => coordinator.close());
-    const { objects, cache, descriptor } = await openObjects(environment, settings, paths);
+    const { objects, cache, descriptor } = await openObjects(environment, settings, paths, lock.fence);
     opened.push(() => objects.close());
     await refuseMisplaced(fileSystem, paths, settings, coordinator, objects);
     const pool = environment.makePool({ rewriteThreads: settings.compaction.maxConcurrentJobs });
@@ -197,6 +201,7 @@ async function assemble(
     announcer,
     environment,
     walDirectory: paths.wal,
+    fence: lock.fence,
     ring,
     geometry,
     maxRecordBytes: recordBytesMax(settings, geometry),

@@ -30,6 +30,10 @@ import { checkComponent, checkProgress, flag, invalid, isDirectoryPath, optional
 import { LANE } from './open-log.ts';
 import { RESTORE_MARK, STORE_NAMES, type StorePaths } from './paths.ts';
 import { CopyPool } from './pool.ts';
+import type { Fence } from '../base/fence.ts';
+import { fencedFileSystem } from '../base/fenced-file-system.ts';
+import { LOST_AND_FOUND } from '../base/volume.ts';
+import { fencedDescriptor, FencedObjectStore } from './fenced-objects.ts';
 
 /** What is restored, and where to. */
 export interface RestoreOptions extends CopyOptions {
@@ -52,7 +56,8 @@ export interface RestoreReport extends BackupDescription {
   readonly newStoreId: string;
 }
 
-const LOCK_NAMES: ReadonlySet<string> = new Set([LOCK_FILE, LOCK_SOCKET, LOCK_GUARD]);
+/** A directory with only these counts as empty. */
+const IGNORED_NAMES: ReadonlySet<string> = new Set([LOCK_FILE, LOCK_SOCKET, LOCK_GUARD, LOST_AND_FOUND]);
 /** What an attempt that was cut short leaves. */
 const RESTORE_NAMES: ReadonlySet<string> = new Set([...STORE_NAMES, RESTORE_MARK]);
 const OPTION_NAMES = new Set(['dir', 'objects', 'backup', 'sameStore', 'signal', 'progress']);
@@ -71,7 +76,7 @@ export async function restore(target: BackupTarget, options: string | RestoreOpt
     const state = await readState(place.objects, head);
     const newStoreId = sameStore ? head.storeId : systemRandom.bytes(STORE_ID_BYTES);
     const storeId = await restoreInto(fileSystem, dir, newStoreId, sameStore, (into) =>
-      fill({ ...into, fileSystem, place, head, state, options: given }),
+      fill({ ...into, place, head, state, options: given }),
     );
     return { ...describe(head), newStoreId: Buffer.from(storeId).toString('hex') };
   });
@@ -92,6 +97,8 @@ function checked(options: RestoreOptions): { backup: number | undefined; sameSto
 
 /** The directory that a store is restored into. */
 interface Place {
+  readonly fileSystem: FileSystem;
+  readonly fence: Fence;
   readonly paths: StorePaths;
   /** Of the new store. */
   readonly storeId: Uint8Array;
@@ -104,21 +111,23 @@ interface Place {
  * attempt knows which objects the first one has made. Returns that id.
  */
 async function restoreInto(
-  fileSystem: FileSystem,
+  unfenced: FileSystem,
   dir: string,
   newStoreId: Uint8Array,
   sameStore: boolean,
   work: (place: Place) => Promise<void>,
 ): Promise<Uint8Array> {
-  const { paths } = prepareDirectory(fileSystem, dir);
+  const { paths } = prepareDirectory(unfenced, dir);
   try {
     const lock = await lockStore(paths.root);
     try {
+      const { fence } = lock;
+      const fileSystem = fencedFileSystem(unfenced, fence);
       const begun = findMark(fileSystem, paths);
       const resumed = begun !== undefined && !sameStore;
       const storeId = resumed ? begun : newStoreId;
       if (!resumed) writeMark(fileSystem, paths, storeId);
-      await work({ paths, storeId, resumed });
+      await work({ fileSystem, fence, paths, storeId, resumed });
       fileSystem.removeSync(markPath(paths));
       fileSystem.syncDirectorySync(paths.root);
       return storeId;
@@ -131,7 +140,6 @@ async function restoreInto(
 }
 
 interface Filling extends Place {
-  readonly fileSystem: FileSystem;
   readonly place: BackupPlace;
   readonly head: BackupHead;
   readonly state: State;
@@ -153,12 +161,12 @@ async function copyObjects(filling: Filling): Promise<ReadonlyMap<string, string
   const { place, paths, head, state, storeId: newStoreId, options } = filling;
   const given = options.objects ?? paths.objects;
   const component = typeof given === 'string' ? describeDirectory(resolve(given)) : given;
-  const into = await component.open();
+  const into = new FencedObjectStore(await component.open(), filling.fence);
   const pool = new CopyPool();
   try {
     const present = await presentObjects(into, filling);
     const { storeId } = head;
-    const [from, to] = [place.descriptor, component.descriptor];
+    const [from, to] = [place.descriptor, fencedDescriptor(component.descriptor, filling.fence)];
     const jobs = factsOf(state)
       .objects.filter(({ key }) => !present.has(key))
       .map((object): CopyJob => ({ type: 'copy', from, to, storeId, newStoreId, ...object }));
@@ -202,7 +210,7 @@ function markPath({ root }: StorePaths): string {
 function findMark(fileSystem: FileSystem, paths: StorePaths): Uint8Array | undefined {
   const names = fileSystem.listSync(paths.root);
   const begun = names.includes(RESTORE_MARK) && !names.includes(STORE_FILE);
-  const stranger = names.find((name) => !LOCK_NAMES.has(name) && !(begun && RESTORE_NAMES.has(name)));
+  const stranger = names.find((name) => !IGNORED_NAMES.has(name) && !(begun && RESTORE_NAMES.has(name)));
   if (stranger !== undefined) {
     throw new MillraceError(
       'ERR_MILLRACE_DIRECTORY_UNUSABLE',

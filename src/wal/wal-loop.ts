@@ -10,6 +10,8 @@ import { packError } from '../errors/millrace-error.ts';
 import { Doorbell } from '../ring/doorbell.ts';
 import type { WalReply, WalRequest, WalWorkerData } from './messages.ts';
 import { type LaneAssignment, WalWriter } from './writer.ts';
+import { Fence } from '../base/fence.ts';
+import { fencedFileSystem } from '../base/fenced-file-system.ts';
 
 /** How long the worker sleeps at most before it looks for messages. */
 const SLEEP_MAX = 1_000;
@@ -53,6 +55,11 @@ export class WalService {
     return bytes > 0;
   }
 
+  /** Fails if the lock or a slot file is gone. Called when idle too, as the main thread may be too busy to poll. */
+  check(fence: Fence): void {
+    this.#attempt(() => fence.checkLease());
+  }
+
   /** Writes all that is closed, and ends. */
   stop(): void {
     this.#attempt(() => {
@@ -89,11 +96,14 @@ export async function runWal(
   const send = (reply: WalReply): void => {
     port.send(reply);
   };
-  const service = new WalService(fileSystem, data.directory, send, clock);
+  const lock = data.lanes[0]?.fence;
+  const fence = lock && new Fence(lock);
+  const service = new WalService(fence ? fencedFileSystem(fileSystem, fence) : fileSystem, data.directory, send, clock);
   for (const lane of data.lanes) service.add(lane);
   const doorbell = new Doorbell(data.doorbell, clock);
   for (let busy = 0; !service.ended;) {
     const seen = doorbell.read();
+    if (fence !== undefined) service.check(fence);
     const wrote = service.step();
     busy = wrote ? busy + 1 : 0;
     if (wrote && busy % BUSY_STEPS_MAX !== 0) continue;

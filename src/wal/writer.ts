@@ -16,6 +16,7 @@ import type { LaneStart } from '../ring/producer.ts';
 import { StreamAccount } from './account.ts';
 import { CommitTime } from './commit-time.ts';
 import { openForWriting, slotFileName, type SlotWriteHandle } from './slot-files.ts';
+import type { FenceData } from '../base/fence.ts';
 
 /** What the writer needs to serve a lane: plain data that survives `postMessage`. */
 export interface LaneAssignment {
@@ -27,6 +28,8 @@ export interface LaneAssignment {
   readonly start: LaneStart;
   /** Next offset by stream id, after recovery; of all lanes, with the first one that is added. */
   readonly nextOffsets: Float64Array;
+  /** The store's lock; of all lanes, with the first one. */
+  readonly fence?: FenceData | undefined;
 }
 
 /** Where and how the lanes' files are written. */

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, realpathSync, rmSync, symlinkSync, 
 import { delimiter, join } from 'node:path';
 import { test } from 'node:test';
 import { open } from '../../src/index.ts';
-import { lockByFlock, lockBySocket, lockStore, socketPath } from '../../src/store/lock.ts';
+import { lockByFlock, lockBySocket, lockStore, outsideSocket } from '../../src/store/lock.ts';
 import { StoreProcess } from '../support/store-process.ts';
 import { coded, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
 
@@ -65,7 +65,7 @@ test('a loser who made the directory leaves what the winner has put there by the
 });
 
 for (const [name, lock] of [
-  ['flock', async (directory: string) => lockByFlock(directory)],
+  ['flock', lockByFlock],
   ['socket', lockBySocket],
   ['either', lockStore],
 ] as const) {
@@ -101,7 +101,8 @@ test('the socket is the same one whatever a process takes for the directory of t
   const long = join(parent, 'long'.repeat(30));
   const temporary = join(parent, 'temporary');
   for (const directory of [long, temporary]) mkdirSync(directory);
-  assert.ok(Buffer.byteLength(socketPath(realpathSync(long))) <= 100);
+  const outside = outsideSocket(long)!;
+  t.after(() => rmSync(outside, { force: true }));
   const holder = await StoreProcess.start(t, { environment: { TMPDIR: temporary } });
   for (const directory of [parent, long]) {
     await holder.call('lockBySocket', directory);
@@ -111,14 +112,14 @@ test('the socket is the same one whatever a process takes for the directory of t
 
 test('a lock on a file that has been removed meanwhile counts for nothing', async (t) => {
   const { parent } = new StoreFolder(t);
-  const stale = lockByFlock(parent);
+  const stale = await lockByFlock(parent);
   rmSync(join(parent, 'LOCK'));
   writeFileSync(join(parent, 'LOCK'), '');
-  const current = lockByFlock(parent);
+  const current = await lockByFlock(parent);
   assert.ok(current !== undefined);
-  assert.throws(() => lockByFlock(parent), locked);
+  await assert.rejects(lockByFlock(parent), locked);
   await stale?.release();
-  assert.throws(() => lockByFlock(parent), locked);
+  await assert.rejects(lockByFlock(parent), locked);
   await current.release();
 });
 

@@ -86,6 +86,12 @@ export const storeCommands = {
     rmSync(path);
   },
   descriptors: async (): Promise<number> => readdirSync('/proc/self/fd').length,
+  /** Creates the file, then blocks the main thread for good. */
+  block: async (path: string): Promise<void> => {
+    writeFileSync(path, '');
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+  },
+  exit: async (): Promise<void> => process.exit(0),
   lockBySocket: async (directory: string): Promise<void> => {
     await lockBySocket(directory);
   },

@@ -34,6 +34,7 @@ const FILE_SYSTEM_USERS = new RegExp(
     String.raw`^src\/cli\/`,
     String.raw`^src\/server\/assets\.ts$`,
     String.raw`^src\/store\/lock`,
+    String.raw`^src\/base\/fence\.ts$`,
   ].join('|'),
 );
 

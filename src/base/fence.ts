@@ -1,0 +1,135 @@
+/**
+ * Stops a writer that has lost its directory. A descriptor follows its file when that is moved or deleted, and a path
+ * leads to whatever took its place, so no write fails by itself. Each thread that writes has its own fence.
+ */
+import { closeSync, constants, lstatSync, openSync, readdirSync, unlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { MillraceError } from '../errors/millrace-error.ts';
+import { systemClock } from './clock.ts';
+
+/**
+ * Milliseconds for which a check of the lock is trusted. A new holder waits this long before it reads anything, so it
+ * sees every write that its predecessor acknowledged.
+ */
+export const FENCE_LEASE = 5;
+/** Milliseconds between calls of `poll`. */
+export const FENCE_INTERVAL = 250;
+
+/** A held lock as plain data that survives `postMessage`. */
+export interface FenceData {
+  readonly directory: string;
+  /** Paths of the lock, each with its `identityAt`. */
+  readonly lock: readonly (readonly [string, string])[];
+  /** Directory in which contenders create files, and the holder deletes them to show that it is alive. */
+  readonly pings?: string | undefined;
+}
+
+/**
+ * What is at a path, or why nothing is. The file must be held open, or its inode number could be reused. Directories
+ * are not held open, and overlayfs may renumber them, so they all look alike.
+ */
+export function identityAt(path: string): string {
+  try {
+    const stat = lstatSync(path, { bigint: true });
+    return stat.isDirectory() ? 'directory' : `inode ${stat.dev}:${stat.ino}`;
+  } catch (error) {
+    return String((error as NodeJS.ErrnoException).code);
+  }
+}
+
+/** Checks throw `ERR_MILLRACE_WRITE_FAILED`. After the first failure all do, even if the files come back. */
+export class Fence {
+  readonly data: FenceData;
+  #onLost: ((error: MillraceError) => void) | undefined;
+  readonly #watched = new Map<string, string>();
+  readonly #pinned: number[] = [];
+  #failure: MillraceError | undefined;
+  #checkedAt = -Infinity;
+  #polledAt = -Infinity;
+
+  constructor(data: FenceData) {
+    this.data = data;
+  }
+
+  /** Whether the files of the lock are in place right now. */
+  get holdsLock(): boolean {
+    return this.data.lock.every(([path, identity]) => identityAt(path) === identity);
+  }
+
+  /** Calls `listener` once, soon after the first failed check. */
+  onLost(listener: (error: MillraceError) => void): void {
+    this.#onLost = listener;
+    if (this.#failure !== undefined) void Promise.resolve(this.#failure).then(listener);
+  }
+
+  /** What is at the path now must stay there. */
+  watch(path: string): void {
+    this.#watched.set(path, identityAt(path));
+  }
+
+  /** Watches a file that another thread writes, and holds it open until `close`. */
+  pin(path: string): void {
+    // For writing: overlayfs may renumber a file when it is first opened so.
+    this.#pinned.push(openSync(path, constants.O_RDWR | (constants.O_NOFOLLOW ?? 0)));
+    this.watch(path);
+  }
+
+  /** Work that outlives the lock, such as a slow deletion, changes nothing from now on. */
+  close(): void {
+    this.#failure ??= new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed');
+    for (const descriptor of this.#pinned.splice(0)) closeSync(descriptor);
+  }
+
+  unwatch(path: string): void {
+    this.#watched.delete(path);
+  }
+
+  /** Checks the lock and all watched paths. */
+  check(): void {
+    this.#compare(this.data.lock);
+    this.#compare(this.#watched);
+  }
+
+  /** For the commit path: only reads the clock while the lease lasts. */
+  checkLease(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    const now = systemClock.monotonic();
+    if (now - this.#checkedAt < FENCE_LEASE) return;
+    if (now - this.#polledAt >= FENCE_INTERVAL) this.poll();
+    this.#compare(this.data.lock);
+    this.#checkedAt = now;
+  }
+
+  /** Checks everything and answers contenders. Never throws. */
+  poll(): void {
+    this.#polledAt = systemClock.monotonic();
+    const { pings } = this.data;
+    try {
+      if (pings !== undefined && this.holdsLock) for (const name of readdirSync(pings)) unlinkSync(join(pings, name));
+    } catch {
+      // Another thread answered first, or the next poll will.
+    }
+    try {
+      this.check();
+    } catch {
+      // The next check throws it again.
+    }
+  }
+
+  #compare(expected: Iterable<readonly [string, string]>): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    for (const [file, identity] of expected) {
+      const found = identityAt(file);
+      if (found === identity) continue;
+      const { directory } = this.data;
+      this.#failure = new MillraceError(
+        'ERR_MILLRACE_WRITE_FAILED',
+        `${file} was deleted, moved or replaced while ${directory} was open for writing ` +
+          `(expected ${identity}, found ${found}): writing has stopped; close the store and open it again`,
+        { details: { reason: 'fenced', directory, file } },
+      );
+      void Promise.resolve(this.#failure).then(this.#onLost);
+      throw this.#failure;
+    }
+  }
+}
