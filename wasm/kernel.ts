@@ -87,3 +87,10 @@ function moduleOf(file: string): object {
   }
   return compiled;
 }
+
+// Read now: the first chunk may be decompressed when no file descriptor is free, and would pass for a damaged one.
+try {
+  moduleOf('chunk.wasm');
+} catch {
+  // Whoever needs the kernel tries again, and has a fallback.
+}

@@ -1,4 +1,5 @@
 /** A file system that checks a fence before every change, and watches the files that it has open for writing. */
+import { withDescriptor } from './descriptors.ts';
 import type { Fence } from './fence.ts';
 import type { FileHandle, FileSystem, OpenMode } from './file-system.ts';
 import { TEMPORARY_SUFFIX } from './whole-file.ts';
@@ -19,8 +20,11 @@ export function fencedFileSystem(inner: FileSystem, fence: Fence): FileSystem {
   return {
     openSync: (path, mode) =>
       reads(mode) ? inner.openSync(path, mode) : fencedHandle(checked().openSync(path, mode), fence),
+    // Each attempt is checked: the directory may be swapped during a wait for descriptors.
     open: async (path, mode) =>
-      reads(mode) ? inner.open(path, mode) : fencedHandle(await checked().open(path, mode), fence),
+      reads(mode)
+        ? inner.open(path, mode)
+        : fencedHandle(await withDescriptor(() => checked().openSync(path, mode)), fence),
     statSync: (path) => inner.statSync(path),
     listSync: (path) => inner.listSync(path),
     makeDirectorySync: (path) => checked().makeDirectorySync(path),

@@ -41,10 +41,10 @@ export interface OpenMode {
   readonly access: 'read' | 'write' | 'create';
   /**
    * Bypass the page cache. Positions, lengths and the address of the memory must then be multiples of 4,096.
-   * Throws `EINVAL` where the file system does not offer it.
+   * Throws `EINVAL` where the platform or the file system does not offer it.
    */
   readonly direct?: boolean;
-  /** Every write returns only when its data is durable, as if followed by `syncSync`. */
+  /** Every write returns only when its data is durable, as if followed by `syncSync`. Throws as `direct` does. */
   readonly dataSync?: boolean;
 }
 

@@ -27,6 +27,9 @@ import { promisify } from 'node:util';
 import type { FileHandle, FileStat, FileSystem, OpenMode } from './file-system.ts';
 import { askJournal, askJournalSync } from './journal.ts';
 import { isSystemError } from './system-error.ts';
+import { withDescriptor, withDescriptorSync } from './descriptors.ts';
+import { isDeleted, whenUnpinnedSync } from './pinned-files.ts';
+import { type Platform, systemPlatform } from './platform.ts';
 
 const openPromise = promisify(openAsync);
 const closePromise = promisify(closeAsync);
@@ -37,13 +40,21 @@ const writePromise = promisify(write);
 
 const NEW_FILE_MODE = 0o644;
 
-function flagsOf(mode: OpenMode): number {
+function flagsOf(mode: OpenMode, platform: Platform): number {
   let flags = mode.access === 'read' ? constants.O_RDONLY : constants.O_RDWR;
   flags |= constants.O_NOFOLLOW ?? 0;
   if (mode.access === 'create') flags |= constants.O_CREAT | constants.O_EXCL;
-  if (mode.direct === true) flags |= constants.O_DIRECT ?? 0;
-  if (mode.dataSync === true) flags |= constants.O_DSYNC ?? constants.O_SYNC ?? 0;
+  if (mode.direct === true) flags |= platform.directFlag ?? refuseFlag('O_DIRECT');
+  if (mode.dataSync === true) flags |= platform.dataSyncFlag ?? refuseFlag('O_DSYNC');
   return flags;
+}
+
+/** As a file system without the flag does. Leaving it out would let the caller skip its sync. */
+function refuseFlag(name: string): never {
+  throw Object.assign(new Error(`EINVAL: ${name} is not supported on this platform`), {
+    code: 'EINVAL',
+    syscall: 'open',
+  });
 }
 
 /** Plain descriptors rather than `fs.promises` handles: the same one serves blocking and asynchronous calls. */
@@ -108,23 +119,40 @@ class NodeFileHandle implements FileHandle {
 
 /** The real file system. Stateless: worker threads make their own. */
 export class NodeFileSystem implements FileSystem {
+  readonly #platform: Platform;
+
+  constructor(platform: Platform = systemPlatform) {
+    this.#platform = platform;
+  }
+
   openSync(path: string, mode: OpenMode): NodeFileHandle {
-    return new NodeFileHandle(path, openSync(path, flagsOf(mode), NEW_FILE_MODE));
+    const flags = flagsOf(mode, this.#platform);
+    try {
+      const descriptor = withDescriptorSync(() => openSync(path, flags, NEW_FILE_MODE));
+      return new NodeFileHandle(path, descriptor);
+    } catch (error) {
+      throw this.#openFailure(path, mode, error);
+    }
   }
 
   async open(path: string, mode: OpenMode): Promise<NodeFileHandle> {
-    return new NodeFileHandle(path, await openPromise(path, flagsOf(mode), NEW_FILE_MODE));
+    const flags = flagsOf(mode, this.#platform);
+    try {
+      return new NodeFileHandle(path, await withDescriptor(() => openPromise(path, flags, NEW_FILE_MODE)));
+    } catch (error) {
+      throw this.#openFailure(path, mode, error);
+    }
   }
 
   statSync(path: string): FileStat | undefined {
-    const stat = lstatSync(path, { throwIfNoEntry: false });
+    const stat = this.#unlessDeleted(path, () => lstatSync(path, { throwIfNoEntry: false }));
     if (stat === undefined) return undefined;
     const kind = stat.isFile() ? 'file' : stat.isDirectory() ? 'directory' : 'other';
     return { kind, size: stat.size, modifiedAt: stat.mtimeMs };
   }
 
   listSync(path: string): string[] {
-    return readdirSync(path);
+    return withDescriptorSync(() => readdirSync(path));
   }
 
   makeDirectorySync(path: string): void {
@@ -136,15 +164,19 @@ export class NodeFileSystem implements FileSystem {
   }
 
   renameSync(from: string, to: string): void {
-    renameSync(from, to);
+    this.#changeName(to, () => renameSync(from, to));
   }
 
   removeSync(path: string): void {
-    rmSync(path, { force: true });
+    this.#changeName(path, () => this.#unlessDeleted(path, () => rmSync(path, { force: true })));
   }
 
-  remove(path: string): Promise<void> {
-    return promises.rm(path, { force: true });
+  async remove(path: string): Promise<void> {
+    try {
+      await promises.rm(path, { force: true });
+    } catch (error) {
+      if (!this.#isDeleted(path, error)) throw error;
+    }
   }
 
   removeDirectorySync(path: string): void {
@@ -156,15 +188,37 @@ export class NodeFileSystem implements FileSystem {
   }
 
   syncDirectorySync(path: string): void {
-    // Windows cannot open a directory; its renames are durable with the file system's own journal.
-    if (process.platform === 'win32') return;
-    const descriptor = openSync(path, constants.O_RDONLY);
+    if (!this.#platform.syncsDirectories) return;
+    const descriptor = withDescriptorSync(() => openSync(path, constants.O_RDONLY));
     try {
       fsyncSync(descriptor);
       askJournalSync(descriptor);
     } finally {
       closeSync(descriptor);
     }
+  }
+
+  #changeName(path: string, change: () => void): void {
+    if (this.#platform.pinsOpenFiles) whenUnpinnedSync(path, change);
+    else change();
+  }
+
+  #isDeleted(path: string, error: unknown): boolean {
+    return this.#platform.pinsOpenFiles && isSystemError(error, 'EPERM') && isDeleted(path);
+  }
+
+  #unlessDeleted<T>(path: string, action: () => T): T | undefined {
+    try {
+      return action();
+    } catch (error) {
+      if (!this.#isDeleted(path, error)) throw error;
+      return undefined;
+    }
+  }
+
+  #openFailure(path: string, mode: OpenMode, cause: unknown): unknown {
+    if (mode.access === 'create' || !this.#isDeleted(path, cause)) return cause;
+    return Object.assign(new Error(`ENOENT: ${path} was deleted`, { cause }), { code: 'ENOENT', syscall: 'open' });
   }
 }
 

@@ -14,6 +14,7 @@ import { planJobs } from './plan.ts';
 import { RestingInputs } from './resting-inputs.ts';
 import { surveyOf } from './survey.ts';
 import { ViewLoader } from './view-loader.ts';
+import { isShortage } from '../base/descriptors.ts';
 
 export interface CompactionAgentOptions extends Omit<JobEnvironment, 'signal'> {
   /** Default nobody hears of the jobs. */
@@ -50,6 +51,8 @@ export interface CompactSummary {
 
 /** Rounds in a row that end with retryable errors, or in which others had all the inputs, before `compact` gives up. */
 const FRUITLESS_ROUNDS_MAX = 5;
+/** With the pauses between them, about as long as a read waits for a descriptor. */
+const SHORTAGE_ROUNDS_MAX = 11;
 const FRUITLESS_PAUSE = 200;
 /** Pauses between rounds grow up to this while the coordinator cannot be reached. */
 const PAUSE_MAX = 300_000;
@@ -126,7 +129,7 @@ export class CompactionAgent {
         continue;
       }
       fruitless += 1;
-      if (fruitless === FRUITLESS_ROUNDS_MAX) {
+      if (fruitless >= (round.errors.some(isShortage) ? SHORTAGE_ROUNDS_MAX : FRUITLESS_ROUNDS_MAX)) {
         const [error] = round.errors;
         if (error !== undefined) throw error;
         // Others have the inputs, and finish what they have begun.

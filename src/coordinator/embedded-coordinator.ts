@@ -57,6 +57,7 @@ import { describeStream, findRuns, findTrackingRuns, listOffsets, streamTotals }
 import { violations } from './state/invariants.ts';
 import type { State } from './state/state.ts';
 import { WritingLedger } from './writing-ledger.ts';
+import { withDescriptor } from '../base/descriptors.ts';
 
 export interface EmbeddedCoordinatorOptions {
   readonly fileSystem: FileSystem;
@@ -247,7 +248,7 @@ export class EmbeddedCoordinator implements Coordinator {
   }
 
   async setCompactionPaused(paused: boolean): Promise<void> {
-    this.#pauseMark.set(paused);
+    await withDescriptor(() => this.#pauseMark.set(paused));
   }
 
   refresh(): Promise<void> {

@@ -13,11 +13,13 @@ import type { Command, Decision } from './commands/decision.ts';
 import type { Ledger, Query } from './ledger.ts';
 import { writeCloseMark } from './manifest/close-mark.ts';
 import type { LogWriter } from './manifest/log-writer.ts';
-import { loadManifest, openManifest, removeOthers, writeGeneration, type Generation } from './manifest/manifest.ts';
+import { loadManifest, openManifest, removeOthers, swapGeneration, type Generation } from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
 import { advanceTime, apply } from './state/apply.ts';
 import type { StateEvent } from './state/event.ts';
 import type { State } from './state/state.ts';
+import { isShortage, shortageError, withDescriptor } from '../base/descriptors.ts';
+import { isRefusal } from './manifest/failures.ts';
 
 /** A batch takes no further command once it holds this much. */
 const BATCH_BYTES_TARGET = 4 * 1024 * 1024;
@@ -52,6 +54,8 @@ export class WritingLedger implements Ledger {
   /** Reads that arrived while the state was ahead of the disk. */
   #reads: WaitingRead[] = [];
   #ahead = false;
+  /** CURRENT names the log, but not durably yet: a power loss would lose what is committed to it. */
+  #swapUnsynced = false;
   #draining: Promise<void> | undefined;
   /** Why nothing is accepted any more. */
   #failure: Error | undefined;
@@ -158,6 +162,7 @@ export class WritingLedger implements Ledger {
     while (this.#queue.length > 0 && this.#failure === undefined) {
       const taken: Waiting[] = [];
       try {
+        if (this.#swapUnsynced && !(await this.#awaitSwap())) continue;
         await this.#commitBatch(taken);
       } catch (error) {
         await this.#fail(error, taken);
@@ -220,17 +225,40 @@ export class WritingLedger implements Ledger {
     }
   }
 
+  #syncSwap(): void {
+    this.#options.fileSystem.syncDirectorySync(this.#options.directory);
+    this.#swapUnsynced = false;
+  }
+
+  /** False when the directory could not be opened for its sync: the waiting commands get a retryable error. */
+  async #awaitSwap(): Promise<boolean> {
+    try {
+      await withDescriptor(() => this.#syncSwap());
+      return true;
+    } catch (error) {
+      if (!isShortage(error)) throw error;
+      for (const waiting of this.#queue.splice(0)) waiting.reject(shortageError(this.#options.directory, error));
+      return false;
+    }
+  }
+
   /** Once the log outweighs the snapshot, a new snapshot is cheaper to open than the log is to replay. */
   async #replaceLog(): Promise<void> {
     const { log, snapshotBytes } = this.#generation;
     if (log.durableBytes <= Math.max(this.#options.logBytesMin, snapshotBytes)) return;
     try {
-      const next = await writeGeneration(this.#options, this.#fileNumber + 1, this.#state);
+      // What a refused attempt has left is in the way. Without descriptors this fails at once, and no commit waits.
+      removeOthers(this.#options, this.#fileNumber);
+      const next = await swapGeneration(this.#options, this.#fileNumber + 1, this.#state);
       this.#generation = next;
       this.#fileNumber += 1;
+      this.#swapUnsynced = true;
       await log.close();
+      this.#syncSwap();
       removeOthers(this.#options, this.#fileNumber);
     } catch (error) {
+      // The log that CURRENT names stays in use, and a later commit goes on from here.
+      if (isRefusal(error)) return;
       // All of the state is durable in the old files or the new ones: only what comes next has no place to go.
       this.#refuseAll(writeFailure(this.#options.directory, error));
       for (const waiting of this.#queue) waiting.reject(this.#failure);

@@ -14,6 +14,7 @@ import type { SealedSlot } from '../ring/producer.ts';
 import type { Compression } from '../record/stream-config.ts';
 import type { FlushedRun, FlushedSegment, FlushJob } from './flush-job.ts';
 import type { JobRunner } from './job-runner.ts';
+import { isShortage, SHORTAGE_PATIENCE } from '../base/descriptors.ts';
 
 /** Keys are reserved in groups, off the path of a flush. */
 const KEYS_AT_ONCE = 16;
@@ -22,6 +23,8 @@ const KEYS_AGE_MAX = 600_000;
 /** A store that cannot be reached is asked again after this, doubling up to the maximum. */
 const RETRY_FIRST = 100;
 const RETRY_MAX = 10_000;
+/** Asking for a descriptor burdens no service. */
+const SHORTAGE_RETRY_MAX = 500;
 /** A worker that ends takes only its job with it: a filling is given to so many, one after the other. */
 const WORKERS_MAX = 3;
 
@@ -100,6 +103,8 @@ export class FlushScheduler {
   #failure: MillraceError | undefined;
   /** Nobody waits for a store that cannot be reached any more. */
   #hurried = false;
+  /** How long a job waits for descriptors: only `open` and `close` cannot wait for ever. */
+  #shortagePatience = Infinity;
   readonly #hurry = new Signal();
 
   constructor(options: FlushOptions) {
@@ -143,7 +148,13 @@ export class FlushScheduler {
    */
   hurry(): void {
     this.#hurried = true;
+    this.limitShortage();
     this.#hurry.notify();
+  }
+
+  /** From now on a shortage of descriptors that lasts is a failure. */
+  limitShortage(): void {
+    this.#shortagePatience = SHORTAGE_PATIENCE;
   }
 
   async #write(
@@ -269,12 +280,18 @@ export class FlushScheduler {
    * asked again, it tells what it answered then.
    */
   async #persist<T>(action: () => Promise<T>): Promise<T> {
+    let shortSince: number | undefined;
     for (let pause = RETRY_FIRST; ; pause = Math.min(pause * 2, RETRY_MAX)) {
       if (this.#failure !== undefined) throw this.#failure;
       try {
         return await action();
       } catch (error) {
-        if (this.#hurried || !isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')) throw error;
+        if (!isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')) throw error;
+        if (isShortage(error)) {
+          shortSince ??= this.#options.clock.monotonic();
+          if (this.#options.clock.monotonic() - shortSince >= this.#shortagePatience) throw error;
+          pause = Math.min(pause, SHORTAGE_RETRY_MAX);
+        } else if (this.#hurried) throw error;
         this.#repeats(error);
       }
       await Promise.race([this.#options.sleep(pause), this.#hurry.wait()]);

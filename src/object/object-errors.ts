@@ -3,6 +3,7 @@ import { messageOf } from '../base/any-error.ts';
 import { AssertionError } from '../base/assert.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { isShortage, shortageError } from '../base/descriptors.ts';
 
 export function objectNotFound(key: string, place: string, cause?: unknown): MillraceError {
   return new MillraceError(
@@ -53,6 +54,7 @@ export function readFailed(key: string, place: string, cause: unknown): Error {
  */
 export function writeFailed(path: string, cause: unknown): Error {
   if (isMillraceError(cause) || cause instanceof AssertionError) return cause;
+  if (isShortage(cause)) return shortageError(path, cause);
   if (isSystemError(cause, 'ENOSPC', 'EDQUOT')) return diskFull(path, cause);
   const message = `${path}: ${reasonOf(cause)}: check the disk, then open the store again`;
   return new MillraceError('ERR_MILLRACE_WRITE_FAILED', message, { details: { path }, cause });

@@ -1,6 +1,7 @@
 /** Builds an object store from its descriptor, in whatever thread needs one. */
 import type { ObjectStore, ObjectStoreDescriptor } from './object-store.ts';
 import { DIRECTORY_MODULE, S3_MODULE } from './own-modules.ts';
+import { openObjectStore } from './directory-object-store.ts';
 
 interface ObjectStoreModule {
   openObjectStore(options: Readonly<Record<string, unknown>>): ObjectStore | Promise<ObjectStore>;
@@ -13,7 +14,7 @@ export async function openDescriptor({ module, options }: ObjectStoreDescriptor)
 }
 
 function moduleOf(name: string): Promise<ObjectStoreModule> {
-  if (name === DIRECTORY_MODULE) return import('./directory-object-store.ts');
+  if (name === DIRECTORY_MODULE) return Promise.resolve({ openObjectStore });
   // Loads the optional peer, which not everybody has.
   if (name === S3_MODULE) return import('./s3/s3-object-store.ts');
   return import(name) as Promise<ObjectStoreModule>;

@@ -6,6 +6,10 @@ import { assert } from '../base/assert.ts';
 import type { FileHandle, FileSystem } from '../base/file-system.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { notPlain } from './object-errors.ts';
+import { addFileCache, descriptorLimit } from '../base/descriptors.ts';
+
+/** One cache takes at most this share of the descriptors of the process: the rest is for the application. */
+const LIMIT_SHARE: number = 1 / 16;
 
 /** An object open for reading. Objects are immutable, so its size is asked for once. */
 export interface OpenObject {
@@ -15,6 +19,7 @@ export interface OpenObject {
 
 interface Entry {
   readonly opening: Promise<OpenObject>;
+  handle?: FileHandle;
   readers: number;
   retired: boolean;
   /** Resolves once the file is closed, or could not be opened. */
@@ -36,7 +41,8 @@ export class OpenHandles {
   constructor(fileSystem: FileSystem, limit: number, direct = false) {
     assert(limit > 0, 'at least one handle stays open');
     this.#fileSystem = fileSystem;
-    this.#limit = limit;
+    this.#limit = Math.min(limit, Math.ceil(descriptorLimit() * LIMIT_SHARE));
+    addFileCache(this);
     this.#direct = direct;
   }
 
@@ -59,7 +65,9 @@ export class OpenHandles {
     entry.readers += 1;
     this.#evict();
     try {
-      return await read(await entry.opening);
+      const object = await entry.opening;
+      entry.handle = object.handle;
+      return await read(object);
     } finally {
       entry.readers -= 1;
       this.#closeWhenIdle(entry);
@@ -73,6 +81,20 @@ export class OpenHandles {
     this.#entries.delete(path);
     entry.retired = true;
     this.#closeWhenIdle(entry);
+  }
+
+  /** Closes the files that nobody is reading. Their descriptors are free when it returns. */
+  closeIdle(): void {
+    for (const [path, entry] of this.#entries) {
+      if (entry.readers > 0) continue;
+      this.#entries.delete(path);
+      try {
+        entry.handle?.closeSync();
+      } catch {
+        // Nothing was written through it.
+      }
+      this.#ended(entry);
+    }
   }
 
   /** Closes every file once its readers have finished. */

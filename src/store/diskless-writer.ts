@@ -124,6 +124,7 @@ export class DisklessWriter implements StoreWriter {
   }
 
   async close(): Promise<void> {
+    this.flush.limitShortage();
     try {
       if (this.lane.failure === undefined) await this.flushAll();
     } finally {

@@ -11,6 +11,7 @@ import type { RequestCounts } from '../object/request-tally.ts';
 import { allocateRing, type RingGeometry } from '../ring/geometry.ts';
 import { isNearlyFull, keepReserve } from './reserve.ts';
 import { lockStore, type StoreLock } from './lock.ts';
+import { PatientWal } from './patient-wal.ts';
 import { WorkerPool } from './pool.ts';
 import type { WalRunner } from './wal-runner.ts';
 import { WalThread } from './wal-thread.ts';
@@ -55,7 +56,7 @@ export const systemEnvironment: StoreEnvironment = {
     if (!isNearlyFull(directory)) keepReserve(new NodeFileSystem(), directory);
   },
   allocateRing,
-  makeWal: () => new WalThread(),
+  makeWal: () => new PatientWal((bell) => new WalThread(bell), systemTimers),
   makePool: ({ flushThreads = idleProcessors(), rewriteThreads, flushesAtOnce = 1 }) =>
     new WorkerPool(flushThreads, rewriteThreads, flushesAtOnce),
 };

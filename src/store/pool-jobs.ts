@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { CopyJob } from '../backup/copy-job.ts';
 import { systemClock } from '../base/clock.ts';
+import { closeIdleFiles } from '../base/descriptors.ts';
 import { systemRandom } from '../base/random.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import type { RewriteEnvironment } from '../compaction/rewrite.ts';
@@ -19,6 +20,7 @@ import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import { openDescriptor } from '../object/open-descriptor.ts';
 import { NO_REQUESTS, type RequestTally, tallyBetween } from '../object/request-tally.ts';
 import type { CopiedSegment } from '../segment/copy.ts';
+import { endUnlessLoaded } from './thread-shortage.ts';
 
 const stores = new Map<string, Promise<MeteredObjectStore>>();
 const told = new Map<string, RequestTally>();
@@ -35,7 +37,8 @@ export type PoolResult = PackedSegment | RewriteResult | CopiedSegment;
 export async function runPoolJob(job: PoolJob): Promise<JobAnswer<PoolResult>> {
   const name = JSON.stringify(job.type === 'copy' ? job.to : job.objects);
   try {
-    const value = await runJob(job);
+    // An idle worker cannot be asked for its descriptors, so it keeps none.
+    const value = await runJob(job).finally(closeIdleFiles).catch(endUnlessLoaded);
     return { ok: true, value, requests: await requestsSince(name) };
   } catch (error) {
     const packed = packError(asOutOfMemory(error) ?? error, 'ERR_MILLRACE_WORKER_DIED');

@@ -10,6 +10,7 @@ import { DIRECTORY_MODULE, S3_MODULE } from '../object/own-modules.ts';
 import { RequestCounts, type RequestTally } from '../object/request-tally.ts';
 import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
 import type { CopiedSegment } from '../segment/copy.ts';
+import { jobFailure, JobTurns, requireDescriptors } from './thread-shortage.ts';
 import { WorkerGroup } from './worker-group.ts';
 
 /** Copies are as fast as disks and networks: two threads keep both ends busy, more would take them from the store. */
@@ -34,6 +35,7 @@ export class WorkerPool implements JobRunner, CompactionRunner {
   readonly requests: Record<string, RequestCounts> = {};
   readonly #flushes: WorkerGroup;
   readonly #rewrites: WorkerGroup;
+  readonly #turns = new JobTurns();
   /** Bytes of the log. */
   #flushedHere = 0;
 
@@ -46,10 +48,11 @@ export class WorkerPool implements JobRunner, CompactionRunner {
   async flush(job: FlushJob, brief: boolean): Promise<FlushedSegment> {
     const flushedHere = this.#flushedHere + logBytes(job);
     if (brief && !this.#flushes.hasThreads && flushedHere <= FLUSHED_HERE_BYTES_MAX) {
+      requireDescriptors();
       this.#flushedHere = flushedHere;
       return this.#flushHere(job);
     }
-    return unpackSegment(await this.#run<PackedSegment>(this.#flushes, job, 'flush'));
+    return unpackSegment(await this.#turns.run(() => this.#run<PackedSegment>(this.#flushes, job, 'flush')));
   }
 
   rewrite(job: RewriteJob): Promise<RewriteResult> {
@@ -61,13 +64,16 @@ export class WorkerPool implements JobRunner, CompactionRunner {
   }
 
   async #flushHere(job: FlushJob): Promise<FlushedSegment> {
-    const { flushHere } = await import('./flush-here.ts');
-    return flushHere(job, (requests) => {
+    // An import that lacked a descriptor fails for good; a new thread has modules of its own.
+    const here = await import('./flush-here.ts').catch(() => undefined);
+    if (here === undefined) return this.flush(job, false);
+    return here.flushHere(job, (requests) => {
       this.#count('flush', requests);
     });
   }
 
   async #run<T>(pool: WorkerGroup, job: FlushJob | RewriteJob, purpose: string): Promise<T> {
+    if (!pool.hasThreads) requireDescriptors();
     const answer = await answerOf<T>(pool, job);
     this.#count(purpose, answer.requests);
     return valueOf(answer);
@@ -83,6 +89,7 @@ export class CopyPool implements CopyRunner {
   readonly #copies: WorkerGroup = new WorkerGroup(COPY_THREADS, COPIES_PER_THREAD);
 
   async copy(job: CopyJob): Promise<CopiedSegment> {
+    if (!this.#copies.hasThreads) requireDescriptors();
     return valueOf(await answerOf<CopiedSegment>(this.#copies, job));
   }
 
@@ -101,13 +108,13 @@ async function answerOf<T>(pool: WorkerGroup, job: FlushJob | RewriteJob | CopyJ
   try {
     return (await pool.run(job, loadsUserCode)) as JobAnswer<T>;
   } catch (cause) {
-    if (isMillraceError(cause)) throw cause;
+    if (isMillraceError(cause)) throw jobFailure(cause);
     const message = `a pool worker ended in the middle of a ${job.type}: ${String(cause)}`;
-    throw new MillraceError('ERR_MILLRACE_WORKER_DIED', message, { details: { workerEnded: true }, cause });
+    throw jobFailure(new MillraceError('ERR_MILLRACE_WORKER_DIED', message, { details: { workerEnded: true }, cause }));
   }
 }
 
 function valueOf<T>(answer: JobAnswer<T>): T {
-  if (!answer.ok) throw unpackError(answer.error);
+  if (!answer.ok) throw jobFailure(unpackError(answer.error));
   return answer.value;
 }

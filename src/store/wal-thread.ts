@@ -11,8 +11,8 @@ import { workerFiles } from '../thread/worker-files.ts';
 import type { WalObserver, WalRunner } from './wal-runner.ts';
 
 export class WalThread implements WalRunner {
-  readonly bell: SharedArrayBuffer = allocateDoorbell();
-  readonly doorbell: Doorbell = new Doorbell(this.bell);
+  readonly bell: SharedArrayBuffer;
+  readonly doorbell: Doorbell;
   #worker: Worker | undefined;
   #observer: WalObserver | undefined;
   #ended = false;
@@ -23,6 +23,11 @@ export class WalThread implements WalRunner {
   /** Lanes of the start that are not open yet: their replies come first. */
   #starting = 0;
   readonly #adding: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = [];
+
+  constructor(bell: SharedArrayBuffer = allocateDoorbell()) {
+    this.bell = bell;
+    this.doorbell = new Doorbell(bell);
+  }
 
   start(directory: string, lanes: readonly LaneAssignment[], observer: WalObserver): void {
     this.#observer = observer;
@@ -87,6 +92,10 @@ export class WalThread implements WalRunner {
       this.#observer?.ready(reply.mode);
       if (this.#starting > 0) this.#starting -= 1;
       else this.#adding.shift()?.resolve();
+      this.#keepAlive();
+    }
+    if (reply.type === 'refused') {
+      this.#adding.shift()?.reject(unpackError(reply.error));
       this.#keepAlive();
     }
     if (reply.type === 'failed') this.#fail(unpackError(reply.error));

@@ -5,6 +5,7 @@ import { setImmediate } from '../base/event-loop.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { workerFiles } from '../thread/worker-files.ts';
 import { checkRoomForThread, threadsThatFit, workerOptions } from '../thread/worker-options.ts';
+import { loadPiscina } from './thread-shortage.ts';
 
 /** Idle workers end after this; the next job starts new ones. */
 const IDLE_TIMEOUT = 30_000;
@@ -75,7 +76,7 @@ export class WorkerGroup {
 
   /** Loaded for the first job: it took a fifth of the processor time of importing millrace. */
   async #openPool(loadsUserCode: boolean): Promise<Piscina> {
-    const loaded = await import('piscina');
+    const loaded = await loadPiscina();
     if (this.#closed) throw new Error('the pool is closed');
     return (this.#pool ??= this.#startPool(loaded.Piscina, loadsUserCode));
   }

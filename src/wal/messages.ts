@@ -20,6 +20,8 @@ export type WalRequest =
 export type WalReply =
   /** Slot files are open; `mode` says how writes become durable. */
   | { readonly type: 'ready'; readonly mode: 'direct' | 'buffered' }
+  /** No descriptors for the lane of an `add-lane`, which may be sent again. The other lanes go on. */
+  | { readonly type: 'refused'; readonly error: ErrorData }
   /** A write, a sync or the accounting failed: nothing more becomes durable. */
   | { readonly type: 'failed'; readonly error: ErrorData }
   /** Everything closed before `stop` is durable, and the files are closed. */

@@ -3,6 +3,7 @@
  * through the thread pool of libuv costs 70-120 us more than a blocking call.
  */
 import type { Clock } from '../base/clock.ts';
+import { isShortage } from '../base/descriptors.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { NodeFileSystem } from '../base/node-file-system.ts';
 import { loadChecksum } from '../codec/checksum.ts';
@@ -40,9 +41,15 @@ export class WalService {
     return this.#ended;
   }
 
-  add(lane: LaneAssignment): void {
+  /** `optional`: without descriptors the lane is refused, and the service goes on. */
+  add(lane: LaneAssignment, optional = false): void {
     this.#attempt(() => {
-      this.#send({ type: 'ready', mode: this.#writer.addLane(lane).mode });
+      try {
+        this.#send({ type: 'ready', mode: this.#writer.addLane(lane).mode });
+      } catch (error) {
+        if (!optional || !isShortage(error)) throw error;
+        this.#send({ type: 'refused', error: packError(error, 'ERR_MILLRACE_UNAVAILABLE') });
+      }
     });
   }
 
@@ -110,7 +117,7 @@ export async function runWal(
     const request = service.ended ? undefined : port.receive();
     if (request === undefined) {
       if (!wrote && !service.ended) doorbell.sleep(seen, SLEEP_MAX);
-    } else if (request.type === 'add-lane') service.add(request.lane);
+    } else if (request.type === 'add-lane') service.add(request.lane, true);
     else service.stop();
   }
 }

@@ -17,6 +17,7 @@ import { StreamAccount } from './account.ts';
 import { CommitTime } from './commit-time.ts';
 import { openForWriting, slotFileName, type SlotWriteHandle } from './slot-files.ts';
 import type { FenceData } from '../base/fence.ts';
+import { isShortage } from '../base/descriptors.ts';
 
 /** What the writer needs to serve a lane: plain data that survives `postMessage`. */
 export interface LaneAssignment {
@@ -188,7 +189,13 @@ export class WalWriter {
     this.#account ??= new StreamAccount(assignment.nextOffsets);
     const lane = new LaneWriter(assignment, this.#target, this.#account);
     this.#lanes.push(lane);
-    lane.open();
+    try {
+      lane.open();
+    } catch (error) {
+      // Such a lane may be added again: it must not be marked as failed.
+      if (isShortage(error)) this.#lanes.pop()?.close();
+      throw error;
+    }
     return lane;
   }
 

@@ -198,7 +198,7 @@ const BIRTH_FAULTS: readonly FaultRule[] = [
   { operation: 'sync', path: '/STORE', action: 'EIO' },
   { operation: 'rename', path: '/STORE', action: 'EIO' },
   { operation: 'open', path: '/LOCK', action: 'EACCES' },
-  { operation: 'open', path: '/manifest/', action: 'EMFILE' },
+  { operation: 'open', path: '/manifest/', action: 'EACCES' },
 ];
 
 test('a birth that fails at any step says why and leaves nothing behind', { skip }, async (t) => {

@@ -17,7 +17,7 @@ import { writeFailure } from '../../errors/write-failure.ts';
 import { readBlock } from './block-reader.ts';
 import { BlockWriter, type ChainEnd, type FileIdentity } from './block-writer.ts';
 import { ByteReader, PayloadError } from './byte-reader.ts';
-import { readFailure } from './failures.ts';
+import { isRefusal, readFailure } from './failures.ts';
 import { FileWindow } from './file-window.ts';
 import { BLOCK_KIND, CLOSE_MARK_NAME } from './format.ts';
 import type { ManifestPlace } from './place.ts';
@@ -40,6 +40,8 @@ export async function writeCloseMark(place: ManifestPlace, mark: CloseMark): Pro
     await replaceFile(fileSystem, path, (handle) => writeWhole(handle, bytes, 0));
     fileSystem.syncDirectorySync(directory);
   } catch (error) {
+    // The older mark stays here too; the next opening removes the temporary file.
+    if (isRefusal(error)) return;
     const failure = writeFailure(path, error);
     if (!isMillraceError(failure, 'ERR_MILLRACE_DISK_FULL')) throw failure;
     fileSystem.removeSync(path + TEMPORARY_SUFFIX);

@@ -4,6 +4,7 @@ import { AssertionError } from '../../base/assert.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { PayloadError } from './byte-reader.ts';
+import { isShortage } from '../../base/descriptors.ts';
 
 export function corrupt(file: string, position: number, what: string, cause?: unknown): MillraceError {
   return new MillraceError(
@@ -29,4 +30,9 @@ export function readFailure(directory: string, error: unknown): Error {
     `the manifest in ${directory} cannot be read: ${reason}`,
     { details: { directory }, cause: error },
   );
+}
+
+/** Whether a step was refused before it changed anything, for lack of descriptors or because a file is in use. */
+export function isRefusal(error: unknown): boolean {
+  return isShortage(error) || isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE');
 }

@@ -174,6 +174,21 @@ async function settleTail(handle: FileHandle, replay: LogReplay): Promise<void> 
  * meanwhile. The files of before are still there.
  */
 export async function writeGeneration(place: ManifestPlace, fileNumber: number, state: State): Promise<Generation> {
+  const generation = await swapGeneration(place, fileNumber, state);
+  try {
+    place.fileSystem.syncDirectorySync(place.directory);
+    return generation;
+  } catch (error) {
+    await generation.log.close();
+    throw writeFailure(join(place.directory, CURRENT_NAME), error);
+  }
+}
+
+/**
+ * As `writeGeneration`, but CURRENT is durable only once the caller has synced the directory. Its rename is the last
+ * step, so after a refusal it still names the old files.
+ */
+export async function swapGeneration(place: ManifestPlace, fileNumber: number, state: State): Promise<Generation> {
   const { fileSystem, directory } = place;
   const snapshotPath = join(directory, manifestFileName(fileNumber, 'snapshot'));
   let step = snapshotPath;
@@ -217,7 +232,6 @@ async function swapCurrent(place: ManifestPlace, fileNumber: number, snapshot: C
   const block = new BlockWriter(identityOf(place, BLOCK_KIND.current, fileNumber), start);
   const path = join(place.directory, CURRENT_NAME);
   await replaceFile(place.fileSystem, path, (handle) => writeWhole(handle, block.seal(), 0));
-  place.fileSystem.syncDirectorySync(place.directory);
 }
 
 /** Removes every manifest file that is not of `fileNumber`, which is 0 for none; names that are not ours stay. */

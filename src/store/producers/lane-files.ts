@@ -9,6 +9,7 @@ import { takeCleanMark, writeCleanMark } from '../../wal/clean-mark.ts';
 import { recoverLane } from '../../wal/recovery.ts';
 import { createSlotFiles } from '../../wal/slot-files.ts';
 import type { ServedLane } from './host.ts';
+import { isShortage, shortageError, withDescriptor } from '../../base/descriptors.ts';
 
 export interface LaneFiles {
   readonly fileSystem: FileSystem;
@@ -24,8 +25,9 @@ export interface LaneFiles {
 /** Makes the files that are missing, and the ring that they are the image of. Rejects with a coded error. */
 export async function makeLane(files: LaneFiles): Promise<ServedLane> {
   try {
-    return await make(files);
+    return await withDescriptor(() => make(files));
   } catch (error) {
+    if (isShortage(error)) throw shortageError(files.walDirectory, error);
     throw writeFailure(files.walDirectory, error);
   }
 }

@@ -128,10 +128,9 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'no directory sync behind the swap of the manifest',
-    file: `${MANIFEST}/manifest.ts`,
-    source: `  place.fileSystem.syncDirectorySync(place.directory);
-}`,
-    replacement: '}',
+    file: 'src/coordinator/writing-ledger.ts',
+    source: `this.#options.fileSystem.syncDirectorySync(this.#options.directory);`,
+    replacement: ``,
     breaks: 'a snapshot that is removed is not needed after a crash',
     caughtBy: test(
       'coordinator/manifest-swap',

@@ -1,0 +1,33 @@
+/** What an operating system guarantees about files. See docs/platforms.md. */
+import { constants } from 'node:fs';
+
+export interface Platform {
+  /** The open flag that bypasses the page cache; `undefined` where it is not used. */
+  readonly directFlag: number | undefined;
+  /** The open flag that makes each write survive a power loss; `undefined` where only a sync does. */
+  readonly dataSyncFlag: number | undefined;
+  /** Whether a directory can be synced. */
+  readonly syncsDirectories: boolean;
+  /** Whether an open file cannot be replaced, and keeps its name after deletion until it is closed. */
+  readonly pinsOpenFiles: boolean;
+}
+
+interface OpenFlags {
+  readonly O_DIRECT?: number;
+  readonly O_DSYNC?: number;
+}
+
+/**
+ * That a flag exists proves nothing: O_DSYNC on macOS leaves data in the drive's cache. So only Linux is trusted, and
+ * the others use fdatasync, which libuv maps to F_FULLFSYNC on macOS and to FlushFileBuffers on Windows.
+ */
+export function platformOf(name: NodeJS.Platform, flags: OpenFlags): Platform {
+  return {
+    directFlag: name === 'linux' ? flags.O_DIRECT : undefined,
+    dataSyncFlag: name === 'linux' ? flags.O_DSYNC : undefined,
+    syncsDirectories: name !== 'win32',
+    pinsOpenFiles: name === 'win32',
+  };
+}
+
+export const systemPlatform: Platform = platformOf(process.platform, constants);
