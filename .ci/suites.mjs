@@ -18,6 +18,7 @@ export const SUITES = {
     'object/s3/real-server.',
     'package/',
     'server/',
+    'store/descriptors.',
     'store/fail-stop.',
     'store/no-room.',
     'store/producers/kill.',

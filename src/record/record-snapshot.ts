@@ -70,6 +70,12 @@ export function copyRecord(record: RecordInput): RecordInput {
   return { ...record, value: copyBytes(record.value), key: copyBytes(record.key ?? null) };
 }
 
+/** Bytes of a snapshot's key and value, at least: text counts by its length. */
+export function snapshotBytes(record: RecordInput): number {
+  if (isBareValue(record)) return record?.length ?? 0;
+  return (record.key?.length ?? 0) + (isBareValue(record.value) ? snapshotBytes(record.value) : 0);
+}
+
 function snapshotField<T>(record: object, name: 'key' | 'value', content: T): T | Uint8Array {
   if (typeof content !== 'object' || content === null) return content;
   const snapshot = snapshotValue(content);

@@ -60,11 +60,6 @@ export class AppendTally implements AppendTarget {
     return 0;
   }
 
-  /** The request failed: the rest of its ids, if it had any, never reached the publisher. */
-  failed(error: unknown): void {
-    if (this.#settledPublishingId === this.#nextPublishingId) this.#publisher?.refused([this.#nextPublishingId], error);
-  }
-
   /** What is durable by now. `ranges` is left out when there are too many. */
   summary(): Record<string, unknown> {
     return {

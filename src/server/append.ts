@@ -11,6 +11,7 @@ import { bytesOf, chunksOf, mediaTypeOf } from './body.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
+import type { PublisherTurn } from './publisher-order.ts';
 import { decoded } from './router.ts';
 
 const LINES: ReadonlySet<string> = new Set(['application/x-ndjson', 'application/jsonl', 'application/ndjson']);
@@ -22,12 +23,44 @@ const WHOLE = /^\d{1,16}$/;
 const PUBLISHER_HEADER = 'millrace-publisher';
 const PUBLISHING_ID_HEADER = 'millrace-publishing-id';
 
+/** A request of a publisher whose turn has come. */
+interface Publishing extends PublisherPosition {
+  readonly turn: PublisherTurn;
+}
+
+type AppendBody = (stream: Stream, position?: Publishing) => Promise<void>;
+
 export async function append(exchange: Exchange): Promise<void> {
+  const headers = publisherOf(exchange);
+  if (headers === undefined) return appenderOf(exchange)(await targetOf(exchange));
+  const { reference, firstPublishingId } = headers;
+  const turn = exchange.context.publisherOrder.enter(exchange.parameter('stream'), reference, firstPublishingId);
+  try {
+    const appendBody = appenderOf(exchange);
+    const stream = await targetOf(exchange);
+    const publisher = stream.publisher(reference);
+    await exchange.patiently(turn.wait(publisher));
+    await appendBody(stream, { publisher, firstPublishingId, turn });
+  } catch (error) {
+    turn.failed(error, recordsMax(exchange));
+    throw error;
+  } finally {
+    turn.end();
+  }
+}
+
+/** The records of a body that was not read to its end cannot be counted, but each takes a byte. */
+function recordsMax({ request, context }: Exchange): number {
+  return Math.max(1, Number(request.headers['content-length'] ?? context.settings.maxBodyBytes));
+}
+
+/** Checks the media type and the query, before a stream is created. */
+function appenderOf(exchange: Exchange): AppendBody {
   const mediaType = mediaTypeOf(exchange);
   // Whoever says how lines are to be read sends lines, whatever a client such as curl calls them.
   const isOfLines = ['format', 'keyField'].some((name) => exchange.query(name) !== undefined);
-  if (LINES.has(mediaType) || isOfLines) return appendLines(exchange);
-  if (SINGLE.has(mediaType)) return appendOne(exchange);
+  if (LINES.has(mediaType) || isOfLines) return appendLines.bind(undefined, exchange, readerOf(exchange));
+  if (SINGLE.has(mediaType)) return appendOne.bind(undefined, exchange, optionsOf(exchange));
   const known = 'application/x-ndjson for many records, application/octet-stream for one';
   throw badRequest(415, `content type ${mediaType || '(none)'} is not taken here: send ${known}`);
 }
@@ -38,43 +71,20 @@ async function targetOf(exchange: Exchange): Promise<Stream> {
   return exchange.queryFlag('create') ? store.stream(name) : streamOf(store, name);
 }
 
-/** `sent` lets the publisher's next request go on before this one is answered. */
-type AppendBody = (stream: Stream, position?: PublisherPosition, sent?: () => void) => Promise<void>;
-
-/** Finds the stream and, for a publisher, waits for its requests with lower ids. */
-async function inTurn(exchange: Exchange, appendBody: AppendBody): Promise<void> {
-  const headers = publisherOf(exchange);
-  if (headers === undefined) return appendBody(await targetOf(exchange));
-  const { reference, firstPublishingId } = headers;
-  const turn = exchange.context.publisherOrder.enter(exchange.parameter('stream'), reference, firstPublishingId);
-  const refused = (error: unknown): never => {
-    turn.refused(error);
-    throw error;
-  };
-  try {
-    const stream = await targetOf(exchange).catch(refused);
-    const publisher = stream.publisher(reference);
-    await exchange.patiently(turn.wait(publisher)).catch(refused);
-    await appendBody(stream, { publisher, firstPublishingId }, () => turn.end());
-  } finally {
-    turn.end();
-  }
-}
-
-function appendOne(exchange: Exchange): Promise<void> {
-  const options = optionsOf(exchange);
-  return inTurn(exchange, async (stream, position, sent) => {
-    // The store says what it takes; lines that carry a record take more bytes than it has.
-    const value = await bytesOf(exchange, exchange.context.settings.maxLineBytes).catch((error: unknown) => {
-      position?.publisher.refused([position.firstPublishingId], error);
-      throw error;
-    });
-    const answer =
-      position?.publisher.append(position.firstPublishingId, value, options) ??
-      stream.append(value, options).then((offset) => ({ offset, duplicate: false }));
-    sent?.();
-    exchange.json(await exchange.patiently(answer));
-  });
+async function appendOne(
+  exchange: Exchange,
+  options: AppendOptions,
+  stream: Stream,
+  position?: Publishing,
+): Promise<void> {
+  // The store says what it takes; lines that carry a record take more bytes than it has.
+  const value = await bytesOf(exchange, exchange.context.settings.maxLineBytes);
+  const answer =
+    position?.publisher.append(position.firstPublishingId, value, options) ??
+    stream.append(value, options).then((offset) => ({ offset, duplicate: false }));
+  // The publisher's next request may share this one's commit.
+  position?.turn.end();
+  exchange.json(await exchange.patiently(answer));
 }
 
 function optionsOf(exchange: Exchange): AppendOptions {
@@ -86,7 +96,7 @@ function optionsOf(exchange: Exchange): AppendOptions {
   };
 }
 
-async function appendLines(exchange: Exchange): Promise<void> {
+function readerOf(exchange: Exchange): LineReader | undefined {
   for (const name of ['key', 'timestamp']) {
     if (exchange.query(name) !== undefined) throw badRequest(400, `query parameter ${name} is for a single record`);
   }
@@ -94,16 +104,14 @@ async function appendLines(exchange: Exchange): Promise<void> {
   const format = exchange.queryChoice('format', 'records', ['records', 'lines']);
   if (keyField !== undefined && format !== 'lines')
     throw badRequest(400, 'query parameter keyField needs format=lines');
-  return inTurn(exchange, (stream, position) =>
-    appendBodyLines(exchange, lineReader(format, keyField), stream, position),
-  );
+  return lineReader(format, keyField);
 }
 
-async function appendBodyLines(
+async function appendLines(
   exchange: Exchange,
   reader: LineReader | undefined,
   stream: Stream,
-  position: PublisherPosition | undefined,
+  position?: Publishing,
 ): Promise<void> {
   const tally = new AppendTally(stream, position);
   // Were later ids taken while earlier ones are refused, sending those again would find them below the last one.
@@ -117,8 +125,8 @@ async function appendBodyLines(
   } catch (error) {
     // What is on its way may become durable, and is counted then.
     await exchange.patiently(appender.settled());
-    tally.failed(error);
     if (!isMillraceError(error)) throw error;
+    position?.turn.failed(error, recordsMax(exchange));
     const { problem, headers } = problemOf(error);
     for (const [name, value] of Object.entries(headers)) exchange.response.setHeader(name, value);
     exchange.json({ ...problem, kept: tally.summary() }, problem.status, PROBLEM_MEDIA_TYPE);

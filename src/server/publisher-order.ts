@@ -2,73 +2,93 @@
  * Keeps overlapping requests of one publisher in order. A body arrives chunk by chunk: without this, a later request
  * could pass ids that are still on their way or were refused, and those would be answered as duplicates.
  */
-import { isMillraceError } from '../errors/millrace-error.ts';
 import type { Publisher } from '../stream/publisher.ts';
 
-/** Bounds the memory of an outage; the earliest refusals are kept. */
-const UNREPORTED_MAX = 65_536;
-
-interface Refusal {
-  readonly publishingId: number;
-  readonly error: unknown;
-}
+/** Bounds the memory of an outage; the oldest are forgotten first. */
+const UNREPORTED_MAX = 4_096;
 
 interface ActiveRequest {
   readonly firstId: number;
   readonly ended: Promise<void>;
+  end(): void;
 }
 
 /** One request's place among those of its publisher. */
 export interface PublisherTurn {
   /** Resolves when the request's ids cannot pass those of another active request. */
   wait(publisher: Publisher): Promise<void>;
-  /** The request failed before it found its stream: the next one that does tells the publisher. */
-  refused(error: unknown): void;
+  /** The request failed, and had at most `records` records. */
+  failed(error: unknown, records: number): void;
   /** The request sends no more ids. */
   end(): void;
 }
 
+type Report = (publisher: Publisher) => void;
+
 export class PublisherOrder {
   readonly #active = new Map<string, Set<ActiveRequest>>();
-  readonly #unreported = new Map<string, Refusal[]>();
+  /** Requests that failed before they found their publisher: the next one that does tells it. */
+  readonly #unreported = new Map<string, Report[]>();
   #unreportedCount = 0;
 
   /** Called as the request's headers arrive. */
   enter(stream: string, reference: string, firstId: number): PublisherTurn {
     const key = JSON.stringify([stream, reference]);
     const active = this.#active.get(key) ?? new Set();
-    let end: () => void;
-    const request = { firstId, ended: new Promise<void>((resolve) => (end = resolve)) };
+    let found: Publisher | undefined;
+    let wake: () => void;
+    const end = (): void => {
+      if (active.delete(request) && active.size === 0) this.#active.delete(key);
+      wake();
+    };
+    const request = { firstId, end, ended: new Promise<void>((resolve) => (wake = resolve)) };
     this.#active.set(key, active.add(request));
     return {
       wait: async (publisher) => {
         for (let before = preceding(active, firstId); before !== undefined; before = preceding(active, firstId)) {
-          // A retry that leaves no gap does not wait for the stalled request that it replaces.
           if (firstId <= ((await publisher.lastPublishingId()) ?? -1) + 1) break;
           await before.ended;
         }
-        this.#report(key, publisher);
+        // A retry replaces the requests before it, which may have stalled: later ones wait for the retry instead.
+        for (const other of active) {
+          if (other === request) break;
+          if (other.firstId <= firstId) other.end();
+        }
+        found = publisher;
+        for (const report of this.#take(key)) report(publisher);
       },
-      refused: (error) => {
-        if (!isMillraceError(error) || !error.retryable || this.#unreportedCount >= UNREPORTED_MAX) return;
-        const refusals = this.#unreported.get(key) ?? [];
-        refusals.push({ publishingId: firstId, error });
-        this.#unreported.set(key, refusals);
-        this.#unreportedCount += 1;
+      failed: (error, records) => {
+        if (found === undefined) this.#keep(key, reportOf(firstId, records, error));
+        else found.dropped([firstId, firstId + records - 1]);
       },
-      end: () => {
-        if (active.delete(request) && active.size === 0) this.#active.delete(key);
-        end();
-      },
+      end,
     };
   }
 
-  #report(key: string, publisher: Publisher): void {
-    const refusals = this.#unreported.get(key) ?? [];
-    this.#unreported.delete(key);
-    this.#unreportedCount -= refusals.length;
-    for (const { publishingId, error } of refusals) publisher.refused([publishingId], error);
+  #keep(key: string, report: Report): void {
+    const [oldest = key] = this.#unreported.keys();
+    if (this.#unreportedCount >= UNREPORTED_MAX) {
+      // A publisher's first refusals matter most: they hold the later ids back.
+      if (this.#unreported.has(key)) return;
+      this.#take(oldest);
+    }
+    this.#unreported.set(key, [...(this.#unreported.get(key) ?? []), report]);
+    this.#unreportedCount += 1;
   }
+
+  #take(key: string): Report[] {
+    const reports = this.#unreported.get(key) ?? [];
+    this.#unreported.delete(key);
+    this.#unreportedCount -= reports.length;
+    return reports;
+  }
+}
+
+function reportOf(firstId: number, records: number, error: unknown): Report {
+  return (publisher) => {
+    publisher.refused([firstId], error);
+    publisher.dropped([firstId, firstId + records - 1]);
+  };
 }
 
 /** The request with the highest first id below `firstId`. */

@@ -2,9 +2,13 @@
 import type { Timers } from '../base/timers.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 
+/** A `beforeExit` listener that stores other offsets every time must not keep the process alive for ever. */
+const FLUSHES_MAX = 10;
+
 export class ExitFlush {
   readonly #timers: Timers;
   readonly #flush: () => Promise<void>;
+  #flushes = 0;
   #cancel: (() => void) | undefined;
   /**
    * Offsets stored since the first flush. Each flush causes another `beforeExit`, so a listener of the program that
@@ -32,6 +36,10 @@ export class ExitFlush {
   }
 
   async #run(): Promise<void> {
+    if (++this.#flushes > FLUSHES_MAX) {
+      process.emitWarning('millrace no longer writes consumer offsets at exit, as they keep changing: call close()');
+      return;
+    }
     this.#cancel = undefined;
     this.#late ??= new Map();
     const release = this.#timers.hold();

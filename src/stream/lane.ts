@@ -375,6 +375,12 @@ export class Lane {
     return next;
   }
 
+  /** Throws if `bytes` that wait outside the lane already exceed what an empty ring and queue could take. */
+  checkBacklog(bytes: number): void {
+    const { maxQueuedBytes, geometry } = this.#options;
+    if (bytes > maxQueuedBytes + geometry.slots * geometry.slotBytes) throw queueFull(bytes, maxQueuedBytes);
+  }
+
   /** The first one may wait whatever its size. */
   #refuseFull(bytes: number): void {
     const { bytes: queued } = this.#queue;

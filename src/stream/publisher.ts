@@ -1,22 +1,26 @@
 /** A publisher: appends each record once, however often it is sent. */
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate } from '../base/event-loop.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import {
   copyRecord,
   plainRecord,
+  snapshotBytes,
   snapshotKey,
   snapshotRecord,
   snapshotRecords,
   snapshotValue,
 } from '../record/record-snapshot.ts';
+import { EarlyRetries } from './early-retries.ts';
 import type { PublisherTag, WritableStreamState } from './frame-appender.ts';
 import type { Lane } from './lane.ts';
-import { refusalsOf, type RefusedIds } from './refused-ids.ts';
+import { type IdRange, refusalsOf, type RefusedIds } from './refused-ids.ts';
 import type { PublisherReferences } from './stream-references.ts';
 
 const APPEND_OPTIONS: ReadonlySet<string> = new Set(['key', 'timestamp']);
+/** About what the promises and closures of a waiting call take. */
+const CALL_BYTES = 512;
 
 /** What became of a published record. */
 export interface Published {
@@ -73,6 +77,8 @@ export class Publisher {
   #loaded: Promise<void> | undefined;
   /** Calls that wait until the last id is known, in order. Each is told of a failure to load it. */
   readonly #waiting: ((failure?: { readonly error: unknown }) => void)[] = [];
+  #waitingBytes = 0;
+  #early: EarlyRetries | undefined;
 
   /** @internal */
   constructor(reference: string, host: PublisherHost) {
@@ -111,7 +117,7 @@ export class Publisher {
 
   /** The highest id published so far; `undefined` when there is none. */
   async lastPublishingId(): Promise<number | undefined> {
-    return this.#isReady() ? this.#lastId() : this.#whenReady([], () => this.#lastId());
+    return this.#inTurn(() => this.#lastId());
   }
 
   /**
@@ -120,11 +126,19 @@ export class Publisher {
    */
   skipRefused(): void {
     this.#refusals?.dropAll();
+    // Again once loaded: refusals may be on their way from another thread.
+    this.#inTurn(() => this.#refusals?.dropAll()).catch(() => undefined);
   }
 
   /** @internal Notes that the ids were not appended. */
   refused(ids: readonly number[], error: unknown): void {
     refusalsOf(this.#host.stream, this.reference).refused(ids.filter(risingAbove(-1)), error);
+    this.#early?.resume();
+  }
+
+  /** @internal Notes that some ids of the range, not known one by one, were not appended. */
+  dropped(range: IdRange): void {
+    refusalsOf(this.#host.stream, this.reference).drop(range);
   }
 
   get #refusals(): RefusedIds | undefined {
@@ -136,12 +150,18 @@ export class Publisher {
     try {
       const records = read();
       if (this.#isReady()) return this.#append({ ids, records, bounded });
+      if (bounded) this.#host.lane().checkBacklog(this.#waitingBytes);
+      this.#waitingBytes += bytesOf(records);
       const copies = records.map(copyRecord);
       return this.#whenReady(ids, () => this.#append({ ids, records: copies, bounded }));
     } catch (error) {
       this.refused(ids, error);
       throw error;
     }
+  }
+
+  async #inTurn<T>(work: () => T): Promise<T> {
+    return this.#isReady() ? work() : this.#whenReady([], work);
   }
 
   #isReady(): boolean {
@@ -176,6 +196,7 @@ export class Publisher {
     } catch (error) {
       failure = { error };
     }
+    this.#waitingBytes = 0;
     for (const run of this.#waiting.splice(0)) run(failure);
   }
 
@@ -189,13 +210,14 @@ export class Publisher {
     const refusals = this.#refusals;
     if (refusals !== undefined) {
       for (const id of ids) if (id <= last) refusals.checkDuplicate(id);
-      const error = refusals.block(
-        last,
-        freshIds,
-        this.#claim?.isDurable === false ? undefined : lane.clock.monotonic(),
-      );
-      // A turn later: a loop that retries without a pause must not starve the retry that it waits for.
-      if (error !== undefined) return nextTurn().then(() => Promise.reject(error));
+      const missing = this.#missing(freshIds);
+      if (missing !== undefined) {
+        this.#early ??= new EarlyRetries();
+        const firstId = freshIds[0] as number;
+        if (this.#early.hasRoom && refusals.mayWait(firstId))
+          return this.#waitEarly(firstId, ids, records.map(copyRecord));
+        return this.#refuseLater(refusals.block(missing, freshIds));
+      }
     }
     const fresh = { ids: freshIds, records: records.filter((_, index) => isFresh[index]), bounded };
     // An original that is still in flight may yet be refused, and its duplicate with it.
@@ -203,7 +225,41 @@ export class Publisher {
       freshIds.length > 0
         ? this.#appendFresh(lane, fresh, last)
         : Promise.all([lane.barrier(), this.#claim?.offset]).then(() => 0);
-    return this.#answer(ids, isFresh, durable, this.#claim);
+    const answers = this.#answer(ids, isFresh, durable, this.#claim);
+    this.#early?.resume();
+    return answers;
+  }
+
+  /** The refused id that `ids` must not pass. */
+  #missing(ids: readonly number[]): number | undefined {
+    const last = this.#lastId() ?? -1;
+    const now = this.#claim?.isDurable === false ? undefined : this.#host.lane().clock.monotonic();
+    return this.#refusals?.missing(last, ids.filter(risingAbove(last)), now);
+  }
+
+  #waitEarly(firstId: number, ids: readonly number[], copies: RecordInput[]): Promise<Published[]> {
+    const isEarly = (): boolean => {
+      try {
+        return this.#refusals?.mayWait(firstId) === true && this.#missing(ids) !== undefined;
+      } catch {
+        // The stream takes no appends: resuming rejects the call with the reason.
+        return false;
+      }
+    };
+    // Not bounded: the copies are in memory already.
+    const submit = async (): Promise<Published[]> => this.#submit(ids, false, () => copies);
+    return new Promise((resolve) => {
+      this.#early?.add({ firstId, bytes: CALL_BYTES + bytesOf(copies), isEarly, resume: () => resolve(submit()) });
+    });
+  }
+
+  /** A turn later: a loop that retries without a pause must not starve the retry that it waits for. */
+  async #refuseLater(error: Error): Promise<never> {
+    const references = this.#host.references();
+    await new Promise<void>((resolve) => setImmediate(resolve));
+    // The missing ids may have been resent through another process.
+    if (this.#waiting.length === 0 && this.#claim?.isDurable !== false) references.forget(this.reference);
+    throw error;
   }
 
   async #answer(
@@ -276,6 +332,10 @@ export class Publisher {
     // A producer in another thread may have gone on since the last claim here.
     return claimed === undefined || known === undefined ? (claimed ?? known) : Math.max(claimed, known);
   }
+}
+
+function bytesOf(records: readonly RecordInput[]): number {
+  return records.reduce<number>((sum, record) => sum + snapshotBytes(record), 0);
 }
 
 /** A predicate for ids in call order: true of each that is above `highest` and above all before it. */

@@ -1,8 +1,8 @@
 /** A stream as a `Writable` of records. */
 import { Writable } from 'node:stream';
 import { MIB } from '../limits/limits.ts';
-import { isBareValue, type RecordInput, valueRoom } from '../record/record-input.ts';
-import { copyRecord, snapshotRecord } from '../record/record-snapshot.ts';
+import type { RecordInput } from '../record/record-input.ts';
+import { copyRecord, snapshotBytes, snapshotRecord } from '../record/record-snapshot.ts';
 
 /** Values that it holds while a call of `appendMany` is under way, and their bytes: chunks of a file are large. */
 const VALUES_MAX = 4_096;
@@ -53,7 +53,7 @@ export class RecordWritable extends Writable {
     try {
       // A bare `null` would be an error of the `Writable`, not a tombstone.
       const copy = copyRecord(snapshotRecord(record as RecordInput)) ?? { value: null };
-      this.#waitingBytes += roomOf(copy);
+      this.#waitingBytes += snapshotBytes(copy);
       return copy;
     } catch (error) {
       // The append fails with it in its turn, after the records written before.
@@ -66,15 +66,9 @@ export class RecordWritable extends Writable {
   }
 
   #settle(records: readonly RecordInput[]): void {
-    for (const record of records) this.#waitingBytes -= roomOf(record);
+    for (const record of records) this.#waitingBytes -= snapshotBytes(record);
     if (!this.#wantsDrain || this.#waitingBytes >= BYTES_MAX) return;
     this.#wantsDrain = false;
     if (!this.writableNeedDrain) this.emit('drain');
   }
-}
-
-/** 0 for what is no record: the append says so. */
-function roomOf(record: RecordInput): number {
-  const value = isBareValue(record) ? record : record.value;
-  return isBareValue(value) ? valueRoom(value) : 0;
 }

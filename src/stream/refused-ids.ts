@@ -3,6 +3,7 @@
  * refused one would make its retry look like a duplicate. Higher ids are therefore refused until the retry comes; if
  * the sender moves on instead, the gap is remembered and a late retry gets an error.
  */
+import { required } from '../base/assert.ts';
 import type { ErrorCode } from '../errors/codes.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 
@@ -14,7 +15,7 @@ const AWAITED_MAX: number = 2 ** 20;
 const GAPS_KEPT = 65_536;
 
 /** Both ends included; empty when `from` is above `to`. */
-type IdRange = readonly [from: number, to: number];
+export type IdRange = readonly [from: number, to: number];
 const EMPTY: IdRange = [Infinity, -Infinity];
 
 /** Plain data: it moves to another thread with its stream. */
@@ -49,6 +50,11 @@ export class RefusedIds {
   #blockedSince: number | undefined;
   /** The sender let the retry window pass and has not retried since: it sheds load, and is not held back again. */
   #isShedding = false;
+  /**
+   * Ids refused since a retry last failed. Only their retries may wait for a lower id: the sender of any other may be
+   * waiting for its answer before it starts the next round.
+   */
+  readonly #latestRound = new Set<number>();
 
   constructor(reference: string) {
     this.#reference = reference;
@@ -59,6 +65,7 @@ export class RefusedIds {
     if (isMillraceError(error) && error.retryable) {
       this.state.cause = { code: error.code, message: error.message };
       this.#blockedSince = undefined;
+      if (ids.some((id) => this.#latestRound.has(id))) this.#latestRound.clear();
       this.#await(ids);
       return;
     }
@@ -66,25 +73,33 @@ export class RefusedIds {
     const [from = Infinity, to = -Infinity] = [ids[0], ids.at(-1)];
     const first = countUpTo(awaited, from - 1);
     awaited.splice(first, countUpTo(awaited, to) - first);
-    this.#drop([from, to]);
+    this.drop([from, to]);
   }
 
   /**
-   * The error for new ids that would pass a refused one; they are then refused too. `now` is absent while earlier
-   * appends are in flight: the sender may be waiting for those before it retries.
+   * The refused id that the new `ids` must not pass. `now` is absent while earlier appends are in flight: the sender
+   * may be waiting for those before it retries.
    */
-  block(last: number, ids: readonly number[], now: number | undefined): MillraceError | undefined {
-    const { awaited, cause } = this.state;
+  missing(last: number, ids: readonly number[], now: number | undefined): number | undefined {
+    const { awaited } = this.state;
     let next = countUpTo(awaited, last);
     if (ids.length > 0 && ids[0] === awaited[next]) this.#isShedding = false;
     for (const id of ids) if (id === awaited[next]) next += 1;
     const missing = awaited[next];
-    if (cause === undefined || missing === undefined || missing > (ids.at(-1) ?? last)) return undefined;
+    if (missing === undefined || missing > (ids.at(-1) ?? last)) return undefined;
     this.#isShedding ||= now !== undefined && now - (this.#blockedSince ??= now) >= RETRY_WINDOW;
-    if (this.#isShedding) {
-      this.dropAll();
-      return undefined;
-    }
+    if (!this.#isShedding) return missing;
+    this.dropAll();
+    return undefined;
+  }
+
+  mayWait(id: number): boolean {
+    return this.#latestRound.has(id);
+  }
+
+  /** Refuses ids that would pass the `missing` one. */
+  block(missing: number, ids: readonly number[]): MillraceError {
+    const cause = required(this.state.cause, 'an awaited id has a cause');
     this.#await(ids);
     return new MillraceError(
       cause.code,
@@ -108,15 +123,15 @@ export class RefusedIds {
   }
 
   accepted(last: number, ids: readonly number[]): void {
-    this.rewind(last);
+    this.rewind((ids[0] as number) - 1);
     const { state } = this;
     const [from, to] = state.dropped;
     for (const id of ids) {
-      if (id > last + 1 && id > from && last < to) state.gaps.push([last + 1, id - 1]);
+      if (id > last + 1 && id > from && last < to) addGap(state.gaps, [Math.max(last + 1, from), id - 1]);
+      this.#latestRound.delete(id);
       last = id;
     }
     if (last >= to) state.dropped = EMPTY;
-    if (state.gaps.length > 2 * GAPS_KEPT) state.gaps = state.gaps.slice(-GAPS_KEPT);
     const done = countUpTo(state.awaited, last);
     if (2 * done > state.awaited.length) state.awaited.splice(0, done);
     this.#blockedSince = undefined;
@@ -125,20 +140,38 @@ export class RefusedIds {
   /** The ids above `last` were truncated or not committed: gaps among them can be filled again. */
   rewind(last: number): void {
     const { gaps } = this.state;
-    for (const gap of gaps.splice(partitionPoint(gaps, ([from]) => from <= last))) this.#drop(gap);
+    for (const gap of gaps.splice(partitionPoint(gaps, ([, to]) => to <= last))) this.drop(gap);
   }
 
   /** No retry is expected any more. */
   dropAll(): void {
     this.refused(this.state.awaited, undefined);
+    this.#latestRound.clear();
+  }
+
+  /** The state for the thread that has the stream now, and awaits the retries from here on. */
+  handOver(): RefusalState {
+    const state = structuredClone(this.state);
+    this.dropAll();
+    return state;
   }
 
   /** Takes over the state of the thread that had the stream before. */
   merge({ awaited, cause, dropped, gaps }: RefusalState): void {
     this.#await(awaited);
-    this.#drop(dropped);
+    this.drop(dropped);
     this.state.cause ??= cause;
     if (gaps.length > 0) this.state.gaps = gaps;
+  }
+
+  /** Another thread left these gaps without knowing what was refused here meanwhile. */
+  passed(left: readonly IdRange[]): void {
+    const { awaited, gaps } = this.state;
+    for (const [from, to] of left) {
+      const at = partitionPoint(gaps, (gap) => gap[1] < to);
+      if (countUpTo(awaited, to) > countUpTo(awaited, from - 1))
+        gaps.splice(at, gaps[at]?.[1] === to ? 1 : 0, [from, to]);
+    }
   }
 
   #await(ids: readonly number[]): void {
@@ -146,16 +179,22 @@ export class RefusedIds {
     for (const id of ids) {
       const at = countUpTo(awaited, id);
       if (awaited[at - 1] !== id) awaited.splice(at, 0, id);
+      if (this.#latestRound.size < AWAITED_MAX) this.#latestRound.add(id);
       if (awaited.length <= AWAITED_MAX) continue;
       const highest = awaited.pop() as number;
-      this.#drop([highest, highest]);
+      this.drop([highest, highest]);
     }
   }
 
-  #drop([from, to]: IdRange): void {
+  /** Ids in the range may have been refused, and hold no others back. */
+  drop([from, to]: IdRange): void {
     const { dropped } = this.state;
     this.state.dropped = [Math.min(dropped[0], from), Math.max(dropped[1], to)];
   }
+}
+
+export function addGap(gaps: IdRange[], gap: IdRange): void {
+  if (gaps.push(gap) > 2 * GAPS_KEPT) gaps.splice(0, GAPS_KEPT);
 }
 
 function countUpTo(ascending: readonly number[], limit: number): number {
@@ -163,7 +202,7 @@ function countUpTo(ascending: readonly number[], limit: number): number {
 }
 
 /** How many items at the front satisfy `isBefore`, by binary search. */
-function partitionPoint<T>(items: readonly T[], isBefore: (item: T) => boolean): number {
+export function partitionPoint<T>(items: readonly T[], isBefore: (item: T) => boolean): number {
   let [low, high] = [0, items.length];
   while (low < high) {
     const middle = (low + high) >>> 1;

@@ -43,6 +43,7 @@ test('a request does not pass ids whose body is still arriving', async (t) => {
 test('a request that resumes after the last id does not wait for a stalled one', async (t) => {
   const { client, request, answer } = await stalled(t);
   assert.equal((await post(client, LINES, 1, 'b\n')).json().records, 1);
+  assert.equal((await post(client, LINES, 100, 'after a gap\n')).json().records, 1);
   request.end('b\n');
   assert.equal((await answer).json().duplicates, 1);
 });
@@ -69,3 +70,11 @@ for (const path of [PATH, LINES]) {
     assert.deepEqual(await texts(stream.read()), ['a', 'b']);
   });
 }
+
+test('no id of a request that was refused unread is called a duplicate', async (t) => {
+  const client = await served(t);
+  await client.store.stream('s');
+  assert.equal((await post(client, `${LINES}&key=k`, 0, 'a\nb\n')).status, 400);
+  for (const id of [0, 2]) assert.equal((await post(client, PATH, id, 'v')).status, 200);
+  assert.match((await post(client, PATH, 1, 'b')).text, /id 1 of publisher p is not stored/);
+});

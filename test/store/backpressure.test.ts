@@ -41,8 +41,8 @@ test('appends beyond the bound are refused as retryable, and everything accepted
   }
   const accepted = results.length - refused.length;
   assert.equal((await collect(stream.read())).length, accepted);
-  // What was refused can be sent again, in order, under its publishing id too.
-  const again = Math.min(
+  // What was refused can be sent again, under its publishing id too.
+  const again = Math.max(
     ...results.flatMap(({ status }, index) => (status === 'rejected' && index % 2 ? [index] : [])),
   );
   assert.deepEqual(await publisher.append(again, VALUE), { offset: accepted, duplicate: false });

@@ -50,3 +50,11 @@ test('a closed store leaves no listener on the process', async (t) => {
   await store.close();
   assert.equal(process.listenerCount('beforeExit'), listeners);
 });
+
+test('a listener that changes an offset at every beforeExit does not keep the process alive', (t) => {
+  const warnings = runProgram(`
+    const stream = await (await open(${JSON.stringify({ dir: new StoreFolder(t).dir, wal: SMALL_WAL })})).stream('s');
+    await stream.appendMany(['a', 'b']);
+    process.on('beforeExit', () => [0, 1].map((offset) => stream.storeOffset('billing', offset)));`);
+  assert.match(warnings, /keep changing: call close/);
+});

@@ -80,3 +80,54 @@ test('a getter that publishes gets its own id, and each answer describes the rec
   assert.deepEqual(await answers, [{ offset: 1, duplicate: false }]);
   assert.deepEqual(await texts(stream.read()), ['inner', 'outer']);
 });
+
+test('retries in any order are appended in id order, with the bytes of their calls', async (t) => {
+  const stream = await (await openStore(t, NO_QUEUE)).stream('s');
+  const publisher = stream.publisher('p');
+  await Promise.allSettled([0, 1, 2, 3, 4, 5, 6].map((id) => publisher.append(id, LARGE)));
+  const buffer = Buffer.alloc(1);
+  await Promise.all([5, 6, 4, 3].map((id) => publisher.append(id, buffer.fill(String(id)))));
+  assert.deepEqual(await texts(stream.read({ from: 3 })), ['3', '4', '5', '6']);
+});
+
+test('a retry that waits for a lower id is rejected when the store closes', async (t) => {
+  const store = await openStore(t, NO_QUEUE);
+  const publisher = (await store.stream('s')).publisher('p');
+  await Promise.allSettled([0, 1, 2, 3, 4].map((id) => publisher.append(id, LARGE)));
+  await Promise.all([assert.rejects(publisher.append(4, 'e'), coded('ERR_MILLRACE_CLOSED')), store.close()]);
+});
+
+test('ids that the store refused and a producer passed are not called duplicates', async (t) => {
+  const store = await openStore(t);
+  const here = (await store.stream('s')).publisher('p');
+  const producer = await attachProducer(await store.producer(LANE));
+  const there = (await producer.stream('s')).publisher('p');
+  await assert.rejects(here.append(0, 'a'), coded('ERR_MILLRACE_STREAM_HELD'));
+  there.skipRefused();
+  await there.append(1, 'b');
+  await assert.rejects(here.append(2, 'c'), coded('ERR_MILLRACE_STREAM_HELD'));
+  await there.append(3, 'd');
+  await producer.close();
+  for (const id of [0, 2]) await assert.rejects(here.append(id, 'v'), /is not stored/);
+  for (const id of [1, 3]) assert.equal((await here.append(id, 'v')).duplicate, true);
+});
+
+test('refused ids that were resent through another process stop holding others back', async (t) => {
+  const { options } = await sharedStores(0);
+  const folder = new StoreFolder(t);
+  const ours = (await (await folder.open(options)).stream('s')).publisher('p');
+  const theirs = (await (await folder.open(options)).stream('s')).publisher('p');
+  await Promise.allSettled([0, 1, 2, 3].map((id) => ours.append(id, LARGE)));
+  await theirs.append(3, LARGE);
+  await assert.rejects(ours.append(4, 'e'), /refused id 3/);
+  assert.deepEqual(await ours.append(4, 'e'), { offset: 4, duplicate: false });
+});
+
+test('appends that wait for the last id to load are bounded', async (t) => {
+  const { options, service } = await sharedStores(0);
+  const publisher = (await (await openStore(t, options)).stream('s')).publisher('p');
+  service.setRates({ unavailable: 1 });
+  const codeOf = (id: number) => coded(id < 4 ? 'ERR_MILLRACE_UNAVAILABLE' : 'ERR_MILLRACE_QUEUE_FULL');
+  await Promise.all([0, 1, 2, 3, 4].map((id) => assert.rejects(publisher.append(id, LARGE), codeOf(id))));
+  service.setRates({});
+});

@@ -15,26 +15,26 @@ function refusing(...ids: number[]): RefusedIds {
 
 test('a batch may hold other ids, but must leave out no refused one below its highest', () => {
   for (const ids of [[], [5], [10], [5, 10, 15], [10, 20, 30, 40]]) {
-    assert.equal(refusing(10, 20, 30).block(0, ids, 0), undefined);
+    assert.equal(refusing(10, 20, 30).missing(0, ids, 0), undefined);
   }
-  assert.equal(refusing(10, 20, 30).block(0, [10, 30], 0)?.details.refusedPublishingId, 20);
-  assert.equal(refusing(10, 20, 30).block(20, [31], 0)?.details.refusedPublishingId, 30);
+  assert.equal(refusing(10, 20, 30).missing(0, [10, 30], 0), 20);
+  assert.equal(refusing(10, 20, 30).missing(20, [31], 0), 30);
 });
 
 test('a sender that sheds load is held back once, for five seconds, until it retries', () => {
   const refusals = refusing(1);
-  assert.ok(refusals.block(0, [2], undefined));
-  assert.ok(refusals.block(0, [3], 60_000));
-  assert.ok(refusals.block(0, [4], 64_999));
-  assert.equal(refusals.block(0, [5], 65_000), undefined);
+  assert.ok(refusals.missing(0, [2], undefined));
+  assert.ok(refusals.missing(0, [3], 60_000));
+  assert.ok(refusals.missing(0, [4], 64_999));
+  assert.equal(refusals.missing(0, [5], 65_000), undefined);
   refusals.accepted(0, [5]);
   refusals.refused([6], FULL);
-  assert.equal(refusals.block(5, [7], 65_001), undefined);
+  assert.equal(refusals.missing(5, [7], 65_001), undefined);
   refusals.accepted(5, [7]);
   for (const id of [0, 5, 7]) refusals.checkDuplicate(id);
   for (const id of [1, 4, 6]) assert.throws(() => refusals.checkDuplicate(id), SKIPPED);
   refusals.refused([8], FULL);
-  assert.ok(refusals.block(7, [9], 65_002));
+  assert.ok(refusals.missing(7, [9], 65_002));
 });
 
 test('a gap that is filled after a truncation holds duplicates again', () => {
@@ -44,4 +44,14 @@ test('a gap that is filled after a truncation holds duplicates again', () => {
   refusals.accepted(-1, [1, 3]);
   refusals.checkDuplicate(1);
   assert.throws(() => refusals.checkDuplicate(2), SKIPPED);
+});
+
+test('ids below a truncation stay stored or skipped', () => {
+  const refusals = refusing(2);
+  refusals.dropAll();
+  refusals.accepted(1, [3, 4, 5]);
+  refusals.refused([6], undefined);
+  refusals.accepted(-1, [7]);
+  for (const id of [0, 1, 3, 4]) refusals.checkDuplicate(id);
+  for (const id of [2, 6]) assert.throws(() => refusals.checkDuplicate(id), SKIPPED);
 });

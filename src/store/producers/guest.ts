@@ -159,9 +159,8 @@ export class Producer {
   }
 
   #returnRefusals(streamId: number): void {
-    for (const [reference, { state }] of this.#streams.get(streamId)?.state.refusals ?? []) {
-      this.#calls.tell({ type: 'refused', streamId, reference, refusals: state });
-    }
+    const stream = this.#streams.get(streamId);
+    if (stream !== undefined) this.#calls.tell(stream.refusedIds());
   }
 
   async #close(): Promise<void> {
@@ -307,6 +306,12 @@ export class ProducerStream {
     this.#lane();
     this.bar();
     await this.#host.release(this.state.streamId);
+  }
+
+  /** @internal What the store's thread must know before it publishes again. */
+  refusedIds(): ProducerRequest {
+    const refusals = [...(this.state.refusals ?? [])].map(([reference, { state }]) => [reference, state] as const);
+    return { type: 'refused', streamId: this.state.streamId, refusals, gaps: this.#references.gaps };
   }
 
   /** @internal Appends are refused from now on. */

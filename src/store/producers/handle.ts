@@ -4,7 +4,7 @@ import type { ErrorData } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneIdentity, LaneStart } from '../../ring/producer.ts';
 import type { PublisherMark } from '../../record/tracking-state.ts';
-import type { RefusalState } from '../../stream/refused-ids.ts';
+import type { IdRange, RefusalState } from '../../stream/refused-ids.ts';
 import type { StreamOptions } from '../../stream/stream-options.ts';
 
 /** The ring of a producer. */
@@ -64,8 +64,13 @@ export type ProducerRequest =
   | { readonly type: 'stream'; readonly name: string; readonly options: StreamOptions }
   /** Asks for the latest record of a publisher of a stream that it has; answered with `KnownPublisher`. */
   | { readonly type: 'publisher'; readonly streamId: number; readonly reference: string }
-  /** A publisher's refused ids, before its stream is given back. Told. */
-  | { readonly type: 'refused'; readonly streamId: number; readonly reference: string; readonly refusals: RefusalState }
+  /** By publisher, the ids that were refused and those that were left out, before a stream is given back. Told. */
+  | {
+      readonly type: 'refused';
+      readonly streamId: number;
+      readonly refusals: readonly (readonly [string, RefusalState])[];
+      readonly gaps: ReadonlyMap<string, readonly IdRange[]>;
+    }
   /** Gives a stream back; everything appended to it is durable, and its filling has ended. */
   | { readonly type: 'release'; readonly streamId: number }
   /** Gives everything back; everything appended is durable, and the last filling has ended. */

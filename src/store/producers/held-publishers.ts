@@ -3,9 +3,12 @@
  * come from here.
  */
 import { type PublisherMark, TrackingState } from '../../record/tracking-state.ts';
+import { addGap, type IdRange } from '../../stream/refused-ids.ts';
 import type { PublisherReferences } from '../../stream/stream-references.ts';
 
 export class HeldPublishers implements PublisherReferences {
+  /** Ids that each publisher left out: the store's thread may have refused some of them. */
+  readonly gaps: Map<string, IdRange[]> = new Map();
   readonly #ask: (reference: string) => Promise<PublisherMark | undefined>;
   readonly #state = new TrackingState();
   /** By reference. One promise for all who wait, so that they go on in the order in which they came. */
@@ -30,6 +33,12 @@ export class HeldPublishers implements PublisherReferences {
   }
 
   published(reference: string, publishingId: number, offset: number): void {
+    const next = (this.publisher(reference)?.publishingId ?? -1) + 1;
+    if (publishingId > next) {
+      const gaps = this.gaps.get(reference) ?? [];
+      this.gaps.set(reference, gaps);
+      addGap(gaps, [next, publishingId - 1]);
+    }
     this.#state.published(reference, publishingId, offset);
   }
 

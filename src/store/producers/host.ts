@@ -195,11 +195,13 @@ export class ProducerHost {
         this.look();
         return {
           mark: this.#options.publishers.publisher(request.streamId, request.reference),
-          refusals: this.#held.get(request.streamId)?.refusals?.get(request.reference)?.state,
+          refusals: this.#held.get(request.streamId)?.refusals?.get(request.reference)?.handOver(),
         };
       case 'refused': {
         const state = this.#held.get(request.streamId);
-        if (state !== undefined) refusalsOf(state, request.reference).merge(request.refusals);
+        if (state === undefined) return undefined;
+        for (const [reference, refusals] of request.refusals) refusalsOf(state, reference).merge(refusals);
+        for (const [reference, gaps] of request.gaps) state.refusals?.get(reference)?.passed(gaps);
         return undefined;
       }
       case 'release':
