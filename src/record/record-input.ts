@@ -1,4 +1,5 @@
 /** Records as callers hand them in. */
+import { Buffer } from 'node:buffer';
 import { isDate, isUint8Array } from 'node:util/types';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -81,6 +82,12 @@ function describe(value: unknown): string {
 
 /** Checks a value's type, and the size of its record: key and value together. */
 export function checkRecord(value: unknown, keyLength: number, maxRecordBytes: number): asserts value is RecordValue {
+  // Small enough to be inlined into the loop over a batch.
+  const length = isPlainBytes(value) ? (value as Uint8Array).length : 0;
+  if (length === 0 || keyLength + length > maxRecordBytes) checkAnyRecord(value, keyLength, maxRecordBytes);
+}
+
+function checkAnyRecord(value: unknown, keyLength: number, maxRecordBytes: number): void {
   let bytes = keyLength;
   if (typeof value === 'string') {
     bytes += keyLength + value.length * TEXT_BYTES_PER_UNIT > maxRecordBytes ? Buffer.byteLength(value) : 0;
@@ -120,14 +127,19 @@ export function checkRecordObject(input: unknown): void {
   checkOptionNames(input, RECORD_FIELDS, 'a record');
 }
 
-/** Whether an input is a bare value. */
+/** Whether an input is a bare value. `checkRecord` refuses views other than bytes. */
 export function isBareValue(input: RecordInput): input is RecordValue {
-  return input === null || typeof input === 'string' || isBytes(input);
+  return input === null || typeof input === 'string' || ArrayBuffer.isView(input);
 }
 
 /** Whether it is a `Uint8Array` of any realm. */
 export function isBytes(value: unknown): value is Uint8Array {
-  return value instanceof Uint8Array || (ArrayBuffer.isView(value) && isUint8Array(value));
+  return isPlainBytes(value) || isUint8Array(value);
+}
+
+/** Bytes of this realm and of no subclass. Runs for each record: `getPrototypeOf` would be a call into the runtime. */
+export function isPlainBytes(value: unknown): boolean {
+  return ArrayBuffer.isView(value) && (value.constructor === Buffer || value.constructor === Uint8Array);
 }
 
 /** A view of a transferred buffer looks empty, and copying it would throw in the middle of a frame. */

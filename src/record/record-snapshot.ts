@@ -9,6 +9,7 @@ import {
   checkRecordObject,
   isBareValue,
   isBytes,
+  isPlainBytes,
   keyBytes,
   type RecordInput,
   type RecordValue,
@@ -21,11 +22,17 @@ const getterOf = Reflect.get(Object.prototype, '__lookupGetter__') as (this: obj
 
 /** The value in a form that runs no user code when it is measured or copied. The lane checks its type. */
 export function snapshotValue<T>(value: T): T | Uint8Array {
-  if (typeof value !== 'object' || !isBytes(value)) return value;
-  if (ArrayBuffer.isView(value)) {
-    const prototype: unknown = Object.getPrototypeOf(value);
-    if (prototype === Buffer.prototype || prototype === Uint8Array.prototype) return value;
-  }
+  return typeof value === 'object' && !isPlainBytes(value) && actsAsBytes(value) ? copyOddBytes(value) : value;
+}
+
+/** Also true of a proxy of bytes. */
+function actsAsBytes(value: unknown): value is Uint8Array {
+  return ArrayBuffer.isView(value)
+    ? isBytes(value)
+    : Object.prototype.isPrototypeOf.call(Uint8Array.prototype, value as object);
+}
+
+function copyOddBytes(value: Uint8Array): Uint8Array {
   try {
     return new Uint8Array(value);
   } catch (error) {
@@ -45,7 +52,12 @@ export function plainRecord(value: RecordValue, key: Uint8Array | null, timestam
 
 /** Bytes still belong to the caller, unless a getter made them: the next getter may fill the same buffer. */
 export function snapshotRecord(record: RecordInput): RecordInput {
+  return typeof record === 'string' || isPlainBytes(record) ? record : snapshotOther(record);
+}
+
+function snapshotOther(record: RecordInput): RecordInput {
   if (isBareValue(record)) return snapshotValue(record);
+  if (typeof record === 'object' && !('value' in record) && actsAsBytes(record)) return copyOddBytes(record);
   checkRecordObject(record);
   const key = keyBytes(snapshotField(record, 'key', record.key));
   return plainRecord(snapshotField(record, 'value', record.value), key, record.timestamp);

@@ -5,8 +5,6 @@ import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, recordBytes } from '../record/fram
 import type { PackedValues } from '../record/packed-values.ts';
 import {
   checkRecord,
-  checkRecordList,
-  checkRecordObject,
   checkTimestamp,
   isBareValue,
   keyBytes,
@@ -35,17 +33,16 @@ export function measureGroup(
   context: GroupContext,
   roomOf: typeof valueRoom = valueRoom,
 ): number {
-  checkRecordList(records);
   let bytes = 0;
   let earliest = context.now;
   let latest = context.now;
-  for (const record of records) {
+  for (let index = 0; index < records.length; index += 1) {
+    const record = records[index] as RecordInput;
     if (isBareValue(record)) {
       checkRecord(record, 0, context.maxRecordBytes);
       bytes += recordBytes(0, roomOf(record));
       continue;
     }
-    checkRecordObject(record);
     const keyLength = keyBytes(record.key)?.length ?? 0;
     checkRecord(record.value, keyLength, context.maxRecordBytes);
     bytes += recordBytes(keyLength, roomOf(record.value));
