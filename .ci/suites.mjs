@@ -20,6 +20,8 @@ export const SUITES = {
     'server/',
     'store/descriptors.',
     'store/fail-stop.',
+    'store/fencing.',
+    'store/lock-methods.',
     'store/no-room.',
     'store/producers/kill.',
     'store/shared-s3.',

@@ -2,7 +2,7 @@
  * Stops a writer that has lost its directory. A descriptor follows its file when that is moved or deleted, and a path
  * leads to whatever took its place, so no write fails by itself. Each thread that writes has its own fence.
  */
-import { closeSync, constants, lstatSync, openSync, readdirSync, unlinkSync } from 'node:fs';
+import { closeSync, constants, lstatSync, openSync, readdirSync, unlinkSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { systemClock } from './clock.ts';
@@ -14,6 +14,8 @@ import { systemClock } from './clock.ts';
 export const FENCE_LEASE = 5;
 /** Milliseconds between calls of `poll`. */
 export const FENCE_INTERVAL = 250;
+/** Stays among the pings, so that pruning empty directories leaves theirs alone. */
+export const HOLDER_FILE = 'holder';
 
 /** A held lock as plain data that survives `postMessage`. */
 export interface FenceData {
@@ -105,7 +107,7 @@ export class Fence {
     this.#polledAt = systemClock.monotonic();
     const { pings } = this.data;
     try {
-      if (pings !== undefined && this.holdsLock) for (const name of readdirSync(pings)) unlinkSync(join(pings, name));
+      if (pings !== undefined && this.holdsLock) answerPings(pings);
     } catch {
       // Another thread answered first, or the next poll will.
     }
@@ -131,5 +133,15 @@ export class Fence {
       void Promise.resolve(this.#failure).then(this.#onLost);
       throw this.#failure;
     }
+  }
+}
+
+function answerPings(directory: string): void {
+  try {
+    for (const name of readdirSync(directory)) if (name !== HOLDER_FILE) unlinkSync(join(directory, name));
+  } catch {
+    // A sign of life that needs no file descriptor.
+    const seconds = systemClock.now() / 1_000;
+    utimesSync(join(directory, HOLDER_FILE), seconds, seconds);
   }
 }

@@ -1,6 +1,7 @@
 /** How a process that cannot call `flock` finds out whether another one holds it. */
-import { existsSync, readdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { HOLDER_FILE } from '../base/fence.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { systemTimers } from '../base/timers.ts';
 import { systemRandom } from '../base/random.ts';
@@ -32,7 +33,7 @@ function someNumberIn(directory: string, matches: (name: string) => boolean): bo
 }
 
 /** Processes and descriptors come and go, and those of other users are hidden. */
-function ifVisible(look: () => boolean): boolean {
+function ifVisible<T>(look: () => T): T | false {
   try {
     return look();
   } catch {
@@ -48,6 +49,11 @@ export async function ping(marker: string): Promise<string> {
   } catch (error) {
     if (!isSystemError(error, 'ENOENT', 'ENOTDIR')) throw error;
   }
-  for (let look = 0; look < PING_LOOKS && existsSync(path); look += 1) await systemTimers.sleep(PING_PAUSE);
+  const touchedAt = (): unknown => ifVisible(() => statSync(join(marker, HOLDER_FILE)).mtimeMs);
+  const before = touchedAt();
+  for (let look = 0; look < PING_LOOKS && existsSync(path); look += 1) {
+    await systemTimers.sleep(PING_PAUSE);
+    if (touchedAt() !== before) ifVisible(() => rmSync(path));
+  }
   return path;
 }

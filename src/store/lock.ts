@@ -19,9 +19,10 @@ import {
   realpathSync,
   rmSync,
   statSync,
+  writeFileSync,
 } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { Fence, FENCE_INTERVAL, FENCE_LEASE, identityAt } from '../base/fence.ts';
+import { Fence, FENCE_INTERVAL, FENCE_LEASE, HOLDER_FILE, identityAt } from '../base/fence.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { systemTimers } from '../base/timers.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -77,7 +78,7 @@ export async function lockByFlock(directory: string): Promise<FencedLock | undef
   const env = { ...process.env, PATH: [process.env['PATH'], ...FLOCK_DIRECTORIES].filter(Boolean).join(delimiter) };
   for (;;) {
     const descriptor = openLockFile(path);
-    const { status } = spawnSync('flock', ['-n', String(FLOCK_DESCRIPTOR)], {
+    const { status, error } = spawnSync('flock', ['-n', String(FLOCK_DESCRIPTOR)], {
       stdio: ['ignore', 'ignore', 'ignore', descriptor],
       env,
     });
@@ -86,6 +87,8 @@ export async function lockByFlock(directory: string): Promise<FencedLock | undef
       return hold(directory, descriptor, claimMarker);
     }
     closeSync(descriptor);
+    // The program may well exist: the fallback would hide this writer from one of the first release.
+    if (isSystemError(error, 'EMFILE', 'ENFILE', 'EAGAIN', 'ENOMEM')) throw error;
     if (status === 1) refuse(directory);
     if (status !== 0) return undefined;
   }
@@ -177,6 +180,7 @@ async function claimMarker(directory: string): Promise<void> {
 function makeMarker(path: string): boolean {
   try {
     mkdirSync(path);
+    writeFileSync(join(path, HOLDER_FILE), '');
   } catch (error) {
     if (isSystemError(error, 'EEXIST')) return isMarker(path);
     // A full disk must open, to be trimmed. The fence stops this writer if another one takes the name.

@@ -1,7 +1,17 @@
 /** Writers with and without the `flock` program exclude each other. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { listen } from '../../src/store/lock-socket.ts';
@@ -35,7 +45,8 @@ for (const name of ['short', 'long'.repeat(30)]) {
     for (const lock of [lockByFlock, lockBySocket]) await assert.rejects(lock(dir), LOCKED);
     close?.();
     const bare = await lockByFlock(dir);
-    rmdirSync(join(dir, 'LOCK.socket'));
+    assert.throws(() => rmdirSync(join(dir, 'LOCK.socket')), { code: 'ENOTEMPTY' }, 'safe from pruning');
+    rmSync(join(dir, 'LOCK.socket'), { recursive: true });
     await assert.rejects(lockBySocket(dir), LOCKED);
     await bare?.release();
   });
@@ -95,4 +106,41 @@ for (const lock of [lockByFlock, lockBySocket]) {
 test('cluster workers do not share a socket', (t) => {
   const args = [join(import.meta.dirname, 'lock-cluster.js'), join(new StoreFolder(t).parent, 'socket')];
   assert.equal(execFileSync(process.execPath, args, { encoding: 'utf8' }), '1');
+});
+
+/** Runs `program` with `lockStore`, `dir`, and `leave(count)`, which takes all descriptors but so many. */
+function withFewDescriptors(dir: string, program: string): string {
+  const script = `
+    import fs from 'node:fs';
+    import { lockStore } from ${JSON.stringify(new URL('../../src/store/lock.js', import.meta.url))};
+    const dir = ${JSON.stringify(dir)};
+    const leave = (count) => {
+      const taken = [];
+      try { for (;;) taken.push(fs.openSync('/dev/null')); } catch {}
+      for (const descriptor of taken.slice(0, count)) fs.closeSync(descriptor);
+    };
+    ${program}`;
+  const args = ['-c', 'ulimit -n 128; exec "$@"', 'sh', process.execPath, '--input-type=module', '-e', script];
+  return execFileSync('sh', args, { encoding: 'utf8' });
+}
+
+test('a writer without descriptors to run flock does not fall back to the socket', (t) => {
+  const program = `leave(5);
+    const method = lockStore(dir).then(({ fence }) => fence.data.pings ? 'flock' : 'socket');
+    fs.writeSync(1, await method.catch(({ code }) => code));`;
+  assert.match(withFewDescriptors(new StoreFolder(t).parent, program), /^(EMFILE|flock)$/);
+});
+
+test('a holder without descriptors shows that it is alive, and a contender sees that', async (t) => {
+  const { parent } = new StoreFolder(t);
+  const holder = join(parent, 'LOCK.socket', 'holder');
+  withFewDescriptors(
+    parent,
+    `const { fence } = await lockStore(dir);
+    fs.utimesSync(${JSON.stringify(holder)}, 0, 0); leave(0); fence.poll();`,
+  );
+  assert.ok(statSync(holder).mtimeMs > 0);
+  const attempt = lockBySocket(parent);
+  utimesSync(holder, 1, 1);
+  await assert.rejects(attempt, LOCKED);
 });
