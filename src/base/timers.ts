@@ -1,4 +1,5 @@
 import { setTimeout as sleepFor } from 'node:timers/promises';
+import { MessageChannel } from 'node:worker_threads';
 import { beforeExit } from './before-exit.ts';
 import { clearInterval, clearTimeout, setInterval, setTimeout } from './event-loop.ts';
 
@@ -15,9 +16,6 @@ export interface Timers {
   /** Calls `action` once, when the process is about to end by itself; the result cancels that. */
   beforeExit?(action: () => void): () => void;
 }
-
-/** The longest that a timer can wait. */
-const LONGEST: number = 2 ** 31 - 1;
 
 export const systemTimers: Timers = {
   after: (milliseconds, action) => {
@@ -40,9 +38,11 @@ export const systemTimers: Timers = {
   },
   beforeExit,
   hold: () => {
-    const timer = setInterval(() => undefined, LONGEST);
+    // Not a timer, which a test may have faked.
+    const { port1 } = new MessageChannel();
+    port1.ref();
     return () => {
-      clearInterval(timer);
+      port1.close();
     };
   },
 };

@@ -11,6 +11,9 @@ const START_DESCRIPTORS = 8;
 const LOAD_DESCRIPTORS = 16;
 /** With so many free, a shortage is over. */
 const AMPLE_DESCRIPTORS = 64;
+/** So often an installed package may fail to load before its installation counts as broken. */
+const MISSES_MAX = 20;
+let misses = 0;
 
 /** Called before code is loaded on demand, because Node remembers a failed import for the life of the thread. */
 export function requireDescriptors(): void {
@@ -21,7 +24,13 @@ export function requireDescriptors(): void {
 export function lackedDescriptors(error: unknown): boolean {
   if (isShortage(error)) return true;
   const isUnexplained = !isMillraceError(error) || error.code === 'ERR_MILLRACE_WORKER_DIED';
-  return isUnexplained && !hasDescriptors(LOAD_DESCRIPTORS);
+  return isUnexplained && (!hasDescriptors(LOAD_DESCRIPTORS) || missedInstalledPackage(error));
+}
+
+/** A short shortage may be over by the time its error arrives. */
+function missedInstalledPackage(error: unknown): boolean {
+  const text = `${String(error)}\n${String((error as Error | undefined)?.cause)}`;
+  return /Cannot find (package|module) '[^']*node_modules/.test(text) && misses++ < MISSES_MAX;
 }
 
 /** Makes the failure of a job retryable if descriptors were short, and frees some for the next attempt. */
