@@ -81,10 +81,13 @@ async function ingest(dir: string, name: string, options: IngestOptions, signal:
     await appender.settled();
     const info = await stream?.info();
     result = { kept: appender.kept, next: info?.durableOffset ?? 0, failure };
-  } finally {
+  } catch (error) {
     await store.close();
+    throw error;
   }
-  const failure = result.failure ?? interruption(signal);
+  // What was acknowledged is kept even if the last flush fails, and a second run would append it again.
+  const closeFailure = await attempt(() => store.close());
+  const failure = result.failure ?? closeFailure ?? interruption(signal);
   await printSummary(name, result.kept, result.next, failure === undefined, options.json === true);
   if (failure !== undefined) throw failure;
 }

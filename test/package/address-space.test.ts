@@ -1,5 +1,6 @@
 /** Under `ulimit -v` a store works, or fails with an error that names the limit and loses nothing. */
 import assert from 'node:assert/strict';
+import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { LIBRARY, project, TOUR } from './project.ts';
 
@@ -39,6 +40,13 @@ const FILES = {
 };
 
 suite('an address-space limit', { skip }, () => {
+  test('that fails the flush of an ingest leaves the report of what was kept', (t) => {
+    const cli = join(import.meta.dirname, '..', '..', 'bundle', 'cli.js');
+    const ingest = limited(64, cli, 'ingest', 'store', 's');
+    const output = project(t, {})(['sh', '-c', 'seq 3000000 | "$@" 2>&1; true', 'sh', ...ingest]);
+    assert.match(output, /records .* offsets 0 to/);
+  });
+
   // Each 10 GiB admit one more WebAssembly memory: checksums, the ring, the WAL thread's, the pool thread's.
   for (const gib of [6, 16, 26, 36, 46, 56]) {
     test(`of ${gib} GiB is named in the error`, (t) => {
