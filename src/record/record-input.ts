@@ -124,7 +124,13 @@ export function checkRecordList(records: unknown): asserts records is readonly R
 /** Checks that an input which is no bare value is an object with one. Its fields are those of records that are read. */
 export function checkRecordObject(input: unknown): void {
   if (typeof input !== 'object') throw invalid('a record is a value, or an object with a value');
-  checkOptionNames(input, RECORD_FIELDS, 'a record');
+  if (!hasUsualFields(input)) checkOptionNames(input, RECORD_FIELDS, 'a record');
+}
+
+/** Runs for each record, and saves a set lookup per field. */
+function hasUsualFields(record: object | null): boolean {
+  for (const name in record) if (name !== 'value' && name !== 'timestamp' && name !== 'key') return false;
+  return record !== null && !Array.isArray(record);
 }
 
 /** Whether an input is a bare value. `checkRecord` refuses views other than bytes. */

@@ -13,12 +13,10 @@ import {
   keyBytes,
   type RecordInput,
   type RecordValue,
+  valueRoom,
 } from './record-input.ts';
 
 type Key = string | Uint8Array | null | undefined;
-
-/** Finds inherited getters too, and allocates no property descriptor. */
-const getterOf = Reflect.get(Object.prototype, '__lookupGetter__') as (this: object, name: string) => unknown;
 
 /** The value in a form that runs no user code when it is measured or copied. The lane checks its type. */
 export function snapshotValue<T>(value: T): T | Uint8Array {
@@ -82,16 +80,16 @@ export function copyRecord(record: RecordInput): RecordInput {
   return { ...record, value: copyBytes(record.value), key: copyBytes(record.key ?? null) };
 }
 
-/** Bytes of a snapshot's key and value, at least: text counts by its length. */
+/** Room for a snapshot's key and value; 0 for a value that the lane will refuse. */
 export function snapshotBytes(record: RecordInput): number {
-  if (isBareValue(record)) return record?.length ?? 0;
+  if (isBareValue(record)) return valueRoom(record) || 0;
   return (record.key?.length ?? 0) + (isBareValue(record.value) ? snapshotBytes(record.value) : 0);
 }
 
 function snapshotField<T>(record: object, name: 'key' | 'value', content: T): T | Uint8Array {
   if (typeof content !== 'object' || content === null) return content;
   const snapshot = snapshotValue(content);
-  return isProxy(record) || getterOf.call(record, name) !== undefined ? copyBytes(snapshot) : snapshot;
+  return Object.getOwnPropertyDescriptor(record, name)?.value === content ? snapshot : copyBytes(snapshot);
 }
 
 /** Small copies share Node's buffer pool. A detached buffer stays as it is, for the lane to refuse. */

@@ -23,3 +23,10 @@ test('a pipeline of 64 MiB holds a few of them, however large its chunks are', a
   const { records, userBytes } = await stream.info();
   assert.deepEqual([records, userBytes], [CHUNKS, CHUNKS * CHUNK_BYTES]);
 });
+
+test('a pipeline of text fits a store without a WAL whose objects are small', async (t) => {
+  const store = await openStore(t, { wal: false, diskless: { slotBytes: 64 * 1024, interval: 5 }, compaction: false });
+  const stream = await store.stream('text');
+  await pipeline(Readable.from(new Array(2_200).fill('x'.repeat(2_000))), stream.writable());
+  assert.equal((await stream.info()).records, 2_200);
+});
