@@ -9,6 +9,8 @@ import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 
 /** Milliseconds for which a sender may offer only higher ids before it counts as having dropped the refused ones. */
 const RETRY_WINDOW = 5_000;
+/** The same for a sender that is seen to retry: its backoff for the missing id may be long. */
+const BACKOFF_WINDOW = 120_000;
 /** Refused ids beyond this many count as dropped. */
 const AWAITED_MAX: number = 2 ** 20;
 /** At least this many of the latest gaps are remembered. */
@@ -50,6 +52,8 @@ export class RefusedIds {
   #blockedSince: number | undefined;
   /** The sender let the retry window pass and has not retried since: it sheds load, and is not held back again. */
   #isShedding = false;
+  /** The sender has resent one of the awaited ids. The highest does not count: it may want only its newest record. */
+  #isRetrying = false;
   /**
    * Ids refused since a retry last failed. Only their retries may wait for a lower id: the sender of any other may be
    * waiting for its answer before it starts the next round.
@@ -83,11 +87,16 @@ export class RefusedIds {
   missing(last: number, ids: readonly number[], now: number | undefined): number | undefined {
     const { awaited } = this.state;
     let next = countUpTo(awaited, last);
-    if (ids.length > 0 && ids[0] === awaited[next]) this.#isShedding = false;
+    const upToFirst = countUpTo(awaited, ids[0] ?? -1);
+    if (upToFirst > next && awaited[upToFirst - 1] === ids[0]) {
+      this.#isRetrying ||= upToFirst < awaited.length;
+      if (this.#isRetrying || upToFirst === next + 1) this.#isShedding = false;
+    }
     for (const id of ids) if (id === awaited[next]) next += 1;
     const missing = awaited[next];
     if (missing === undefined || missing > (ids.at(-1) ?? last)) return undefined;
-    this.#isShedding ||= now !== undefined && now - (this.#blockedSince ??= now) >= RETRY_WINDOW;
+    const window = this.#isRetrying ? BACKOFF_WINDOW : RETRY_WINDOW;
+    this.#isShedding ||= now !== undefined && now - (this.#blockedSince ??= now) >= window;
     if (!this.#isShedding) return missing;
     this.dropAll();
     return undefined;
@@ -133,6 +142,7 @@ export class RefusedIds {
     }
     if (last >= to) state.dropped = EMPTY;
     const done = countUpTo(state.awaited, last);
+    if (done === state.awaited.length) this.#isRetrying = false;
     if (2 * done > state.awaited.length) state.awaited.splice(0, done);
     this.#blockedSince = undefined;
   }
@@ -146,6 +156,7 @@ export class RefusedIds {
   /** No retry is expected any more. */
   dropAll(): void {
     this.refused(this.state.awaited, undefined);
+    this.#isRetrying = false;
     this.#latestRound.clear();
   }
 

@@ -55,3 +55,10 @@ test('ids below a truncation stay stored or skipped', () => {
   for (const id of [0, 1, 3, 4]) refusals.checkDuplicate(id);
   for (const id of [2, 6]) assert.throws(() => refusals.checkDuplicate(id), SKIPPED);
 });
+
+test('a sender that is seen to retry has two minutes for the missing id', () => {
+  const refusals = refusing(1, 2, 3);
+  assert.equal(refusals.missing(0, [2], 0), 1);
+  assert.equal(refusals.missing(0, [4], 119_999), 1);
+  assert.equal(refusals.missing(0, [2], 120_000), undefined);
+});
