@@ -88,7 +88,7 @@ export async function lockByFlock(directory: string): Promise<FencedLock | undef
     }
     closeSync(descriptor);
     // The program may well exist: the fallback would hide this writer from one of the first release.
-    if (isSystemError(error, 'EMFILE', 'ENFILE', 'EAGAIN', 'ENOMEM')) throw error;
+    if (error !== undefined && isSystemError(error, 'EMFILE', 'ENFILE', 'EAGAIN', 'ENOMEM')) throw error;
     if (status === 1) refuse(directory);
     if (status !== 0) return undefined;
   }
