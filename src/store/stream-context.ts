@@ -19,7 +19,7 @@ export interface StoreGuards {
   trimming(): Trimming;
 }
 
-type Parts = Pick<StoreParts, 'coordinator' | 'writer' | 'followers' | 'compression' | 'recovered'>;
+type Parts = Pick<StoreParts, 'coordinator' | 'writer' | 'followers' | 'compression' | 'recovered' | 'timers'>;
 
 export function streamContext(
   parts: Parts,
@@ -37,6 +37,7 @@ export function streamContext(
     coordinator,
     segments,
     removals,
+    timers: parts.timers,
     follow: (streamId, follower) => {
       followers.add(streamId, follower);
       const held = writer?.memoryOf(streamId);

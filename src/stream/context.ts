@@ -1,10 +1,12 @@
 /** What a store lends its streams. */
+import type { Timers } from '../base/timers.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import type { BatchSource } from './batch-cursor.ts';
 import type { Lane } from './lane.ts';
 import type { InfoSource, StoredEnd } from './stream-info.ts';
 
 export interface StreamContext extends BatchSource, InfoSource {
+  readonly timers: Timers;
   /** The writing side; throws a coded error when the store takes no appends. */
   writer(): Lane;
   /** As `writer`, for appends to a stream: throws also when another lane has it. */

@@ -1,5 +1,6 @@
 /** A publisher: appends each record once, however often it is sent. */
 import { setImmediate } from '../base/event-loop.ts';
+import type { Timers } from '../base/timers.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
@@ -41,6 +42,8 @@ export type PublishedInput = {
 /** What a publisher works on; asked for at each call, so that a closed store answers with its own error. */
 export interface PublisherHost {
   readonly stream: WritableStreamState;
+  /** Default: the system's. */
+  readonly timers?: Timers;
   lane(): Lane;
   references(): PublisherReferences;
 }
@@ -212,7 +215,7 @@ export class Publisher {
       for (const id of ids) if (id <= last) refusals.checkDuplicate(id);
       const missing = this.#missing(freshIds);
       if (missing !== undefined) {
-        this.#early ??= new EarlyRetries();
+        this.#early ??= new EarlyRetries(this.#host.timers);
         const firstId = freshIds[0] as number;
         if (this.#early.hasRoom && refusals.mayWait(firstId))
           return this.#waitEarly(firstId, ids, records.map(copyRecord));

@@ -286,6 +286,7 @@ export class Stream {
     if (publisher === undefined) {
       publisher = new Publisher(reference, {
         stream: this.#state,
+        timers: this.#context.timers,
         lane: () => this.#lane(),
         references: () => {
           // Whoever was told by a producer in another thread may ask before this thread was woken.
