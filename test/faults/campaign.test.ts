@@ -109,6 +109,11 @@ describe('a workload that was reported wrongly', () => {
 describe('a store on a disk that fails a call', () => {
   before(loadChecksum);
 
+  it('waits out a long shortage of descriptors in a flush', async () => {
+    const [seed, plan] = [1_024_947_105, { call: 179, choice: 1, sticky: true }];
+    assert.ok((await runFaultCase({ seed, workload: workloadOf(seed), rings: new RingSupply(), plan })) > plan.call);
+  });
+
   it('stops or goes on, tells by a code, tries no sync again, reads on, and has all that was acknowledged', async () => {
     const seed = 11;
     const whole = workloadOf(seed);

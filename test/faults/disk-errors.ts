@@ -31,6 +31,9 @@ const ERRORS: Readonly<Partial<Record<DiskOperation, readonly DiskFault[]>>> = {
   read: [{ error: 'EIO' }],
 };
 
+/** Simulated milliseconds. A flush waits for descriptors without limit; this outlasts every other wait for them. */
+const SHORTAGE_DURATION = 15_000;
+
 export interface FaultPlan {
   /** Counted over the calls that can fail. */
   readonly call: number;
@@ -61,8 +64,10 @@ class FaultyCalls {
   healed = false;
   readonly #plan: FaultPlan;
   readonly #unsynced = new Set<string>();
+  readonly #time: SimulatedTime;
 
-  constructor(plan: FaultPlan) {
+  constructor(plan: FaultPlan, time: SimulatedTime) {
+    this.#time = time;
     this.#plan = plan;
   }
 
@@ -81,6 +86,9 @@ class FaultyCalls {
     if (!isFirst && !(this.#plan.sticky && this.failed?.operation === operation)) return undefined;
     this.failed ??= call;
     const fault = faults[this.#plan.choice % faults.length];
+    if (isFirst && fault !== undefined && 'error' in fault && fault.error === 'EMFILE') {
+      this.#time.after(SHORTAGE_DURATION, () => (this.healed = true));
+    }
     if (operation === 'sync') this.#unsynced.add(path);
     return fault;
   };
@@ -92,7 +100,7 @@ export async function runFaultCase({ seed, workload, plan, rings }: FaultCase): 
   const random = new SeededRandom(seed);
   const time = new SimulatedTime();
   const disk = new SimulatedDisk({ direct, now: () => time.now() });
-  const faulty = new FaultyCalls(plan);
+  const faulty = new FaultyCalls(plan, time);
   disk.onCall = faulty.onCall;
   const worker = new Worker({ disk, time, mode, seed: random.uint32(), rings }, new Oracle());
   try {
