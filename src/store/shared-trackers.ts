@@ -5,8 +5,7 @@ import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { LocalClaims } from '../flush/scheduler.ts';
 import type { WritableStreamState } from '../stream/frame-appender.ts';
 import { SharedReferences } from '../stream/shared-references.ts';
-import type { StoreTrackers } from './store-writer.ts';
-import type { TimeSource, TrackingStats } from './trackers.ts';
+import type { StoreTrackers, TimeSource, TrackingStats } from './trackers.ts';
 
 interface OpenReferences {
   readonly name: string;

@@ -5,11 +5,10 @@ import type { CoordinatorTimings } from '../coordinator/timed-coordinator.ts';
 import type { FlushCounters } from '../flush/scheduler.ts';
 import type { LatencyCounts } from '../metrics/latency-histogram.ts';
 import type { CacheCounters } from '../object/caching-object-store.ts';
-import { NO_REQUESTS, partTally, type RequestTally } from '../object/request-tally.ts';
+import type { RequestTally } from '../object/request-tally.ts';
 import type { RecoveryReport } from '../wal/recovery.ts';
 import type { JanitorCounters } from './janitor.ts';
 import type { OrphanReport } from './orphans.ts';
-import type { StoreParts } from './parts.ts';
 import type { ProducerStats } from './producers/producers.ts';
 import type { TrackingStats } from './trackers.ts';
 
@@ -77,51 +76,4 @@ export interface StoreStats {
   readonly orphans: Pick<OrphanReport, 'orphans' | 'orphanBytes' | 'deleted'> | undefined;
   /** What opening found in the WAL. */
   readonly recovery: RecoveryReport | undefined;
-}
-
-/** What the parts of a store do not know themselves. */
-export interface StatsSources {
-  /** The coordinator's counts. */
-  readonly objects: CoordinatorStats;
-  readonly housekeeping: Readonly<JanitorCounters> | undefined;
-  readonly orphans: OrphanReport | undefined;
-}
-
-export function statsOf(parts: StoreParts, { objects, housekeeping, orphans }: StatsSources): StoreStats {
-  const { writer, recovery, usage } = parts;
-  const lane = writer?.lane;
-  return {
-    objects,
-    ring: lane && {
-      ...lane.producer.geometry,
-      slotsInUse: lane.producer.slotsInUse,
-      queuedBytes: lane.queuedBytes,
-      streams: lane.memtable.streamCount,
-    },
-    appends: lane && { ...lane.written, latency: lane.latency.snapshot() },
-    wal:
-      writer?.mode === 'none'
-        ? undefined
-        : writer && {
-            mode: writer.mode,
-            blocks: writer.lane.producer.blockSequence,
-            failure: writer.lane.failure?.code,
-          },
-    producers: writer?.producers?.stats() ?? [],
-    flush: writer && { ...writer.flush.counters },
-    tracking: writer?.trackers.stats(),
-    compaction: parts.compaction && { ...parts.compaction.counters },
-    requests: requestsOf(parts),
-    cache: usage.cache && { ...usage.cache },
-    coordinator: usage.timings.snapshot(),
-    housekeeping: housekeeping && { ...housekeeping },
-    orphans: orphans && { orphans: orphans.orphans, orphanBytes: orphans.orphanBytes, deleted: orphans.deleted },
-    recovery,
-  };
-}
-
-function requestsOf({ objects, usage }: StoreParts): Record<string, RequestTally> {
-  const ours = partTally(objects.tally?.() ?? NO_REQUESTS);
-  const pool = Object.entries(usage.pool).map(([purpose, counts]): [string, RequestTally] => [purpose, counts.tally()]);
-  return { ...ours, ...Object.fromEntries(pool) };
 }

@@ -1,30 +1,9 @@
 /** What a store needs of its writing side, whether a WAL or the object store makes appends durable. */
 import type { FlushScheduler } from '../flush/scheduler.ts';
 import type { Memtable } from '../memtable/memtable.ts';
-import type { TrackingEntry } from '../record/tracking-format.ts';
-import type { WritableStreamState } from '../stream/frame-appender.ts';
 import type { Lane } from '../stream/lane.ts';
-import type { SegmentAccess } from '../stream/segment-access.ts';
-import type { StreamReferences } from '../stream/stream-references.ts';
 import type { Producers } from './producers/producers.ts';
-import type { TrackingStats } from './trackers.ts';
-
-/** The consumers and publishers of all open streams. */
-export interface StoreTrackers {
-  /** Writes all buffered offsets; resolves when they are durable. */
-  flush(): Promise<void>;
-  /** `recovered`: what the WAL held of the stream when the store was opened. */
-  open(
-    name: string,
-    stream: WritableStreamState,
-    segments: SegmentAccess,
-    recovered: readonly TrackingEntry[],
-  ): Promise<StreamReferences>;
-  /** The log of the stream starts at `firstOffset` now. */
-  trimmed(streamId: number, firstOffset: number): Promise<void>;
-  close(streamId: number): void;
-  stats(): TrackingStats;
-}
+import type { StoreTrackers } from './trackers.ts';
 
 /** Frames that are in no segment, and how far they are durable. */
 export interface UnflushedMemory {

@@ -9,9 +9,27 @@ import type { PublisherMark } from '../record/tracking-state.ts';
 import type { WritableStreamState } from '../stream/frame-appender.ts';
 import type { TrackingSource } from '../stream/lane.ts';
 import type { SegmentAccess } from '../stream/segment-access.ts';
+import type { StreamReferences } from '../stream/stream-references.ts';
 import { holdsBelow, loadTracking } from '../stream/tracking-loader.ts';
 import type { TrackingSettings } from '../stream/tracking-policy.ts';
 import { StreamTracker, type TrackerHost, type TrackerStats } from '../stream/tracker.ts';
+
+/** The consumers and publishers of all open streams. */
+export interface StoreTrackers {
+  /** Writes all buffered offsets; resolves when they are durable. */
+  flush(): Promise<void>;
+  /** `recovered`: what the WAL held of the stream when the store was opened. */
+  open(
+    name: string,
+    stream: WritableStreamState,
+    segments: SegmentAccess,
+    recovered: readonly TrackingEntry[],
+  ): Promise<StreamReferences>;
+  /** The log of the stream starts at `firstOffset` now. */
+  trimmed(streamId: number, firstOffset: number): Promise<void>;
+  close(streamId: number): void;
+  stats(): TrackingStats;
+}
 
 interface OpenTracker {
   readonly name: string;

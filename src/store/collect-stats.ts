@@ -1,0 +1,54 @@
+/** Collects `store.stats()` from the parts of a store. */
+import type { CoordinatorStats } from '../coordinator/coordinator.ts';
+import { NO_REQUESTS, partTally, type RequestTally } from '../object/request-tally.ts';
+import type { JanitorCounters } from './janitor.ts';
+import type { OrphanReport } from './orphans.ts';
+import type { StoreParts } from './parts.ts';
+import type { StoreStats } from './stats.ts';
+
+/** What the parts of a store do not know themselves. */
+export interface StatsSources {
+  /** The coordinator's counts. */
+  readonly objects: CoordinatorStats;
+  readonly housekeeping: Readonly<JanitorCounters> | undefined;
+  readonly orphans: OrphanReport | undefined;
+}
+
+export function statsOf(parts: StoreParts, { objects, housekeeping, orphans }: StatsSources): StoreStats {
+  const { writer, recovery, usage } = parts;
+  const lane = writer?.lane;
+  return {
+    objects,
+    ring: lane && {
+      ...lane.producer.geometry,
+      slotsInUse: lane.producer.slotsInUse,
+      queuedBytes: lane.queuedBytes,
+      streams: lane.memtable.streamCount,
+    },
+    appends: lane && { ...lane.written, latency: lane.latency.snapshot() },
+    wal:
+      writer?.mode === 'none'
+        ? undefined
+        : writer && {
+            mode: writer.mode,
+            blocks: writer.lane.producer.blockSequence,
+            failure: writer.lane.failure?.code,
+          },
+    producers: writer?.producers?.stats() ?? [],
+    flush: writer && { ...writer.flush.counters },
+    tracking: writer?.trackers.stats(),
+    compaction: parts.compaction && { ...parts.compaction.counters },
+    requests: requestsOf(parts),
+    cache: usage.cache && { ...usage.cache },
+    coordinator: usage.timings.snapshot(),
+    housekeeping: housekeeping && { ...housekeeping },
+    orphans: orphans && { orphans: orphans.orphans, orphanBytes: orphans.orphanBytes, deleted: orphans.deleted },
+    recovery,
+  };
+}
+
+function requestsOf({ objects, usage }: StoreParts): Record<string, RequestTally> {
+  const ours = partTally(objects.tally?.() ?? NO_REQUESTS);
+  const pool = Object.entries(usage.pool).map(([purpose, counts]): [string, RequestTally] => [purpose, counts.tally()]);
+  return { ...ours, ...Object.fromEntries(pool) };
+}
