@@ -23,11 +23,11 @@ import { allocateRing } from '../../src/ring/geometry.ts';
 import { RingProducer } from '../../src/ring/producer.ts';
 import { Janitor } from '../../src/store/janitor.ts';
 import { Trimming } from '../../src/store/trimming.ts';
-import { FrameAppender, type WritableStreamState } from '../../src/stream/frame-appender.ts';
-import type { TrackingSource } from '../../src/stream/lane.ts';
-import { StreamTracker } from '../../src/stream/tracker.ts';
-import { holdsBelow } from '../../src/stream/tracking-loader.ts';
-import type { TrackingSettings } from '../../src/stream/tracking-policy.ts';
+import { FrameAppender, type WritableStreamState } from '../../src/append/frame-appender.ts';
+import type { TrackingSource } from '../../src/append/lane.ts';
+import { StreamTracker } from '../../src/tracking/tracker.ts';
+import { holdsBelow } from '../../src/tracking/tracking-loader.ts';
+import type { TrackingSettings } from '../../src/tracking/tracking-policy.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { Timers } from './timers.ts';
 

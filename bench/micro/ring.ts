@@ -5,12 +5,12 @@ import { type SealedSlot, RingProducer } from '../../src/ring/producer.ts';
 import { SLOT_BYTES_DEFAULT, SLOTS_DEFAULT } from '../../src/limits/limits.ts';
 import { Memtable } from '../../src/memtable/memtable.ts';
 import { StreamIndex } from '../../src/memtable/stream-index.ts';
-import { FrameAppender, type WritableStreamState } from '../../src/stream/frame-appender.ts';
+import { FrameAppender, type WritableStreamState } from '../../src/append/frame-appender.ts';
 import type { Workload } from '../workload.ts';
 import { recordPool } from '../../src/cli/load/records.ts';
 import { micro, type MicroSides } from './micro.ts';
-import { StagingArena } from '../../src/stream/staging-arena.ts';
-import { groupOf } from '../../src/stream/record-group.ts';
+import { StagingArena } from '../../src/append/staging-arena.ts';
+import { groupOf } from '../../src/append/record-group.ts';
 
 const GEOMETRY: RingGeometry = { slots: SLOTS_DEFAULT, slotBytes: SLOT_BYTES_DEFAULT };
 const RECORD_BYTES = 100;

@@ -4,8 +4,8 @@ import { isDirectoryPath } from '../errors/argument-checks.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { Compression } from '../record/stream-config.ts';
 import { checkStreamName } from '../stream/name.ts';
-import { checkReference } from '../stream/reference.ts';
-import type { ReadFrom } from '../stream/read-options.ts';
+import { checkReference } from '../tracking/reference.ts';
+import type { ReadFrom } from '../read/read-options.ts';
 import { usageError } from './failure.ts';
 import { BYTE_UNITS, DURATION_UNITS, time } from './text.ts';
 

@@ -1,7 +1,7 @@
 /** `millrace info`: one stream in detail. */
 import { Command } from 'commander';
 import { open } from './engine.ts';
-import type { StreamInfo } from '../stream/stream-info.ts';
+import type { StreamInfo } from '../read/stream-info.ts';
 import { parseDirectory, parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
 import { inspectLog } from './log-inspection.ts';

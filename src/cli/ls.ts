@@ -1,7 +1,7 @@
 /** `millrace ls`: what streams a store holds. */
 import { Command } from 'commander';
 import { open } from './engine.ts';
-import type { StreamInfo } from '../stream/stream-info.ts';
+import type { StreamInfo } from '../read/stream-info.ts';
 import { parseDirectory } from './arguments.ts';
 import { examples } from './help.ts';
 import { inspectLog, unflushedTotal } from './log-inspection.ts';

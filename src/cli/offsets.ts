@@ -2,7 +2,7 @@
 import { Command } from 'commander';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { open } from './engine.ts';
-import type { ConsumerOffset } from '../stream/consumers.ts';
+import type { ConsumerOffset } from '../tracking/consumers.ts';
 import type { Stream } from '../stream/stream.ts';
 import { parseDirectory, parseReference, parseStoredOffset, parseStreamName, type StoredOffset } from './arguments.ts';
 import { examples } from './help.ts';

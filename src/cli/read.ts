@@ -3,7 +3,7 @@ import { Command } from 'commander';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
 import type { Store } from '../store/store.ts';
-import type { ReadFrom, ReadOptions } from '../stream/read-options.ts';
+import type { ReadFrom, ReadOptions } from '../read/read-options.ts';
 import { parseDirectory, parseFrom, parseLimit, parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';

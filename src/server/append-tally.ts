@@ -3,7 +3,7 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import type { AppendTarget } from '../lines/bounded-appender.ts';
 import { PackedValues } from '../record/packed-values.ts';
 import { isBareValue, type RecordInput } from '../record/record-input.ts';
-import type { PublishedInput, Publisher } from '../stream/publisher.ts';
+import type { PublishedInput, Publisher } from '../tracking/publisher.ts';
 import type { Stream } from '../stream/stream.ts';
 
 /** Records with consecutive offsets. */

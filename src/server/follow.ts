@@ -3,7 +3,7 @@ import { clearInterval, clearTimeout, setInterval, setTimeout } from '../base/ev
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import type { ReadOptions } from '../stream/read-options.ts';
+import type { ReadOptions } from '../read/read-options.ts';
 import type { Stream } from '../stream/stream.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';

@@ -2,7 +2,7 @@
  * Keeps overlapping requests of one publisher in order. A body arrives chunk by chunk: without this, a later request
  * could pass ids that are still on their way or were refused, and those would be answered as duplicates.
  */
-import type { Publisher } from '../stream/publisher.ts';
+import type { Publisher } from '../tracking/publisher.ts';
 
 /** Bounds the memory of an outage; the oldest are forgotten first. */
 const UNREPORTED_MAX = 4_096;

@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { KIB } from '../limits/limits.ts';
 import { jsonLinesOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import type { ReadFrom, ReadOptions } from '../stream/read-options.ts';
+import type { ReadFrom, ReadOptions } from '../read/read-options.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { previewLinesOf } from './preview-lines.ts';

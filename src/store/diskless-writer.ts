@@ -12,16 +12,16 @@ import type { JobRunner } from '../flush/job-runner.ts';
 import { FlushScheduler, type LocalClaims } from '../flush/scheduler.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import type { Compression } from '../record/stream-config.ts';
-import type { Followers } from '../stream/followers.ts';
+import type { Followers } from '../read/followers.ts';
 import { allocateDoorbell, Doorbell } from '../ring/doorbell.ts';
 import { logPosition } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
-import { CommitDurability, type RunOutcome } from '../stream/commit-durability.ts';
-import { Lane } from '../stream/lane.ts';
+import { CommitDurability, type RunOutcome } from '../append/commit-durability.ts';
+import { Lane } from '../append/lane.ts';
 import { recordBytesMax } from './geometry.ts';
 import type { StoreEnvironment } from './environment.ts';
 import type { Settings } from './options.ts';
-import { SharedTrackers } from './shared-trackers.ts';
+import { SharedTrackers } from '../tracking/shared-trackers.ts';
 import type { StoreWriter } from './store-writer.ts';
 
 export interface DisklessWriterOptions {

@@ -14,7 +14,7 @@ import { backupSourceOf } from './backup.ts';
 import { checkManifest, findStore, makeFolders, prepareDirectory, settleNames } from './birth.ts';
 import { type Closer, closingOnFailure } from './closing.ts';
 import { makeCompactionAgent } from './compaction-agent.ts';
-import { Followers } from '../stream/followers.ts';
+import { Followers } from '../read/followers.ts';
 import { DisklessWriter } from './diskless-writer.ts';
 import type { StoreEnvironment } from './environment.ts';
 import { hasLog, writeIdentity } from './identity.ts';

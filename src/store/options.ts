@@ -16,7 +16,7 @@ import { describeDirectory } from '../object/directory-component.ts';
 import type { ObjectStoreComponent } from '../object/object-store.ts';
 import { type DisklessOptions, type DisklessSettings, disklessSettings } from './diskless-options.ts';
 import { checkComponent, flag, invalid, isDirectoryPath, optional, whole } from '../errors/argument-checks.ts';
-import { TRACKING_SETTINGS_DEFAULT, type TrackingSettings } from '../stream/tracking-policy.ts';
+import { TRACKING_SETTINGS_DEFAULT, type TrackingSettings } from '../tracking/tracking-policy.ts';
 
 /** The ring in memory and its image on disk. */
 export interface WalOptions {

@@ -11,7 +11,7 @@ import type { ObjectStore } from '../object/object-store.ts';
 import type { RequestCounts } from '../object/request-tally.ts';
 import type { Compression } from '../record/stream-config.ts';
 import type { RecoveryReport } from '../wal/recovery.ts';
-import type { Followers } from '../stream/followers.ts';
+import type { Followers } from '../read/followers.ts';
 import type { StoreLock } from './lock.ts';
 import type { Settings } from './options.ts';
 import type { RecoveredStream } from './recovered-streams.ts';

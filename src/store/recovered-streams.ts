@@ -2,7 +2,7 @@
 import { FRAME_KIND } from '../record/frame-format.ts';
 import { trackingIn } from '../record/tracking-frames.ts';
 import type { TrackingEntry } from '../record/tracking-format.ts';
-import type { StoredEnd } from '../stream/stream-info.ts';
+import type { StoredEnd } from '../read/stream-info.ts';
 import type { RecoveredFrame } from '../wal/recovery.ts';
 
 export interface RecoveredStream {

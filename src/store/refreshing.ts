@@ -4,8 +4,8 @@
  */
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { Timers } from '../base/timers.ts';
-import type { Followers } from '../stream/followers.ts';
-import type { Removals } from '../stream/removals.ts';
+import type { Followers } from '../read/followers.ts';
+import type { Removals } from '../read/removals.ts';
 
 /** Milliseconds between looks. */
 const INTERVAL = 100;

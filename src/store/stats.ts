@@ -10,7 +10,7 @@ import type { RecoveryReport } from '../wal/recovery.ts';
 import type { JanitorCounters } from './janitor.ts';
 import type { OrphanReport } from './orphans.ts';
 import type { ProducerStats } from './producers/producers.ts';
-import type { TrackingStats } from './trackers.ts';
+import type { TrackingStats } from '../tracking/trackers.ts';
 
 /** Counters and gauges of a store, since it was opened unless said otherwise. */
 export interface StoreStats {

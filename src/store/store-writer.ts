@@ -1,9 +1,9 @@
 /** What a store needs of its writing side, whether a WAL or the object store makes appends durable. */
 import type { FlushScheduler } from '../flush/scheduler.ts';
 import type { Memtable } from '../memtable/memtable.ts';
-import type { Lane } from '../stream/lane.ts';
+import type { Lane } from '../append/lane.ts';
 import type { Producers } from './producers/producers.ts';
-import type { StoreTrackers } from './trackers.ts';
+import type { StoreTrackers } from '../tracking/trackers.ts';
 
 /** Frames that are in no segment, and how far they are durable. */
 export interface UnflushedMemory {

@@ -1,10 +1,10 @@
 /** What the streams of a store see of it. */
 import { LoopShare } from '../base/loop-share.ts';
-import type { Removals } from '../stream/removals.ts';
-import type { SegmentAccess } from '../stream/segment-access.ts';
+import type { Removals } from '../read/removals.ts';
+import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StreamContext } from '../stream/context.ts';
-import { Truncations } from '../stream/truncations.ts';
-import type { ExitFlush } from './exit-flush.ts';
+import { Truncations } from '../read/truncations.ts';
+import type { ExitFlush } from '../tracking/exit-flush.ts';
 import type { StoreParts } from './parts.ts';
 import type { StoreWriter, UnflushedMemory } from './store-writer.ts';
 import type { Trimming } from './trimming.ts';

@@ -1,7 +1,7 @@
 /** Where the WAL is written: a worker thread in production, in place in a simulation. */
 import type { MillraceError } from '../errors/millrace-error.ts';
 import type { Doorbell } from '../ring/doorbell.ts';
-import type { WaitDurable } from '../stream/durability.ts';
+import type { WaitDurable } from '../append/durability.ts';
 import type { LaneAssignment } from '../wal/writer.ts';
 
 export interface WalObserver {

@@ -1,9 +1,9 @@
 /** What a store lends its streams. */
 import type { Timers } from '../base/timers.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
-import type { BatchSource } from './batch-cursor.ts';
-import type { Lane } from './lane.ts';
-import type { InfoSource, StoredEnd } from './stream-info.ts';
+import type { BatchSource } from '../read/batch-cursor.ts';
+import type { Lane } from '../append/lane.ts';
+import type { InfoSource, StoredEnd } from '../read/stream-info.ts';
 
 export interface StreamContext extends BatchSource, InfoSource {
   readonly timers: Timers;

@@ -5,7 +5,7 @@ import type { StreamRecord } from '../record/record-batch.ts';
 import { type AppendOptions, checkRecordObject, type RecordInput } from '../record/record-input.ts';
 import { copyRecord, plainRecord, snapshotKey, snapshotRecords } from '../record/record-snapshot.ts';
 import type { AppendControl } from './append-control.ts';
-import type { ReadOptions } from './read-options.ts';
+import type { ReadOptions } from '../read/read-options.ts';
 
 /** A record whose value was parsed. `null` values are tombstones. */
 export interface JsonRecord<T> extends Omit<StreamRecord, 'value' | 'key'> {

@@ -1,7 +1,13 @@
 /** Finds the newest record of a stream, behind which key compaction may have taken others away. */
 import { ONE_RUN } from '../coordinator/coordinator.ts';
-import { type BatchSource, type CursorStart, type CursorTarget, type Halt, readBatchesFrom } from './batch-cursor.ts';
-import type { BatchReadOptions } from './read-options.ts';
+import {
+  type BatchSource,
+  type CursorStart,
+  type CursorTarget,
+  type Halt,
+  readBatchesFrom,
+} from '../read/batch-cursor.ts';
+import type { BatchReadOptions } from '../read/read-options.ts';
 
 /** So many times further back each look begins: the records of all looks together are few against those of the last. */
 const STEP = 8;

@@ -2,13 +2,13 @@
 import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import { type CursorStart, type CursorTarget, type Halt, readBatchesFrom } from './batch-cursor.ts';
+import { type CursorStart, type CursorTarget, type Halt, readBatchesFrom } from '../read/batch-cursor.ts';
 import type { StreamContext } from './context.ts';
-import { withoutLosing } from './lost-objects.ts';
+import { withoutLosing } from '../read/lost-objects.ts';
 import { newestRecord } from './newest-record.ts';
 import { checkOffset, outOfRange } from './offset-checks.ts';
-import { type BatchReadOptions, type ReadFrom, type ReadOptions, timestampOf } from './read-options.ts';
-import type { StoredEnd } from './stream-info.ts';
+import { type BatchReadOptions, type ReadFrom, type ReadOptions, timestampOf } from '../read/read-options.ts';
+import type { StoredEnd } from '../read/stream-info.ts';
 
 export interface ReadStream extends CursorTarget {
   /** Where appends go on, durably or not, if this process assigns their offsets. */

@@ -13,24 +13,29 @@ import { findRecord } from '../record/record-find.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import { snapshotKey, snapshotRecord, snapshotRecords, snapshotValue } from '../record/record-snapshot.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
-import { BatchIterator } from './batch-iterator.ts';
-import { type ConsumerOffset, consumerOffsets, storedOffsets } from './consumers.ts';
+import { BatchIterator } from '../read/batch-iterator.ts';
+import { type ConsumerOffset, consumerOffsets, storedOffsets } from '../tracking/consumers.ts';
 import type { StreamContext } from './context.ts';
-import type { WritableStreamState } from './frame-appender.ts';
-import type { Lane } from './lane.ts';
-import { withoutLosing } from './lost-objects.ts';
+import type { WritableStreamState } from '../append/frame-appender.ts';
+import type { Lane } from '../append/lane.ts';
+import { withoutLosing } from '../read/lost-objects.ts';
 import { beyondLast, checkOffset, outOfRange } from './offset-checks.ts';
-import { type BatchReadOptions, checkBatchReadOptions, checkReadOptions, type ReadOptions } from './read-options.ts';
+import {
+  type BatchReadOptions,
+  checkBatchReadOptions,
+  checkReadOptions,
+  type ReadOptions,
+} from '../read/read-options.ts';
 import type { AppendControl } from './append-control.ts';
 import { JsonStream } from './json-stream.ts';
-import { RecordIterator } from './record-iterator.ts';
+import { RecordIterator } from '../read/record-iterator.ts';
 import { RecordWritable } from './record-writable.ts';
-import { Publisher } from './publisher.ts';
-import { checkReference } from './reference.ts';
-import { type StoredEnd, streamInfo, type StreamInfo } from './stream-info.ts';
+import { Publisher } from '../tracking/publisher.ts';
+import { checkReference } from '../tracking/reference.ts';
+import { type StoredEnd, streamInfo, type StreamInfo } from '../read/stream-info.ts';
 import { configOf, type StreamOptions } from './stream-options.ts';
 import { type ReadStream, readStream } from './stream-reader.ts';
-import type { StreamReferences } from './stream-references.ts';
+import type { StreamReferences } from '../tracking/stream-references.ts';
 
 const STORE_OPTIONS: ReadonlySet<string> = new Set(['durable']);
 const TRUNCATE_OPTIONS: ReadonlySet<string> = new Set(['after']);

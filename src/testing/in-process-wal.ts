@@ -5,7 +5,7 @@ import { Signal } from '../base/signal.ts';
 import { MillraceError, unpackError } from '../errors/millrace-error.ts';
 import { allocateDoorbell } from '../ring/doorbell.ts';
 import type { WalObserver, WalRunner } from '../store/wal-runner.ts';
-import type { WaitDurable } from '../stream/durability.ts';
+import type { WaitDurable } from '../append/durability.ts';
 import type { WalReply } from '../wal/messages.ts';
 import { WalService } from '../wal/wal-loop.ts';
 import type { LaneAssignment } from '../wal/writer.ts';

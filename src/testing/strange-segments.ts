@@ -7,7 +7,7 @@ import { FRAME_KIND, paddedRecord, recordBytes } from '../record/frame-format.ts
 import { finishFrame, frameContentStart, FrameMemory, writeRecord } from '../record/frame-writer.ts';
 import { CHUNK_TYPE } from '../segment/chunk-format.ts';
 import { SegmentWriter } from '../segment/writer.ts';
-import { SegmentAccess } from '../stream/segment-access.ts';
+import { SegmentAccess } from '../read/segment-access.ts';
 import type { TestFunctions } from './test-functions.ts';
 
 const STREAM_ID = 1;

@@ -5,7 +5,7 @@ import { isMillraceError } from '../../src/errors/millrace-error.ts';
 import { ByteReader } from '../../src/coordinator/manifest/byte-reader.ts';
 import { ByteWriter } from '../../src/coordinator/manifest/byte-writer.ts';
 import { FolderTree } from '../../src/object/folder-tree.ts';
-import { checkReference } from '../../src/stream/reference.ts';
+import { checkReference } from '../../src/tracking/reference.ts';
 import { checkStreamName } from '../../src/stream/name.ts';
 import { ReadOnlyFiles } from '../bits/read-only-files.ts';
 import type { Target } from './target.ts';

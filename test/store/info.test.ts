@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import type { StreamDescription } from '../../src/record/stream-config.ts';
-import type { SegmentAccess } from '../../src/stream/segment-access.ts';
-import { streamInfo } from '../../src/stream/stream-info.ts';
+import type { SegmentAccess } from '../../src/read/segment-access.ts';
+import { streamInfo } from '../../src/read/stream-info.ts';
 import { numbered, openStore, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
 
 test('records and user bytes are those of the durable records while slots flush underneath', async (t) => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Refreshing } from '../../src/store/refreshing.ts';
-import { Removals } from '../../src/stream/removals.ts';
+import { Removals } from '../../src/read/removals.ts';
 
 test('how streams are configured is looked up now and then', async () => {
   let looks = 0;

@@ -14,8 +14,8 @@ import { encodeTracking, type TrackingEntry } from '../../src/record/tracking-fo
 import { type DecodedChunk, decodeChunk } from '../../src/segment/chunk-reader.ts';
 import { SegmentWriter } from '../../src/segment/writer.ts';
 import { verifySegment } from '../../src/segment/verify.ts';
-import { SegmentAccess } from '../../src/stream/segment-access.ts';
-import { type LoadedTracking, loadTracking } from '../../src/stream/tracking-loader.ts';
+import { SegmentAccess } from '../../src/read/segment-access.ts';
+import { type LoadedTracking, loadTracking } from '../../src/tracking/tracking-loader.ts';
 import { FrameLog } from './frame-log.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 

@@ -3,10 +3,10 @@ import { ManualClock } from '../../src/base/clock.ts';
 import { decodeTracking, type TrackingEntry } from '../../src/record/tracking-format.ts';
 import { trackingFrameBytes } from '../../src/record/tracking-frames.ts';
 import { TrackingState } from '../../src/record/tracking-state.ts';
-import type { WritableStreamState } from '../../src/stream/frame-appender.ts';
-import type { TrackingSource } from '../../src/stream/lane.ts';
-import { StreamTracker } from '../../src/stream/tracker.ts';
-import { TRACKING_SETTINGS_DEFAULT, type TrackingSettings } from '../../src/stream/tracking-policy.ts';
+import type { WritableStreamState } from '../../src/append/frame-appender.ts';
+import type { TrackingSource } from '../../src/append/lane.ts';
+import { StreamTracker } from '../../src/tracking/tracker.ts';
+import { TRACKING_SETTINGS_DEFAULT, type TrackingSettings } from '../../src/tracking/tracking-policy.ts';
 import { newStream } from './stream-state.ts';
 
 /** A tracking frame in the log. */

@@ -3,7 +3,7 @@ import { Memtable } from '../../src/memtable/memtable.ts';
 import { allocateDoorbell, Doorbell } from '../../src/ring/doorbell.ts';
 import { allocateRing, type RingGeometry, slotBase } from '../../src/ring/geometry.ts';
 import { RingProducer } from '../../src/ring/producer.ts';
-import { FrameAppender } from '../../src/stream/frame-appender.ts';
+import { FrameAppender } from '../../src/append/frame-appender.ts';
 import { createSlotFiles } from '../../src/wal/slot-files.ts';
 import { WalWriter } from '../../src/wal/writer.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';

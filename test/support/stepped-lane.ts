@@ -14,7 +14,7 @@ import { RecordBatch } from '../../src/record/record-batch.ts';
 import type { RecordValue } from '../../src/record/record-input.ts';
 import { valueRoom } from '../../src/record/record-input.ts';
 import { FRAME_KIND } from '../../src/record/frame-format.ts';
-import { FrameAppender, type WritableStreamState } from '../../src/stream/frame-appender.ts';
+import { FrameAppender, type WritableStreamState } from '../../src/append/frame-appender.ts';
 import { type RecoveredLane, type RecoveryInput, recoverLane, type StreamPosition } from '../../src/wal/recovery.ts';
 import { createSlotFiles, parseSlotFileName, rebuildSlotFiles, slotFileName } from '../../src/wal/slot-files.ts';
 import { WalWriter } from '../../src/wal/writer.ts';

@@ -1,4 +1,4 @@
-import type { WritableStreamState } from '../../src/stream/frame-appender.ts';
+import type { WritableStreamState } from '../../src/append/frame-appender.ts';
 
 /** A stream that nobody has appended to. */
 export function newStream(streamId: number): WritableStreamState {

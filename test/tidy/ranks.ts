@@ -8,6 +8,8 @@ const RANKS: readonly (readonly string[])[] = [
   ['record'],
   ['wal', 'memtable', 'segment', 'object', 'coordinator'],
   ['flush', 'compaction', 'backup'],
+  ['append', 'read'],
+  ['tracking'],
   ['stream'],
   ['store', 'lines'],
   ['index', 's3', 'server', 'testing', 'report'],

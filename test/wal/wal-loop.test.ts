@@ -8,7 +8,7 @@ import { allocateDoorbell, Doorbell } from '../../src/ring/doorbell.ts';
 import { allocateRing } from '../../src/ring/geometry.ts';
 import { LaneWords } from '../../src/ring/lane-words.ts';
 import { RingProducer } from '../../src/ring/producer.ts';
-import { FrameAppender } from '../../src/stream/frame-appender.ts';
+import { FrameAppender } from '../../src/append/frame-appender.ts';
 import type { WalReply, WalRequest } from '../../src/wal/messages.ts';
 import { recoverLane } from '../../src/wal/recovery.ts';
 import { createSlotFiles } from '../../src/wal/slot-files.ts';

@@ -4,7 +4,7 @@ import type { ErrorData } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneIdentity, LaneStart } from '../../ring/producer.ts';
 import type { PublisherMark } from '../../record/tracking-state.ts';
-import type { IdRange, RefusalState } from '../../stream/refused-ids.ts';
+import type { IdRange, RefusalState } from '../../append/refused-ids.ts';
 import type { StreamOptions } from '../../stream/stream-options.ts';
 
 /** The ring of a producer. */

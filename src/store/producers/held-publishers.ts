@@ -3,8 +3,8 @@
  * come from here.
  */
 import { type PublisherMark, TrackingState } from '../../record/tracking-state.ts';
-import { addGap, type IdRange } from '../../stream/refused-ids.ts';
-import type { PublisherReferences } from '../../stream/stream-references.ts';
+import { addGap, type IdRange } from '../../append/refused-ids.ts';
+import type { PublisherReferences } from '../../tracking/stream-references.ts';
 
 export class HeldPublishers implements PublisherReferences {
   /** Ids that each publisher left out: the store's thread may have refused some of them. */

@@ -2,7 +2,7 @@
 import { type PlantedBug, test } from '../bug.ts';
 
 const WRITER = 'src/object/directory-writer.ts';
-const DISKLESS = 'src/stream/commit-durability.ts';
+const DISKLESS = 'src/append/commit-durability.ts';
 const ACCESS = 'src/server/access.ts';
 
 export const OBJECT_BUGS: readonly PlantedBug[] = [
@@ -79,7 +79,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     this.#sealed.set(slotSequence, this.#open);`,
     breaks: 'without a WAL an append is acknowledged when its object is committed',
     caughtBy: test(
-      'stream/commit-durability',
+      'append/commit-durability',
       'are acknowledged when their filling is committed and not before, at the offsets that it was given',
     ),
   },
@@ -90,7 +90,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     replacement: `entry.resolve(entry.offset);`,
     breaks: 'an append answers the offset that the coordinator has assigned',
     caughtBy: test(
-      'stream/commit-durability',
+      'append/commit-durability',
       'are acknowledged when their filling is committed and not before, at the offsets that it was given',
     ),
   },

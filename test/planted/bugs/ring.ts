@@ -53,10 +53,10 @@ export const RING_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'acknowledgement looked for in a log that has failed',
-    file: 'src/stream/look-durable.ts',
+    file: 'src/append/look-durable.ts',
     source: `wasShort && !words.failed && hasProcessor()`,
     replacement: `wasShort && hasProcessor()`,
     breaks: 'after a failed write appends are refused, and nothing hangs',
-    caughtBy: test('stream/look-durable', 'a failure ends the looking'),
+    caughtBy: test('append/look-durable', 'a failure ends the looking'),
   },
 ];

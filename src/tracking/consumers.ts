@@ -1,7 +1,7 @@
 /** How far the consumers of a stream are, and how far behind: offsets and the end of the stream are of one moment. */
 import { ONE_RUN, type TrackedOffsets } from '../coordinator/coordinator.ts';
-import type { InfoSource } from './stream-info.ts';
-import { withoutLosing } from './lost-objects.ts';
+import type { InfoSource } from '../read/stream-info.ts';
+import { withoutLosing } from '../read/lost-objects.ts';
 import type { StreamReferences } from './stream-references.ts';
 import { readTracking } from './tracking-loader.ts';
 

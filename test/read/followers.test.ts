@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Follower, Followers } from '../../src/stream/followers.ts';
+import { Follower, Followers } from '../../src/read/followers.ts';
 import { attachProducer, type Store, type Stream } from '../../src/index.ts';
 import { openStore, StoreFolder } from '../support/test-store.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { logPosition } from '../../src/ring/geometry.ts';
-import { CommitDurability, type RunOutcome } from '../../src/stream/commit-durability.ts';
+import { CommitDurability, type RunOutcome } from '../../src/append/commit-durability.ts';
 
 const [ORDERS, CLICKS, GONE] = [1, 2, 3];
 const slotOf = (slotSequence: number) => ({ slotSequence, endPosition: 4_096, lastBlock: slotSequence });

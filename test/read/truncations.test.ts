@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { Truncations } from '../../src/stream/truncations.ts';
+import { Truncations } from '../../src/read/truncations.ts';
 
 test('the lowest cut behind a number of truncations, or an epoch, is the least offset that those went on at', () => {
   fc.assert(

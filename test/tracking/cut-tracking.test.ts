@@ -7,8 +7,8 @@ import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import { readFrameHeader } from '../../src/record/frame-reader.ts';
 import { decodeTracking, TRACKING_ENTRY, type TrackingEntry } from '../../src/record/tracking-format.ts';
-import { snapshotsOfCuts } from '../../src/store/cut-tracking.ts';
-import { SegmentAccess } from '../../src/stream/segment-access.ts';
+import { snapshotsOfCuts } from '../../src/tracking/cut-tracking.ts';
+import { SegmentAccess } from '../../src/read/segment-access.ts';
 import type { RecoveredFrame, RecoveredLane } from '../../src/wal/recovery.ts';
 import { FrameLog } from '../support/frame-log.ts';
 

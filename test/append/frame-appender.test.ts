@@ -9,7 +9,7 @@ import { FRAME_KIND } from '../../src/record/frame-format.ts';
 import { type FrameHeader, walkFrames } from '../../src/record/frame-reader.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
 import { type RecordValue, valueRoom } from '../../src/record/record-input.ts';
-import { FrameAppender, type PublisherTag, type WritableStreamState } from '../../src/stream/frame-appender.ts';
+import { FrameAppender, type PublisherTag, type WritableStreamState } from '../../src/append/frame-appender.ts';
 import { RingConsumer } from '../support/ring-consumer.ts';
 import { newStream } from '../support/stream-state.ts';
 

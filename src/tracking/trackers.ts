@@ -6,13 +6,13 @@ import { unlessGone } from '../coordinator/unless-gone.ts';
 import type { TrackingSnapshot } from '../flush/flush-job.ts';
 import type { TrackingEntry } from '../record/tracking-format.ts';
 import type { PublisherMark } from '../record/tracking-state.ts';
-import type { WritableStreamState } from '../stream/frame-appender.ts';
-import type { TrackingSource } from '../stream/lane.ts';
-import type { SegmentAccess } from '../stream/segment-access.ts';
-import type { StreamReferences } from '../stream/stream-references.ts';
-import { holdsBelow, loadTracking } from '../stream/tracking-loader.ts';
-import type { TrackingSettings } from '../stream/tracking-policy.ts';
-import { StreamTracker, type TrackerHost, type TrackerStats } from '../stream/tracker.ts';
+import type { WritableStreamState } from '../append/frame-appender.ts';
+import type { TrackingSource } from '../append/lane.ts';
+import type { SegmentAccess } from '../read/segment-access.ts';
+import type { StreamReferences } from './stream-references.ts';
+import { holdsBelow, loadTracking } from './tracking-loader.ts';
+import type { TrackingSettings } from './tracking-policy.ts';
+import { StreamTracker, type TrackerHost, type TrackerStats } from './tracker.ts';
 
 /** The consumers and publishers of all open streams. */
 export interface StoreTrackers {

@@ -2,7 +2,7 @@
 import type { FoundRun } from '../../src/coordinator/coordinator.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import type { ObjectStore } from '../../src/object/object-store.ts';
-import { SegmentAccess } from '../../src/stream/segment-access.ts';
+import { SegmentAccess } from '../../src/read/segment-access.ts';
 import { FACTS, recordsChunk, text, writeSegment } from '../segment/fixture.ts';
 
 export const STREAM_ID = 1;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { AckQueue } from '../../src/stream/ack-queue.ts';
+import { AckQueue } from '../../src/append/ack-queue.ts';
 
 const ignore = (): void => undefined;
 

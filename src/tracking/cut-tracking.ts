@@ -10,8 +10,8 @@ import type { FlushJob, TrackingSnapshot } from '../flush/flush-job.ts';
 import { FRAME_KIND } from '../record/frame-format.ts';
 import { encodeTracking } from '../record/tracking-format.ts';
 import { trackingIn } from '../record/tracking-frames.ts';
-import type { SegmentAccess } from '../stream/segment-access.ts';
-import { type LoadedTracking, loadTracking } from '../stream/tracking-loader.ts';
+import type { SegmentAccess } from '../read/segment-access.ts';
+import { type LoadedTracking, loadTracking } from './tracking-loader.ts';
 import type { RecoveredFrame, RecoveredLane } from '../wal/recovery.ts';
 
 /** Of fillings that hold a truncation, by their sequence. */

@@ -5,7 +5,7 @@ import { loadChecksum } from '../../src/codec/checksum.ts';
 import { isMillraceError, MillraceError } from '../../src/errors/millrace-error.ts';
 import { KEY_BYTES_MAX, MIB } from '../../src/limits/limits.ts';
 import type { RecordInput } from '../../src/record/record-input.ts';
-import { measureGroup } from '../../src/stream/group-size.ts';
+import { measureGroup } from '../../src/append/group-size.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { systemError } from '../../src/testing/disk/calls.ts';
 import { DIRECTORY, recover, recoveredText } from '../support/stepped-lane.ts';

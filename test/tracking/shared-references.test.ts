@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
 import type { Coordinator, TrackedOffsets } from '../../src/coordinator/coordinator.ts';
 import { type ErrorCode, MillraceError } from '../../src/index.ts';
-import { SharedReferences } from '../../src/stream/shared-references.ts';
+import { SharedReferences } from '../../src/tracking/shared-references.ts';
 
 /** A coordinator that fails per reference, and timers that run when told to. */
 class Subject {

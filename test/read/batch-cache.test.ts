@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { RecordBatch } from '../../src/record/record-batch.ts';
-import { BatchCache } from '../../src/stream/batch-cache.ts';
+import { BatchCache } from '../../src/read/batch-cache.ts';
 
 const MAX_BYTES = 100;
 

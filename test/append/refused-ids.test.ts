@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { queueFull } from '../../src/stream/lane-errors.ts';
-import { RefusedIds } from '../../src/stream/refused-ids.ts';
+import { queueFull } from '../../src/append/lane-errors.ts';
+import { RefusedIds } from '../../src/append/refused-ids.ts';
 import { coded } from '../support/test-store.ts';
 
 const FULL = queueFull(2, 1);

@@ -4,7 +4,7 @@ import { LoopShare } from '../../src/base/loop-share.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import type { FoundRun, FoundRuns } from '../../src/coordinator/coordinator.ts';
 import type { StreamDescription } from '../../src/record/stream-config.ts';
-import { Removals } from '../../src/stream/removals.ts';
+import { Removals } from '../../src/read/removals.ts';
 import type { StreamContext } from '../../src/stream/context.ts';
 import { Stream } from '../../src/stream/stream.ts';
 import { newStream } from '../support/stream-state.ts';

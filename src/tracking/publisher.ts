@@ -14,9 +14,9 @@ import {
   snapshotValue,
 } from '../record/record-snapshot.ts';
 import { EarlyRetries } from './early-retries.ts';
-import type { PublisherTag, WritableStreamState } from './frame-appender.ts';
-import type { Lane } from './lane.ts';
-import { type IdRange, refusalsOf, type RefusedIds } from './refused-ids.ts';
+import type { PublisherTag, WritableStreamState } from '../append/frame-appender.ts';
+import type { Lane } from '../append/lane.ts';
+import { type IdRange, refusalsOf, type RefusedIds } from '../append/refused-ids.ts';
 import type { PublisherReferences } from './stream-references.ts';
 
 const APPEND_OPTIONS: ReadonlySet<string> = new Set(['key', 'timestamp']);

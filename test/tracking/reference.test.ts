@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { checkReference } from '../../src/stream/reference.ts';
+import { checkReference } from '../../src/tracking/reference.ts';
 import { arbitraryReference } from '../support/tracking.ts';
 import { coded } from '../support/test-store.ts';
 

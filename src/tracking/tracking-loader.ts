@@ -5,8 +5,8 @@ import { TrackingState } from '../record/tracking-state.ts';
 import { CHUNK_TYPE } from '../segment/chunk-format.ts';
 import { chunkTracking } from '../segment/chunk-reader.ts';
 import { segmentCorrupt } from '../segment/errors.ts';
-import { withoutLosing } from './lost-objects.ts';
-import type { SegmentAccess } from './segment-access.ts';
+import { withoutLosing } from '../read/lost-objects.ts';
+import type { SegmentAccess } from '../read/segment-access.ts';
 
 /** Runs read at once: objects may be far away. */
 const RUNS_AT_ONCE = 16;

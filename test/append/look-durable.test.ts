@@ -4,8 +4,8 @@ import { beforeEach, test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { ManualClock } from '../../src/base/clock.ts';
 import type { LaneWords } from '../../src/ring/lane-words.ts';
-import type { WaitDurable } from '../../src/stream/durability.ts';
-import { lookBeforeWaiting } from '../../src/stream/look-durable.ts';
+import type { WaitDurable } from '../../src/append/durability.ts';
+import { lookBeforeWaiting } from '../../src/append/look-durable.ts';
 
 /** The words of a lane, and whoever sleeps until they change. */
 class Words {

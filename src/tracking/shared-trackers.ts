@@ -3,8 +3,8 @@ import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { LocalClaims } from '../flush/scheduler.ts';
-import type { WritableStreamState } from '../stream/frame-appender.ts';
-import { SharedReferences } from '../stream/shared-references.ts';
+import type { WritableStreamState } from '../append/frame-appender.ts';
+import { SharedReferences } from './shared-references.ts';
 import type { StoreTrackers, TimeSource, TrackingStats } from './trackers.ts';
 
 interface OpenReferences {
