@@ -1,26 +1,26 @@
 /// <reference types="node" preserve="true" />
 /** The public interface. */
-export { open } from './store/open.ts';
+export { open } from './store/open/open.ts';
 export { attachProducer, type Producer, type ProducerStream } from './store/producers/guest.ts';
 export type { ProducerHandle, ProducerOptions } from './store/producers/handle.ts';
-export { backups, verifyBackup } from './store/backup.ts';
-export type { BackupDescription } from './store/backup.ts';
-export type { BackupTarget } from './store/backup-target.ts';
-export { restore } from './store/restore.ts';
-export type { RestoreOptions, RestoreReport } from './store/restore.ts';
+export { backups, verifyBackup } from './store/backup/backup.ts';
+export type { BackupDescription } from './store/backup/backup.ts';
+export type { BackupTarget } from './store/backup/backup-target.ts';
+export { restore } from './store/backup/restore.ts';
+export type { RestoreOptions, RestoreReport } from './store/backup/restore.ts';
 export type { BackupOptions, BackupReport } from './backup/backup.ts';
 export type { Store } from './store/store.ts';
 export type { StoreEvents } from './store/store-events.ts';
-export type { OpenOptions, WalOptions } from './store/options.ts';
-export type { DisklessOptions } from './store/diskless-options.ts';
+export type { OpenOptions, WalOptions } from './store/config/options.ts';
+export type { DisklessOptions } from './store/config/diskless-options.ts';
 export type { CompactRequest, CompactSummary } from './compaction/agent.ts';
 export type { CompactionOptions } from './compaction/settings.ts';
-export type { StoreStats } from './store/stats.ts';
-export type { DescribedObject } from './store/describe-object.ts';
-export type { OrphanOptions, OrphanReport } from './store/orphans.ts';
+export type { StoreStats } from './store/stats/stats.ts';
+export type { DescribedObject } from './store/maintenance/describe-object.ts';
+export type { OrphanOptions, OrphanReport } from './store/maintenance/orphans.ts';
 export type { FoundRun, ObjectDescription, ObjectFilter, ObjectState } from './coordinator/coordinator.ts';
 export type { ObjectEntry } from './object/object-store.ts';
-export type { HeldRange, VerifyOptions, VerifyProblem, VerifyReport } from './store/verify.ts';
+export type { HeldRange, VerifyOptions, VerifyProblem, VerifyReport } from './store/maintenance/verify.ts';
 export type { ConsumerOffset } from './tracking/consumers.ts';
 export type { Stream } from './stream/stream.ts';
 export type { StreamInfo } from './read/stream-info.ts';

@@ -4,10 +4,10 @@
  */
 import { yieldToForeground } from '../src/base/thread-priority.ts';
 import type { JobAnswer } from '../src/flush/job-runner.ts';
-import type { PoolJob, PoolResult } from '../src/store/pool-jobs.ts';
+import type { PoolJob, PoolResult } from '../src/store/threads/pool-jobs.ts';
 
 yieldToForeground();
-const { runPoolJob } = await import('../src/store/pool-jobs.ts');
+const { runPoolJob } = await import('../src/store/threads/pool-jobs.ts');
 
 /** Runs one job. */
 export const run: (job: PoolJob) => Promise<JobAnswer<PoolResult>> = runPoolJob;

@@ -19,7 +19,7 @@ import { S3ObjectStore } from '../../src/object/s3/s3-object-store.ts';
 import { type Compression, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../src/record/stream-config.ts';
 import { CHUNK_TYPE } from '../../src/segment/chunk-format.ts';
 import { SegmentWriter } from '../../src/segment/writer.ts';
-import { WorkerPool } from '../../src/store/pool.ts';
+import { WorkerPool } from '../../src/store/threads/pool.ts';
 import { answer, jobOf } from '../processes.ts';
 import { scanRequests } from '../sim/requests.ts';
 import { copySeconds } from './copy-floor.ts';

@@ -3,7 +3,7 @@ import { Command } from 'commander';
 import type { BackupReport } from '../backup/backup.ts';
 import type { ErrorCode } from '../errors/codes.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import type { OpenOptions } from '../store/options.ts';
+import type { OpenOptions } from '../store/config/options.ts';
 import type { Store } from '../store/store.ts';
 import { open } from './engine.ts';
 import { parseDirectory, parsePositive } from './arguments.ts';

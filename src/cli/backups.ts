@@ -40,7 +40,7 @@ export function backupsCommand(): Command {
 }
 
 async function list(target: string, json: boolean): Promise<void> {
-  const { backups } = await import('../store/backup.ts');
+  const { backups } = await import('../store/backup/backup.ts');
   const found = await backups(await targetOf(target));
   if (found.length === 0 && !isBucket(target) && !existsSync(target)) throw noSuchDirectory(target);
   if (json) {
@@ -65,7 +65,7 @@ function noSuchDirectory(target: string): MillraceError {
 }
 
 async function verify(target: string, { backup, json }: BackupsOptions): Promise<void> {
-  const { verifyBackup } = await import('../store/backup.ts');
+  const { verifyBackup } = await import('../store/backup/backup.ts');
   const place = await targetOf(target);
   const report = await interruptible((signal) =>
     withProgress('verify', (progress) =>

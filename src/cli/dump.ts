@@ -6,7 +6,7 @@ import { viewOf } from '../base/bytes.ts';
 import { NodeFileSystem } from '../base/node-file-system.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { LOCK_FILE } from '../store/lock.ts';
+import { LOCK_FILE } from '../store/directory/lock.ts';
 import { cleanMarkDumper } from './dump/clean-mark-dump.ts';
 import { type DumpOptions, type Dumper, type FileDump, MAGIC_READ_BYTES } from './dump/file-dump.ts';
 import { identityDumper } from './dump/identity-dump.ts';

@@ -1,6 +1,6 @@
 /** `millrace gc`: deletes objects that the store does not know. */
 import { Command } from 'commander';
-import type { OrphanOptions, OrphanReport } from '../store/orphans.ts';
+import type { OrphanOptions, OrphanReport } from '../store/maintenance/orphans.ts';
 import { parsePositive } from './arguments.ts';
 import { examples } from './help.ts';
 import { print, printJson } from './output.ts';

@@ -12,10 +12,10 @@ import { openEmbeddedCoordinator } from '../coordinator/embedded-coordinator.ts'
 import type { RingGeometry } from '../ring/geometry.ts';
 import { slotIndexOf } from '../ring/geometry.ts';
 import type { LaneStart } from '../ring/producer.ts';
-import { hasLog, readIdentity } from '../store/identity.ts';
-import { lanesOf } from '../store/producers/lane-recovery.ts';
-import { type StorePaths, storePaths } from '../store/paths.ts';
-import type { VerifyProblem } from '../store/verify.ts';
+import { hasLog, readIdentity } from '../store/directory/identity.ts';
+import { lanesOf } from '../store/recovery/lane-recovery.ts';
+import { type StorePaths, storePaths } from '../store/directory/paths.ts';
+import type { VerifyProblem } from '../store/maintenance/verify.ts';
 import { type Damage, fillingsOf, type LogWalk, walkLog } from '../wal/log-walk.ts';
 import { existingGeometry, slotFileName } from '../wal/slot-files.ts';
 import { mayHoldUnflushed, readSlot, type SlotContents } from './log-slot.ts';

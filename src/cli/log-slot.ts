@@ -9,7 +9,7 @@ import { MIB } from '../limits/limits.ts';
 import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, readBlockHeader } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry } from '../ring/geometry.ts';
 import { walkFrames } from '../record/frame-reader.ts';
-import type { VerifyProblem } from '../store/verify.ts';
+import type { VerifyProblem } from '../store/maintenance/verify.ts';
 import { decide, FILE_TABLE, type FileDecision, type FileFacts } from '../wal/recovery-table.ts';
 import { findBlocks, type FoundBlock } from '../wal/scan.ts';
 import { readSlotHeader, SLOT_CHECKED_BYTES, SLOT_MAGIC, SLOT_VERSION } from '../wal/slot-format.ts';

@@ -1,8 +1,8 @@
 /** Opening a store for a command that can free disk space. Only these commands may use the store's reserve. */
 import { NodeFileSystem } from '../base/node-file-system.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import type { OpenOptions } from '../store/options.ts';
-import { giveUpReserve, isNearlyFull, keepReserve } from '../store/reserve.ts';
+import type { OpenOptions } from '../store/config/options.ts';
+import { giveUpReserve, isNearlyFull, keepReserve } from '../store/directory/reserve.ts';
 import type { Store } from '../store/store.ts';
 import { openExisting } from './open-existing.ts';
 

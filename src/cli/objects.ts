@@ -1,7 +1,7 @@
 /** `millrace objects`: the objects of a store as its metadata knows them. */
 import { Command, Option } from 'commander';
 import type { ObjectDescription, ObjectState } from '../coordinator/coordinator.ts';
-import type { DescribedObject } from '../store/describe-object.ts';
+import type { DescribedObject } from '../store/maintenance/describe-object.ts';
 import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, placeOf, type PlaceOptions, withPlace } from './place.ts';

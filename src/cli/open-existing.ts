@@ -6,10 +6,10 @@ import { resolve } from 'node:path';
 import { NodeFileSystem } from '../base/node-file-system.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { openFailure, refuseRestoring } from '../store/birth.ts';
-import { hasLog, readIdentity } from '../store/identity.ts';
+import { openFailure, refuseRestoring } from '../store/directory/birth.ts';
+import { hasLog, readIdentity } from '../store/directory/identity.ts';
 import { open } from './engine.ts';
-import type { OpenOptions } from '../store/options.ts';
+import type { OpenOptions } from '../store/config/options.ts';
 import type { Store } from '../store/store.ts';
 import type { Stream } from '../stream/stream.ts';
 

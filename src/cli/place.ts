@@ -5,7 +5,7 @@ import { parseConnectionString } from '../coordinator/postgres/options.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { ObjectStoreComponent } from '../object/object-store.ts';
 import { open } from './engine.ts';
-import type { OpenOptions } from '../store/options.ts';
+import type { OpenOptions } from '../store/config/options.ts';
 import type { Store } from '../store/store.ts';
 import { parseDirectory } from './arguments.ts';
 import { asUsage, usageError } from './failure.ts';

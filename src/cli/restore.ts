@@ -41,7 +41,7 @@ export function restoreCommand(): Command {
 }
 
 async function restoreStore(target: string, dir: string, options: RestoreCommandOptions): Promise<void> {
-  const { restore } = await import('../store/restore.ts');
+  const { restore } = await import('../store/backup/restore.ts');
   const place = await targetOf(target);
   const { backup, sameStore, json } = options;
   const chosen = {

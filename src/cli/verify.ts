@@ -1,6 +1,6 @@
 /** `millrace verify`: every invariant and every byte. */
 import { Command } from 'commander';
-import type { HeldRange, VerifyProblem, VerifyReport } from '../store/verify.ts';
+import type { HeldRange, VerifyProblem, VerifyReport } from '../store/maintenance/verify.ts';
 import { EXIT } from './failure.ts';
 import { examples } from './help.ts';
 import { inspectLog, type LogInspection, NO_LOG, unflushedTotal } from './log-inspection.ts';

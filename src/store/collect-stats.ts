@@ -1,10 +1,10 @@
 /** Collects `store.stats()` from the parts of a store. */
 import type { CoordinatorStats } from '../coordinator/coordinator.ts';
 import { NO_REQUESTS, partTally, type RequestTally } from '../object/request-tally.ts';
-import type { JanitorCounters } from './janitor.ts';
-import type { OrphanReport } from './orphans.ts';
+import type { JanitorCounters } from './maintenance/janitor.ts';
+import type { OrphanReport } from './maintenance/orphans.ts';
 import type { StoreParts } from './parts.ts';
-import type { StoreStats } from './stats.ts';
+import type { StoreStats } from './stats/stats.ts';
 
 /** What the parts of a store do not know themselves. */
 export interface StatsSources {

@@ -12,10 +12,10 @@ import type { RequestCounts } from '../object/request-tally.ts';
 import type { Compression } from '../record/stream-config.ts';
 import type { RecoveryReport } from '../wal/recovery.ts';
 import type { Followers } from '../read/followers.ts';
-import type { StoreLock } from './lock.ts';
-import type { Settings } from './options.ts';
-import type { RecoveredStream } from './recovered-streams.ts';
-import type { StoreWriter } from './store-writer.ts';
+import type { StoreLock } from './directory/lock.ts';
+import type { Settings } from './config/options.ts';
+import type { RecoveredStream } from './recovery/recovered-streams.ts';
+import type { StoreWriter } from './writer/store-writer.ts';
 
 /** Counts that only `stats()` looks at. */
 export interface StoreUsage {

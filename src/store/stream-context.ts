@@ -6,8 +6,8 @@ import type { StreamContext } from '../stream/context.ts';
 import { Truncations } from '../read/truncations.ts';
 import type { ExitFlush } from '../tracking/exit-flush.ts';
 import type { StoreParts } from './parts.ts';
-import type { StoreWriter, UnflushedMemory } from './store-writer.ts';
-import type { Trimming } from './trimming.ts';
+import type { StoreWriter, UnflushedMemory } from './writer/store-writer.ts';
+import type { Trimming } from './maintenance/trimming.ts';
 
 /** What a store refuses, each by a coded error. */
 export interface StoreGuards {

@@ -10,7 +10,7 @@ import { type FlushedSegment, type FlushJob, runFlushJob } from '../flush/flush-
 import { describeDirectoryStore, DirectoryObjectStore } from '../object/directory-object-store.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
 import { openDescriptor } from '../object/open-descriptor.ts';
-import type { JobPool } from '../store/environment.ts';
+import type { JobPool } from '../store/config/environment.ts';
 
 export type OpenObjects = (descriptor: ObjectStoreDescriptor) => Promise<ObjectStore>;
 

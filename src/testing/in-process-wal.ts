@@ -4,7 +4,7 @@ import type { FileSystem } from '../base/file-system.ts';
 import { Signal } from '../base/signal.ts';
 import { MillraceError, unpackError } from '../errors/millrace-error.ts';
 import { allocateDoorbell } from '../ring/doorbell.ts';
-import type { WalObserver, WalRunner } from '../store/wal-runner.ts';
+import type { WalObserver, WalRunner } from '../store/threads/wal-runner.ts';
 import type { WaitDurable } from '../append/durability.ts';
 import type { WalReply } from '../wal/messages.ts';
 import { WalService } from '../wal/wal-loop.ts';

@@ -16,7 +16,7 @@ export type { ObjectStore } from '../object/object-store.ts';
 export type { Schedule } from './in-process-wal.ts';
 export { RingSupply, SimulatedEnvironment, type SimulatedEnvironmentOptions } from './simulated-environment.ts';
 export { SimulatedTime } from './simulated-time.ts';
-export { openIn } from '../store/open.ts';
+export { openIn } from '../store/open/open.ts';
 export { coordinatorBehind } from './faulty-coordinator.ts';
 export { FaultyObjectStore, type ObjectFault } from './faulty-object-store.ts';
 export { type FaultRates, SERVICE_FAULTS, type ServiceFault, UnreliableService } from './unreliable-service.ts';

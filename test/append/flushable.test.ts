@@ -5,7 +5,7 @@ import { before, test } from 'node:test';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { logPosition } from '../../src/ring/geometry.ts';
-import { openIn } from '../../src/store/open.ts';
+import { openIn } from '../../src/store/open/open.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';

@@ -9,7 +9,7 @@ import { type ExpectedSegment, type FooterRun, TAIL_BYTES } from '../../src/segm
 import { parseTail } from '../../src/segment/footer-parser.ts';
 import { SegmentReader } from '../../src/segment/reader.ts';
 import { verifySegment } from '../../src/segment/verify.ts';
-import { readIdentity } from '../../src/store/identity.ts';
+import { readIdentity } from '../../src/store/directory/identity.ts';
 import { filesBelow, goldenPath } from '../golden/fixtures.ts';
 import { MemorySource } from '../segment/fixture.ts';
 import { goldenFile, goldenFiles, ROOT } from './golden-files.ts';

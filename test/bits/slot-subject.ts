@@ -11,7 +11,7 @@ import { FRAME_KIND } from '../../src/record/frame-format.ts';
 import { BLOCK_HEADER_BYTES } from '../../src/ring/block-format.ts';
 import { allocateRing, slotBase, slotIndexOf } from '../../src/ring/geometry.ts';
 import type { LaneStart } from '../../src/ring/producer.ts';
-import { readIdentity } from '../../src/store/identity.ts';
+import { readIdentity } from '../../src/store/directory/identity.ts';
 import { type RecoveredLane, type RecoveryInput, recoverLane, type StreamPosition } from '../../src/wal/recovery.ts';
 import { findBlocks, type FoundBlock } from '../../src/wal/scan.ts';
 import { existingGeometry, slotFileName } from '../../src/wal/slot-files.ts';

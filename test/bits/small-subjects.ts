@@ -1,7 +1,7 @@
 /** The two files that are read whole at open and hold one fact each: the store's identity, and the clean mark. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { hasLog, readIdentity } from '../../src/store/identity.ts';
+import { hasLog, readIdentity } from '../../src/store/directory/identity.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { takeCleanMark } from '../../src/wal/clean-mark.ts';
 import { differs } from './damages.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
-import type { VerifyProblem } from '../../src/store/verify.ts';
+import type { VerifyProblem } from '../../src/store/maintenance/verify.ts';
 import { CliHost } from './cli-process.ts';
 import { blockOf, filesOf, firstFileOf, flipByte } from './damage.ts';
 import { startWriter, storeWith, type StoreFixture } from './store-fixture.ts';

@@ -4,7 +4,7 @@ import { suite, test, type TestContext } from 'node:test';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
 import { describeDirectoryStore, DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
 import type { ObjectStore } from '../../src/object/object-store.ts';
-import { WorkerPool } from '../../src/store/pool.ts';
+import { WorkerPool } from '../../src/store/threads/pool.ts';
 import { coded } from '../support/test-store.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { keyed, latestOf, plain, World } from './world.ts';

@@ -11,7 +11,7 @@ import type { State } from '../../src/coordinator/state/state.ts';
 import { blockBytes, readBlockHeader } from '../../src/ring/block-format.ts';
 import { CONTROL_BYTES, FIRST_BLOCK_POSITION, type RingGeometry, slotBase } from '../../src/ring/geometry.ts';
 import type { LaneStart } from '../../src/ring/producer.ts';
-import { readIdentity } from '../../src/store/identity.ts';
+import { readIdentity } from '../../src/store/directory/identity.ts';
 import type { Nodes } from '../../src/testing/disk/nodes.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { readCleanMark } from '../../src/wal/clean-mark.ts';

@@ -1,7 +1,7 @@
 /** A store that is opened again after a crash, and held against what was acknowledged before it. */
 import assert from 'node:assert/strict';
 import type { Store } from '../../src/index.ts';
-import { openIn } from '../../src/store/open.ts';
+import { openIn } from '../../src/store/open/open.ts';
 import { type Survival, survivingPages } from '../../src/testing/disk/power-loss.ts';
 import type { DiskReads } from '../../src/testing/disk/reads.ts';
 import { type DiskSnapshot, SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';

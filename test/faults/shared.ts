@@ -12,7 +12,7 @@ import { isMillraceError, type OpenOptions, type Store } from '../../src/index.t
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import type { ObjectStore } from '../../src/object/object-store.ts';
 import { RetryingObjectStore } from '../../src/object/retrying-object-store.ts';
-import { openIn } from '../../src/store/open.ts';
+import { openIn } from '../../src/store/open/open.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { coordinatorBehind } from '../../src/testing/faulty-coordinator.ts';
 import { FaultyObjectStore, type ObjectFault } from '../../src/testing/faulty-object-store.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { SeededRandom } from '../../src/base/random.ts';
 import { isMillraceError, type OpenOptions, type Store, type Stream, type StreamOptions } from '../../src/index.ts';
-import { openIn } from '../../src/store/open.ts';
+import { openIn } from '../../src/store/open/open.ts';
 import { configOf } from '../../src/stream/stream-options.ts';
 import { type RingSupply, SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import type { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';

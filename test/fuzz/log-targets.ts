@@ -7,8 +7,8 @@ import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, blockSeed, readBlockHeader, sealBlock 
 import { allocateRing, FIRST_BLOCK_POSITION } from '../../src/ring/geometry.ts';
 import { groupFrames } from '../../src/flush/slot-frames.ts';
 import { settleFrames } from '../../src/flush/stream-frames.ts';
-import { hasLog, readIdentity } from '../../src/store/identity.ts';
-import { recoveredStreams } from '../../src/store/recovered-streams.ts';
+import { hasLog, readIdentity } from '../../src/store/directory/identity.ts';
+import { recoveredStreams } from '../../src/store/recovery/recovered-streams.ts';
 import { parseCleanMark, CLEAN_BYTES } from '../../src/wal/clean-mark.ts';
 import { recoverLane } from '../../src/wal/recovery.ts';
 import { existingGeometry, slotFileName } from '../../src/wal/slot-files.ts';

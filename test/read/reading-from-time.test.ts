@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { SeededRandom } from '../../src/base/random.ts';
 import type { Store, Stream } from '../../src/index.ts';
-import { openIn } from '../../src/store/open.ts';
+import { openIn } from '../../src/store/open/open.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import { collect } from '../support/test-store.ts';

@@ -7,7 +7,7 @@ import { devNull } from 'node:os';
 import { addFileCache, shortageError } from '../../src/base/descriptors.ts';
 import { attachProducer, open } from '../../src/index.ts';
 import { numbered, SMALL_WAL, texts } from '../support/test-store.ts';
-import { JobTurns } from '../../src/store/thread-shortage.ts';
+import { JobTurns } from '../../src/store/threads/thread-shortage.ts';
 
 const [scenario = '', dir = ''] = process.argv.slice(2);
 const store = await open({ dir, wal: SMALL_WAL });

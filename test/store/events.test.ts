@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { PerformanceObserver, performance } from 'node:perf_hooks';
 import { test, type TestContext } from 'node:test';
 import { isMillraceError, measurePerformance, type Store, type StoreEvents } from '../../src/index.ts';
-import { openIn } from '../../src/store/open.ts';
+import { openIn } from '../../src/store/open/open.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import { numbered, openStore, StoreFolder } from '../support/test-store.ts';

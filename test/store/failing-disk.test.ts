@@ -1,7 +1,7 @@
 /** Stores without threads on a disk that fails single calls: what campaigns of failing calls have found. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { openIn } from '../../src/store/open.ts';
+import { openIn } from '../../src/store/open/open.ts';
 import type { DiskOperation } from '../../src/testing/disk/calls.ts';
 import { survivingPages } from '../../src/testing/disk/power-loss.ts';
 import { type DiskSnapshot, SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';

@@ -8,7 +8,7 @@ import { suite, test } from 'node:test';
 import { SeededRandom } from '../../src/base/random.ts';
 import type { ObjectEntry } from '../../src/object/object-store.ts';
 import { SteadyTime } from '../../src/base/clock.ts';
-import { removeOrphans } from '../../src/store/orphans.ts';
+import { removeOrphans } from '../../src/store/maintenance/orphans.ts';
 import { FaultyObjectStore, type ObjectFault } from '../../src/testing/faulty-object-store.ts';
 import { faultyCoordinator, Steps } from '../compaction/faults.ts';
 import { DAY, HOUR, keyed, latestOf, MINUTE, plain, type SeenRecord, STORE_ID, World } from '../compaction/world.ts';

@@ -8,7 +8,7 @@ import { NodeFileSystem } from '../../src/base/node-file-system.ts';
 import { platformOf } from '../../src/base/platform.ts';
 import type { OpenOptions } from '../../src/index.ts';
 import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
-import { openIn } from '../../src/store/open.ts';
+import { openIn } from '../../src/store/open/open.ts';
 import { PLAIN } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import { openOver } from '../coordinator/fixture.ts';

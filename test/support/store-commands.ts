@@ -1,7 +1,7 @@
 /** What a store in another process can be told to do: arguments and answers are plain data. */
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { open, type OpenOptions, type Store } from '../../src/index.ts';
-import { lockBySocket } from '../../src/store/lock.ts';
+import { lockBySocket } from '../../src/store/directory/lock.ts';
 
 /** How one append ended. */
 export type Outcome = { readonly offset: number } | { readonly code: string };

@@ -16,6 +16,21 @@ const RANKS: readonly (readonly string[])[] = [
   ['cli'],
 ];
 
+/** The folders of `src/store`, lowest first. `.` stands for the files directly in it. */
+const STORE_ORDER: readonly string[] = [
+  'directory',
+  'threads',
+  'maintenance',
+  'config',
+  'producers',
+  'recovery',
+  'writer',
+  'stats',
+  'backup',
+  '.',
+  'open',
+];
+
 /** The ground and what the package offers are one layer each: its folders may know each other, but form no cycle. */
 const RANKS_OF_ONE_LAYER: readonly number[] = [0, RANKS.findIndex((folders) => folders.includes('index'))];
 
@@ -36,7 +51,7 @@ const FILE_SYSTEM_USERS = new RegExp(
     String.raw`^src\/cli\/`,
     String.raw`^src\/base\/(descriptors|pinned-files|platform)\.ts$`,
     String.raw`^src\/server\/assets\.ts$`,
-    String.raw`^src\/store\/lock`,
+    String.raw`^src\/store\/directory\/lock`,
     String.raw`^src\/base\/fence\.ts$`,
   ].join('|'),
 );
@@ -77,13 +92,21 @@ function whyNotFile(from: string, to: string): string | undefined {
 }
 
 function whyNotRank(from: string, to: string): string | undefined {
-  if (folderOf(from) === folderOf(to)) return undefined;
+  if (folderOf(from) === folderOf(to)) return folderOf(from) === 'store' ? whyNotInStore(from, to) : undefined;
   const fromRank = rankOf(folderOf(from));
   const toRank = rankOf(folderOf(to));
   if (toRank < fromRank) return undefined;
   if (toRank > fromRank) return `rank ${fromRank} may not import rank ${toRank}; move what both need below them`;
   if (RANKS_OF_ONE_LAYER.includes(fromRank)) return undefined;
   return `folders of rank ${fromRank} may not know each other; a higher rank joins them`;
+}
+
+function whyNotInStore(from: string, to: string): string | undefined {
+  const [importer = '', imported = ''] = [from, to].map((path) => path.split('/').slice(2, -1).at(0) ?? '.');
+  const unknown = [importer, imported].find((folder) => !STORE_ORDER.includes(folder));
+  if (unknown !== undefined) return `store/${unknown} has no rank`;
+  if (STORE_ORDER.indexOf(imported) <= STORE_ORDER.indexOf(importer)) return undefined;
+  return `store/${importer} may not import store/${imported}, which ranks higher`;
 }
 
 function rankOf(folder: string): number {

@@ -45,7 +45,10 @@ suite('ranks', () => {
 
   test('up is refused', () => {
     assert.equal(rankCheck('src/record/run.ts', '../wal/writer.ts'), 1);
-    assert.equal(rankCheck('src/store/open.ts', '../index.ts'), 1);
+    assert.equal(rankCheck('src/store/store.ts', '../index.ts'), 1);
+    assert.equal(rankCheck('src/store/store.ts', './open/open.ts'), 1);
+    assert.equal(rankCheck('src/store/directory/lock.ts', '../config/options.ts'), 1);
+    assert.equal(rankCheck('src/store/store.ts', './unranked/file.ts'), 1);
     assert.equal(rankCheck('wasm/lz4.ts', '../src/ring/layout.ts'), 1);
   });
 
@@ -67,9 +70,9 @@ suite('ranks', () => {
   });
 
   test('the engine knows neither workers nor tests nor benchmarks', () => {
-    assert.equal(rankCheck('src/store/open.ts', '../../workers/wal.worker.ts'), 1);
-    assert.equal(rankCheck('src/store/open.ts', '../../test/model/oracle.ts'), 1);
-    assert.equal(rankCheck('src/store/open.ts', '../../bench/start.ts'), 1);
+    assert.equal(rankCheck('src/store/store.ts', '../../workers/wal.worker.ts'), 1);
+    assert.equal(rankCheck('src/store/store.ts', '../../test/model/oracle.ts'), 1);
+    assert.equal(rankCheck('src/store/store.ts', '../../bench/start.ts'), 1);
     assert.equal(rankCheck('src/segment/writer.ts', '../../wasm/lz4.ts'), 1);
   });
 
@@ -77,7 +80,7 @@ suite('ranks', () => {
     assert.equal(rankCheck('src/wal/writer.ts', 'node:fs'), 1);
     assert.equal(rankCheck('src/wal/writer.ts', 'fs/promises'), 1);
     assert.equal(rankCheck('src/base/node-file-system.ts', 'node:fs'), 0);
-    assert.equal(rankCheck('src/store/lock.ts', 'node:fs'), 0);
+    assert.equal(rankCheck('src/store/directory/lock.ts', 'node:fs'), 0);
     assert.equal(rankCheck('test/wal/writer.test.ts', 'node:fs'), 0);
   });
 

@@ -2,7 +2,7 @@
 import { viewOf } from '../../base/bytes.ts';
 import { xxh64 } from '../../codec/checksum.ts';
 import { STORE_ID_BYTES } from '../../ring/block-format.ts';
-import { STORE_MAGIC, STORE_VERSION } from '../../store/identity.ts';
+import { STORE_MAGIC, STORE_VERSION } from '../../store/directory/identity.ts';
 import type { Dumper, FileDump } from './file-dump.ts';
 import type { InputFile } from './input-file.ts';
 

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open } from '../engine.ts';
 import type { CompactionOptions } from '../../compaction/settings.ts';
-import type { OpenOptions } from '../../store/options.ts';
+import type { OpenOptions } from '../../store/config/options.ts';
 import type { Store } from '../../store/store.ts';
 import type { Stream } from '../../stream/stream.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';

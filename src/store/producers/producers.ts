@@ -10,7 +10,7 @@ import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 import type { WritableStreamState } from '../../append/frame-appender.ts';
 import type { Lane, TrackingSource } from '../../append/lane.ts';
 import type { StreamOptions } from '../../stream/stream-options.ts';
-import { sameGeometry } from '../geometry.ts';
+import { sameGeometry } from '../config/geometry.ts';
 import { invalid, optional } from '../../errors/argument-checks.ts';
 import { sourceOf } from './guest.ts';
 import { CLAIM_BYTES, type LaneHandover, ProducerHandle, type ProducerOptions } from './handle.ts';

@@ -75,7 +75,7 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'tracking cut with the runs it lies in, by a recovery',
-    file: 'src/store/open.ts',
+    file: 'src/store/open/open.ts',
     source: `cuts: await snapshotsOfCuts(base, ring, recovered),`,
     replacement: `cuts: new Map(),`,
     breaks: 'a truncation leaves the offsets and publishing ids below it as they were',
@@ -116,11 +116,11 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'retention judged by a clock that went back',
-    file: 'src/store/trimming.ts',
+    file: 'src/store/maintenance/trimming.ts',
     source: `return isTrusted && now - clock.now() <= CLOCK_TOLERANCE;`,
     replacement: 'return isTrusted || now - clock.now() > CLOCK_TOLERANCE;',
     breaks: 'no record goes before its time by the coordinator, whatever the clock of the machine does',
-    caughtBy: test('store/trimming', 'a clock that jumps a day ahead and back expires nothing'),
+    caughtBy: test('store/maintenance/trimming', 'a clock that jumps a day ahead and back expires nothing'),
   },
   {
     name: 'group of records spread over two blocks',
@@ -132,7 +132,7 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'stream in two lanes at once',
-    file: 'src/store/local-writer.ts',
+    file: 'src/store/writer/local-writer.ts',
     source: `    this.producers.refuseHeld(streamId);`,
     replacement: '',
     breaks: 'the records of a stream are in one order, whichever thread appends them',
@@ -151,11 +151,14 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "flushes of the application's thread not added up",
-    file: 'src/store/pool.ts',
+    file: 'src/store/threads/pool.ts',
     source: `this.#flushedHere = flushedHere;`,
     replacement: '',
     breaks: 'the thread of the application flushes little, in all',
-    caughtBy: test('store/last-flush', 'what an opening flushes after a crash is little in all, or takes a worker'),
+    caughtBy: test(
+      'store/writer/last-flush',
+      'what an opening flushes after a crash is little in all, or takes a worker',
+    ),
   },
   {
     name: 'settings of a stream changed as this process knows them',

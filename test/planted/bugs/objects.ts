@@ -96,12 +96,12 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'second opener let in',
-    file: 'src/store/lock.ts',
+    file: 'src/store/directory/lock.ts',
     source: `if (status === 0 && isFileAt(path, descriptor)) {`,
     replacement: `if ((status === 0 || status === 1) && isFileAt(path, descriptor)) {`,
     breaks: 'one process at a time writes to a store',
     caughtBy: test(
-      'store/lock',
+      'store/directory/lock',
       'a second opener in the same process is refused, under any name of the directory, until the first closes',
     ),
   },

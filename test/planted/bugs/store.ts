@@ -31,11 +31,11 @@ export const STORE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'objects not looked for where they should be',
-    file: 'src/store/misplaced-objects.ts',
+    file: 'src/store/open/misplaced-objects.ts',
     source: `  if (!settings.salvage) await refuseElsewhere(committed, objects, settings);`,
     replacement: '',
     breaks: 'a store whose objects were swapped for those of another place is not written to',
-    caughtBy: test('store/objects-elsewhere', 'a WAL is not written to where none of its segments is'),
+    caughtBy: test('store/open/objects-elsewhere', 'a WAL is not written to where none of its segments is'),
   },
   {
     name: 'backup of another store continued',

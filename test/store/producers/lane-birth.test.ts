@@ -8,7 +8,7 @@ import { systemRandom } from '../../../src/base/random.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { openEmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
 import { isMillraceError } from '../../../src/index.ts';
-import { readIdentity } from '../../../src/store/identity.ts';
+import { readIdentity } from '../../../src/store/directory/identity.ts';
 import { makeLane } from '../../../src/store/producers/lane-files.ts';
 import { SimulatedDisk } from '../../../src/testing/disk/simulated-disk.ts';
 import { RecordingFileSystem } from '../../support/recording-file-system.ts';

@@ -1,0 +1,59 @@
+/** How a process that cannot call `flock` finds out whether another one holds it. */
+import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { HOLDER_FILE } from '../../base/fence.ts';
+import { isSystemError } from '../../base/system-error.ts';
+import { systemTimers } from '../../base/timers.ts';
+import { systemRandom } from '../../base/random.ts';
+
+/** Milliseconds between looks at a ping, and how many. An idle WAL worker answers once a second. */
+const PING_PAUSE = 50;
+const PING_LOOKS = 60;
+
+/**
+ * Whether a process that Linux lets this one inspect has the file locked. `/proc/locks` will not do: in a container it
+ * hides locks whose taker has exited, as the `flock` program has.
+ */
+export function isVisiblyFlocked(path: string): boolean {
+  const lock = statSync(path, { bigint: true, throwIfNoEntry: false });
+  if (lock === undefined) return false;
+  const holds = (pid: string, descriptor: string): boolean => {
+    const link = `/proc/${pid}/fd/${descriptor}`;
+    // The name first: a stat of an unrelated file could hang on a dead network mount.
+    if (basename(readlinkSync(link)) !== basename(path)) return false;
+    const { dev, ino } = statSync(link, { bigint: true });
+    if (dev !== lock.dev || ino !== lock.ino) return false;
+    return readFileSync(`/proc/${pid}/fdinfo/${descriptor}`, 'utf8').includes('FLOCK');
+  };
+  return someNumberIn('/proc', (pid) => someNumberIn(`/proc/${pid}/fd`, (descriptor) => holds(pid, descriptor)));
+}
+
+function someNumberIn(directory: string, matches: (name: string) => boolean): boolean {
+  return ifVisible(() => readdirSync(directory).some((name) => /^\d+$/.test(name) && ifVisible(() => matches(name))));
+}
+
+/** Processes and descriptors come and go, and those of other users are hidden. */
+function ifVisible<T>(look: () => T): T | false {
+  try {
+    return look();
+  } catch {
+    return false;
+  }
+}
+
+/** Creates a file in the holder's marker and waits for it to be deleted. Returns its path; it stays if ignored. */
+export async function ping(marker: string): Promise<string> {
+  const path = join(marker, Buffer.from(systemRandom.bytes(8)).toString('hex'));
+  try {
+    writeFileSync(path, '', { flag: 'wx' });
+  } catch (error) {
+    if (!isSystemError(error, 'ENOENT', 'ENOTDIR')) throw error;
+  }
+  const touchedAt = (): unknown => ifVisible(() => statSync(join(marker, HOLDER_FILE)).mtimeMs);
+  const before = touchedAt();
+  for (let look = 0; look < PING_LOOKS && existsSync(path); look += 1) {
+    await systemTimers.sleep(PING_PAUSE);
+    if (touchedAt() !== before) ifVisible(() => rmSync(path));
+  }
+  return path;
+}

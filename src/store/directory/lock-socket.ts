@@ -1,0 +1,128 @@
+/** A listening socket as a lock. Its file outlives a killed process, but refuses connections from then on. */
+import { mkdirSync, renameSync, rmSync, symlinkSync, unlinkSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
+import { basename, dirname, join, sep } from 'node:path';
+import { identityAt } from '../../base/fence.ts';
+import { isSystemError } from '../../base/system-error.ts';
+import { systemTimers } from '../../base/timers.ts';
+import { systemRandom } from '../../base/random.ts';
+
+/** Longer paths are silently truncated. */
+const ADDRESS_BYTES_MAX: number = process.platform === 'linux' ? 107 : 103;
+/** Milliseconds between attempts at the guard of a socket, and how many: it is held for a few milliseconds. */
+const GUARD_PAUSE = 10;
+const GUARD_ATTEMPTS = 200;
+
+/** Not `os.tmpdir()`, which may be long and differs between processes. */
+export const SHARED_TEMPORARY: string = join(sep, 'tmp');
+
+export type Release = () => void;
+
+/** Sockets whose files are removed at exit: `fs.cp` refuses a directory that holds one. */
+const held = new Set<Release>();
+
+function releaseAll(): void {
+  for (const release of held) release();
+}
+
+/** `undefined` when the name is taken. */
+export function listen(path: string): Promise<Release | undefined> {
+  return new Promise((resolve, reject) => {
+    const server = createServer((socket) => socket.destroy()).unref();
+    server.on('error', (error) => {
+      if (isSystemError(error, 'EADDRINUSE')) resolve(undefined);
+      else reject(error);
+    });
+    // Without `exclusive`, cluster workers share one socket of their primary. Other users need write access to probe.
+    server.listen({ path, exclusive: true, writableAll: process.platform !== 'win32' }, () => {
+      resolve(() => server.close());
+    });
+  });
+}
+
+/** Puts a socket at `path` unless a live one or a directory is there. The caller holds the guard. */
+export async function takeSocket(path: string): Promise<Release | undefined> {
+  if (await isAnswered(path)) return undefined;
+  // Closing a socket unlinks the name it was bound to, which must not be another store's lock by then.
+  const bound = join(`${path}.guard`, 's');
+  const close = await withAddress(bound, listen);
+  if (close === undefined) return undefined;
+  try {
+    renameSync(bound, path);
+  } catch (error) {
+    close();
+    if (isSystemError(error, 'EISDIR')) return undefined;
+    throw error;
+  }
+  const identity = identityAt(path);
+  const release = (): void => {
+    held.delete(release);
+    if (held.size === 0) process.off('exit', releaseAll);
+    if (identityAt(path) === identity) removeLockEntry(path);
+    close();
+  };
+  if (held.size === 0) process.on('exit', releaseAll);
+  held.add(release);
+  return release;
+}
+
+/** Never throws: what stays behind on a failed disk is stale, as after a kill. */
+export function removeLockEntry(path: string): void {
+  try {
+    rmSync(path, { recursive: true, force: true });
+  } catch {
+    // The next opener takes it over.
+  }
+}
+
+/**
+ * Finding a lock stale and replacing it are two steps: a guard lets one opener at a time take them, or each would
+ * remove the lock of the one before. `undefined` when somebody else holds the guard all the time.
+ */
+export async function withGuard<Result>(path: string, work: () => Promise<Result>): Promise<Result | undefined> {
+  const guard = `${path}.guard`;
+  for (let attempt = 0; attempt < GUARD_ATTEMPTS; attempt += 1) {
+    try {
+      mkdirSync(guard);
+    } catch (error) {
+      if (!isSystemError(error, 'EEXIST')) throw error;
+      await systemTimers.sleep(GUARD_PAUSE);
+      continue;
+    }
+    return work().finally(() => removeLockEntry(guard));
+  }
+  // Nobody needs it for so long: its holder was killed. The next attempt may have it.
+  removeLockEntry(guard);
+  return undefined;
+}
+
+/** Whether somebody listens. Rejects where that cannot be told, as without permission. */
+export async function isAnswered(path: string): Promise<boolean> {
+  if (!identityAt(path).startsWith('inode')) return false;
+  const probe = (address: string): Promise<boolean> =>
+    new Promise((resolve, reject) => {
+      const socket = connect(address, () => {
+        socket.destroy();
+        resolve(true);
+      });
+      socket.once('error', (error) => {
+        // EAGAIN: the backlog of a busy holder is full.
+        if (isSystemError(error, 'EAGAIN', 'ECONNRESET')) resolve(true);
+        else if (isSystemError(error, 'ECONNREFUSED', 'ENOENT', 'ENOTSOCK')) resolve(false);
+        else reject(error);
+      });
+    });
+  return withAddress(path, probe);
+}
+
+/** Reaches a path that is too long for a socket address through a short-lived link. */
+async function withAddress<Result>(path: string, use: (address: string) => Promise<Result>): Promise<Result> {
+  if (Buffer.byteLength(path) <= ADDRESS_BYTES_MAX) return use(path);
+  const link = join(SHARED_TEMPORARY, `millrace-${Buffer.from(systemRandom.bytes(8)).toString('hex')}`);
+  symlinkSync(dirname(path), link);
+  try {
+    return await use(join(link, basename(path)));
+  } finally {
+    unlinkSync(link);
+  }
+}

@@ -1,0 +1,219 @@
+/**
+ * One writer per store, enforced by the operating system, so that the lock dies with its process.
+ *
+ * `flock` on a descriptor that this process keeps: the lock belongs to the open file description, so the helper program
+ * may end right after taking it. Where the program is missing, a listening socket is the lock.
+ *
+ * Both methods also take the name `LOCK.socket`, which makes them exclude each other wherever the directory is mounted.
+ * A holder of `flock` puts a directory there, the marker: a socket would keep `fs.cp` from copying a killed store.
+ */
+import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { Fence, FENCE_INTERVAL, FENCE_LEASE, HOLDER_FILE, identityAt } from '../../base/fence.ts';
+import { isSystemError } from '../../base/system-error.ts';
+import { systemTimers } from '../../base/timers.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { notPlain } from '../../object/object-errors.ts';
+import { isVisiblyFlocked, ping } from './lock-probe.ts';
+import {
+  isAnswered,
+  listen,
+  type Release,
+  removeLockEntry,
+  SHARED_TEMPORARY,
+  takeSocket,
+  withGuard,
+} from './lock-socket.ts';
+
+export const LOCK_FILE = 'LOCK';
+/** Of the socket or marker, in the store's directory, and of the directory that guards it. */
+export const LOCK_SOCKET = 'LOCK.socket';
+export const LOCK_GUARD = 'LOCK.socket.guard';
+/** The first release keeps a socket with a longer path in `/tmp`. */
+const SOCKET_PATH_BYTES_MAX = 100;
+const FLOCK_DESCRIPTOR = 3;
+/** Searched after `PATH`, so that all processes of a machine choose the same method. */
+const FLOCK_DIRECTORIES: readonly string[] = process.platform === 'win32' ? [] : ['/usr/bin', '/bin'];
+
+export interface StoreLock {
+  /** @internal Absent on a simulated disk. */
+  readonly fence?: Fence;
+  /** After a failed open the directory is left as it was found, or, if it holds no store, without the lock's files. */
+  release(failed?: 'existing' | 'unborn'): Promise<void>;
+}
+
+export interface FencedLock extends StoreLock {
+  readonly fence: Fence;
+}
+
+/** Takes the lock or throws `ERR_MILLRACE_LOCKED`. */
+export async function lockStore(directory: string): Promise<FencedLock> {
+  return (await lockByFlock(directory)) ?? lockBySocket(directory);
+}
+
+function refuse(directory: string): never {
+  throw new MillraceError(
+    'ERR_MILLRACE_LOCKED',
+    `${directory} is open for writing elsewhere: close it there, or open it with \`readOnly: true\``,
+    { details: { directory } },
+  );
+}
+
+/** `undefined` where there is no `flock` program. */
+export async function lockByFlock(directory: string): Promise<FencedLock | undefined> {
+  const path = join(directory, LOCK_FILE);
+  const env = { ...process.env, PATH: [process.env['PATH'], ...FLOCK_DIRECTORIES].filter(Boolean).join(delimiter) };
+  for (;;) {
+    const descriptor = openLockFile(path);
+    const { status, error } = spawnSync('flock', ['-n', String(FLOCK_DESCRIPTOR)], {
+      stdio: ['ignore', 'ignore', 'ignore', descriptor],
+      env,
+    });
+    // Whoever gives up a failed birth removes the file: a lock on a file that is gone keeps nobody out.
+    if (status === 0 && isFileAt(path, descriptor)) {
+      return hold(directory, descriptor, claimMarker);
+    }
+    closeSync(descriptor);
+    // The program may well exist: the fallback would hide this writer from one of the first release.
+    if (error !== undefined && isSystemError(error, 'EMFILE', 'ENFILE', 'EAGAIN', 'ENOMEM')) throw error;
+    if (status === 1) refuse(directory);
+    if (status !== 0) return undefined;
+  }
+}
+
+export async function lockBySocket(directory: string): Promise<FencedLock> {
+  return hold(directory, openLockFile(join(directory, LOCK_FILE)), claimSocket);
+}
+
+/** A link is not followed: whoever can plant one would have a file made, or kept locked, elsewhere. */
+function openLockFile(path: string): number {
+  try {
+    return openSync(path, constants.O_RDWR | constants.O_CREAT | (constants.O_NOFOLLOW ?? 0), 0o644);
+  } catch (error) {
+    if (isSystemError(error, 'ELOOP')) throw notPlain(path, 'file');
+    throw error;
+  }
+}
+
+function isFileAt(path: string, descriptor: number): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.ino === fstatSync(descriptor).ino;
+}
+
+/** Takes the name that both methods share, or throws. Adds what it acquires to `releases`. */
+type Claim = (directory: string, releases: Release[]) => Promise<void>;
+
+/** Completes a lock whose file is open, and polls its fence until it is released. */
+async function hold(directory: string, descriptor: number, claim: Claim): Promise<FencedLock> {
+  const [file, shared] = [join(directory, LOCK_FILE), join(directory, LOCK_SOCKET)];
+  const identity = identityAt(file);
+  const hadMarker = isMarker(shared);
+  const releases: Release[] = [() => closeSync(descriptor)];
+  const releaseAll = (): void => {
+    for (const release of releases.splice(0).reverse()) release();
+  };
+  try {
+    await (process.platform === 'win32' ? claimPipe : claim)(directory, releases);
+    if (!isFileAt(file, descriptor)) refuse(directory);
+  } catch (error) {
+    releaseAll();
+    throw error;
+  }
+  const marker = isMarker(shared) ? shared : undefined;
+  const fence = new Fence({
+    directory,
+    lock: [
+      [file, identity],
+      [shared, identityAt(shared)],
+    ],
+    pings: marker,
+  });
+  fence.poll();
+  releases.push(
+    () => fence.close(),
+    systemTimers.every(FENCE_INTERVAL, () => fence.poll()),
+  );
+  // Outlasts the lease of a writer whose lock has just been deleted. No timer: the caller's may be fake.
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, FENCE_LEASE);
+  return {
+    fence,
+    release: async (failed) => {
+      if (releases.length > 0 && fence.holdsLock) {
+        if (marker !== undefined && !(failed === 'existing' && hadMarker)) removeLockEntry(marker);
+        if (failed === 'unborn') removeLockEntry(file);
+      }
+      releaseAll();
+    },
+  };
+}
+
+function isMarker(path: string): boolean {
+  return identityAt(path) === 'directory';
+}
+
+async function claimMarker(directory: string): Promise<void> {
+  const path = join(directory, LOCK_SOCKET);
+  const outside = outsideSocket(directory);
+  if (outside !== undefined && (await isAnswered(outside))) refuse(directory);
+  if (makeMarker(path)) return;
+  const replaced = await withGuard(path, async () => {
+    if (await isAnswered(path)) return false;
+    rmSync(path, { force: true });
+    return makeMarker(path);
+  });
+  if (replaced !== true) refuse(directory);
+}
+
+/** False when a socket has the name. Under `flock`, an existing marker is that of a dead writer. */
+function makeMarker(path: string): boolean {
+  try {
+    mkdirSync(path);
+    writeFileSync(join(path, HOLDER_FILE), '');
+  } catch (error) {
+    if (isSystemError(error, 'EEXIST')) return isMarker(path);
+    // A full disk must open, to be trimmed. The fence stops this writer if another one takes the name.
+    if (!isSystemError(error, 'ENOSPC', 'EDQUOT')) throw error;
+  }
+  return true;
+}
+
+async function claimSocket(directory: string, releases: Release[]): Promise<void> {
+  const path = join(directory, LOCK_SOCKET);
+  if (isVisiblyFlocked(join(directory, LOCK_FILE))) refuse(directory);
+  const sent = isMarker(path) ? await ping(path) : undefined;
+  const release = await withGuard(path, async () => {
+    // Its holder is dead, or frozen and fenced by this removal.
+    if (sent !== undefined && existsSync(sent)) rmSync(path, { recursive: true, force: true });
+    return takeSocket(path);
+  });
+  releases.push(release ?? refuse(directory));
+  const outside = outsideSocket(directory);
+  if (outside !== undefined) releases.push((await withGuard(outside, () => takeSocket(outside))) ?? refuse(directory));
+}
+
+async function claimPipe(directory: string, releases: Release[]): Promise<void> {
+  releases.push((await listen(`\\\\.\\pipe\\millrace-${digest(realpathSync(directory))}`)) ?? refuse(directory));
+}
+
+/** Where the first release listens instead when the path is long. */
+export function outsideSocket(directory: string): string | undefined {
+  const root = realpathSync(directory);
+  if (Buffer.byteLength(join(root, LOCK_SOCKET)) <= SOCKET_PATH_BYTES_MAX) return undefined;
+  return join(SHARED_TEMPORARY, `millrace-${digest(root)}.lock`);
+}
+
+function digest(root: string): string {
+  return createHash('sha256').update(root).digest('hex').slice(0, 32);
+}

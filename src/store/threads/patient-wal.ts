@@ -1,0 +1,101 @@
+/**
+ * The WAL worker starts while the application already runs. One that lacked descriptors before its files were open has
+ * written no record, so another takes its place. Any later failure is final.
+ */
+import {
+  closeIdleFiles,
+  isShortage,
+  SHORTAGE_PATIENCE,
+  shortageError,
+  withDescriptor,
+} from '../../base/descriptors.ts';
+import { Signal } from '../../base/signal.ts';
+import type { Timers } from '../../base/timers.ts';
+import { type MillraceError, packError, unpackError } from '../../errors/millrace-error.ts';
+import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
+import type { LaneAssignment } from '../../wal/writer.ts';
+import { lackedDescriptors } from './thread-shortage.ts';
+import type { WalObserver, WalRunner } from './wal-runner.ts';
+
+const RESTART_PAUSE = 250;
+
+export class PatientWal implements WalRunner {
+  readonly bell: SharedArrayBuffer = allocateDoorbell();
+  readonly doorbell: Doorbell = new Doorbell(this.bell);
+  readonly #make: (bell: SharedArrayBuffer) => WalRunner;
+  readonly #timers: Timers;
+  readonly #started = new Signal();
+  #runner: WalRunner;
+  #starting = false;
+  #waiting = false;
+  #waited = 0;
+
+  constructor(make: (bell: SharedArrayBuffer) => WalRunner, timers: Timers) {
+    this.#make = make;
+    this.#timers = timers;
+    this.#runner = make(this.bell);
+  }
+
+  start(directory: string, lanes: readonly LaneAssignment[], observer: WalObserver): void {
+    const ready: WalObserver['ready'] = (mode) => {
+      this.#endStart();
+      observer.ready(mode);
+    };
+    const failed = (error: MillraceError): void => {
+      const isShort = this.#starting && lackedDescriptors(error);
+      if (isShort && this.#waited < SHORTAGE_PATIENCE) {
+        this.#restart(directory, lanes, { ready, failed }).catch((cause: unknown) => {
+          failed(unpackError(packError(cause, 'ERR_MILLRACE_WORKER_DIED')));
+        });
+        return;
+      }
+      this.#endStart();
+      observer.failed(
+        isShort ? shortageError('the WAL worker cannot start, so the store must be reopened', error) : error,
+      );
+    };
+    this.#runner.start(directory, lanes, { ready, failed });
+    this.#starting = true;
+  }
+
+  async addLane(lane: LaneAssignment): Promise<void> {
+    await this.#whenStarted();
+    try {
+      await withDescriptor(() => this.#runner.addLane(lane), this.#timers);
+    } catch (error) {
+      throw isShortage(error) ? shortageError('the files of a producer cannot be opened', error) : error;
+    }
+  }
+
+  keepAlive(waiting: boolean): void {
+    this.#waiting = waiting;
+    this.#runner.keepAlive(waiting);
+  }
+
+  async stop(): Promise<void> {
+    await this.#whenStarted();
+    await this.#runner.stop();
+  }
+
+  async #restart(directory: string, lanes: readonly LaneAssignment[], observer: WalObserver): Promise<void> {
+    this.#waited += RESTART_PAUSE;
+    await this.#timers.sleep(RESTART_PAUSE);
+    closeIdleFiles();
+    this.#runner = this.#make(this.bell);
+    this.#runner.start(directory, lanes, observer);
+    this.#runner.keepAlive(this.#waiting);
+  }
+
+  #endStart(): void {
+    this.#starting = false;
+    this.#started.notify();
+  }
+
+  /** A request to a worker that is then replaced would be lost. */
+  async #whenStarted(): Promise<void> {
+    if (!this.#starting) return;
+    const release = this.#timers.hold();
+    await this.#started.wait();
+    release();
+  }
+}

@@ -1,0 +1,120 @@
+/** Pool jobs on worker threads. */
+import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
+import type { CopyJob, CopyRunner } from '../../backup/copy-job.ts';
+import type { CompactionRunner, RewriteJob, RewriteResult } from '../../compaction/rewrite-job.ts';
+import type { FlushedSegment, FlushJob } from '../../flush/flush-job.ts';
+import { type PackedSegment, unpackSegment } from '../../flush/segment-message.ts';
+import type { JobAnswer, JobRunner } from '../../flush/job-runner.ts';
+import { MIB } from '../../limits/limits.ts';
+import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
+import { RequestCounts, type RequestTally } from '../../object/request-tally.ts';
+import { FIRST_BLOCK_POSITION } from '../../ring/geometry.ts';
+import type { CopiedSegment } from '../../segment/copy.ts';
+import { jobFailure, JobTurns, requireDescriptors } from './thread-shortage.ts';
+import { WorkerGroup } from './worker-group.ts';
+
+/** Copies are as fast as disks and networks: two threads keep both ends busy, more would take them from the store. */
+const COPY_THREADS = 2;
+const COPIES_PER_THREAD = 2;
+
+/**
+ * A job works on memory of its own and makes few objects, which still took 15 MiB before the first of them were
+ * collected: nearly a quarter of what a job may take.
+ */
+const REWRITE_YOUNG_MIB = 6;
+
+/**
+ * So much of the log, in all, the thread that opens and closes a store flushes itself: that takes it some milliseconds,
+ * and the start of another thread 100 of a processor (docs/decisions/0023).
+ */
+const FLUSHED_HERE_BYTES_MAX: number = MIB;
+
+/** Two pools: a flush frees the ring that appends wait for, and never queues behind a merge. */
+export class WorkerPool implements JobRunner, CompactionRunner {
+  /** Requests to the object store by what they were for: `flush`, or the kind of a compaction job. */
+  readonly requests: Record<string, RequestCounts> = {};
+  readonly #flushes: WorkerGroup;
+  readonly #rewrites: WorkerGroup;
+  readonly #turns = new JobTurns();
+  /** Bytes of the log. */
+  #flushedHere = 0;
+
+  /** `flushesAtOnce`: of one thread. */
+  constructor(threads: number, rewriteThreads: number, flushesAtOnce = 1) {
+    this.#flushes = new WorkerGroup(threads, flushesAtOnce);
+    this.#rewrites = new WorkerGroup(rewriteThreads, 1, REWRITE_YOUNG_MIB);
+  }
+
+  async flush(job: FlushJob, brief: boolean): Promise<FlushedSegment> {
+    const flushedHere = this.#flushedHere + logBytes(job);
+    if (brief && !this.#flushes.hasThreads && flushedHere <= FLUSHED_HERE_BYTES_MAX) {
+      requireDescriptors();
+      this.#flushedHere = flushedHere;
+      return this.#flushHere(job);
+    }
+    return unpackSegment(await this.#turns.run(() => this.#run<PackedSegment>(this.#flushes, job, 'flush')));
+  }
+
+  rewrite(job: RewriteJob): Promise<RewriteResult> {
+    return this.#run(this.#rewrites, job, job.kind);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#flushes.close(), this.#rewrites.close()]);
+  }
+
+  async #flushHere(job: FlushJob): Promise<FlushedSegment> {
+    // An import that lacked a descriptor fails for good; a new thread has modules of its own.
+    const here = await import('./flush-here.ts').catch(() => undefined);
+    if (here === undefined) return this.flush(job, false);
+    return here.flushHere(job, (requests) => {
+      this.#count('flush', requests);
+    });
+  }
+
+  async #run<T>(pool: WorkerGroup, job: FlushJob | RewriteJob, purpose: string): Promise<T> {
+    if (!pool.hasThreads) requireDescriptors();
+    const answer = await answerOf<T>(pool, job);
+    this.#count(purpose, answer.requests);
+    return valueOf(answer);
+  }
+
+  #count(purpose: string, requests: RequestTally): void {
+    (this.requests[purpose] ??= new RequestCounts()).add(requests);
+  }
+}
+
+/** Threads that copy segments for as long as a backup or a restore takes. */
+export class CopyPool implements CopyRunner {
+  readonly #copies: WorkerGroup = new WorkerGroup(COPY_THREADS, COPIES_PER_THREAD);
+
+  async copy(job: CopyJob): Promise<CopiedSegment> {
+    if (!this.#copies.hasThreads) requireDescriptors();
+    return valueOf(await answerOf<CopiedSegment>(this.#copies, job));
+  }
+
+  async close(): Promise<void> {
+    await this.#copies.close();
+  }
+}
+
+function logBytes({ slots }: FlushJob): number {
+  return slots.reduce((bytes, { endPosition }) => bytes + endPosition - FIRST_BLOCK_POSITION, 0);
+}
+
+async function answerOf<T>(pool: WorkerGroup, job: FlushJob | RewriteJob | CopyJob): Promise<JobAnswer<T>> {
+  const stores = job.type === 'copy' ? [job.from, job.to] : [job.objects];
+  const loadsUserCode = stores.some(({ module }) => module !== DIRECTORY_MODULE && module !== S3_MODULE);
+  try {
+    return (await pool.run(job, loadsUserCode)) as JobAnswer<T>;
+  } catch (cause) {
+    if (isMillraceError(cause)) throw jobFailure(cause);
+    const message = `a pool worker ended in the middle of a ${job.type}: ${String(cause)}`;
+    throw jobFailure(new MillraceError('ERR_MILLRACE_WORKER_DIED', message, { details: { workerEnded: true }, cause }));
+  }
+}
+
+function valueOf<T>(answer: JobAnswer<T>): T {
+  if (!answer.ok) throw jobFailure(unpackError(answer.error));
+  return answer.value;
+}

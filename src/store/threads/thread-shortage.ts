@@ -1,0 +1,78 @@
+/** Threads need file descriptors to start and to load their code. */
+import { createRequire } from 'node:module';
+import type { Piscina } from 'piscina';
+import { closeIdleFiles, hasDescriptors, isShortage, shortageError } from '../../base/descriptors.ts';
+import { queueMicrotask } from '../../base/event-loop.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+
+/** The event loop of a thread, and a few files. */
+const START_DESCRIPTORS = 8;
+/** With fewer left, a thread that reads several modules at once may have had none. */
+const LOAD_DESCRIPTORS = 16;
+/** With so many free, a shortage is over. */
+const AMPLE_DESCRIPTORS = 64;
+/** So often an installed package may fail to load before its installation counts as broken. */
+const MISSES_MAX = 20;
+let misses = 0;
+
+/** Called before code is loaded on demand, because Node remembers a failed import for the life of the thread. */
+export function requireDescriptors(): void {
+  if (!hasDescriptors(START_DESCRIPTORS)) throw shortageError('a pool worker cannot start');
+}
+
+/** Node reports a package.json that it could not open as a missing module, or as a syntax error. */
+export function lackedDescriptors(error: unknown): boolean {
+  if (isShortage(error)) return true;
+  const isUnexplained = !isMillraceError(error) || error.code === 'ERR_MILLRACE_WORKER_DIED';
+  return isUnexplained && (!hasDescriptors(LOAD_DESCRIPTORS) || missedInstalledPackage(error));
+}
+
+/** A short shortage may be over by the time its error arrives. */
+function missedInstalledPackage(error: unknown): boolean {
+  const text = `${String(error)}\n${String((error as Error | undefined)?.cause)}`;
+  return /Cannot find (package|module) '[^']*node_modules/.test(text) && misses++ < MISSES_MAX;
+}
+
+/** Makes the failure of a job retryable if descriptors were short, and frees some for the next attempt. */
+export function jobFailure(error: unknown): unknown {
+  if (!lackedDescriptors(error)) return error;
+  closeIdleFiles();
+  return shortageError('a pool job cannot run', error);
+}
+
+/** Descriptors can run out during the import too. Unlike `import`, `require` tries again. */
+export async function loadPiscina(): Promise<{ Piscina: typeof Piscina }> {
+  try {
+    return await import('piscina');
+  } catch {
+    return createRequire(import.meta.url)('piscina') as { Piscina: typeof Piscina };
+  }
+}
+
+/** Ends a pool worker whose job lacked descriptors to load code: the same import would fail in every later job. */
+export async function endUnlessLoaded(error: unknown): Promise<never> {
+  if (isMillraceError(error) || !lackedDescriptors(error)) throw error;
+  return new Promise(() => {
+    queueMicrotask(() => {
+      throw error;
+    });
+  });
+}
+
+/** Runs jobs one at a time during a shortage: threads that start together take each other's descriptors. */
+export class JobTurns {
+  /** The end of the last job in line; `undefined` without a shortage. */
+  #last: Promise<unknown> | undefined;
+
+  async run<T>(job: () => Promise<T>): Promise<T> {
+    if (this.#last !== undefined && hasDescriptors(AMPLE_DESCRIPTORS)) this.#last = undefined;
+    const running = this.#last?.then(job) ?? job();
+    this.#last &&= running.catch(() => undefined);
+    try {
+      return await running;
+    } catch (error) {
+      if (isShortage(error)) this.#last ??= Promise.resolve();
+      throw error;
+    }
+  }
+}
