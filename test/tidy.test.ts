@@ -40,8 +40,8 @@ suite('structure', () => {
   test('imports go to lower ranks only', () => expectNone(rankViolations(sources)));
   test('imports form no cycle', () => expectNone(importCycles(engine)));
   test('what installs the packages needs none', () => {
-    assert.ok(paths.includes('.ci/prepare.mjs'));
-    expectNone(packagesBeforeInstall(texts, '.ci/prepare.mjs'));
+    assert.ok(paths.includes('scripts/prepare.mjs'));
+    expectNone(packagesBeforeInstall(texts, 'scripts/prepare.mjs'));
   });
 
   const noIndex = paths.includes('src/index.ts') ? false : 'src/index.ts does not exist yet, so nothing can be reached';

@@ -35,7 +35,7 @@ suite('error codes', () => {
   });
 
   test('docs/errors.md says what the comments in the source say', () => {
-    const script = join(ROOT, '.ci', 'generate-error-docs.mjs');
+    const script = join(ROOT, 'scripts', 'generate-error-docs.mjs');
     const { status, stderr } = spawnSync(process.execPath, [script, '--check'], { encoding: 'utf8' });
     assert.equal(status, 0, stderr);
   });

@@ -15,7 +15,7 @@ const PROGRAMS = ['ceph-mon', 'ceph-osd', 'radosgw', 'radosgw-admin', 'ceph', 'm
 /** Why there can be no server on this machine, or `undefined` when there can. */
 export function whyNoCeph(): string | undefined {
   const missing = PROGRAMS.find((program) => !hasProgram(program));
-  return missing === undefined ? undefined : `${missing} is not installed: run .ci/install-services`;
+  return missing === undefined ? undefined : `${missing} is not installed: run scripts/install-services`;
 }
 
 export interface S3Server {

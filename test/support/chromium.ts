@@ -16,7 +16,7 @@ const ARGUMENTS: readonly string[] = [
 
 /** A running browser, or why there can be none on this machine. */
 export async function startChromium(): Promise<{ browser: Browser } | { missing: string }> {
-  if (!hasProgram('chromium')) return { missing: 'Chromium is not installed: run .ci/install-services' };
+  if (!hasProgram('chromium')) return { missing: 'Chromium is not installed: run scripts/install-services' };
   const executablePath = (await run('sh', ['-c', 'command -v chromium'])).trim();
   try {
     return { browser: await chromium.launch({ executablePath, args: [...ARGUMENTS] }) };

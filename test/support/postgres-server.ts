@@ -21,7 +21,7 @@ const IS_ROOT = process.getuid?.() === 0;
 /** The directory of the programs, or why there can be none on this machine. */
 export function findPostgres(): { bin: string } | { missing: string } {
   const bin = findPrograms();
-  return bin === undefined ? { missing: 'PostgreSQL is not installed: run .ci/install-services' } : { bin };
+  return bin === undefined ? { missing: 'PostgreSQL is not installed: run scripts/install-services' } : { bin };
 }
 
 /** Debian keeps them out of PATH, one directory a version. */

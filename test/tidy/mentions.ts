@@ -2,7 +2,7 @@
 import type { TextFile, Violation } from './repository.ts';
 
 /** Figures that are kept (`.json`) are made by whoever measures. */
-const PATH = /`((?:src|workers|wasm|bench|test|docs|examples|\.ci)\/(?![\w./-]*\.json)[\w./-]*)`/g;
+const PATH = /`((?:src|workers|wasm|bench|test|docs|examples|scripts|\.ci)\/(?![\w./-]*\.json)[\w./-]*)`/g;
 const FILE_NAME = /`([\w-]+(?:\.\w+)*\.ts)`/g;
 const COMMAND = /\bnpm run ([\w:-]*\w)/g;
 

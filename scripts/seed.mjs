@@ -1,4 +1,4 @@
-/** The seed that the compiled tests will use. `node .ci/seed.mjs` prints it. */
+/** The seed that the compiled tests will use. `node scripts/seed.mjs` prints it. */
 import { pathToFileURL } from 'node:url';
 
 /** Needs a build. Ends the process with a message when `MILLRACE_SEED` is invalid. */

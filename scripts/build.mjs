@@ -1,6 +1,6 @@
 /**
  * Compiles into `dist`, which mirrors the sources: what tsc does not copy is copied, and what has no source any more is
- * removed, so that a deleted test can never run again. Then bundles what is published. `node .ci/build.mjs` builds;
+ * removed, so that a deleted test can never run again. Then bundles what is published. `node scripts/build.mjs` builds;
  * `ensureBuilt` builds only if a source changed since the last build that succeeded.
  */
 import { createHash } from 'node:crypto';
@@ -14,7 +14,7 @@ import { runNode } from './run-command.mjs';
 /** Holds the fingerprint of the sources of the last build that succeeded. */
 const STAMP = 'dist/.fingerprint';
 /** Everything outside the source folders that decides what tsc emits. */
-const CONFIGURATION = ['tsconfig.json', 'package.json', 'package-lock.json', '.ci/build.mjs', '.ci/bundle.mjs'];
+const CONFIGURATION = ['tsconfig.json', 'package.json', 'package-lock.json', 'scripts/build.mjs', 'scripts/bundle.mjs'];
 /** Loaded at run time from beside the compiled module. */
 const COPIED_FOLDERS = ['src', 'workers', 'wasm'];
 const COPIED_EXTENSIONS = /\.(wasm|json|sql|html|css|svg)$|^src\/server\/dashboard\/.*\.js$/;
