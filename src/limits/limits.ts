@@ -27,7 +27,8 @@ export const SLOT_BYTES_DEFAULT: number = 32 * MIB;
 export const RING_BYTES_MAX: number = 2 * GIB;
 /**
  * A filling with records of so many streams waits for the next one, to become one segment with it; with more of them,
- * both might have more runs than a segment takes. The ring has two slots left for appends then (docs/decisions/0022).
+ * both might have more runs than a segment takes. The ring has two slots left for appends then
+ * (docs/decisions/flush.md).
  */
 export const HELD_STREAMS_MIN = 1_000;
 export const HELD_STREAMS_MAX = 100_000;
@@ -40,7 +41,7 @@ export const BLOCK_BYTES_OFFERED: number = 64 * KIB;
 /** The most the WAL worker writes in one call. */
 export const WRITE_BYTES_MAX: number = 8 * MIB;
 
-/** Uncompressed bytes of a chunk's frames; a single larger record makes a larger chunk (docs/decisions/0013). */
+/** Uncompressed bytes of a chunk's frames; a single larger record makes a larger chunk (docs/decisions/reads.md). */
 export const CHUNK_RAW_BYTES_TARGET: number = 64 * KIB;
 /** No chunk is larger, whatever its header claims: checked before anything is allocated. */
 export const CHUNK_RAW_BYTES_MAX: number = SLOT_BYTES_MAX;

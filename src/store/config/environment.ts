@@ -61,7 +61,9 @@ export const systemEnvironment: StoreEnvironment = {
     new WorkerPool(flushThreads, rewriteThreads, flushesAtOnce),
 };
 
-/** All processors but the one that appends; two at least, for appends that wait leave theirs (docs/decisions/0017). */
+/**
+ * All processors but the one that appends; two at least, for appends that wait leave theirs (docs/decisions/flush.md).
+ */
 function idleProcessors(): number {
   return Math.max(2, availableParallelism() - 1);
 }
