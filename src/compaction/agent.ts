@@ -15,6 +15,8 @@ import { RestingInputs } from './resting-inputs.ts';
 import { surveyOf } from './survey.ts';
 import { ViewLoader } from './view-loader.ts';
 import { isShortage } from '../base/descriptors.ts';
+import { Turns } from '../base/turns.ts';
+import { backoff } from '../base/backoff.ts';
 
 export interface CompactionAgentOptions extends Omit<JobEnvironment, 'signal'> {
   /** Default nobody hears of the jobs. */
@@ -72,7 +74,7 @@ export class CompactionAgent {
   #background: Promise<void> | undefined;
   #paused = false;
   /** Rounds follow each other: two at once would plan the same jobs. */
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #turns = new Turns();
 
   constructor(options: CompactionAgentOptions) {
     this.#options = options;
@@ -89,7 +91,7 @@ export class CompactionAgent {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#background;
-    await this.#turn;
+    await this.#turns.settled();
   }
 
   /** Starts no more jobs in the background of this process; running ones go on, and so does `compact`. */
@@ -117,7 +119,7 @@ export class CompactionAgent {
     for (let fruitless = 0; ;) {
       this.#throwIfStopped();
       throwIfAborted(request.signal);
-      const round = await this.#inTurn(() => this.#round(force, streamId, false));
+      const round = await this.#turns.take(() => this.#round(force, streamId, false));
       addRound(summary, round);
       if (round.planned === 0) return summary;
       // Jobs that were given up say that they were aborted.
@@ -142,26 +144,20 @@ export class CompactionAgent {
   async #loop(): Promise<void> {
     const { sleep, settings } = this.#options;
     const { signal } = this.#stopping;
-    let pause = settings.interval;
+    let failures = 0;
     while (!signal.aborted) {
-      await sleep(pause, signal);
+      await sleep(backoff(failures, settings.interval, Math.max(PAUSE_MAX, settings.interval)), signal);
       if (signal.aborted || this.#paused) continue;
       try {
         this.counters.paused = await this.#options.coordinator.compactionPaused();
         if (this.counters.paused) continue;
-        await this.#inTurn(() => this.#round(false, undefined, true));
-        pause = settings.interval;
+        await this.#turns.take(() => this.#round(false, undefined, true));
+        failures = 0;
       } catch (error) {
         this.#countFailure(error);
-        pause = Math.min(pause * 2, Math.max(PAUSE_MAX, settings.interval));
+        failures += 1;
       }
     }
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(work);
-    this.#turn = result.catch(() => undefined);
-    return result;
   }
 
   /** Plans once and runs the plans. `rested`: leave out inputs that have failed lately. */

@@ -3,6 +3,7 @@ import type { Clock } from '../base/clock.ts';
 import type { JobPlan } from '../coordinator/job.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { CompactionView } from './view.ts';
+import { backoff } from '../base/backoff.ts';
 
 const REST_FIRST = 1_000;
 const REST_MAX = 3_600_000;
@@ -10,7 +11,7 @@ const REST_MAX = 3_600_000;
 const REMEMBERED_MAX = 10_000;
 
 interface Rest {
-  readonly length: number;
+  readonly failures: number;
   /** By the monotonic clock. */
   readonly until: number;
 }
@@ -46,9 +47,10 @@ export class RestingInputs {
     const culprit = isMillraceError(error) ? (error.details['objectKey'] ?? error.details['key']) : undefined;
     const known = inputKeys.filter((key) => key === culprit);
     for (const key of known.length > 0 ? known : inputKeys) {
-      const length = Math.min((this.#rests.get(key)?.length ?? REST_FIRST / 2) * 2, REST_MAX);
+      const failures = this.#rests.get(key)?.failures ?? 0;
+      const until = this.#clock.monotonic() + backoff(failures, REST_FIRST, REST_MAX);
       this.#rests.delete(key);
-      this.#rests.set(key, { length, until: this.#clock.monotonic() + length });
+      this.#rests.set(key, { failures: failures + 1, until });
     }
     forgetOldest(this.#rests);
   }

@@ -15,6 +15,8 @@ import type { Compression } from '../record/stream-config.ts';
 import type { FlushedRun, FlushedSegment, FlushJob } from './flush-job.ts';
 import type { JobRunner } from './job-runner.ts';
 import { isShortage, SHORTAGE_PATIENCE } from '../base/descriptors.ts';
+import { Turns } from '../base/turns.ts';
+import { backoff } from '../base/backoff.ts';
 
 /** Keys are reserved in groups, off the path of a flush. */
 const KEYS_AT_ONCE = 16;
@@ -99,7 +101,7 @@ export class FlushScheduler {
   #reservedAt = 0;
   #reserving: Promise<void> | undefined;
   /** Resolves when every flush so far is committed. */
-  #tail: Promise<void> = Promise.resolve();
+  readonly #commits = new Turns();
   #failure: MillraceError | undefined;
   /** Nobody waits for a store that cannot be reached any more. */
   #hurried = false;
@@ -125,7 +127,7 @@ export class FlushScheduler {
     const written = ready.then(() => this.#write(lane, slots, snapshots));
     // The commit below waits for its turn; a rejection meanwhile is handled there.
     written.catch(() => undefined);
-    this.#tail = this.#tail.then(async () => {
+    void this.#commits.take(async () => {
       try {
         await this.#settle(lane, slots, snapshots, await written);
       } catch (error) {
@@ -138,7 +140,7 @@ export class FlushScheduler {
 
   /** Resolves when everything added so far is committed; rejects when flushing has failed. */
   async drain(): Promise<void> {
-    await this.#tail;
+    await this.#commits.settled();
     if (this.#failure !== undefined) throw this.#failure;
   }
 
@@ -281,7 +283,8 @@ export class FlushScheduler {
    */
   async #persist<T>(action: () => Promise<T>): Promise<T> {
     let shortSince: number | undefined;
-    for (let pause = RETRY_FIRST; ; pause = Math.min(pause * 2, RETRY_MAX)) {
+    for (let attempt = 0; ; attempt += 1) {
+      let pause = backoff(attempt, RETRY_FIRST, RETRY_MAX);
       if (this.#failure !== undefined) throw this.#failure;
       try {
         return await action();

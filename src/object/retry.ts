@@ -9,6 +9,7 @@ import { assert } from '../base/assert.ts';
 import { systemClock, type Clock } from '../base/clock.ts';
 import { systemRandom, type Random } from '../base/random.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
+import { backoff } from '../base/backoff.ts';
 
 export interface RetryPolicy {
   /** Calls in all, the first included. */
@@ -52,7 +53,7 @@ export function isRetryable(error: unknown): boolean {
  */
 export function backoffDelay(policy: RetryPolicy, attempt: number, random: Random): number {
   assert(attempt >= 1, 'the first attempt does not wait');
-  const ceiling = Math.min(policy.maxDelay, policy.firstDelay * 2 ** (attempt - 1));
+  const ceiling = backoff(attempt - 1, policy.firstDelay, policy.maxDelay);
   return ceiling / 2 + random.below(Math.floor(ceiling / 2) + 1);
 }
 

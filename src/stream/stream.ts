@@ -36,6 +36,7 @@ import { type StoredEnd, streamInfo, type StreamInfo } from '../read/stream-info
 import { configOf, type StreamOptions } from './stream-options.ts';
 import { type ReadStream, readStream } from './stream-reader.ts';
 import type { StreamReferences } from '../tracking/stream-references.ts';
+import { Turns } from '../base/turns.ts';
 
 const STORE_OPTIONS: ReadonlySet<string> = new Set(['durable']);
 const TRUNCATE_OPTIONS: ReadonlySet<string> = new Set(['after']);
@@ -56,8 +57,8 @@ export class Stream {
   /** Where the stream ended when the coordinator was last asked: it ends there or later. */
   #committedEnd = 0;
   #deleted = false;
-  /** The last call of `configure`: the next one starts from what it has set. */
-  #configured: Promise<void> = Promise.resolve();
+  /** Each call of `configure` starts from what the one before has set. */
+  readonly #configuring = new Turns();
 
   /** @internal */
   constructor(
@@ -306,21 +307,15 @@ export class Stream {
 
   /** Changes the options given and keeps the others. */
   configure(options: StreamOptions): Promise<void> {
-    return this.#configureNext(() => this.#configure(options));
+    return this.#configuring.take(() => this.#configure(options));
   }
 
   /** @internal As `configure`, where the options may be what is set. */
   takeOver(options: StreamOptions): Promise<void> {
-    return this.#configureNext(async () => {
+    return this.#configuring.take(async () => {
       const wanted = configOf(options, this.config);
       if (JSON.stringify(wanted) !== JSON.stringify(this.config)) await this.#configure(options);
     });
-  }
-
-  #configureNext(change: () => Promise<void>): Promise<void> {
-    const configured = this.#configured.then(change);
-    this.#configured = configured.catch(() => undefined);
-    return configured;
   }
 
   async #configure(options: StreamOptions): Promise<void> {

@@ -8,6 +8,7 @@ import type { Coordinator, PublisherMark, TrackedOffsets } from '../coordinator/
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { TRACKING_MIN_INTERVAL } from './tracking-policy.ts';
 import type { StreamReferences } from './stream-references.ts';
+import { Turns } from '../base/turns.ts';
 
 /** Refusals that nobody has asked for; the oldest is forgotten first. */
 const REFUSALS_REMEMBERED = 1_000;
@@ -38,7 +39,7 @@ export class SharedReferences implements StreamReferences {
   /** On their way to the coordinator, which may have them or not. */
   #underWay: ReadonlyMap<string, number | undefined> = new Map();
   #pendingSince = 0;
-  #writing: Promise<void> = Promise.resolve();
+  readonly #writing = new Turns();
   #writtenAt: number;
   #cancelTimer: (() => void) | undefined;
   /** Why offsets of the last refused write were refused: whoever stores under the same reference is told. */
@@ -106,8 +107,7 @@ export class SharedReferences implements StreamReferences {
   #writeNow(): Promise<void> {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
-    this.#writing = this.#writing.catch(() => undefined).then(() => this.#write());
-    return this.#writing;
+    return this.#writing.take(() => this.#write());
   }
 
   /**

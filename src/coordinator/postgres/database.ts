@@ -12,6 +12,7 @@ import { failureKind, postgresError, unresolvedError, type FailureKind, type Pla
 import { checkVersion, versionQuery, type VersionRow } from './schema-version.ts';
 import { Session } from './session.ts';
 import type { Tables } from './tables.ts';
+import { backoff } from '../../base/backoff.ts';
 
 export interface DatabaseParts {
   readonly pool: Pool;
@@ -127,8 +128,7 @@ export class Database {
 
   /** Longer from time to time, and different for everybody who collided. */
   #pause(attempt: number): number {
-    const longest = Math.min(PAUSE_MAX, PAUSE_MIN * 2 ** Math.min(attempt, 16));
-    return 1 + this.#parts.random.below(longest);
+    return 1 + this.#parts.random.below(backoff(attempt, PAUSE_MIN, PAUSE_MAX));
   }
 
   async #attempt<Answer>(work: (session: Session) => Promise<Outcome<Answer>>): Promise<Outcome<Answer> | Failure> {

@@ -16,6 +16,7 @@ import { sourceOf } from './guest.ts';
 import { CLAIM_BYTES, type LaneHandover, ProducerHandle, type ProducerOptions } from './handle.ts';
 import { ProducerHost, type PublisherMarks, type ServedLane, type StreamRequest } from './host.ts';
 import type { LaneView } from './lane-view.ts';
+import { Turns } from '../../base/turns.ts';
 
 /** A lane whose files are there and hold nothing that is in no segment. */
 export interface IdleLane {
@@ -73,7 +74,7 @@ export class Producers {
     | undefined;
   #closed: MillraceError | undefined;
   /** Lanes are made one after the other. */
-  #making: Promise<unknown> = Promise.resolve();
+  readonly #making = new Turns();
 
   constructor(host: ProducersHost, idle: readonly IdleLane[]) {
     this.#host = host;
@@ -82,9 +83,7 @@ export class Producers {
 
   /** Makes a lane for another thread. */
   create(options: ProducerOptions): Promise<ProducerHandle> {
-    const made = this.#making.then(() => this.#create(options));
-    this.#making = made.catch(() => undefined);
-    return made;
+    return this.#making.take(() => this.#create(options));
   }
 
   /** Throws `ERR_MILLRACE_STREAM_HELD` when a producer has the stream. */
