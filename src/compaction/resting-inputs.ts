@@ -4,6 +4,7 @@ import type { JobPlan } from '../coordinator/job.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { CompactionView } from './view.ts';
 import { backoff } from '../base/backoff.ts';
+import { lru } from '../base/lru.ts';
 
 const REST_FIRST = 1_000;
 const REST_MAX = 3_600_000;
@@ -18,8 +19,8 @@ interface Rest {
 
 export class RestingInputs {
   readonly #clock: Clock;
-  readonly #rests: Map<string, Rest> = new Map();
-  readonly #conflicts: Set<string> = new Set();
+  readonly #rests = lru<string, Rest>(REMEMBERED_MAX);
+  readonly #conflicts = lru<string, true>(REMEMBERED_MAX);
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -28,7 +29,7 @@ export class RestingInputs {
   /** The view with resting objects out of the planners' reach. */
   without(view: CompactionView): CompactionView {
     const now = this.#clock.monotonic();
-    const isResting = (key: string): boolean => (this.#rests.get(key)?.until ?? 0) > now;
+    const isResting = (key: string): boolean => (this.#rests.peek(key)?.until ?? 0) > now;
     return {
       now: view.now,
       objects: view.objects.map((object) => (isResting(object.key) ? { ...object, claimed: true } : object)),
@@ -42,17 +43,15 @@ export class RestingInputs {
 
   failed({ inputKeys }: JobPlan, error: unknown): void {
     if (isMillraceError(error, 'ERR_MILLRACE_CONFLICT')) {
-      for (const key of inputKeys) remember(this.#conflicts, key);
+      for (const key of inputKeys) this.#conflicts.set(key, true);
     }
     const culprit = isMillraceError(error) ? (error.details['objectKey'] ?? error.details['key']) : undefined;
     const known = inputKeys.filter((key) => key === culprit);
     for (const key of known.length > 0 ? known : inputKeys) {
       const failures = this.#rests.get(key)?.failures ?? 0;
       const until = this.#clock.monotonic() + backoff(failures, REST_FIRST, REST_MAX);
-      this.#rests.delete(key);
       this.#rests.set(key, { failures: failures + 1, until });
     }
-    forgetOldest(this.#rests);
   }
 
   succeeded({ inputKeys }: JobPlan): void {
@@ -60,18 +59,5 @@ export class RestingInputs {
       this.#rests.delete(key);
       this.#conflicts.delete(key);
     }
-  }
-}
-
-function remember(keys: Set<string>, key: string): void {
-  keys.add(key);
-  const [oldest] = keys;
-  if (keys.size > REMEMBERED_MAX && oldest !== undefined) keys.delete(oldest);
-}
-
-function forgetOldest(rests: Map<string, Rest>): void {
-  for (const key of rests.keys()) {
-    if (rests.size <= REMEMBERED_MAX) return;
-    rests.delete(key);
   }
 }

@@ -3,7 +3,9 @@
  * aligned piece of an object (the last one may be shorter). Objects are immutable, so a block never goes stale; it
  * can only be deleted with its object.
  */
+import type { LRUCache } from 'lru-cache';
 import { assert } from '../base/assert.ts';
+import { lru } from '../base/lru.ts';
 
 /** What is known of one object. A new one is made when the key is forgotten and asked for again. */
 export interface CachedObject {
@@ -19,31 +21,26 @@ interface CachedBlock {
 }
 
 export class BlockCache {
-  readonly #maxBytes: number;
-  readonly #maxObjects: number;
-  readonly #objects = new Map<string, CachedObject>();
-  /** Every cached block in order of last use, oldest first. */
-  readonly #uses = new Set<CachedBlock>();
-  #bytes = 0;
+  readonly #objects: LRUCache<string, CachedObject>;
+  readonly #blocks: LRUCache<CachedBlock, CachedBlock>;
 
   constructor(maxBytes: number, maxObjects: number) {
     assert(maxBytes >= 0 && maxObjects > 0, 'a cache has bounds');
-    this.#maxBytes = maxBytes;
-    this.#maxObjects = maxObjects;
+    this.#blocks = lru(maxBytes, {
+      weigh: ({ bytes }) => bytes.byteLength,
+      dispose: ({ object, index }) => object.blocks.delete(index),
+    });
+    this.#objects = lru(maxObjects, { dispose: ({ blocks }) => blocks.forEach((block) => this.#blocks.delete(block)) });
   }
 
   /** Bytes held. */
   get bytes(): number {
-    return this.#bytes;
+    return this.#blocks.calculatedSize;
   }
 
   /** What is known of the object; counts as a use. */
   object(key: string): CachedObject | undefined {
-    const object = this.#objects.get(key);
-    if (object === undefined) return undefined;
-    this.#objects.delete(key);
-    this.#objects.set(key, object);
-    return object;
+    return this.#objects.get(key);
   }
 
   /** Remembers that an object exists and how long it is. */
@@ -52,52 +49,28 @@ export class BlockCache {
     if (known !== undefined) return known;
     const object: CachedObject = { key, bytes, blocks: new Map() };
     this.#objects.set(key, object);
-    for (const oldest of this.#objects.keys()) {
-      if (this.#objects.size <= this.#maxObjects) break;
-      this.forget(oldest);
-    }
     return object;
   }
 
   block(object: CachedObject, index: number): Uint8Array | undefined {
     const block = object.blocks.get(index);
-    if (block === undefined) return undefined;
-    this.#uses.delete(block);
-    this.#uses.add(block);
-    return block.bytes;
+    return block && this.#blocks.get(block)?.bytes;
   }
 
   /** Keeps a block, unless its object was forgotten meanwhile or the block alone passes the bound. */
   keep(object: CachedObject, index: number, bytes: Uint8Array): void {
-    if (this.#objects.get(object.key) !== object || object.blocks.has(index)) return;
-    if (bytes.byteLength > this.#maxBytes) return;
+    if (this.#objects.peek(object.key) !== object || object.blocks.has(index)) return;
     const block: CachedBlock = { object, index, bytes };
-    object.blocks.set(index, block);
-    this.#uses.add(block);
-    this.#bytes += bytes.byteLength;
-    for (const oldest of this.#uses) {
-      if (this.#bytes <= this.#maxBytes) break;
-      this.#drop(oldest);
-    }
+    if (this.#blocks.set(block, block).has(block)) object.blocks.set(index, block);
   }
 
   /** Drops everything known of an object. */
   forget(key: string): void {
-    const object = this.#objects.get(key);
-    if (object === undefined) return;
     this.#objects.delete(key);
-    for (const block of object.blocks.values()) this.#drop(block);
   }
 
   clear(): void {
-    for (const key of [...this.#objects.keys()]) this.forget(key);
-    assert(this.#bytes === 0, 'an empty cache holds no bytes');
-  }
-
-  #drop(block: CachedBlock): void {
-    block.object.blocks.delete(block.index);
-    this.#uses.delete(block);
-    this.#bytes -= block.bytes.byteLength;
-    assert(this.#bytes >= 0, 'no block is dropped twice');
+    this.#objects.clear();
+    assert(this.bytes === 0, 'an empty cache holds no bytes');
   }
 }

@@ -2,11 +2,13 @@
  * A bounded set of files kept open for reading. Opening costs several system calls; a scan reads the same few objects
  * again and again. The least recently used file is closed when the bound is passed, after its readers have finished.
  */
+import type { LRUCache } from 'lru-cache';
 import { assert } from '../base/assert.ts';
 import type { FileHandle, FileSystem } from '../base/file-system.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { notPlain } from './object-errors.ts';
 import { addFileCache, descriptorLimit } from '../base/descriptors.ts';
+import { lru } from '../base/lru.ts';
 
 /** One cache takes at most this share of the descriptors of the process: the rest is for the application. */
 const LIMIT_SHARE: number = 1 / 16;
@@ -29,10 +31,8 @@ interface Entry {
 
 export class OpenHandles {
   readonly #fileSystem: FileSystem;
-  readonly #limit: number;
   readonly #direct: boolean;
-  /** In order of last use, oldest first. */
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries: LRUCache<string, Entry>;
   /** Every file that is open or opening, retired ones with readers included. */
   readonly #unclosed = new Set<Entry>();
   #closed = false;
@@ -41,7 +41,12 @@ export class OpenHandles {
   constructor(fileSystem: FileSystem, limit: number, direct = false) {
     assert(limit > 0, 'at least one handle stays open');
     this.#fileSystem = fileSystem;
-    this.#limit = Math.min(limit, Math.ceil(descriptorLimit() * LIMIT_SHARE));
+    this.#entries = lru(Math.ceil(Math.min(limit, descriptorLimit() * LIMIT_SHARE)), {
+      dispose: (entry) => {
+        entry.retired = true;
+        this.#closeWhenIdle(entry);
+      },
+    });
     addFileCache(this);
     this.#direct = direct;
   }
@@ -60,10 +65,7 @@ export class OpenHandles {
   async use<T>(path: string, read: (object: OpenObject) => Promise<T>): Promise<T> {
     if (this.#closed) throw new MillraceError('ERR_MILLRACE_CLOSED', 'the object store was closed');
     const entry = this.#entries.get(path) ?? this.#start(path);
-    this.#entries.delete(path);
-    this.#entries.set(path, entry);
     entry.readers += 1;
-    this.#evict();
     try {
       const object = await entry.opening;
       entry.handle = object.handle;
@@ -76,31 +78,27 @@ export class OpenHandles {
 
   /** Forgets a file that is about to be removed; an open one would keep its space. */
   retire(path: string): void {
-    const entry = this.#entries.get(path);
-    if (entry === undefined) return;
     this.#entries.delete(path);
-    entry.retired = true;
-    this.#closeWhenIdle(entry);
   }
 
   /** Closes the files that nobody is reading. Their descriptors are free when it returns. */
   closeIdle(): void {
-    for (const [path, entry] of this.#entries) {
+    for (const [path, entry] of [...this.#entries]) {
       if (entry.readers > 0) continue;
-      this.#entries.delete(path);
       try {
         entry.handle?.closeSync();
       } catch {
         // Nothing was written through it.
       }
       this.#ended(entry);
+      this.#entries.delete(path);
     }
   }
 
   /** Closes every file once its readers have finished. */
   async close(): Promise<void> {
     this.#closed = true;
-    for (const path of [...this.#entries.keys()]) this.retire(path);
+    this.#entries.clear();
     await Promise.all([...this.#unclosed].map((entry) => entry.ended));
   }
 
@@ -112,9 +110,10 @@ export class OpenHandles {
     });
     const entry: Entry = { opening, readers: 0, retired: false, ended, end };
     this.#unclosed.add(entry);
+    this.#entries.set(path, entry);
     opening.catch(() => {
       // A file that could not be opened is asked for again next time: it may exist by then.
-      if (this.#entries.get(path) === entry) this.#entries.delete(path);
+      if (this.#entries.peek(path) === entry) this.#entries.delete(path);
       this.#ended(entry);
     });
     return entry;
@@ -132,15 +131,8 @@ export class OpenHandles {
     }
   }
 
-  #evict(): void {
-    for (const path of this.#entries.keys()) {
-      if (this.#entries.size <= this.#limit) return;
-      this.retire(path);
-    }
-  }
-
   #closeWhenIdle(entry: Entry): void {
-    if (!entry.retired || entry.readers > 0) return;
+    if (!entry.retired || entry.readers > 0 || !this.#unclosed.has(entry)) return;
     // Nothing was written through this handle, so an error of its close loses nothing.
     const closing = entry.opening.then(({ handle }) => handle.close()).catch(() => undefined);
     void closing.then(() => this.#ended(entry));

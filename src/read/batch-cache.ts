@@ -3,8 +3,10 @@
  * for: reads here and there in a large store would push out what others come back to, and pay for memory that nobody
  * looks at again.
  */
+import type { LRUCache } from 'lru-cache';
 import { assert } from '../base/assert.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
+import { lru } from '../base/lru.ts';
 
 interface CachedBatch {
   readonly batch: RecordBatch;
@@ -12,67 +14,41 @@ interface CachedBatch {
 }
 
 export class BatchCache {
-  readonly #maxBytes: number;
-  /** Insertion order is use order. */
-  readonly #batches = new Map<string, CachedBatch>();
-  #bytes = 0;
-  /** Bytes of chunks that were read and not kept, for as long as the cache would hold them; 0 during the read. */
-  readonly #passed = new Map<string, number>();
-  #passedBytes = 0;
+  readonly #batches: LRUCache<string, CachedBatch>;
+  /** Bytes of chunks that were read and not kept, for as long as the cache would hold them. */
+  readonly #passed: LRUCache<string, number>;
+  /** Chunks whose first read is in progress. */
+  readonly #reading = new Set<string>();
 
   constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes;
+    this.#batches = lru(maxBytes, { weigh: ({ bytes }) => bytes });
+    this.#passed = lru(maxBytes, { weigh: (bytes) => bytes });
   }
 
   get(name: string): RecordBatch | undefined {
-    const cached = this.#batches.get(name);
-    if (cached === undefined) return undefined;
-    this.#batches.delete(name);
-    this.#batches.set(name, cached);
-    return cached.batch;
+    return this.#batches.get(name)?.batch;
   }
 
   /** Whether a chunk that is not here was asked for lately. If not, it is now: `passed` or `failed` follows. */
   wasAskedFor(name: string): boolean {
-    const bytes = this.#passed.get(name);
-    if (bytes === undefined) {
-      this.#passed.set(name, 0);
-      return false;
-    }
-    this.#passed.delete(name);
-    this.#passedBytes -= bytes;
-    return true;
+    if (this.#reading.delete(name) || this.#passed.delete(name)) return true;
+    this.#reading.add(name);
+    return false;
   }
 
   /** A chunk of so many bytes was read and not kept. */
   passed(name: string, bytes: number): void {
-    // Somebody else has asked for it meanwhile, and keeps it.
-    const before = this.#passed.get(name);
-    if (before === undefined) return;
-    this.#passed.delete(name);
-    this.#passed.set(name, bytes);
-    this.#passedBytes += bytes - before;
-    for (const [oldest, held] of this.#passed) {
-      if (this.#passedBytes <= this.#maxBytes) break;
-      this.#passed.delete(oldest);
-      this.#passedBytes -= held;
-    }
+    // Otherwise somebody else has asked for it meanwhile, and keeps it.
+    if (this.#reading.delete(name)) this.#passed.set(name, bytes);
   }
 
   /** A chunk could not be read. */
   failed(name: string): void {
-    if (this.#passed.get(name) === 0) this.#passed.delete(name);
+    this.#reading.delete(name);
   }
 
   keep(name: string, batch: RecordBatch, bytes: number): void {
     assert(!this.#batches.has(name), 'a batch is kept once');
-    if (bytes > this.#maxBytes) return;
     this.#batches.set(name, { batch, bytes });
-    this.#bytes += bytes;
-    for (const [oldest, cached] of this.#batches) {
-      if (this.#bytes <= this.#maxBytes) break;
-      this.#batches.delete(oldest);
-      this.#bytes -= cached.bytes;
-    }
   }
 }

@@ -17,6 +17,7 @@ import { parseSegmentHeader } from '../segment/header.ts';
 import { SegmentReader } from '../segment/reader.ts';
 import type { SegmentSource } from '../segment/source.ts';
 import { BatchCache } from './batch-cache.ts';
+import { lru } from '../base/lru.ts';
 
 /** A run up to this size is read whole rather than through its segment's footer. */
 const WHOLE_RUN_BYTES = 512 * 1024;
@@ -45,7 +46,7 @@ export class SegmentAccess {
   readonly #readMemory = new SpareMemory();
   /** Of point reads. */
   readonly #chunkMemory = new SpareMemory();
-  readonly #readers = new Map<string, Promise<SegmentReader>>();
+  readonly #readers = lru<string, Promise<SegmentReader>>(READERS_MAX);
   readonly #cache: BatchCache;
   /** Batches on their way: those who miss the same one wait together. */
   readonly #loading = new Map<string, Promise<RecordBatch>>();
@@ -195,18 +196,10 @@ export class SegmentAccess {
 
   #reader(objectKey: string): Promise<SegmentReader> {
     const open = this.#readers.get(objectKey);
-    if (open !== undefined) {
-      this.#readers.delete(objectKey);
-      this.#readers.set(objectKey, open);
-      return open;
-    }
+    if (open !== undefined) return open;
     const opening = this.#open(objectKey);
     this.#readers.set(objectKey, opening);
     opening.catch(() => this.#readers.delete(objectKey));
-    if (this.#readers.size > READERS_MAX) {
-      const [oldest] = this.#readers.keys();
-      if (oldest !== undefined) this.#readers.delete(oldest);
-    }
     return opening;
   }
 
