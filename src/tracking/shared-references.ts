@@ -6,6 +6,7 @@
 import type { Clock } from '../base/clock.ts';
 import type { Coordinator, PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import type { TrackerStats } from './tracker.ts';
 import { TRACKING_MIN_INTERVAL } from './tracking-policy.ts';
 import type { StreamReferences } from './stream-references.ts';
 import { Turns } from '../base/turns.ts';
@@ -24,13 +25,6 @@ export interface SharedReferencesHost {
   readonly claim: (reference: string, previousId: number | undefined, publishingId: number, offset: number) => void;
 }
 
-export interface SharedReferencesStats {
-  references: number;
-  publishers: number;
-  deltas: number;
-  interval: number;
-}
-
 export class SharedReferences implements StreamReferences {
   readonly #streamId: number;
   readonly #host: SharedReferencesHost;
@@ -38,6 +32,9 @@ export class SharedReferences implements StreamReferences {
   #pending = new Map<string, number | undefined>();
   /** On their way to the coordinator, which may have them or not. */
   #underWay: ReadonlyMap<string, number | undefined> = new Map();
+  /** The coordinator's offsets as last listed, with this process's writes since. For statistics only. */
+  #known = new Map<string, number>();
+  #firstOffset = 0;
   #pendingSince = 0;
   readonly #writing = new Turns();
   #writtenAt: number;
@@ -64,13 +61,12 @@ export class SharedReferences implements StreamReferences {
   async tracked(): Promise<TrackedOffsets> {
     // As it is now: what is stored while the coordinator answers may lie beyond the end that it tells.
     const unwritten = [...this.#underWay, ...this.#pending];
+    const deltas = this.#deltas;
     const stored = await this.#host.coordinator.trackedOffsets(this.#streamId);
-    const offsets = new Map(stored.offsets);
-    for (const [reference, offset] of unwritten) {
-      if (offset === undefined || offset < stored.firstOffset) offsets.delete(reference);
-      else offsets.set(reference, offset);
-    }
-    return { ...stored, offsets };
+    // The listing may be older than a write that finished meanwhile.
+    if (deltas === this.#deltas) this.#known = new Map(stored.offsets);
+    this.trimmed(stored.firstOffset);
+    return { ...stored, offsets: applyOffsets(new Map(stored.offsets), unwritten, stored.firstOffset) };
   }
 
   async store(reference: string, offset: number | undefined, durable: boolean): Promise<void> {
@@ -180,9 +176,20 @@ export class SharedReferences implements StreamReferences {
     this.#pending.clear();
   }
 
-  stats(): SharedReferencesStats {
-    const { size: publishers } = this.#publishers;
-    return { references: this.#pending.size, publishers, deltas: this.#deltas, interval: this.#interval };
+  /** The coordinator has dropped the consumers below `firstOffset`. */
+  trimmed(firstOffset: number): void {
+    this.#firstOffset = Math.max(this.#firstOffset, firstOffset);
+    for (const [reference, offset] of this.#known) if (offset < this.#firstOffset) this.#known.delete(reference);
+  }
+
+  stats(): TrackerStats {
+    let references = this.#known.size;
+    for (const [reference, offset] of new Map([...this.#underWay, ...this.#pending])) {
+      if (this.#known.has(reference)) references -= 1;
+      if (offset !== undefined && offset >= this.#firstOffset) references += 1;
+    }
+    const counts = { references, publishers: this.#publishers.size, deltas: this.#deltas };
+    return { ...counts, interval: this.#interval, snapshots: 0, bytes: 0, share: 0 };
   }
 
   async #load(reference: string): Promise<void> {
@@ -211,6 +218,7 @@ export class SharedReferences implements StreamReferences {
   async #store(taken: ReadonlyMap<string, number | undefined>): Promise<void> {
     try {
       await this.#host.coordinator.storeOffsets(this.#streamId, taken);
+      applyOffsets(this.#known, taken, this.#firstOffset);
     } catch (error) {
       if (!isMillraceError(error)) throw error;
       if (error.code === 'ERR_MILLRACE_UNAVAILABLE') {
@@ -249,6 +257,19 @@ export class SharedReferences implements StreamReferences {
       this.#writeNow().catch(() => undefined);
     });
   }
+}
+
+/** Changes `offsets` as the coordinator would, and returns them. */
+function applyOffsets(
+  offsets: Map<string, number>,
+  changes: Iterable<[string, number | undefined]>,
+  firstOffset: number,
+): Map<string, number> {
+  for (const [reference, offset] of changes) {
+    if (offset === undefined || offset < firstOffset) offsets.delete(reference);
+    else offsets.set(reference, offset);
+  }
+  return offsets;
 }
 
 function notWritten(reference: string): MillraceError {

@@ -5,33 +5,29 @@ import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { LocalClaims } from '../flush/scheduler.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import { SharedReferences } from './shared-references.ts';
-import type { StoreTrackers, TimeSource, TrackingStats } from './trackers.ts';
-
-interface OpenReferences {
-  readonly name: string;
-  readonly references: SharedReferences;
-}
+import { type TimeSource, Trackers } from './trackers.ts';
 
 type Claims = Map<number, Map<string, { previousId: number | undefined; publishingId: number; offset: number }>>;
 
-export class SharedTrackers implements StoreTrackers {
+export class SharedTrackers extends Trackers<SharedReferences> {
   readonly #coordinator: Coordinator;
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #maxInterval: number;
-  readonly #open = new Map<number, OpenReferences>();
   /** Of the filling that is open, by stream and reference. */
   #claims: Claims = new Map();
 
   constructor(coordinator: Coordinator, { clock, timers }: TimeSource, maxInterval: number) {
+    super();
     this.#coordinator = coordinator;
     this.#clock = clock;
     this.#timers = timers;
     this.#maxInterval = maxInterval;
   }
 
-  open(name: string, { streamId }: WritableStreamState): Promise<SharedReferences> {
-    const references = new SharedReferences(streamId, {
+  async open(name: string, stream: WritableStreamState): Promise<SharedReferences> {
+    const { streamId } = stream;
+    const tracker = new SharedReferences(streamId, {
       coordinator: this.#coordinator,
       clock: this.#clock,
       maxInterval: this.#maxInterval,
@@ -40,8 +36,10 @@ export class SharedTrackers implements StoreTrackers {
         this.#claim(streamId, reference, previousId, publishingId, offset);
       },
     });
-    this.#open.set(streamId, { name, references });
-    return Promise.resolve(references);
+    // Only the statistics need the listing, so the stream opens without it too. An empty stream has no consumers.
+    if (stream.nextOffset > 0) await tracker.tracked().catch(() => undefined);
+    this.opened.set(streamId, { name, stream, tracker });
+    return tracker;
   }
 
   /** The claims of the filling that ends, in the order of its streams and publishers. */
@@ -55,37 +53,8 @@ export class SharedTrackers implements StoreTrackers {
     );
   }
 
-  /** The coordinator lets go of consumers below a log start by itself. */
-  async trimmed(): Promise<void> {}
-
-  /** Writes everything that has gathered; resolves when it is durable. */
-  async flush(): Promise<void> {
-    const written = await Promise.allSettled([...this.#open.values()].map(({ references }) => references.flush()));
-    for (const outcome of written) if (outcome.status === 'rejected') throw outcome.reason;
-  }
-
-  close(streamId: number): void {
-    this.#open.get(streamId)?.references.discard();
-    this.#open.delete(streamId);
-  }
-
-  discard(): void {
-    for (const { references } of this.#open.values()) references.discard();
-  }
-
-  stats(): TrackingStats {
-    const total = { references: 0, publishers: 0, deltas: 0, snapshots: 0, bytes: 0, interval: 0, share: 0 };
-    const streams: Record<string, TrackingStats['streams'][string]> = {};
-    for (const { name, references } of this.#open.values()) {
-      const stats = references.stats();
-      if (stats.references + stats.publishers + stats.deltas === 0) continue;
-      streams[name] = { ...stats, snapshots: 0, bytes: 0, share: 0 };
-      total.references += stats.references;
-      total.publishers += stats.publishers;
-      total.deltas += stats.deltas;
-      total.interval = Math.max(total.interval, stats.interval);
-    }
-    return { ...total, streams };
+  async trimmed(streamId: number, firstOffset: number): Promise<void> {
+    this.opened.get(streamId)?.tracker.trimmed(firstOffset);
   }
 
   /** Of several records in one filling, the first says what came before and the last what is claimed. */

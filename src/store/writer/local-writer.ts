@@ -31,7 +31,7 @@ import { recordBytesLimit } from '../config/geometry.ts';
 import { makeLane } from '../producers/lane-files.ts';
 import { type IdleLane, Producers, type ProducersHost } from '../producers/producers.ts';
 import type { StoreWriter, UnflushedMemory } from './store-writer.ts';
-import { Trackers } from '../../tracking/trackers.ts';
+import { LogTrackers } from '../../tracking/log-trackers.ts';
 import type { WalRunner } from '../threads/wal-runner.ts';
 import type { Fence } from '../../base/fence.ts';
 import { slotFileName } from '../../wal/slot-files.ts';
@@ -70,7 +70,7 @@ const PRODUCERS_PATIENCE = 5_000;
 export class LocalWriter implements StoreWriter {
   readonly lane: Lane;
   readonly flush: FlushScheduler;
-  readonly trackers: Trackers;
+  readonly trackers: LogTrackers;
   readonly producers: Producers;
   readonly assignsOffsets = true;
   /** Called when a filling is committed. The store sets it. */
@@ -145,7 +145,7 @@ export class LocalWriter implements StoreWriter {
       this.flush.add({ lane: LANE, ring, geometry }, [slot], Promise.resolve(), options.cuts.get(slot.slotSequence));
     }
     this.producers = new Producers(this.#producersHost(), options.idleLanes);
-    this.trackers = new Trackers(options.coordinator, this.producers, environment, settings.tracking);
+    this.trackers = new LogTrackers(options.coordinator, this.producers, environment, settings.tracking);
   }
 
   #startWal(): void {

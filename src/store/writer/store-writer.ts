@@ -3,7 +3,7 @@ import type { FlushScheduler } from '../../flush/scheduler.ts';
 import type { Memtable } from '../../memtable/memtable.ts';
 import type { Lane } from '../../append/lane.ts';
 import type { Producers } from '../producers/producers.ts';
-import type { StoreTrackers } from '../../tracking/trackers.ts';
+import type { Trackers } from '../../tracking/trackers.ts';
 
 /** Frames that are in no segment, and how far they are durable. */
 export interface UnflushedMemory {
@@ -14,7 +14,7 @@ export interface UnflushedMemory {
 export interface StoreWriter {
   readonly lane: Lane;
   readonly flush: FlushScheduler;
-  readonly trackers: StoreTrackers;
+  readonly trackers: Trackers;
   /** The lane that takes a stream's appends; throws `ERR_MILLRACE_STREAM_HELD` when that is another thread's. */
   laneFor(streamId: number): Lane;
   /** Where records of the stream are that are in no segment yet. */
