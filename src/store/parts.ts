@@ -12,6 +12,7 @@ import type { RequestCounts } from '../object/request-tally.ts';
 import type { Compression } from '../record/stream-config.ts';
 import type { RecoveryReport } from '../wal/recovery.ts';
 import type { Followers } from '../read/followers.ts';
+import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StoreLock } from './directory/lock.ts';
 import type { Settings } from './config/options.ts';
 import type { RecoveredStream } from './recovery/recovered-streams.ts';
@@ -31,6 +32,7 @@ export interface StoreParts {
   readonly announcer: Announcer;
   readonly coordinator: Coordinator;
   readonly objects: ObjectStore;
+  readonly segments: SegmentAccess;
   readonly usage: StoreUsage;
   /** What a backup is taken of; absent where a service keeps the metadata. */
   readonly backupSource: BackupSource | undefined;

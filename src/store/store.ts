@@ -14,7 +14,6 @@ import { checkOptionNames } from '../errors/option-names.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import { exposition } from '../metrics/exposition.ts';
 import { Removals } from '../read/removals.ts';
-import { SegmentAccess } from '../read/segment-access.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
 import { backUp } from './backup/backup.ts';
@@ -69,7 +68,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     this.#steadyTime = new SteadyTime(parts.clock);
     this.#gauge = new CatalogueGauge(parts.coordinator);
     this.#gauge.start(parts.timers);
-    const segments = new SegmentAccess(parts.objects, parts.storeId, parts.settings.cacheBytes);
+    const { segments } = parts;
     const removals = new Removals();
     this.#trimming = parts.writer && trimmingOf(parts, parts.writer, removals);
     this.#exitFlush = new ExitFlush(parts.timers, () => this.#writer().trackers.flush());

@@ -15,25 +15,29 @@ export interface OpenedObjects {
   /** Of a remote store. */
   readonly cache: Readonly<CacheCounters> | undefined;
   readonly descriptor: ObjectStoreDescriptor;
+  /** The part of `cacheBytes` that is left for decoded chunks. */
+  readonly chunkCacheBytes: number;
 }
 
-/** A directory is cached by the system; a remote store behind blocks of our own, up to `cacheBytes`. */
+/** A directory is cached by the system; a remote store gets a block cache of half of `cacheBytes`. */
 export async function openObjects(
   { fileSystem, random, clock }: StoreEnvironment,
   settings: Settings,
   paths: StorePaths | undefined,
   fence?: Fence,
 ): Promise<OpenedObjects> {
-  const { objects: component } = settings;
+  const { objects: component, cacheBytes } = settings;
   if (component !== undefined) {
     const remote = new FencedObjectStore(await component.open(), fence);
-    const objects = new CachingObjectStore(remote, { maxBytes: settings.cacheBytes });
-    return { objects, cache: objects.counters, descriptor: fencedDescriptor(component.descriptor, fence) };
+    const maxBytes = Math.floor(cacheBytes / 2);
+    const objects = new CachingObjectStore(remote, { maxBytes });
+    const descriptor = fencedDescriptor(component.descriptor, fence);
+    return { objects, cache: objects.counters, descriptor, chunkCacheBytes: cacheBytes - maxBytes };
   }
   assert(paths !== undefined, 'a store without a directory says where its objects are');
   const directory = new DirectoryObjectStore({ root: paths.objects, fileSystem, random, clock });
   // What a crash left of objects in the making; only a lone writer may judge that.
   if (!settings.readOnly && settings.coordinator === undefined) await directory.removeUnfinished(Infinity);
   const descriptor = fencedDescriptor(describeDirectoryStore({ root: paths.objects }), fence);
-  return { objects: new MeteredObjectStore(directory), cache: undefined, descriptor };
+  return { objects: new MeteredObjectStore(directory), cache: undefined, descriptor, chunkCacheBytes: cacheBytes };
 }

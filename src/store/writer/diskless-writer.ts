@@ -4,13 +4,10 @@
  * offset.
  */
 import { required } from '../../base/assert.ts';
-import type { Announcer } from '../../base/channels.ts';
-import type { CommitAnswer, Coordinator } from '../../coordinator/coordinator.ts';
+import type { CommitAnswer } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { FlushedSegment } from '../../flush/flush-job.ts';
-import type { JobRunner } from '../../flush/job-runner.ts';
-import { FlushScheduler, type LocalClaims } from '../../flush/scheduler.ts';
-import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
+import type { FlushScheduler, LocalClaims } from '../../flush/scheduler.ts';
 import type { Compression } from '../../record/stream-config.ts';
 import type { Followers } from '../../read/followers.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
@@ -19,19 +16,12 @@ import type { SealedSlot } from '../../ring/producer.ts';
 import { CommitDurability, type RunOutcome } from '../../append/commit-durability.ts';
 import { Lane } from '../../append/lane.ts';
 import { recordBytesMax } from '../config/geometry.ts';
-import type { StoreEnvironment } from '../config/environment.ts';
-import type { Settings } from '../config/options.ts';
 import { SharedTrackers } from '../../tracking/shared-trackers.ts';
 import type { StoreWriter } from './store-writer.ts';
+import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
+import { FillingAge } from '../../append/filling-age.ts';
 
-export interface DisklessWriterOptions {
-  readonly environment: StoreEnvironment;
-  readonly settings: Settings;
-  readonly storeId: Uint8Array;
-  readonly announcer: Announcer;
-  readonly coordinator: Coordinator;
-  readonly runner: JobRunner;
-  readonly objects: ObjectStoreDescriptor;
+export interface DisklessWriterOptions extends JobContext {
   readonly compression: () => ReadonlyMap<number, Compression>;
   /** Notified when more is committed. */
   readonly followers: Followers;
@@ -49,19 +39,22 @@ export class DisklessWriter implements StoreWriter {
   readonly mode = 'none';
   onCommitted: () => void = () => undefined;
   readonly #options: DisklessWriterOptions;
-  readonly #interval: number;
   readonly #ring: SharedArrayBuffer;
   readonly #durability: CommitDurability;
   readonly #claims = new Map<number, LocalClaims>();
   /** When the current filling is uploaded although it is not full. */
-  #cancelAge: (() => void) | undefined;
+  readonly #age: FillingAge;
   #release: (() => void) | undefined;
 
   constructor(options: DisklessWriterOptions) {
     this.#options = options;
     const { environment, settings, storeId, coordinator } = options;
     const diskless = required(settings.diskless, 'a store without a WAL says how');
-    this.#interval = diskless.interval;
+    const end = (): void => {
+      if (this.lane.failure === undefined) this.lane.seal();
+    };
+    // Started only while an append waits, so the slot is never empty then.
+    this.#age = new FillingAge({ isEmpty: () => false, end }, diskless.interval, environment.timers);
     const geometry = { slots: diskless.slots, slotBytes: diskless.slotBytes };
     this.#ring = environment.allocateRing(geometry);
     this.trackers = new SharedTrackers(coordinator, environment, settings.tracking.maxInterval);
@@ -116,7 +109,7 @@ export class DisklessWriter implements StoreWriter {
 
   /** Appends are refused from now on, and those that wait may or may not be committed. */
   fail(error: MillraceError): void {
-    this.#stopAge();
+    this.#age.stop();
     this.trackers.discard();
     const isFirst = this.lane.failure === undefined;
     this.lane.fail(error);
@@ -128,22 +121,15 @@ export class DisklessWriter implements StoreWriter {
     try {
       if (this.lane.failure === undefined) await this.flushAll();
     } finally {
-      this.#stopAge();
+      this.#age.stop();
       this.lane.fail(new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed'));
       this.#pending(false);
     }
   }
 
   #makeScheduler(): FlushScheduler {
-    const { environment, coordinator, runner, objects, storeId, compression, announcer } = this.#options;
-    return new FlushScheduler({
-      coordinator,
-      runner,
-      objects,
-      storeId,
-      clock: environment.clock,
-      compression,
-      relative: true,
+    return makeFlushScheduler(this.#options, {
+      compression: this.#options.compression,
       claims: ({ slotSequence }) => this.#claims.get(slotSequence) ?? NO_CLAIMS,
       committed: (slot, segment, answer) => {
         this.#committed(slot, segment, answer);
@@ -151,13 +137,11 @@ export class DisklessWriter implements StoreWriter {
       failed: (error) => {
         this.fail(error);
       },
-      sleep: (milliseconds) => environment.timers.sleep(milliseconds),
-      announcer,
     });
   }
 
   #sealed(slot: SealedSlot): void {
-    this.#stopAge();
+    this.#age.stop();
     const claims = this.trackers.takeClaims();
     if (claims.size > 0) this.#claims.set(slot.slotSequence, claims);
     this.#durability.sealed(slot.slotSequence);
@@ -187,17 +171,8 @@ export class DisklessWriter implements StoreWriter {
       this.#release = undefined;
       return;
     }
-    const { timers } = this.#options.environment;
-    this.#release ??= timers.hold();
-    this.#cancelAge ??= timers.after(this.#interval, () => {
-      this.#cancelAge = undefined;
-      if (this.lane.failure === undefined) this.lane.seal();
-    });
-  }
-
-  #stopAge(): void {
-    this.#cancelAge?.();
-    this.#cancelAge = undefined;
+    this.#release ??= this.#options.environment.timers.hold();
+    this.#age.start();
   }
 }
 

@@ -6,15 +6,11 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import type { LaneAssignment } from '../../wal/writer.ts';
 import { memoryBehind } from '../../base/page-memory.ts';
-import type { Announcer } from '../../base/channels.ts';
-import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { HELD_STREAMS_MIN } from '../../limits/limits.ts';
 import { HeldFillings } from '../../flush/held-fillings.ts';
 import type { FlushJob } from '../../flush/flush-job.ts';
-import { FlushScheduler } from '../../flush/scheduler.ts';
-import type { JobRunner } from '../../flush/job-runner.ts';
-import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
+import type { FlushScheduler } from '../../flush/scheduler.ts';
 import { logPosition, type RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 import type { Compression } from '../../record/stream-config.ts';
@@ -25,8 +21,6 @@ import { lookBeforeWaiting } from '../../append/look-durable.ts';
 import { writeCleanMark } from '../../wal/clean-mark.ts';
 import type { RecoveredLane } from '../../wal/recovery.ts';
 import type { CutSnapshots } from '../../tracking/cut-tracking.ts';
-import type { StoreEnvironment } from '../config/environment.ts';
-import type { Settings } from '../config/options.ts';
 import { recordBytesLimit } from '../config/geometry.ts';
 import { makeLane } from '../producers/lane-files.ts';
 import { type IdleLane, Producers, type ProducersHost } from '../producers/producers.ts';
@@ -35,12 +29,9 @@ import { LogTrackers } from '../../tracking/log-trackers.ts';
 import type { WalRunner } from '../threads/wal-runner.ts';
 import type { Fence } from '../../base/fence.ts';
 import { slotFileName } from '../../wal/slot-files.ts';
+import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
 
-export interface LocalWriterOptions {
-  readonly settings: Settings;
-  readonly storeId: Uint8Array;
-  readonly announcer: Announcer;
-  readonly environment: StoreEnvironment;
+export interface LocalWriterOptions extends JobContext {
   readonly walDirectory: string;
   /** Absent on a simulated disk. */
   readonly fence: Fence | undefined;
@@ -54,9 +45,6 @@ export interface LocalWriterOptions {
   readonly idleLanes: readonly IdleLane[];
   /** Next offset by stream id, recovered frames included. */
   readonly nextOffsets: Float64Array;
-  readonly coordinator: Coordinator;
-  readonly runner: JobRunner;
-  readonly objects: ObjectStoreDescriptor;
   readonly compression: () => ReadonlyMap<number, Compression>;
   readonly followers: Followers;
 }
@@ -91,14 +79,8 @@ export class LocalWriter implements StoreWriter {
     this.#wal = environment.makeWal();
     this.#held = new HeldFillings(geometry.slots, environment.heldStreamsMin ?? HELD_STREAMS_MIN);
     this.#age = new FillingAge(this.#filling(), settings.wal.flushInterval, timers);
-    this.flush = new FlushScheduler({
-      coordinator: options.coordinator,
-      runner: options.runner,
-      objects: options.objects,
-      storeId,
-      clock,
+    this.flush = makeFlushScheduler(options, {
       compression: options.compression,
-      relative: false,
       // Whether a producer in another thread waits is not known here.
       isPressed: (lane) => lane !== LANE || this.lane.isPressed,
       committed: (slot, _segment, _answer, { lane }) => {
@@ -109,8 +91,6 @@ export class LocalWriter implements StoreWriter {
       failed: (error) => {
         this.#flushFailed(error);
       },
-      sleep: (milliseconds) => timers.sleep(milliseconds),
-      announcer: options.announcer,
     });
     this.lane = new Lane(
       {

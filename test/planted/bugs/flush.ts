@@ -21,11 +21,11 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   {
     name: 'fillings committed out of order',
     file: SCHEDULER,
-    source: `this.#tail = this.#tail.then(async () => {`,
-    replacement: `this.#tail = written.then(
-      () => undefined,
-      () => undefined,
-    ).then(async () => {`,
+    source: `void this.#commits.take(async () => {`,
+    replacement: `void ((commit: () => Promise<void>) => {
+      const early = written.then(commit, commit);
+      return this.#commits.take(() => early);
+    })(async () => {`,
     breaks: 'segments are committed in the order of the log',
     caughtBy: test(
       'flush/scheduler',
@@ -75,7 +75,7 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'tracking cut with the runs it lies in, by a recovery',
-    file: 'src/store/open/open.ts',
+    file: 'src/store/open/open-writer.ts',
     source: `cuts: await snapshotsOfCuts(base, ring, recovered),`,
     replacement: `cuts: new Map(),`,
     breaks: 'a truncation leaves the offsets and publishing ids below it as they were',

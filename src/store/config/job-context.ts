@@ -1,0 +1,34 @@
+/** What recovery, both writers and compaction need to run jobs on the pool. */
+import type { Announcer } from '../../base/channels.ts';
+import type { Coordinator } from '../../coordinator/coordinator.ts';
+import { type FlushOptions, FlushScheduler } from '../../flush/scheduler.ts';
+import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
+import type { JobPool, StoreEnvironment } from './environment.ts';
+import type { Settings } from './options.ts';
+
+export interface JobContext {
+  readonly environment: StoreEnvironment;
+  readonly settings: Settings;
+  readonly storeId: Uint8Array;
+  readonly announcer: Announcer;
+  readonly coordinator: Coordinator;
+  readonly pool: JobPool;
+  readonly objects: ObjectStoreDescriptor;
+}
+
+export function makeFlushScheduler(
+  { environment, settings, storeId, announcer, coordinator, pool, objects }: JobContext,
+  hooks: Pick<FlushOptions, 'compression' | 'isPressed' | 'claims' | 'committed' | 'failed'>,
+): FlushScheduler {
+  return new FlushScheduler({
+    ...hooks,
+    coordinator,
+    runner: pool,
+    objects,
+    storeId,
+    announcer,
+    clock: environment.clock,
+    relative: settings.diskless !== undefined,
+    sleep: (milliseconds) => environment.timers.sleep(milliseconds),
+  });
+}

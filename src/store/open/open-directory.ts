@@ -1,0 +1,118 @@
+/** Checks a store's directory, or creates one, and holds its lock while the store is assembled. */
+import { resolve } from 'node:path';
+import { fencedFileSystem } from '../../base/fenced-file-system.ts';
+import type { FileSystem } from '../../base/file-system.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { STORE_ID_BYTES } from '../../ring/block-format.ts';
+import type { StoreEnvironment } from '../config/environment.ts';
+import {
+  checkManifest,
+  findStore,
+  makeFolders,
+  openFailure,
+  prepareDirectory,
+  refuseRestoring,
+  removeMade,
+  settleNames,
+  undoBirth,
+} from '../directory/birth.ts';
+import { hasIdentity, hasLog, readIdentity } from '../directory/identity.ts';
+import type { StoreLock } from '../directory/lock.ts';
+import { refuseLostIdentity } from '../directory/lost-identity.ts';
+import { type StorePaths, storePaths } from '../directory/paths.ts';
+import { settleWalFolder } from '../directory/wal-folder.ts';
+
+/** A directory that holds the store's manifest. */
+export interface StoreDirectory {
+  readonly paths: StorePaths;
+  readonly storeId: Uint8Array;
+  readonly hasWal: boolean;
+  /** The store is being created: it has no identity file yet. */
+  readonly isNew: boolean;
+  /** Absent in a read-only store. */
+  readonly lock: StoreLock | undefined;
+}
+
+/** A writer gets an environment whose file system is fenced by the lock. */
+export type UseDirectory<T> = (environment: StoreEnvironment, directory: StoreDirectory) => Promise<T>;
+
+/** Changes nothing in the directory. */
+export async function withReadOnlyDirectory<T>(
+  environment: StoreEnvironment,
+  dir: string,
+  use: UseDirectory<T>,
+): Promise<T> {
+  const { fileSystem } = environment;
+  const paths = storePaths(resolve(dir));
+  try {
+    const storeId = readIdentity(fileSystem, paths.root);
+    if (storeId === undefined) {
+      refuseRestoring(fileSystem, paths.root);
+      throw new MillraceError(
+        'ERR_MILLRACE_STORE_NOT_FOUND',
+        `${paths.root} holds no store: open it for writing to create one`,
+        { details: { directory: paths.root } },
+      );
+    }
+    checkManifest(fileSystem, paths);
+    const hasWal = hasLog(fileSystem, paths.root);
+    return await use(environment, { paths, storeId, hasWal, isNew: false, lock: undefined });
+  } catch (error) {
+    throw openFailure(paths.root, error);
+  }
+}
+
+/** When `use` succeeds it owns the lock. When it fails, the lock is released and an unfinished creation is undone. */
+export async function withLockedDirectory<T>(
+  environment: StoreEnvironment,
+  dir: string,
+  hasWal: boolean,
+  use: UseDirectory<T>,
+): Promise<T> {
+  const { fileSystem } = environment;
+  const prepared = prepareDirectory(fileSystem, dir);
+  const { paths } = prepared;
+  let lock: StoreLock | undefined;
+  let mayClear = false;
+  let fenced = environment;
+  try {
+    findStore(fileSystem, paths);
+    lock = await environment.lock(paths.root);
+    if (lock.fence !== undefined) fenced = { ...environment, fileSystem: fencedFileSystem(fileSystem, lock.fence) };
+    await refuseLostIdentity(environment, paths);
+    mayClear = true;
+    const known = findStore(fenced.fileSystem, paths);
+    const storeId = known ?? environment.random.bytes(STORE_ID_BYTES);
+    const isNew = known === undefined;
+    if (isNew) createFolders(fenced.fileSystem, paths, hasWal);
+    else checkExisting(fenced.fileSystem, paths, hasWal);
+    const store = await use(fenced, { paths, storeId, hasWal, isNew, lock });
+    if (lock.fence?.holdsLock !== false) environment.keepReserve?.(paths.root);
+    return store;
+  } catch (error) {
+    // Without the lock, whatever lies in the directory may be another process's birth by now.
+    const isUnborn = mayClear && !hasIdentity(fileSystem, paths.root);
+    if (isUnborn) undoBirth(fenced.fileSystem, paths);
+    await lock?.release(isUnborn ? 'unborn' : 'existing');
+    removeMade(fileSystem, prepared.made);
+    throw openFailure(paths.root, error);
+  }
+}
+
+function createFolders(fileSystem: FileSystem, paths: StorePaths, hasWal: boolean): void {
+  makeFolders(fileSystem, paths);
+  if (!hasWal) fileSystem.removeDirectorySync(paths.wal);
+}
+
+function checkExisting(fileSystem: FileSystem, paths: StorePaths, hasWal: boolean): void {
+  checkManifest(fileSystem, paths);
+  // Dropping a WAL would lose its unflushed records, and a store cannot gain one later.
+  if (hasLog(fileSystem, paths.root) !== hasWal) {
+    const advice = hasWal ? 'without a WAL: open it with `wal: false`' : 'with a WAL: open it without `wal: false`';
+    throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', `${paths.root} was created ${advice}`, {
+      details: { directory: paths.root },
+    });
+  }
+  settleNames(fileSystem, paths);
+  if (hasWal) settleWalFolder(fileSystem, paths);
+}

@@ -1,0 +1,99 @@
+/** Recovers a writable store and starts its writer. */
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { ObjectStore } from '../../object/object-store.ts';
+import type { Followers } from '../../read/followers.ts';
+import { SegmentAccess } from '../../read/segment-access.ts';
+import { snapshotsOfCuts } from '../../tracking/cut-tracking.ts';
+import { recordBytesMax } from '../config/geometry.ts';
+import type { JobContext } from '../config/job-context.ts';
+import { writeIdentity } from '../directory/identity.ts';
+import { removeUnfinished } from '../maintenance/janitor.ts';
+import type { StoreParts } from '../parts.ts';
+import { NO_LANES, recoverLanes, withLanes } from '../recovery/lane-recovery.ts';
+import { codecsOf, openLog } from '../recovery/open-log.ts';
+import { type RecoveredStream, recoveredStreams } from '../recovery/recovered-streams.ts';
+import { DisklessWriter } from '../writer/diskless-writer.ts';
+import { LocalWriter } from '../writer/local-writer.ts';
+import { refuseMisplaced } from './misplaced-objects.ts';
+import type { StoreDirectory } from './open-directory.ts';
+import type { OpenedManifest } from './open-manifest.ts';
+
+type OpenedWriter = Pick<StoreParts, 'writer' | 'compression' | 'recovery' | 'recovered'>;
+type LocalStore = StoreDirectory & OpenedManifest;
+
+/** `local` is absent in a shared store, which has nothing to recover. */
+export async function openWriter(
+  jobs: JobContext,
+  local: LocalStore | undefined,
+  objects: ObjectStore,
+  followers: Followers,
+): Promise<OpenedWriter> {
+  const { environment, settings, coordinator } = jobs;
+  if (local !== undefined) {
+    await refuseMisplaced(environment.fileSystem, local.paths, settings, coordinator, objects);
+    if (local.hasWal) return openLocalWriter(jobs, local, objects, followers);
+    await finishRecovery(jobs, local, objects);
+  }
+  const compression = await codecsOf(coordinator);
+  const writer = new DisklessWriter({ ...jobs, compression: () => compression, followers });
+  local?.lock?.fence?.onLost((error) => writer.fail(error));
+  return { writer, compression, recovery: undefined, recovered: new Map() };
+}
+
+async function openLocalWriter(
+  jobs: JobContext,
+  local: LocalStore,
+  objects: ObjectStore,
+  followers: Followers,
+): Promise<OpenedWriter> {
+  const { paths, coordinator, storeId, isNew } = local;
+  const base = { ...jobs, paths, coordinator, segments: new SegmentAccess(objects, storeId, 0) };
+  // Producers' lanes come first: the store's own lane is validated against the streams as they leave them.
+  const lanes = isNew ? NO_LANES : await recoverLanes(base);
+  const { geometry, ring, recovered, watermarks, report, replaced } = await openLog(base, !isNew);
+  const { records, blocks, damages } = report;
+  jobs.announcer.tell('recovery', () => ({ records, blocks, damages: damages.length }));
+  // Only now: a store with a corrupt WAL stays as it is.
+  await finishRecovery(jobs, local, objects);
+  const compression = await codecsOf(coordinator);
+  const streams = recoveredStreams(ring, recovered.frames);
+  const writer = new LocalWriter({
+    ...jobs,
+    walDirectory: paths.wal,
+    fence: local.lock?.fence,
+    ring,
+    geometry,
+    maxRecordBytes: recordBytesMax(jobs.settings, geometry),
+    recovered,
+    cuts: await snapshotsOfCuts(base, ring, recovered),
+    // A change of geometry replaces the files of all lanes.
+    idleLanes: replaced ? [] : lanes.idle,
+    nextOffsets: nextOffsetTable(watermarks, streams),
+    compression: () => compression,
+    followers,
+  });
+  // Appends would otherwise notice a failed manifest only at the next flush.
+  void local.broken.then((error) => {
+    if (isMillraceError(error)) writer.fail(error);
+  });
+  return { writer, compression, recovery: withLanes(report, lanes.reports), recovered: streams };
+}
+
+/** The identity file is written last: a store exists once it has one. */
+async function finishRecovery({ environment }: JobContext, local: LocalStore, objects: ObjectStore): Promise<void> {
+  await removeUnfinished(local.coordinator, objects);
+  if (local.isNew) writeIdentity(environment.fileSystem, local.paths.root, local.storeId, { wal: local.hasWal });
+}
+
+/** Next offset by stream id, frames of the WAL included. */
+function nextOffsetTable(
+  watermarks: ReadonlyMap<number, number>,
+  recovered: ReadonlyMap<number, RecoveredStream>,
+): Float64Array {
+  let highest = 0;
+  for (const streamId of watermarks.keys()) highest = Math.max(highest, streamId);
+  const next = new Float64Array(highest + 1);
+  for (const [streamId, offset] of watermarks) next[streamId] = offset;
+  for (const [streamId, { nextOffset }] of recovered) next[streamId] = nextOffset;
+  return next;
+}
