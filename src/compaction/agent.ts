@@ -227,7 +227,7 @@ export class CompactionAgent {
 
   async #streamIdOf(name: string | undefined): Promise<number | undefined> {
     if (name === undefined) return undefined;
-    if (typeof name !== 'string') throw invalid(`option stream is the name of a stream, not ${shown(name)}`);
+    if (typeof name !== 'string') throw invalid(`option stream must be a stream name, not ${shown(name)}`);
     const stream = await this.#options.coordinator.findStream(name);
     if (stream !== undefined) return stream.streamId;
     throw new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', `there is no stream ${JSON.stringify(name)} to compact`, {

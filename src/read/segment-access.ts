@@ -206,7 +206,7 @@ export class SegmentAccess {
   async #open(objectKey: string): Promise<SegmentReader> {
     const size = await this.#objects.size(objectKey);
     if (size === undefined) {
-      throw new MillraceError('ERR_MILLRACE_OBJECT_NOT_FOUND', `${objectKey}: the object store does not hold it`, {
+      throw new MillraceError('ERR_MILLRACE_OBJECT_NOT_FOUND', `${objectKey}: not found in the object store`, {
         details: { objectKey },
       });
     }
@@ -230,7 +230,7 @@ function originOf({ objectKey, position, header }: StoredChunk): BatchOrigin {
 function missingRun(run: FoundRun): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_SEGMENT_CORRUPT',
-    `${run.objectKey}: no run at ${run.byteOffset}, where the manifest has one of stream ${run.streamId}`,
+    `${run.objectKey}: no run at ${run.byteOffset}, where the manifest lists one of stream ${run.streamId}`,
     { details: { objectKey: run.objectKey, position: run.byteOffset, streamId: run.streamId } },
   );
 }

@@ -131,7 +131,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     this.#check();
     const { producers } = this.#writer();
     if (producers !== undefined) return producers.create(options);
-    throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', 'a store without a WAL has no lanes for other threads');
+    throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', 'producer threads are not supported in a store without a WAL');
   }
 
   /** All streams, by name. */
@@ -221,7 +221,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    */
   async setCompactionPaused(paused: boolean): Promise<void> {
     this.#check();
-    if (typeof paused !== 'boolean') throw invalid('setCompactionPaused takes true or false');
+    if (typeof paused !== 'boolean') throw invalid('the argument of setCompactionPaused must be true or false');
     return this.#parts.coordinator.setCompactionPaused(paused);
   }
 

@@ -403,16 +403,20 @@ export class Stream {
   #check(): void {
     this.#context.check();
     if (!this.#deleted) return;
-    throw new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', `${this.name} was deleted: ask the store for it again`, {
-      details: { stream: this.name },
-    });
+    throw new MillraceError(
+      'ERR_MILLRACE_STREAM_NOT_FOUND',
+      `${this.name} was deleted: call store.stream() for a new handle`,
+      {
+        details: { stream: this.name },
+      },
+    );
   }
 }
 
 function cannotTruncate(name: string): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_UNSUPPORTED',
-    `${name}: a store without a WAL cannot truncate, for others may have read and appended: trim it, or delete it`,
+    `${name}: truncation is not supported in a store without a WAL: trim or delete the stream instead`,
     { details: { stream: name } },
   );
 }

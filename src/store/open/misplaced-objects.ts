@@ -42,7 +42,7 @@ async function refuseLeftBehind(
     const place = resolve(paths.objects);
     throw new MillraceError(
       'ERR_MILLRACE_OBJECT_NOT_FOUND',
-      `${key} is in ${place} and not where option objects says: copy what is below ${place} there, keeping the names, ` +
+      `${key} is in ${place} but not in the location of option objects: copy the files there under the same names, ` +
         'or open the store without that option',
       { details: { objectKey: key, directory: place } },
     );
@@ -55,11 +55,11 @@ async function refuseElsewhere(committed: readonly string[], objects: ObjectStor
   if (newest === undefined || (await objects.size(newest)) !== undefined) return;
   const known = new Set(committed);
   for await (const { key } of objects.list()) if (known.has(key)) return;
-  const place = settings.objects === undefined ? "the store's directory" : 'the place that option objects names';
+  const place = settings.objects === undefined ? "the store's directory" : 'the location of option objects';
   throw new MillraceError(
     'ERR_MILLRACE_OBJECT_NOT_FOUND',
-    `${place} holds none of the ${committed.length} objects of the store, such as ${newest}: name with option objects ` +
-      'the place that it was written with, restore a backup, or open with `salvage: true` to go on without them',
+    `${place} holds none of the ${committed.length} objects of the store, such as ${newest}: set option objects to ` +
+      'the location they were written to, restore a backup, or open with `salvage: true` to continue without them',
     { details: { objectKey: newest, objects: committed.length } },
   );
 }

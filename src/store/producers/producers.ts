@@ -220,7 +220,7 @@ export class Producers {
     if (number > PRODUCERS_MAX) {
       throw new MillraceError(
         'ERR_MILLRACE_TOO_MANY_PRODUCERS',
-        `the store has ${PRODUCERS_MAX} producers, which is the most it may have: close one first`,
+        `the store already has the maximum of ${PRODUCERS_MAX} producers: close one first`,
         { details: { limit: PRODUCERS_MAX } },
       );
     }

@@ -179,10 +179,9 @@ export class DisklessWriter implements StoreWriter {
 function refused(streamId: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_CONFLICT',
-    `appends to stream ${streamId} were refused: a publisher among them has published elsewhere meanwhile. Of a ` +
-      'group that is spread over several objects, records in earlier ones may be appended, those from here on ' +
-      'are not: ' +
-      'send all of them again, and what is appended by now is answered as duplicate',
+    `appends to stream ${streamId} were refused: one of their publishers has also published from another process. ` +
+      'A batch that spans several objects may be partly stored. Send all records again: published records that ' +
+      'were stored are reported as duplicates',
     { details: { streamId } },
   );
 }
