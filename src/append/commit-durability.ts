@@ -3,7 +3,7 @@
  * has assigned its offset. Entries wait by filling; records carry local offsets until the commit says where their run
  * went.
  */
-import { assert } from '../base/assert.ts';
+import { assert, AssertionError } from '../base/assert.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { logPosition } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
@@ -29,9 +29,6 @@ export type RunOutcome = (
   /** First local offset of the run. */
   readonly localOffset: number;
 };
-
-/** An append that is spread over more fillings than this learns that it was committed, and not where it begins. */
-const FILLINGS_REMEMBERED = 64;
 
 export class CommitDurability implements Durability {
   readonly #observer: DurabilityObserver;
@@ -75,8 +72,9 @@ export class CommitDurability implements Durability {
     this.#sealed.delete(slot.slotSequence);
     this.#durableEnd = logPosition(slot.slotSequence, slot.endPosition);
     this.#outcomes.unshift(outcomes);
-    if (this.#outcomes.length > FILLINGS_REMEMBERED) this.#outcomes.pop();
     for (const entry of entries) settle(entry, this.#outcomeOf(entry));
+    // Appends enter the ring one after the other: once one has ended in this slot, none that waits began before it.
+    if (entries.length > 0) this.#outcomes.length = 1;
     this.#waits.settle(this.#durableEnd);
     this.#observer.waiting(this.#open.length > 0 || this.#sealed.size > 0);
     this.#observer.durable();
@@ -92,7 +90,7 @@ export class CommitDurability implements Durability {
       }
       if ('refused' in outcome || outcome.localOffset <= offset) return outcome;
     }
-    return { localOffset: offset, refused: spreadTooFar(streamId) };
+    throw new AssertionError('the commit in which an append begins is remembered');
   }
 
   whenDurable(logEnd: number): Promise<void> {
@@ -123,14 +121,6 @@ function settle(entry: Entry, outcome: RunOutcome | undefined): void {
   } else {
     entry.resolve(entry.offset + outcome.shift);
   }
-}
-
-function spreadTooFar(streamId: number): MillraceError {
-  return new MillraceError(
-    'ERR_MILLRACE_UNSUPPORTED',
-    `a group of stream ${streamId} was appended over more than ${FILLINGS_REMEMBERED} objects: append less at once`,
-    { details: { streamId } },
-  );
 }
 
 function deleted(streamId: number): MillraceError {

@@ -41,6 +41,13 @@ suite('a store without a WAL, alone in its directory', () => {
     );
   });
 
+  test('acknowledges groups in a row, however many objects each spans', async (t) => {
+    const stream = await (await new StoreFolder(t).open(SMALL)).stream('large');
+    const group = (objects: number) => stream.appendMany(Array.from({ length: objects }, () => Buffer.alloc(40_000)));
+    const offsets = await Promise.all([stream.append('before'), group(70), group(3), stream.append('after')]);
+    assert.deepEqual(offsets, [0, 1, 71, 74]);
+  });
+
   test('gives a group that is spread over several objects the offset of its first record', async (t) => {
     const stream = await (await new StoreFolder(t).open(SMALL)).stream('large');
     assert.equal(await stream.append('before'), 0);
