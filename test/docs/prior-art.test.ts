@@ -1,20 +1,32 @@
-/** The page on known bugs of other designs names tests: they are there. */
+/** Checks the list of upstream bugs in docs/testing.md against the tests that it names. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ROOT } from './snippets.ts';
 
-/** `` `test/folder/file.test.ts`: the name of a test`` up to the end of its cell or line. */
-const NAMED_TEST = /`((?:test|src)\/[\w/.-]+\.ts)`: (.+?)(?=<br>| \|)/g;
+/** `` `wal/recovery` "part of a test title" `` */
+const NAMED_TEST = /`([\w/-]+)` "([^"]+)"/g;
+const CREDIT = /\]\(https:\/\/github\.com\/|\(source\)/;
 
-test('every test that guards a known bug is where the page says', () => {
-  const page = readFileSync(join(ROOT, 'docs/prior-art.md'), 'utf8');
-  const named = [...page.matchAll(NAMED_TEST)].map(([, file = '', name = '']) => ({ file, name }));
-  const rows = page.split('\n').filter((line) => /^\| [A-Z]/.test(line));
-  const bare = rows.filter((row) => row.search(NAMED_TEST) < 0);
-  assert.deepEqual(bare, [], 'each bug has a test');
-  const missing = named.filter(({ file, name }) => !readFileSync(join(ROOT, file), 'utf8').includes(name));
-  assert.deepEqual(missing, []);
-  assert.ok(named.length >= rows.length && rows.length > 50);
+const text = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
+
+function pathOf(name: string): string {
+  return name.startsWith('contract/') ? `${name.replace('contract/', 'src/testing/')}.ts` : `test/${name}.test.ts`;
+}
+
+test('every upstream bug is credited and names existing tests', () => {
+  const sections = text('docs/testing.md').split('\n## ');
+  const [, ...entries] = sections.find((section) => section.startsWith('Upstream bugs'))?.split('\n- ') ?? [];
+  assert.ok(entries.length > 50, 'the list of upstream bugs is missing or incomplete');
+  for (const entry of entries) {
+    assert.match(entry, CREDIT);
+    const named = [...entry.replace(/\s+/g, ' ').matchAll(NAMED_TEST)];
+    assert.ok(named.length > 0, `entry must name a test: ${entry}`);
+    for (const [, name = '', title = ''] of named) {
+      const path = pathOf(name);
+      // A second match would hide the removal of the intended test.
+      assert.equal(text(path).split(title).length - 1, 1, `${path} must contain "${title}" exactly once`);
+    }
+  }
 });

@@ -1,4 +1,4 @@
-/** All planted bugs, in the order of the table in docs/durability.md. */
+/** All mutations. */
 import type { PlantedBug } from './bug.ts';
 import { COMPACTION_BUGS } from './bugs/compaction.ts';
 import { COORDINATOR_BUGS } from './bugs/coordinator.ts';
@@ -28,7 +28,7 @@ export function turnOf(bugs: readonly PlantedBug[], count: number, seed: number)
   return [...bugs.slice(from), ...bugs.slice(0, from)].slice(0, count);
 }
 
-/** The rows of the table in docs/durability.md. */
+/** The table that `--list` prints. */
 export function tableOf(bugs: readonly PlantedBug[]): string {
   return bugs
     .map(({ name, breaks, caughtBy: { file, only } }) => `| ${name} | ${breaks} | ${file}: ${only} |`)

@@ -1,10 +1,10 @@
-/** The list of planted bugs cannot rot: each still has its place, its suite, and its row in the docs. */
+/** Keeps the mutation catalogue current: each entry matches the source and names an existing test file. */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { plant, type PlantedBug } from './bug.ts';
-import { PLANTED_BUGS, tableOf, turnOf } from './catalogue.ts';
+import { PLANTED_BUGS, turnOf } from './catalogue.ts';
 import { ROOT } from './tree.ts';
 
 const text = (...path: string[]): string => readFileSync(join(ROOT, ...path), 'utf8');
@@ -32,11 +32,8 @@ describe('a planted bug', () => {
     }
   });
 
-  it('has a name of its own, and its row in docs/durability.md', () => {
+  it('has a unique name', () => {
     assert.equal(new Set(PLANTED_BUGS.map(({ name }) => name)).size, PLANTED_BUGS.length);
-    const [, rest = ''] = text('docs', 'durability.md').split('| planted bug |');
-    const [, , ...rows] = (rest.split('\n\n')[0] ?? '').trimEnd().split('\n');
-    assert.deepEqual(rows, tableOf(PLANTED_BUGS).split('\n'));
   });
 
   it('has its turn: seeds that follow each other leave none out', () => {
