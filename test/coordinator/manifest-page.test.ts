@@ -140,7 +140,7 @@ suite('the manifest page', () => {
       );
       for (let tag = 0; tag < 256; tag += 1) {
         const unknown = (): unknown => codec.read(new ByteReader(Uint8Array.of(tag)));
-        assert.throws(unknown, tags.includes(tag) ? /ends behind its block/ : /is unknown/);
+        assert.throws(unknown, tags.includes(tag) ? /extends past the end of its block/ : /is unknown/);
       }
     });
   }
