@@ -8,7 +8,7 @@ import { brokenLinks } from './tidy/links.ts';
 import { missingFiles, missingScripts } from './tidy/mentions.ts';
 import { foldersWithoutRank, rankViolations } from './tidy/ranks.ts';
 import { entriesOf, type PackageEntries, unreachedFiles } from './tidy/reachability.ts';
-import { parseSources, textFiles, type Violation } from './tidy/repository.ts';
+import { parseSources, projectPaths, textFiles, type Violation } from './tidy/repository.ts';
 import { packagesBeforeInstall } from './tidy/scripts.ts';
 import { fileLengthViolations, functionLengthViolations, lineLengthViolations } from './tidy/sizes.ts';
 
@@ -87,8 +87,8 @@ suite('bans', () => {
 });
 
 suite('documents', () => {
-  test('links between documents lead somewhere', () => expectNone(brokenLinks(texts, paths)));
-  test('files that documents name are there', () => expectNone(missingFiles(texts, paths)));
+  test('links between documents lead somewhere', () => expectNone(brokenLinks(texts, projectPaths())));
+  test('files that documents name are there', () => expectNone(missingFiles(texts, projectPaths())));
   test('scripts that documents name are in package.json', () => {
     const { scripts: known } = JSON.parse(textOf('package.json')) as { scripts: Record<string, string> };
     expectNone(missingScripts(texts, Object.keys(known)));
@@ -106,13 +106,13 @@ suite('documents', () => {
   });
   test('every decision is in the index of decisions', () => {
     const index = textOf('docs/decisions/README.md');
-    const decisions = paths.filter((path) => /^docs\/decisions\/\d/.test(path));
+    const decisions = paths.filter((path) => /^docs\/decisions\/(?!README)/.test(path));
     expectNone(decisions.filter((path) => !index.includes(`(${path.replace('docs/decisions/', '')})`)));
   });
-  test('every page is reached from the index of documents', () => {
-    const index = textOf('docs/README.md');
-    const pages = paths.filter((path) => /^docs\/[^/]+\.md$/.test(path) && path !== 'docs/README.md');
-    expectNone(pages.filter((path) => !index.includes(`(${path.replace('docs/', '')})`)));
+  test('the README links every page and guide', () => {
+    const index = textOf('README.md');
+    const pages = paths.filter((path) => /^docs\/(guides\/)?[^/]+\.md$/.test(path));
+    expectNone(pages.filter((path) => !index.includes(`(${path})`)));
   });
 });
 

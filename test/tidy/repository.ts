@@ -23,10 +23,14 @@ export interface SourceFile extends TextFile {
 /** What is wrong, where: `path:line: message`. */
 export type Violation = string;
 
+/** The path of every file that belongs to the project. */
+export function projectPaths(): string[] {
+  return pathsBelow(ROOT).map((path) => relative(ROOT, path).split(sep).join('/'));
+}
+
 /** Every text file that belongs to the project. */
 export function textFiles(): TextFile[] {
-  return pathsBelow(ROOT)
-    .map((path) => relative(ROOT, path).split(sep).join('/'))
+  return projectPaths()
     .filter((path) => TEXT_EXTENSIONS.test(path) || !path.split('/').at(-1)?.includes('.'))
     .sort()
     .map((path) => ({ path, text: readFileSync(join(ROOT, path), 'utf8') }));
