@@ -12,25 +12,25 @@ export const OBJECT_METRICS: readonly MetricRow[] = [
   {
     name: 'millrace_object_requests_total',
     type: 'counter',
-    help: 'Requests to the object store by purpose and operation, repeated ones included.',
+    help: 'Object store requests by purpose and operation, including retries.',
     value: ({ requests }) => tallies(requests, (tally) => tally.requests),
   },
   {
     name: 'millrace_object_request_bytes_total',
     type: 'counter',
-    help: 'Bytes of those requests and their answers.',
+    help: 'Bytes in object store requests and responses.',
     value: ({ requests }) => tallies(requests, (tally) => tally.bytes),
   },
   {
     name: 'millrace_object_request_errors_total',
     type: 'counter',
-    help: 'Requests that failed, by error code.',
+    help: 'Failed object store requests, by error code.',
     value: ({ requests }) => tallies(requests, (tally) => tally.errors),
   },
   {
     name: 'millrace_cache_blocks_total',
     type: 'counter',
-    help: 'Blocks of a remote object store that reads asked for: found in memory, fetched, or on their way already.',
+    help: 'Block cache lookups for a remote object store: hits, misses, or joins of a fetch in progress.',
     value: ({ cache }) =>
       cache && [
         { labels: { result: 'hit' }, value: cache.hits },
@@ -41,7 +41,7 @@ export const OBJECT_METRICS: readonly MetricRow[] = [
   {
     name: 'millrace_cache_bytes_total',
     type: 'counter',
-    help: 'Bytes that reads of a remote object store got, and that were fetched into memory for them.',
+    help: 'Bytes served to reads of a remote object store, and bytes fetched into the cache for them.',
     value: ({ cache }) =>
       cache && [
         { labels: { kind: 'served' }, value: cache.servedBytes },
@@ -51,14 +51,14 @@ export const OBJECT_METRICS: readonly MetricRow[] = [
   {
     name: 'millrace_coordinator_seconds',
     type: 'histogram',
-    help: 'Time that calls of the coordinator took, by operation: commitObject is the commit of an append or a flush.',
+    help: 'Coordinator call latency by operation; commitObject is the commit of an append or a flush.',
     value: ({ coordinator }) =>
       Object.entries(coordinator).flatMap(([operation, { durations }]) => histogramSamples(durations, { operation })),
   },
   {
     name: 'millrace_coordinator_errors_total',
     type: 'counter',
-    help: 'Calls of the coordinator that failed, by error code.',
+    help: 'Failed coordinator calls, by error code.',
     value: ({ coordinator }) =>
       Object.entries(coordinator).flatMap(([operation, { errors }]) =>
         Object.entries(errors).map(([code, value]) => ({ labels: { operation, code }, value })),
@@ -67,37 +67,37 @@ export const OBJECT_METRICS: readonly MetricRow[] = [
   {
     name: 'millrace_housekeeping_deleted_total',
     type: 'counter',
-    help: 'Objects that this process deleted: nothing in them was needed any more.',
+    help: 'Obsolete objects deleted by this process.',
     value: ({ housekeeping }) => housekeeping?.deleted,
   },
   {
     name: 'millrace_housekeeping_unconfirmed_total',
     type: 'counter',
-    help: 'Deletions that the object store did not confirm, and that are asked for again.',
+    help: 'Deletions that the object store did not confirm and that will be retried.',
     value: ({ housekeeping }) => housekeeping?.unconfirmed,
   },
   {
     name: 'millrace_housekeeping_failures_total',
     type: 'counter',
-    help: 'Rounds of retention and deletion that failed.',
+    help: 'Failed retention and deletion passes.',
     value: ({ housekeeping }) => housekeeping?.failures,
   },
   {
     name: 'millrace_orphans',
     type: 'gauge',
-    help: 'Objects unknown to the coordinator that the last search of this process found, deleted or not.',
+    help: "Objects unknown to the coordinator found by this process's last orphan scan, deleted or not.",
     value: ({ orphans }) => orphans?.orphans,
   },
   {
     name: 'millrace_orphan_bytes',
     type: 'gauge',
-    help: 'Bytes of those objects.',
+    help: 'Bytes of objects found by the last orphan scan.',
     value: ({ orphans }) => orphans?.orphanBytes,
   },
   {
     name: 'millrace_last_success_timestamp_seconds',
     type: 'gauge',
-    help: 'When a loop last ended a round well.',
+    help: 'Time of the last successful pass of a background loop.',
     value: ({ compaction, housekeeping }) => [
       ...timeOf('compaction', compaction?.lastSuccessAt),
       ...timeOf('housekeeping', housekeeping?.lastSuccessAt),
@@ -109,19 +109,19 @@ export const COMPACTION_METRICS: readonly MetricRow[] = [
   {
     name: 'millrace_compaction_inputs_total',
     type: 'counter',
-    help: 'Objects that compaction replaced.',
+    help: 'Objects replaced by compaction.',
     value: ({ compaction }) => compaction?.inputs,
   },
   {
     name: 'millrace_compaction_outputs_total',
     type: 'counter',
-    help: 'Objects that compaction made of them.',
+    help: 'Objects created by compaction.',
     value: ({ compaction }) => compaction?.outputs,
   },
   {
     name: 'millrace_compaction_chunks_total',
     type: 'counter',
-    help: 'Chunks that compaction passed on as they were, or wrote anew.',
+    help: 'Chunks copied or rewritten by compaction.',
     value: ({ compaction }) =>
       compaction && [
         { labels: { how: 'passed' }, value: compaction.chunksPassed },
@@ -131,13 +131,13 @@ export const COMPACTION_METRICS: readonly MetricRow[] = [
   {
     name: 'millrace_compaction_running',
     type: 'gauge',
-    help: 'Compaction jobs of this process that are under way.',
+    help: 'Compaction jobs running in this process.',
     value: ({ compaction }) => compaction?.running,
   },
   {
     name: 'millrace_compaction_paused',
     type: 'gauge',
-    help: '1 while no job is started in the background, in this process or in all.',
+    help: '1 while background compaction is paused, in this process or in all processes.',
     value: ({ compaction }) => compaction && Number(compaction.paused),
   },
   {
@@ -149,7 +149,7 @@ export const COMPACTION_METRICS: readonly MetricRow[] = [
   {
     name: 'millrace_compaction_conflicts_total',
     type: 'counter',
-    help: 'Jobs whose commit was refused because what they were based on had changed.',
+    help: 'Compaction commits rejected because of a conflicting change.',
     value: ({ compaction }) => compaction?.conflicts,
   },
   surveyed('millrace_generation_objects', 'Committed objects by generation.', ({ generations }) =>
@@ -158,13 +158,11 @@ export const COMPACTION_METRICS: readonly MetricRow[] = [
   surveyed('millrace_generation_bytes', 'Bytes of committed objects by generation.', ({ generations }) =>
     Object.entries(generations).map(([generation, { bytes }]) => ({ labels: { generation }, value: bytes })),
   ),
-  surveyed('millrace_objects_by_bytes', 'Committed objects that are not larger than `le`.', ({ sizes }) =>
-    below(sizes),
-  ),
-  surveyed('millrace_objects_by_age_seconds', 'Committed objects that are not older than `le`.', ({ ages }) =>
+  surveyed('millrace_objects_by_bytes', 'Committed objects with a size of at most `le`.', ({ sizes }) => below(sizes)),
+  surveyed('millrace_objects_by_age_seconds', 'Committed objects with an age of at most `le`.', ({ ages }) =>
     below(ages, SECOND),
   ),
-  surveyed('millrace_objects_by_dirty_ratio', 'Committed objects of which not more than `le` is dead.', ({ dirt }) =>
+  surveyed('millrace_objects_by_dirty_ratio', 'Committed objects with a dead-byte ratio of at most `le`.', ({ dirt }) =>
     below(dirt),
   ),
   surveyed(
@@ -174,23 +172,23 @@ export const COMPACTION_METRICS: readonly MetricRow[] = [
   ),
   surveyed(
     'millrace_merge_lag_seconds',
-    'Age of the oldest object of appends that is not merged.',
+    'Age of the oldest flushed object not yet merged.',
     (survey) => survey.mergeLag / SECOND,
   ),
   surveyed(
     'millrace_deadline_objects',
-    'Objects with bytes that a deletion deadline wants gone.',
+    'Objects containing bytes subject to a deletion deadline.',
     (survey) => survey.deadlines,
   ),
   surveyed(
     'millrace_deadline_overdue_seconds',
-    'How late the latest of them is: 0 while all deadlines are met.',
+    'Time past the most overdue deletion deadline; 0 while all deadlines are met.',
     (survey) => survey.deadlineOverdue / SECOND,
   ),
   {
     name: 'millrace_write_amplification_ratio',
     type: 'gauge',
-    help: 'Bytes that this process wrote into objects for each that its flushes wrote.',
+    help: 'Object bytes written by this process per byte flushed.',
     value: ({ flush, compaction }) =>
       flush === undefined || flush.storedBytes === 0
         ? undefined
@@ -199,7 +197,7 @@ export const COMPACTION_METRICS: readonly MetricRow[] = [
   {
     name: 'millrace_storage_amplification_ratio',
     type: 'gauge',
-    help: 'Bytes of all objects, those that wait for deletion included, for each byte that lives.',
+    help: 'Bytes of all objects, including those awaiting deletion, per live byte.',
     value: ({ objects }) =>
       objects.liveBytes === 0 ? undefined : (objects.committedBytes + objects.deletingBytes) / objects.liveBytes,
   },
