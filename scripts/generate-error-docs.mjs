@@ -14,16 +14,15 @@ const INTRODUCTION = `# Errors
 
 <!-- Written by \`npm run docs\` from ${SOURCE}: change the comments there. -->
 
-Whatever millrace refuses or fails to do rejects with a \`MillraceError\`. Its \`code\` is stable: match on it, never on
-the message, which is written for people and may change.
+A failed call rejects with a \`MillraceError\`. Match on its \`code\`, which is stable. Messages may change.
 
 | property | meaning |
 | --- | --- |
-| \`code\` | which error it is: one of the codes below |
-| \`kind\` | what it means to the caller: one of the headings below |
+| \`code\` | one of the codes below |
+| \`kind\` | the category: one of the headings below |
 | \`retryable\` | whether the same call may succeed later without any repair |
-| \`details\` | the facts behind it, for logs and tools: file, position, offsets |
-| \`cause\` | the error of the system or service underneath, where there is one |
+| \`details\` | context for logs and tools, such as file, position and offsets |
+| \`cause\` | the underlying system or service error, if any |
 
 \`isMillraceError(error, code?)\` also recognises errors of another copy of the package, and errors from worker threads.
 `;

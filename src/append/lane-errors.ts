@@ -4,7 +4,8 @@ import { MillraceError } from '../errors/millrace-error.ts';
 export function queueFull(queued: number, limit: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_QUEUE_FULL',
-    `the ring is full and ${queued} bytes of appends wait: await earlier appends, or raise wal.maxQueuedBytes ` +
+    `the ring is full and ${queued} bytes of appends are queued: await earlier appends, or raise ` +
+      'wal.maxQueuedBytes ' +
       `(${limit})`,
     { details: { queuedBytes: queued, maxQueuedBytes: limit } },
   );
@@ -13,7 +14,7 @@ export function queueFull(queued: number, limit: number): MillraceError {
 export function beyondEnd(nextOffset: number, end: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_OFFSET_OUT_OF_RANGE',
-    `cannot truncate to ${nextOffset}: the stream goes on at ${end}`,
+    `cannot truncate to ${nextOffset}: the stream ends at ${end}`,
     { details: { nextOffset, end } },
   );
 }

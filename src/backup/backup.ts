@@ -217,7 +217,7 @@ function foreignTarget(found: Uint8Array, expected: Uint8Array): MillraceError {
   const ours = Buffer.from(expected).toString('hex');
   return new MillraceError(
     'ERR_MILLRACE_FOREIGN_FILE',
-    `the target holds backups of store ${theirs}, this is ${ours}: give each store a target of its own`,
+    `the target holds backups of store ${theirs}, not of ${ours}: use a separate target for each store`,
     { details: { expected: ours, found: theirs } },
   );
 }

@@ -57,7 +57,7 @@ function asFile(target: ObjectStore, key: string): WindowSource {
 function backupNotFound(place: ObjectStoreDescriptor, what: string): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_BACKUP_NOT_FOUND',
-    `${nameOf(place)} holds ${what}: "millrace backups <target>" lists what is there`,
+    `${nameOf(place)} holds ${what}: "millrace backups <target>" lists the available backups`,
   );
 }
 

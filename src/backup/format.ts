@@ -103,11 +103,12 @@ export function decodeHead(bytes: Uint8Array, key: string, size: number): Backup
     bytes.length === BACKUP_HEAD_BYTES &&
     view.getUint32(HEAD_FIELD.magic, true) === BACKUP_MAGIC &&
     view.getBigUint64(HEAD_FIELD.checksum, true) === xxh64(bytes.subarray(CHECKED_FROM));
-  if (!sound) throw backupCorrupt(key, 0, 'its head is not sound');
+  if (!sound) throw backupCorrupt(key, 0, 'invalid header');
   const version = view.getUint16(HEAD_FIELD.version, true);
   if (version !== BACKUP_VERSION) throw tooNew(key, version);
   const reserved = bytes.subarray(RESERVED_FROM);
-  if (!bytesEqual(reserved, new Uint8Array(reserved.length))) throw backupCorrupt(key, RESERVED_FROM, 'not zeros');
+  if (!bytesEqual(reserved, new Uint8Array(reserved.length)))
+    throw backupCorrupt(key, RESERVED_FROM, 'reserved bytes are not zero');
   const number = (field: keyof typeof HEAD_FIELD): number => readUint64(view, HEAD_FIELD[field]);
   const slots = view.getUint32(HEAD_FIELD.slots, true);
   const head = {
@@ -121,9 +122,10 @@ export function decodeHead(bytes: Uint8Array, key: string, size: number): Backup
     imageBytes: number('imageBytes'),
     wal: slots === 0 ? undefined : { slots, slotBytes: view.getUint32(HEAD_FIELD.slotBytes, true) },
   };
-  if (parseBackupKey(key) !== head.number) throw backupCorrupt(key, HEAD_FIELD.number, `it is backup ${head.number}`);
+  if (parseBackupKey(key) !== head.number)
+    throw backupCorrupt(key, HEAD_FIELD.number, `it contains backup ${head.number}`);
   if (BACKUP_HEAD_BYTES + head.imageBytes !== size) {
-    throw backupCorrupt(key, BACKUP_HEAD_BYTES, `${size} bytes where ${BACKUP_HEAD_BYTES + head.imageBytes} belong`);
+    throw backupCorrupt(key, BACKUP_HEAD_BYTES, `expected ${BACKUP_HEAD_BYTES + head.imageBytes} bytes, found ${size}`);
   }
   return head;
 }
@@ -131,8 +133,8 @@ export function decodeHead(bytes: Uint8Array, key: string, size: number): Backup
 function backupCorrupt(key: string, position: number, what: string): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_MANIFEST_CORRUPT',
-    `${key} is damaged at ${position}: ${what}: restore another one by its number, and delete this file to list and to ` +
-      'take backups',
+    `${key} is corrupt at byte ${position}: ${what}: restore another backup by its number; delete this file to ` +
+      'list and create backups again',
     { details: { key, position } },
   );
 }
@@ -140,7 +142,7 @@ function backupCorrupt(key: string, position: number, what: string): MillraceErr
 function tooNew(key: string, version: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_FORMAT_TOO_NEW',
-    `${key}: format ${version}, this millrace knows up to ${BACKUP_VERSION}: upgrade it`,
+    `${key}: format version ${version} is newer than the supported ${BACKUP_VERSION}: upgrade millrace`,
     { details: { key, version } },
   );
 }

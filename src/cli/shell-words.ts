@@ -1,38 +1,23 @@
-/** Errors advise programs, in the words of the interface; here the same advice in the words of a shell. */
+/** Replaces the remedies that error messages give to programs with their command-line equivalents. */
+import { ADVICE } from '../errors/advice.ts';
 
-interface Translation {
-  readonly api: string;
-  readonly shell: string;
-}
+type Topic = keyof typeof ADVICE;
 
-const TRANSLATIONS: readonly Translation[] = [
-  {
-    api: 'close it there, or open it with `readOnly: true`',
-    shell: 'end the process that has it open; read, ls, info, offsets, verify, dump and backup work beside it',
-  },
-  {
-    api:
-      'name with option objects the place that it was written with, restore a backup, or open with `salvage: true` ' +
-      'to go on without them',
-    shell:
-      'name with --objects the place that it was written with, restore a backup, or run ' +
-      '"millrace recover <dir> --salvage" to go on without them',
-  },
-  {
-    api: 'open the store with the objects option that it was written with',
-    shell: 'name with --objects the place that it was written with',
-  },
-  {
-    api: 'open with `salvage: true` to skip what is lost',
-    shell: 'run "millrace recover <dir> --salvage" to skip what is lost',
-  },
-  { api: 'open it for writing to make one', shell: 'check the path, or make one with "millrace ingest"' },
-  { api: 'run "millrace verify" to see what is lost', shell: 'run "millrace verify <dir>" to see what is lost' },
-  { api: 'a store that is open for reading makes none', shell: '"millrace ls" lists those there are' },
-  { api: ' (option maxRecordBytes)', shell: '' },
-];
+const SHELL_ADVICE: Readonly<Record<Topic, string>> = {
+  locked: 'stop the process that has it open; read, ls, info, offsets, verify, dump and backup work while it runs',
+  objectsElsewhere:
+    'set --objects to their location, restore a backup, or run ' +
+    '"millrace recover <dir> --salvage" to continue without them',
+  objectMissing: 'set --objects to the location it was written to',
+  walCorrupt: 'run "millrace recover <dir> --salvage" to skip the lost records',
+  segmentCorrupt: 'run "millrace verify <dir>" to list the affected records',
+  storeMissing: 'check the path, or create one with "millrace ingest"',
+  streamMissing: '"millrace ls" lists the streams',
+  recordTooLarge: '',
+};
 
 /** `message` with the advice that a shell can follow. */
 export function forShell(message: string): string {
-  return TRANSLATIONS.reduce((text, { api, shell }) => text.replaceAll(api, shell), message);
+  const topics = Object.keys(ADVICE) as Topic[];
+  return topics.reduce((text, topic) => text.replaceAll(ADVICE[topic], SHELL_ADVICE[topic]), message);
 }

@@ -58,10 +58,11 @@ export function decompress(codec: Codec, bytes: Uint8Array, rawBytes: number, ta
 /** The same without a copy of the result: it is a view that the next call of this module may overwrite. */
 export function decompressForNow(codec: Codec, bytes: Uint8Array, rawBytes: number): Uint8Array {
   if (!Number.isInteger(rawBytes) || rawBytes < 0 || rawBytes > CHUNK_RAW_BYTES_MAX) {
-    throw corruptBlock(codec, bytes, rawBytes, `no chunk is larger than ${CHUNK_RAW_BYTES_MAX} bytes`);
+    throw corruptBlock(codec, bytes, rawBytes, `the size exceeds the chunk limit of ${CHUNK_RAW_BYTES_MAX} bytes`);
   }
   if (codec === CODEC.none) {
-    if (bytes.length !== rawBytes) throw corruptBlock(codec, bytes, rawBytes, 'uncompressed bytes keep their length');
+    if (bytes.length !== rawBytes)
+      throw corruptBlock(codec, bytes, rawBytes, 'the sizes of an uncompressed chunk must be equal');
     return bytes;
   }
   if (rawBytes > bytes.length * LZ4_EXPANSION_MAX + LZ4_EXPANSION_EXTRA) {

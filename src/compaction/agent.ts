@@ -230,9 +230,13 @@ export class CompactionAgent {
     if (typeof name !== 'string') throw invalid(`option stream must be a stream name, not ${shown(name)}`);
     const stream = await this.#options.coordinator.findStream(name);
     if (stream !== undefined) return stream.streamId;
-    throw new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', `there is no stream ${JSON.stringify(name)} to compact`, {
-      details: { stream: name },
-    });
+    throw new MillraceError(
+      'ERR_MILLRACE_STREAM_NOT_FOUND',
+      `cannot compact: stream ${JSON.stringify(name)} does not exist`,
+      {
+        details: { stream: name },
+      },
+    );
   }
 
   #throwIfStopped(): void {

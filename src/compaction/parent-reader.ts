@@ -178,12 +178,12 @@ export class ParentReader {
     this.#account.reads += 1;
     const bytes = await this.#objects.read(key, position, length, undefined, into);
     if (bytes.length === length) return bytes;
-    throw segmentCorrupt(key, position, `the object store answered ${bytes.length} bytes of ${length}`);
+    throw segmentCorrupt(key, position, `the object store returned ${bytes.length} of ${length} bytes`);
   }
 
   #checkCancelled(): void {
     if (Atomics.load(this.#cancelled, 0) === 0) return;
-    throw new MillraceError('ERR_MILLRACE_ABORTED', 'the job was given up: its outputs are removed');
+    throw new MillraceError('ERR_MILLRACE_ABORTED', 'the job was cancelled: its outputs are removed');
   }
 }
 

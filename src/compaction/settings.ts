@@ -146,19 +146,19 @@ export function compactionSettings(options: CompactionOptions = {}): CompactionS
   const settings = Object.fromEntries(entries) as Record<OptionName, number>;
   for (const [smaller, larger] of ORDERED) {
     if (settings[smaller] <= settings[larger]) continue;
-    const values = `${settings[smaller]}, compaction.${larger} is ${settings[larger]}`;
-    throw invalid(`compaction.${smaller} is ${values}: set both so that the first is not larger`);
+    const values = `${settings[smaller]} and ${settings[larger]}`;
+    throw invalid(`compaction.${smaller} must not exceed compaction.${larger}, got ${values}`);
   }
   const slowest = (settings.maxBytes * settings.maxConcurrentJobs * SECOND) / settings.bytesPerSecond;
   if (slowest > JOB_TIME_MAX) {
     const rate = `compaction.bytesPerSecond is ${settings.bytesPerSecond} for ${settings.maxConcurrentJobs} jobs`;
     throw invalid(
-      `${rate}: one of compaction.maxBytes, ${settings.maxBytes}, would take ${slowest} ms; lower maxBytes`,
+      `${rate}: a job of compaction.maxBytes (${settings.maxBytes}) would take ${slowest} ms; lower maxBytes`,
     );
   }
   if (settings.heartbeat * 2 > settings.lease) {
     const values = `compaction.heartbeat is ${settings.heartbeat} and compaction.lease ${settings.lease}`;
-    throw invalid(`${values}: two heartbeats must fit into a lease, so that one may fail`);
+    throw invalid(`${values}: the lease must last at least two heartbeats, so that one may fail`);
   }
   return settings;
 }
@@ -168,5 +168,5 @@ function checked(name: OptionName, value: number | undefined): number {
   if (value === undefined) return fallback;
   const whole = unit === 'ratio' || value === Infinity || Number.isSafeInteger(value);
   if (typeof value === 'number' && whole && value >= least && value <= most) return value;
-  throw invalid(`option compaction.${name} is a number of ${unit} from ${least} to ${most}, not ${shown(value)}`);
+  throw invalid(`option compaction.${name} must be a number from ${least} to ${most} (${unit}), not ${shown(value)}`);
 }

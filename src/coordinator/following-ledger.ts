@@ -25,7 +25,10 @@ export class FollowingLedger implements Ledger {
   }
 
   async change(): Promise<never> {
-    throw new MillraceError('ERR_MILLRACE_READ_ONLY', 'the store was opened with readOnly: open it again without');
+    throw new MillraceError(
+      'ERR_MILLRACE_READ_ONLY',
+      'the store was opened with readOnly: reopen it without that option to write',
+    );
   }
 
   async read<Answer>(query: Query<Answer>): Promise<Answer> {

@@ -11,14 +11,14 @@ export function optional(name: string, value: number | undefined, least: number,
 export function whole(name: string, value: number | undefined, fallback: number, least: number, most: number): number {
   if (value === undefined) return fallback;
   if (!Number.isSafeInteger(value) || value < least || value > most) {
-    throw invalid(`option ${name} is a whole number from ${least} to ${most}, not ${shown(value)}`);
+    throw invalid(`option ${name} must be an integer from ${least} to ${most}, not ${shown(value)}`);
   }
   return value;
 }
 
 export function flag(name: string, value: boolean | undefined): boolean {
   if (value === undefined) return false;
-  if (typeof value !== 'boolean') throw invalid(`option ${name} is true or false`);
+  if (typeof value !== 'boolean') throw invalid(`option ${name} must be true or false`);
   return value;
 }
 
@@ -26,11 +26,11 @@ export function flag(name: string, value: boolean | undefined): boolean {
 export function checkSignal(signal: unknown): asserts signal is AbortSignal | undefined {
   if (signal === undefined) return;
   const isSignal = typeof signal === 'object' && signal !== null && 'aborted' in signal && 'addEventListener' in signal;
-  if (!isSignal) throw invalid('option signal is an AbortSignal');
+  if (!isSignal) throw invalid('option signal must be an AbortSignal');
 }
 
 export function checkFunction(name: string, value: unknown): void {
-  if (value !== undefined && typeof value !== 'function') throw invalid(`option ${name} is a function`);
+  if (value !== undefined && typeof value !== 'function') throw invalid(`option ${name} must be a function`);
 }
 
 /** The beginning of a URL. One letter before the colon is a disk of Windows. */

@@ -6,55 +6,55 @@
 
 /** What an error means to the caller. */
 export type ErrorKind =
-  /** The call itself is wrong: change the arguments. */
+  /** The call is invalid: change its arguments. */
   | 'invalid'
-  /** What was named does not exist. */
+  /** The named stream, object, store or backup does not exist. */
   | 'not-found'
-  /** A bound that protects the process was reached. */
+  /** A resource limit was reached. */
   | 'limit'
-  /** The store, stream or operation is no longer usable by choice: closed, deleted, aborted. */
+  /** The store, stream or operation was closed, deleted or aborted. */
   | 'closed'
-  /** Somebody else holds it, or changed it meanwhile. */
+  /** Another writer holds the resource, or changed it concurrently. */
   | 'conflict'
-  /** The machine failed an operation: disk, network, thread. */
+  /** A disk, network or thread operation failed. */
   | 'failed'
-  /** Bytes are not what was written. */
+  /** Stored data is corrupt, or cannot be used by this store or version. */
   | 'corrupt';
 
 export const ERROR_CODES = {
   /** An option or argument is missing, of the wrong type or out of its range. */
   ERR_MILLRACE_INVALID_ARGUMENT: { kind: 'invalid', retryable: false },
-  /** A stream name is empty, too long, or holds characters that names may not have. */
+  /** A stream name is empty, too long, or contains a forbidden character. */
   ERR_MILLRACE_INVALID_STREAM_NAME: { kind: 'invalid', retryable: false },
-  /** A consumer or publisher reference is empty, too long, or holds control characters. */
+  /** A consumer or publisher reference is empty, too long, or contains control characters. */
   ERR_MILLRACE_INVALID_REFERENCE: { kind: 'invalid', retryable: false },
-  /** An offset lies outside what the stream holds. */
+  /** An offset is outside the stream's range. */
   ERR_MILLRACE_OFFSET_OUT_OF_RANGE: { kind: 'invalid', retryable: false },
   /** The operation writes, and the store was opened with `readOnly`. */
   ERR_MILLRACE_READ_ONLY: { kind: 'invalid', retryable: false },
-  /** The store's mode or a backend does not offer the operation. */
+  /** The store's mode or a backend does not support the operation. */
   ERR_MILLRACE_UNSUPPORTED: { kind: 'invalid', retryable: false },
-  /** An HTTP request that the server does not take: its path, method, media type, host, origin or size. */
+  /** The server rejects the path, method, media type, host, origin or size of an HTTP request. */
   ERR_MILLRACE_BAD_REQUEST: { kind: 'invalid', retryable: false },
-  /** An HTTP request does not carry the token that the server asks for. */
+  /** An HTTP request does not carry the server's token. */
   ERR_MILLRACE_UNAUTHORIZED: { kind: 'invalid', retryable: false },
   /** The stream does not exist, or was deleted. */
   ERR_MILLRACE_STREAM_NOT_FOUND: { kind: 'not-found', retryable: false },
-  /** An object that the coordinator names is not in the object store. */
+  /** An object that the coordinator lists is missing from the object store. */
   ERR_MILLRACE_OBJECT_NOT_FOUND: { kind: 'not-found', retryable: false },
   /** There is no store in the directory, and the call may not create one. */
   ERR_MILLRACE_STORE_NOT_FOUND: { kind: 'not-found', retryable: false },
-  /** The target holds no complete backup, or none of that number. */
+  /** The target holds no complete backup, or none with that number. */
   ERR_MILLRACE_BACKUP_NOT_FOUND: { kind: 'not-found', retryable: false },
-  /** A record is larger than `maxRecordBytes`, or its key than 64 KiB. */
+  /** A record is larger than `maxRecordBytes`, or its key is larger than 64 KiB. */
   ERR_MILLRACE_RECORD_TOO_LARGE: { kind: 'limit', retryable: false },
-  /** The ring is full and `maxQueuedBytes` of appends already wait for it. */
+  /** The ring is full and `maxQueuedBytes` of appends are already queued. */
   ERR_MILLRACE_QUEUE_FULL: { kind: 'limit', retryable: true },
-  /** A stream has stored offsets of as many consumers as it may have. */
+  /** A stream has reached its maximum number of consumers. */
   ERR_MILLRACE_TOO_MANY_REFERENCES: { kind: 'limit', retryable: false },
-  /** An HTTP server has as many requests of a kind under way as it takes at once. */
+  /** The HTTP server has reached its limit of concurrent requests of this kind. */
   ERR_MILLRACE_TOO_MANY_REQUESTS: { kind: 'limit', retryable: true },
-  /** A store has reached its number of producers in other threads. */
+  /** A store has reached its maximum number of producer threads. */
   ERR_MILLRACE_TOO_MANY_PRODUCERS: { kind: 'limit', retryable: true },
   /**
    * Memory or a thread cannot be allocated, usually under an address-space limit (`ulimit -v`). Raise the limit, or
@@ -67,21 +67,21 @@ export const ERROR_CODES = {
   ERR_MILLRACE_ABORTED: { kind: 'closed', retryable: false },
   /** Another process, or another `open` in this one, has the store open for writing. */
   ERR_MILLRACE_LOCKED: { kind: 'conflict', retryable: true },
-  /** The coordinator refused a change because what it was based on has changed. */
+  /** The coordinator rejected a change that conflicts with a concurrent one. */
   ERR_MILLRACE_CONFLICT: { kind: 'conflict', retryable: true },
-  /** An object with this key is already in the object store: keys are never used twice. */
+  /** An object with this key already exists in the object store: keys must not be reused. */
   ERR_MILLRACE_OBJECT_EXISTS: { kind: 'conflict', retryable: false },
-  /** A producer in another thread has the stream: one lane at a time takes its appends. */
+  /** A producer in another thread holds the stream: only one lane at a time can append to it. */
   ERR_MILLRACE_STREAM_HELD: { kind: 'conflict', retryable: true },
-  /** A stream was truncated below what a reader has already delivered. */
+  /** Records that a reader has already returned were truncated. */
   ERR_MILLRACE_STREAM_TRUNCATED: { kind: 'conflict', retryable: false },
   /** A job's lease ended before its result was committed. */
   ERR_MILLRACE_LEASE_LOST: { kind: 'conflict', retryable: true },
-  /** A write or sync failed. Appends are refused until the store is opened again; reads go on. */
+  /** A write or sync failed. Appends are rejected until the store is reopened; reads continue. */
   ERR_MILLRACE_WRITE_FAILED: { kind: 'failed', retryable: false },
   /**
-   * The disk or its quota is full. Where an append or a flush met it, appends are refused until the store is opened
-   * again, and reads go on. A merge or a backup without room stops nothing else.
+   * The disk or its quota is full. If an append or a flush failed, appends are rejected until the store is reopened,
+   * and reads continue. A merge or a backup that runs out of space does not stop the store.
    */
   ERR_MILLRACE_DISK_FULL: { kind: 'failed', retryable: false },
   /** A read from disk or object store failed. */
@@ -92,15 +92,15 @@ export const ERROR_CODES = {
   ERR_MILLRACE_WORKER_DIED: { kind: 'failed', retryable: false },
   /** A remote service (object store, database) cannot be reached, or is overloaded. */
   ERR_MILLRACE_UNAVAILABLE: { kind: 'failed', retryable: true },
-  /** A remote service refuses for good: wrong credentials, no permission, no such bucket or database. */
+  /** A remote service permanently rejects the request: wrong credentials, no permission, no such bucket or database. */
   ERR_MILLRACE_REFUSED: { kind: 'failed', retryable: false },
-  /** A frame does not continue its stream where the last one ended. */
+  /** A frame does not start at the offset where its stream's previous frame ended. */
   ERR_MILLRACE_WAL_GAP: { kind: 'corrupt', retryable: false },
-  /** A WAL slot file is damaged before the end of what was acknowledged. */
+  /** The acknowledged part of a WAL file is corrupt. */
   ERR_MILLRACE_WAL_CORRUPT: { kind: 'corrupt', retryable: false },
-  /** A segment or object is damaged. */
+  /** A segment or object is corrupt. */
   ERR_MILLRACE_SEGMENT_CORRUPT: { kind: 'corrupt', retryable: false },
-  /** The manifest log or its snapshot is damaged. */
+  /** The manifest log or its snapshot is corrupt. */
   ERR_MILLRACE_MANIFEST_CORRUPT: { kind: 'corrupt', retryable: false },
   /** A file belongs to another store. */
   ERR_MILLRACE_FOREIGN_FILE: { kind: 'corrupt', retryable: false },

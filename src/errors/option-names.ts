@@ -13,12 +13,12 @@ export function checkOptionNames(
 ): asserts options is object {
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
     const what = prefix === '' ? subject : `${subject}: ${prefix.slice(0, -1)}`;
-    throw invalid(`${what} takes an object of options, not ${nameOf(options)}`);
+    throw invalid(`${what} expects an options object, not ${nameOf(options)}`);
   }
   for (const name in options) {
     if (names.has(name)) continue;
     const known = [...names].map((option) => prefix + option).join(', ');
-    throw invalid(`${subject} has no option ${prefix}${name}: it has ${known}`);
+    throw invalid(`${subject} has no option ${prefix}${name}: valid options are ${known}`);
   }
 }
 

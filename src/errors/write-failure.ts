@@ -8,7 +8,7 @@ import { isMillraceError, MillraceError } from './millrace-error.ts';
 export function shortWrite(file: string, written: number, length: number, position: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_DISK_FULL',
-    `${file}: wrote ${written} of ${length} bytes at ${position}: make room, then open the store again`,
+    `${file}: wrote ${written} of ${length} bytes at ${position}: free disk space, then open the store again`,
     { details: { file, position, written, length } },
   );
 }
@@ -20,7 +20,7 @@ export function writeFailure(file: string, error: unknown): Error {
   const reason = messageOf(error);
   return new MillraceError(
     full ? 'ERR_MILLRACE_DISK_FULL' : 'ERR_MILLRACE_WRITE_FAILED',
-    `${file}: ${reason}: ${full ? 'make room' : 'check the disk'}, then open the store again`,
+    `${file}: ${reason}: ${full ? 'free disk space' : 'check the disk'}, then open the store again`,
     { details: { file }, cause: error },
   );
 }

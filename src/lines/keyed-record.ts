@@ -14,7 +14,7 @@ interface KeyedRecord {
 
 /** `line` is the number of the line, from 1, for errors. The value stays as it was read, byte for byte. */
 export function keyedRecord(value: Buffer, field: string, line: number): KeyedRecord {
-  if (!isUtf8(value)) throw refuse(line, 'it is not UTF-8');
+  if (!isUtf8(value)) throw refuse(line, 'invalid UTF-8');
   const text = value.toString();
   return { value, key: keyOf(parse(text, line), text, field, line) };
 }
@@ -24,10 +24,10 @@ function parse(text: string, line: number): object {
   try {
     parsed = JSON.parse(text);
   } catch (error) {
-    throw refuse(line, `it is not JSON (${messageOf(error)})`);
+    throw refuse(line, `invalid JSON (${messageOf(error)})`);
   }
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed))
-    throw refuse(line, 'it is no JSON object');
+    throw refuse(line, 'expected a JSON object');
   return parsed;
 }
 
@@ -42,15 +42,15 @@ function keyOf(parsed: object, text: string, field: string, line: number): strin
 function problemOf(key: unknown, text: string): string | undefined {
   if (typeof key === 'boolean') return undefined;
   if (typeof key === 'string') {
-    return key.isWellFormed() ? undefined : 'holds half of a surrogate pair, which UTF-8 cannot say';
+    return key.isWellFormed() ? undefined : 'contains an unpaired surrogate, which UTF-8 cannot encode';
   }
   if (typeof key === 'number') {
     // Also those beyond 2^53 that happen to be exact: their neighbours are not.
     const isExact = (Number.isSafeInteger(key) || !Number.isInteger(key)) && isExactNumber(key, text);
     return isExact ? undefined : 'is a number that would be rounded: make it a string';
   }
-  const found = key === undefined ? 'is missing' : `is ${key === null ? 'null' : 'a list or an object'}`;
-  return `${found}: the key is a string, a number or a boolean`;
+  const found = key === undefined ? 'is missing' : `is ${key === null ? 'null' : 'an array or an object'}`;
+  return `${found}: the key must be a string, a number or a boolean`;
 }
 
 function refuse(line: number, problem: string): MillraceError {

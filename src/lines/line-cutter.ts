@@ -106,7 +106,7 @@ export class LineCutter {
     const line = this.#lines + 1;
     return new MillraceError(
       'ERR_MILLRACE_RECORD_TOO_LARGE',
-      `line ${line} has more than ${this.#maxLineBytes} bytes: a record is one line, ended by a newline`,
+      `line ${line} exceeds ${this.#maxLineBytes} bytes: each record must be one line that ends with a newline`,
       { details: { line, maxBytes: this.#maxLineBytes } },
     );
   }

@@ -42,16 +42,16 @@ export function lineReader(format: LineFormat, keyField: string | undefined): Li
 function recordOf(bytes: Buffer, line: number): RecordInput | undefined {
   const end = bytes.at(-1) === CARRIAGE_RETURN ? bytes.length - 1 : bytes.length;
   if (end === 0) return undefined;
-  if (!isUtf8(bytes)) throw refuse(line, 'it is not UTF-8');
+  if (!isUtf8(bytes)) throw refuse(line, 'invalid UTF-8');
   const parsed = parse(bytes.toString('utf8', 0, end), line);
   for (const name of Object.keys(parsed)) {
     if (!NAMES.has(name))
-      throw refuse(line, `it has a field ${JSON.stringify(name)}: value, key and timestamp are known`);
+      throw refuse(line, `unknown field ${JSON.stringify(name)}: valid fields are value, key and timestamp`);
   }
   const { value, key, timestamp } = parsed;
-  if (value === undefined) throw refuse(line, 'it has no value: null makes a tombstone');
+  if (value === undefined) throw refuse(line, 'value is missing: use null for a tombstone');
   if (timestamp !== undefined && !Number.isSafeInteger(timestamp)) {
-    throw refuse(line, 'its timestamp is not a whole number of milliseconds');
+    throw refuse(line, 'timestamp must be an integer number of milliseconds');
   }
   return {
     value: contentOf(value, 'value', line),
@@ -65,10 +65,10 @@ function parse(text: string, line: number): Record<string, unknown> {
   try {
     parsed = JSON.parse(text);
   } catch (error) {
-    throw refuse(line, `it is not JSON (${messageOf(error)})`);
+    throw refuse(line, `invalid JSON (${messageOf(error)})`);
   }
   if (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed)) return parsed as Record<string, unknown>;
-  throw refuse(line, 'it is no JSON object such as {"value":"text"}; format=lines takes lines as they are');
+  throw refuse(line, 'expected a JSON object such as {"value":"text"}; format=lines stores lines unparsed');
 }
 
 /** Text, nothing, or bytes in base64. */
@@ -76,11 +76,11 @@ function contentOf(content: unknown, name: string, line: number): string | Buffe
   if (content === null) return null;
   if (typeof content === 'string') {
     if (content.isWellFormed()) return content;
-    throw refuse(line, `its ${name} holds half of a surrogate pair, which UTF-8 cannot say`);
+    throw refuse(line, `${name} contains an unpaired surrogate, which UTF-8 cannot encode`);
   }
   const base64 = typeof content === 'object' && 'base64' in content ? content.base64 : undefined;
   if (typeof base64 === 'string' && BASE64.test(base64)) return Buffer.from(base64, 'base64');
-  throw refuse(line, `its ${name} is not text, null, or {"base64":"..."}; format=lines takes lines as they are`);
+  throw refuse(line, `${name} must be a string, null or {"base64":"..."}; format=lines stores lines unparsed`);
 }
 
 function refuse(line: number, problem: string): MillraceError {

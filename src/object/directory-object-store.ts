@@ -299,7 +299,7 @@ export async function openObjectStore(options: ObjectStoreDescriptor['options'])
   if (!valid) {
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_ARGUMENT',
-      'a directory object store needs root (a path); maxOpenFiles is a positive integer and direct a boolean',
+      'options of a directory object store: root must be a path, maxOpenFiles a positive integer, direct a boolean',
     );
   }
   return new DirectoryObjectStore({

@@ -2,14 +2,14 @@
 import { messageOf } from '../base/any-error.ts';
 import { AssertionError } from '../base/assert.ts';
 import { isSystemError } from '../base/system-error.ts';
+import { ADVICE } from '../errors/advice.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { isShortage, shortageError } from '../base/descriptors.ts';
 
 export function objectNotFound(key: string, place: string, cause?: unknown): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_OBJECT_NOT_FOUND',
-    `object ${key} is not in ${place}: open the store with the objects option that it was written with, or restore it ` +
-      'from a backup',
+    `object ${key} is not in ${place}: ${ADVICE.objectMissing}, or restore it from a backup`,
     {
       details: { key },
       cause,
@@ -20,7 +20,7 @@ export function objectNotFound(key: string, place: string, cause?: unknown): Mil
 export function objectExists(key: string, place: string): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_OBJECT_EXISTS',
-    `object ${key} is already in ${place}: keys are never used twice, so reserve a new one`,
+    `object ${key} already exists in ${place}: keys must not be reused, so reserve a new one`,
     { details: { key } },
   );
 }
@@ -30,7 +30,7 @@ export function objectEndsEarly(key: string, position: number, length: number, b
   return new MillraceError(
     'ERR_MILLRACE_SEGMENT_CORRUPT',
     `object ${key} ends at ${bytes}, inside the range [${position}, ${position + length}): ` +
-      'it was cut short, restore it from a backup',
+      'it is truncated, restore it from a backup',
     { details: { key, position, length, bytes } },
   );
 }
@@ -63,7 +63,7 @@ export function writeFailed(path: string, cause: unknown): Error {
 export function diskFull(path: string, cause?: unknown): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_DISK_FULL',
-    `the disk is full: ${path} was not written: make room, and open the store again if it refuses appends`,
+    `the disk is full: ${path} was not written: free disk space, and open the store again if it rejects appends`,
     { details: { path }, cause },
   );
 }
@@ -72,7 +72,7 @@ export function diskFull(path: string, cause?: unknown): MillraceError {
 export function notPlain(path: string, wanted: 'file' | 'directory'): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_DIRECTORY_UNUSABLE',
-    `${path} must be a ${wanted}, and not a symbolic link: move away what has its name`,
+    `${path} must be a ${wanted}, and not a symbolic link: move the existing entry away`,
     { details: { path } },
   );
 }
@@ -90,7 +90,7 @@ export function checkRange(position: number, length: number): void {
     return;
   throw new MillraceError(
     'ERR_MILLRACE_INVALID_ARGUMENT',
-    `position ${position} and length ${length} do not make a range of an object`,
+    `position ${position} and length ${length} are not a valid byte range`,
   );
 }
 

@@ -22,7 +22,7 @@ export function checkObjectKey(key: string): void {
   const shown = JSON.stringify(key.slice(0, KEY_CHARACTERS_MAX));
   throw new MillraceError(
     'ERR_MILLRACE_INVALID_ARGUMENT',
-    `object key ${shown} is not usable: keys are 1 to ${KEY_CHARACTERS_MAX} characters of [0-9a-z/.-], ` +
-      `without empty, "." or ".." segments, and do not end in "${TEMPORARY_SUFFIX}"`,
+    `object key ${shown} is invalid: keys must be 1 to ${KEY_CHARACTERS_MAX} characters of [0-9a-z/.-], ` +
+      `without empty, "." or ".." segments, and must not end in "${TEMPORARY_SUFFIX}"`,
   );
 }

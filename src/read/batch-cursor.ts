@@ -158,7 +158,7 @@ async function* cursor(
 function checkReadable(source: BatchSource, signal: AbortSignal | undefined, halt: Halt): void {
   source.check();
   if (!halt.isSet && signal?.aborted !== true) return;
-  throw new MillraceError('ERR_MILLRACE_ABORTED', 'the reading was aborted', { cause: signal?.reason as unknown });
+  throw new MillraceError('ERR_MILLRACE_ABORTED', 'the read was aborted', { cause: signal?.reason as unknown });
 }
 
 /** What can be read at `offset` right now; nothing when it is the end. */
@@ -252,7 +252,7 @@ function countTruncations({ unflushed }: BatchSource, { streamId }: CursorTarget
 function truncated(target: CursorTarget, offset: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_STREAM_TRUNCATED',
-    `${target.name}: records below ${offset} that were read have been truncated since: read again from the cut`,
+    `${target.name}: records below ${offset} were truncated after they were read: resume at the truncation point`,
     { details: { stream: target.name, offset } },
   );
 }

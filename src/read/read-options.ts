@@ -72,12 +72,14 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
   checkOptionNames(options, names, 'reading');
   const { from = 'first', limit = Infinity, onTrimmed = 'error', signal } = options;
   if (limit !== Infinity && !(Number.isSafeInteger(limit) && limit >= 0)) {
-    throw invalid(`limit ${shown(limit)} is not a whole number from 0 on`);
+    throw invalid(`limit must be a non-negative integer, not ${shown(limit)}`);
   }
   if (!isPlace(from)) {
-    throw invalid(`from is 'first', 'last', 'next', an offset, { timestamp } or { reference }, not ${shown(from)}`);
+    throw invalid(
+      `from must be 'first', 'last', 'next', an offset, { timestamp } or { reference }, not ${shown(from)}`,
+    );
   }
-  if (!(onTrimmed === 'error' || onTrimmed === 'skip')) throw invalid("option onTrimmed is 'error' or 'skip'");
+  if (!(onTrimmed === 'error' || onTrimmed === 'skip')) throw invalid("option onTrimmed must be 'error' or 'skip'");
   flag('follow', options.follow);
   checkSignal(signal);
   checkFunction('skipped', options.skipped);
@@ -96,5 +98,5 @@ export function timestampOf(timestamp: unknown): number {
   const milliseconds = isDate(timestamp) ? timestamp.getTime() : timestamp;
   if (typeof milliseconds === 'number' && Number.isFinite(milliseconds)) return milliseconds;
   const given = isDate(timestamp) ? 'an invalid date' : shown(timestamp);
-  throw invalid(`timestamp is a number of milliseconds or a date, not ${given}`);
+  throw invalid(`timestamp must be a number of milliseconds or a date, not ${given}`);
 }

@@ -85,7 +85,7 @@ export function walkFrames(
 ): void {
   let at = from;
   while (at < to) {
-    if (to - at < FRAME_BYTES_MIN) throw corrupt(`${to - at} bytes behind the last frame`, at);
+    if (to - at < FRAME_BYTES_MIN) throw corrupt(`${to - at} bytes after the last frame`, at);
     const header = readFrameHeader(view, at);
     const problem = frameProblem(header, at, to);
     if (problem !== undefined) throw corrupt(problem, at);

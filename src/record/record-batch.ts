@@ -192,7 +192,7 @@ class RecordDecoder {
       if (header.offsetSpan === 0) return;
       const first = origin.baseOffset + header.firstOffset;
       // Looking a record up, and going on behind a batch, rely on it.
-      if (first < end) throw this.#corrupt(`a frame from offset ${first} behind one up to ${end}`, at);
+      if (first < end) throw this.#corrupt(`a frame from offset ${first} after one up to ${end}`, at);
       end = first + header.offsetSpan;
       if (!Number.isSafeInteger(end)) throw this.#corrupt('offset out of range', at);
       this.nextOffset = end;

@@ -1,6 +1,7 @@
 /** Records as callers hand them in. */
 import { Buffer } from 'node:buffer';
 import { isDate, isUint8Array } from 'node:util/types';
+import { ADVICE } from '../errors/advice.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
@@ -51,12 +52,12 @@ export function exactValueRoom(value: RecordValue): number {
 export function keyBytes(key: string | Uint8Array | null | undefined): Uint8Array | null {
   if (key === null || key === undefined) return null;
   const bytes = typeof key === 'string' ? Buffer.from(key) : key;
-  if (!isBytes(bytes)) throw invalid(`a key is a string, bytes, or null, not ${describe(key)}`);
+  if (!isBytes(bytes)) throw invalid(`key must be a string, bytes or null, not ${describe(key)}`);
   if (bytes.length === 0) checkAttached(bytes);
   if (bytes.length > KEY_BYTES_MAX) {
     throw new MillraceError(
       'ERR_MILLRACE_RECORD_TOO_LARGE',
-      `a key of ${bytes.length} bytes: at most ${KEY_BYTES_MAX}`,
+      `key of ${bytes.length} bytes exceeds the limit of ${KEY_BYTES_MAX}`,
     );
   }
   return bytes;
@@ -66,7 +67,7 @@ export function keyBytes(key: string | Uint8Array | null | undefined): Uint8Arra
 export function checkAppendOptions(options: AppendOptions | undefined): void {
   if (options === undefined) return;
   if (typeof options !== 'object' || options === null) {
-    throw invalid(`options of an append are an object such as { key: 'k' }, not ${describe(options)}`);
+    throw invalid(`append options must be an object such as { key: 'k' }, not ${describe(options)}`);
   }
   checkOptionNames(options, APPEND_OPTIONS, 'append');
 }
@@ -95,7 +96,7 @@ function checkAnyRecord(value: unknown, keyLength: number, maxRecordBytes: numbe
     if (value.length === 0) checkAttached(value);
     bytes += value.length;
   } else if (value !== null) {
-    throw invalid(`a value is a string, bytes, or null, not ${describe(value)}`);
+    throw invalid(`value must be a string, bytes or null, not ${describe(value)}`);
   }
   if (bytes > maxRecordBytes) throw recordTooLarge(bytes, maxRecordBytes);
 }
@@ -104,7 +105,7 @@ function checkAnyRecord(value: unknown, keyLength: number, maxRecordBytes: numbe
 export function recordTooLarge(bytes: number, maxRecordBytes: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_RECORD_TOO_LARGE',
-    `a record of ${bytes} bytes: the store takes at most ${maxRecordBytes} (option maxRecordBytes)`,
+    `record of ${bytes} bytes exceeds the limit of ${maxRecordBytes}${ADVICE.recordTooLarge}`,
     { details: { bytes, maxRecordBytes } },
   );
 }
@@ -113,17 +114,17 @@ export function recordTooLarge(bytes: number, maxRecordBytes: number): MillraceE
 export function checkTimestamp(timestamp: unknown): void {
   if (Number.isSafeInteger(timestamp)) return;
   const given = isDate(timestamp) ? 'a date: pass its getTime()' : shown(timestamp);
-  throw invalid(`a timestamp is a whole number of milliseconds, not ${given}`);
+  throw invalid(`timestamp must be an integer number of milliseconds, not ${given}`);
 }
 
 /** Checks what `appendMany` was given, its records aside. */
 export function checkRecordList(records: unknown): asserts records is readonly RecordInput[] {
-  if (!Array.isArray(records)) throw invalid('appendMany takes an array of records');
+  if (!Array.isArray(records)) throw invalid('appendMany expects an array of records');
 }
 
 /** Checks that an input which is no bare value is an object with one. Its fields are those of records that are read. */
 export function checkRecordObject(input: unknown): void {
-  if (typeof input !== 'object') throw invalid('a record is a value, or an object with a value');
+  if (typeof input !== 'object') throw invalid('record must be a value, or an object with a value');
   if (!hasUsualFields(input)) checkOptionNames(input, RECORD_FIELDS, 'a record');
 }
 

@@ -27,9 +27,9 @@ export const SLOT_SPAN: number = SLOT_BYTES_MAX;
 
 /** What keeps a geometry from being used; `undefined` when nothing does. */
 export function geometryProblem({ slots, slotBytes }: RingGeometry): string | undefined {
-  if (!Number.isInteger(slots) || slots < SLOTS_MIN || slots > SLOTS_MAX) return 'slots out of range';
-  if (!(slotBytes >= SLOT_BYTES_MIN && slotBytes <= SLOT_BYTES_MAX)) return 'slotBytes out of range';
-  if (slotBytes % MEMORY_PAGE_BYTES !== 0) return 'slotBytes is not a multiple of 64 KiB';
+  if (!Number.isInteger(slots) || slots < SLOTS_MIN || slots > SLOTS_MAX) return 'slots is out of range';
+  if (!(slotBytes >= SLOT_BYTES_MIN && slotBytes <= SLOT_BYTES_MAX)) return 'slotBytes is out of range';
+  if (slotBytes % MEMORY_PAGE_BYTES !== 0) return 'slotBytes must be a multiple of 64 KiB';
   if (slots * slotBytes > RING_BYTES_MAX) return 'the ring is too large';
   return undefined;
 }

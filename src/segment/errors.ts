@@ -1,11 +1,12 @@
 /** The coded errors of segments. Each names the object, the byte, what was expected there and what to do. */
+import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 
 /** Bytes of a segment are not what was written. */
 export function segmentCorrupt(objectKey: string, position: number, problem: string, cause?: unknown): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_SEGMENT_CORRUPT',
-    `segment ${objectKey} is damaged at byte ${position}: ${problem}; run "millrace verify" to see what is lost`,
+    `segment ${objectKey} is corrupt at byte ${position}: ${problem}; ${ADVICE.segmentCorrupt}`,
     { details: { objectKey, position, problem }, cause },
   );
 }
@@ -16,7 +17,8 @@ export function foreignSegment(objectKey: string, expected: Uint8Array, found: U
   const theirs = Buffer.from(found).toString('hex');
   return new MillraceError(
     'ERR_MILLRACE_FOREIGN_FILE',
-    `segment ${objectKey} belongs to store ${theirs}, not to ${ours}: give each store a directory or prefix of its own`,
+    `segment ${objectKey} belongs to store ${theirs}, not to ${ours}: use a separate directory or prefix for ` +
+      'each store',
     { details: { objectKey, expected: ours, found: theirs } },
   );
 }

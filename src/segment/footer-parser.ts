@@ -107,7 +107,7 @@ export function checkIdentity(storeId: Uint8Array, keyHash: bigint, position: nu
   const wanted = objectKeyHash(expected.objectKey);
   if (keyHash === wanted) return;
   const hashes = `expected the object key hash ${wanted.toString(16)}, found ${keyHash.toString(16)}`;
-  throw segmentCorrupt(expected.objectKey, position, `${hashes}: the object lies under another's key`);
+  throw segmentCorrupt(expected.objectKey, position, `${hashes}: the object is stored under the wrong key`);
 }
 
 function checkFooterHeader(footer: Uint8Array, place: FooterPlace, expected: ExpectedSegment): void {
@@ -193,7 +193,7 @@ function followProblem(run: FooterRun, last: FooterRun | undefined): string | un
   if (last === undefined || run.streamId > last.streamId) return undefined;
   const absolute = !run.relative && !last.relative;
   const behind = run.streamId === last.streamId && absolute && run.firstOffset >= last.nextOffset;
-  return behind ? undefined : `offset ${run.firstOffset} behind offset ${last.nextOffset} of stream ${last.streamId}`;
+  return behind ? undefined : `offset ${run.firstOffset} after offset ${last.nextOffset} of stream ${last.streamId}`;
 }
 
 /** The chunks of a run must fill its bytes, and their offsets and latest timestamps never go back. */

@@ -41,7 +41,7 @@ export class RunTotals {
       return `a chunk of stream ${header.streamId} in a run of stream ${this.streamId}`;
     }
     if (header.firstOffset !== this.#nextOffset) {
-      return `first offset ${header.firstOffset} where the run goes on at ${this.#nextOffset}`;
+      return `first offset ${header.firstOffset} where the run continues at ${this.#nextOffset}`;
     }
     return relative === this.relative ? undefined : 'relative and absolute offsets in one run';
   }

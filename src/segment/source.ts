@@ -18,5 +18,5 @@ export async function readRange(
 ): Promise<Uint8Array> {
   const bytes = await source.read(position, length, into);
   if (bytes.length === length) return bytes;
-  throw segmentCorrupt(objectKey, position, `the object store answered ${bytes.length} bytes of ${length}`);
+  throw segmentCorrupt(objectKey, position, `the object store returned ${bytes.length} of ${length} bytes`);
 }

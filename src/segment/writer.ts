@@ -322,7 +322,7 @@ export class SegmentWriter {
 
 function checkChunk(run: RunTotals, header: ChunkHeader): void {
   const problem = chunkProblem(header, Infinity) ?? run.problem(header);
-  if (problem !== undefined) throw new AssertionError(`a chunk that no reader would take: ${problem}`);
+  if (problem !== undefined) throw new AssertionError(`invalid chunk: ${problem}`);
 }
 
 /** Fills `tail` and returns the checksum over it and the footer. */

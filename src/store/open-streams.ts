@@ -1,6 +1,7 @@
 /** The streams that are open here: one handle for all who ask, for as long as there is a stream of that name. */
 import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { assert } from '../base/assert.ts';
+import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
@@ -93,7 +94,7 @@ export class OpenStreams {
       description = (await coordinator.createStream(name, config)).stream;
     }
     if (description === undefined) {
-      const message = `there is no stream ${JSON.stringify(name)}: a store that is open for reading makes none`;
+      const message = `there is no stream ${JSON.stringify(name)}: ${ADVICE.streamMissing}`;
       throw new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', message, { details: { stream: name } });
     }
     // To a reader, deletions come unannounced, as do those of other processes.

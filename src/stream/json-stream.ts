@@ -75,10 +75,10 @@ function textOf(value: unknown): string {
   try {
     text = JSON.stringify(value);
   } catch (error) {
-    throw invalid(`a value has no JSON text: ${String(error)}`);
+    throw invalid(`value cannot be serialized as JSON: ${String(error)}`);
   }
   if (typeof text === 'string') return text;
-  throw invalid(`a value of type ${typeof value} has no JSON text`);
+  throw invalid(`value of type ${typeof value} cannot be serialized as JSON`);
 }
 
 function parsed<T>(record: StreamRecord): JsonRecord<T> {
@@ -94,7 +94,7 @@ function parse<T>({ offset }: StreamRecord, value: Buffer): T {
   try {
     return JSON.parse(value.toString()) as T;
   } catch (cause) {
-    const message = `the record at offset ${offset} is no JSON: read it with stream.read()`;
+    const message = `the record at offset ${offset} is not valid JSON: read it with stream.read()`;
     throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message, { details: { offset }, cause });
   }
 }

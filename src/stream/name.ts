@@ -9,16 +9,17 @@ const CONTROL = /\p{Cc}/u;
  * characters.
  */
 export function checkStreamName(name: unknown): asserts name is string {
-  if (typeof name !== 'string') throw invalid(`a stream name is a string, not ${typeof name}`);
-  if (name === '') throw invalid('a stream name is not empty');
+  if (typeof name !== 'string') throw invalid(`stream name must be a string, not ${typeof name}`);
+  if (name === '') throw invalid('stream name must not be empty');
   // A UTF-16 unit is at least one byte: a cheap bound before counting what may be megabytes.
   if (name.length > STREAM_NAME_BYTES_MAX || Buffer.byteLength(name) > STREAM_NAME_BYTES_MAX) {
-    throw invalid(`a stream name has at most ${STREAM_NAME_BYTES_MAX} bytes, this one has ${Buffer.byteLength(name)}`);
+    throw invalid(`stream name must be at most ${STREAM_NAME_BYTES_MAX} bytes, not ${Buffer.byteLength(name)}`);
   }
-  if (name.includes('/') || name.includes('\\')) throw invalid(`a stream name holds no slash: ${JSON.stringify(name)}`);
-  if (name === '.' || name === '..') throw invalid(`a stream is not called ${name}`);
-  if (CONTROL.test(name)) throw invalid(`a stream name holds no control characters: ${JSON.stringify(name)}`);
-  if (Buffer.from(name).toString() !== name) throw invalid('a stream name is well-formed Unicode');
+  if (name.includes('/') || name.includes('\\'))
+    throw invalid(`stream name must not contain a slash: ${JSON.stringify(name)}`);
+  if (name === '.' || name === '..') throw invalid(`stream name must not be "${name}"`);
+  if (CONTROL.test(name)) throw invalid(`stream name must not contain control characters: ${JSON.stringify(name)}`);
+  if (Buffer.from(name).toString() !== name) throw invalid('stream name must be well-formed Unicode');
 }
 
 function invalid(message: string): MillraceError {

@@ -5,7 +5,7 @@ import { MillraceError } from '../errors/millrace-error.ts';
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT` for what is no number, `ERR_MILLRACE_OFFSET_OUT_OF_RANGE` for a wrong one. */
 export function checkOffset(offset: unknown): asserts offset is number {
   if (Number.isSafeInteger(offset) && (offset as number) >= 0) return;
-  const message = `offset ${shown(offset)} is not a whole number from 0 to ${Number.MAX_SAFE_INTEGER}`;
+  const message = `offset must be an integer from 0 to ${Number.MAX_SAFE_INTEGER}, not ${shown(offset)}`;
   if (typeof offset !== 'number') throw invalid(message);
   throw new MillraceError('ERR_MILLRACE_OFFSET_OUT_OF_RANGE', message);
 }
@@ -22,7 +22,7 @@ export function beyondLast(stream: string, offset: number, last: number): Millra
     stream,
     offset,
     last,
-    last < 0 ? 'is of no record: there is none' : `is beyond the last record, ${last}`,
+    last < 0 ? 'does not exist: the stream is empty' : `is beyond the last record, ${last}`,
   );
 }
 

@@ -17,8 +17,8 @@ export function configOf(options: StreamOptions, base: StreamConfig = STREAM_CON
   checkOptionNames(options, NAMES, 'a stream');
   const compression = options.compression ?? base.compression;
   const cleanup = options.cleanup ?? base.cleanup;
-  if (compression !== 'lz4' && compression !== 'none') throw invalid("option compression is 'lz4' or 'none'");
-  if (cleanup !== 'delete' && cleanup !== 'compact') throw invalid("option cleanup is 'delete' or 'compact'");
+  if (compression !== 'lz4' && compression !== 'none') throw invalid("option compression must be 'lz4' or 'none'");
+  if (cleanup !== 'delete' && cleanup !== 'compact') throw invalid("option cleanup must be 'delete' or 'compact'");
   const retention = options.retention === undefined ? base.retention : retentionOf(options.retention);
   const wanted = options.deletionDeadline === undefined ? base.deletionDeadline : options.deletionDeadline;
   const deletionDeadline = limit('deletionDeadline', wanted ?? undefined);
@@ -35,7 +35,7 @@ function retentionOf(retention: Retention): Retention {
 function limit(name: string, value: number | undefined): number | undefined {
   if (value === undefined) return undefined;
   if (!Number.isSafeInteger(value) || value < 1) {
-    throw invalid(`option ${name} is a whole number from 1 on, not ${shown(value)}`);
+    throw invalid(`option ${name} must be a positive integer, not ${shown(value)}`);
   }
   return value;
 }

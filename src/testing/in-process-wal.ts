@@ -50,7 +50,7 @@ export class InProcessWal implements WalRunner {
   }
 
   addLane(): Promise<void> {
-    const message = 'a store without threads serves none: open it in the usual way for producers in other threads';
+    const message = 'producer threads are not supported in a store that runs without threads';
     return Promise.reject(new MillraceError('ERR_MILLRACE_UNSUPPORTED', message));
   }
 

@@ -115,5 +115,5 @@ export class PortCalls<Out, In> {
 }
 
 function otherEndGone(): MillraceError {
-  return new MillraceError('ERR_MILLRACE_CLOSED', 'the other end of the port is gone: its thread or store has ended');
+  return new MillraceError('ERR_MILLRACE_CLOSED', 'the message port is closed: its thread or store has ended');
 }

@@ -34,7 +34,7 @@ export function setWorkerFiles(files: Partial<WorkerFiles>): void {
     if (file instanceof URL && isFile(file)) continue;
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_ARGUMENT',
-      `setWorkerFiles: ${name} is no file URL, such as new URL('./millrace-${name}.mjs', import.meta.url)`,
+      `setWorkerFiles: ${name} must be a file URL, such as new URL('./millrace-${name}.mjs', import.meta.url)`,
     );
   }
   Object.assign(workerFiles, files);

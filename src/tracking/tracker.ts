@@ -289,7 +289,7 @@ export class StreamTracker implements StreamReferences {
     if (this.#references < REFERENCES_MAX) return;
     throw new MillraceError(
       'ERR_MILLRACE_TOO_MANY_REFERENCES',
-      `the stream has ${this.#references} references, which is the most it may have: delete some first`,
+      `the stream already has the maximum of ${this.#references} references: delete some first`,
       { details: { count: this.#references, limit: REFERENCES_MAX } },
     );
   }

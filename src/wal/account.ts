@@ -44,7 +44,7 @@ export class StreamAccount {
 function gap(streamId: number, expected: number, found: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_WAL_GAP',
-    `stream ${streamId}: a frame starts at offset ${found} where ${expected} was due: this is a bug, please report it`,
+    `stream ${streamId}: a frame starts at offset ${found}, expected ${expected}: this is a bug, please report it`,
     { details: { streamId, expected, found } },
   );
 }

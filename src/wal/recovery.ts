@@ -7,6 +7,7 @@ import { messageOf } from '../base/any-error.ts';
 import { bytesEqual, PAGE_BYTES } from '../base/bytes.ts';
 import type { FileHandle } from '../base/file-system.ts';
 import { xxh64 } from '../codec/checksum.ts';
+import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
 import { BLOCK_HEADER_BYTES, BLOCK_VERSION, blockBytes } from '../ring/block-format.ts';
@@ -311,12 +312,12 @@ function sealedSlots(walk: LogWalk, covered: readonly SealedSlot[]): SealedSlot[
   return [...slots.values()].sort((left, right) => left.slotSequence - right.slotSequence);
 }
 
-const SALVAGE_ADVICE = 'restore the file from a backup, or open with `salvage: true` to skip what is lost';
+const SALVAGE_ADVICE = `restore the file from a backup, or ${ADVICE.walCorrupt}`;
 
 /** Said of `manifest/` where it and the log are not of the same time. */
 const MANIFEST_ADVICE =
-  'put back the `manifest/` that was there with this log, or restore the whole store from a backup; to salvage the ' +
-  'log would not bring back what was flushed since';
+  'restore the `manifest/` that belongs to this WAL, or the whole store from a backup; salvaging the WAL ' +
+  'would not recover records flushed since';
 
 /**
  * Every slot holds a filling younger than the last that was flushed, as far as the coordinator knows. A filling takes
@@ -338,21 +339,21 @@ function damageError(input: RecoveryInput, damage: Damage, roundIsFull: boolean)
     // All that was due of the log's first filling is gone: lost, or flushed, which an older manifest does not know.
     const beginsLater = position === FIRST_BLOCK_POSITION && blockSequence === input.flushed.blockSequence + 1;
     if (label !== 'B2' && !(label === 'B5' && beginsLater)) {
-      return `block ${blockSequence} at ${position} was acknowledged and is damaged (${label}): ${SALVAGE_ADVICE}`;
+      return `block ${blockSequence} at ${position} was acknowledged and is corrupt (${label}): ${SALVAGE_ADVICE}`;
     }
-    const begins = `the log begins with block ${resumesWith}, and by the manifest ${blockSequence} was due (${label})`;
-    if (roundIsFull) return `${begins}: the manifest is older than the log: ${MANIFEST_ADVICE}`;
-    return `${begins}: where the manifest is older than the log, ${MANIFEST_ADVICE}; else ${SALVAGE_ADVICE}`;
+    const begins = `the WAL begins with block ${resumesWith}, but the manifest expects ${blockSequence} (${label})`;
+    if (roundIsFull) return `${begins}: the manifest is older than the WAL: ${MANIFEST_ADVICE}`;
+    return `${begins}: if the manifest is older than the WAL, ${MANIFEST_ADVICE}; otherwise ${SALVAGE_ADVICE}`;
   }
 }
 
 /** A frame that does not continue its stream, though nothing of the log is damaged, or not enough for a salvage. */
 function gapError(streamId: number, expected: number, found: number): MillraceError {
-  const older = found > expected ? ', but older' : '';
+  const mismatch = found > expected ? 'is older than' : 'does not match';
   return new MillraceError(
     'ERR_MILLRACE_WAL_GAP',
-    `stream ${streamId}: the log goes on at offset ${found} where ${expected} was due: the manifest is not of ` +
-      `the time of the log${older}: ${MANIFEST_ADVICE}`,
+    `stream ${streamId}: the WAL continues at offset ${found}, expected ${expected}: the manifest ${mismatch} ` +
+      `the WAL: ${MANIFEST_ADVICE}`,
     { details: { streamId, expected, found } },
   );
 }
@@ -368,20 +369,20 @@ function frameError(input: RecoveryInput, block: FoundBlock, problem: string, at
 function fileError(path: string, label: string, decision: 'create' | 'damaged' | 'too-new' | 'foreign'): MillraceError {
   const details = { file: path, position: 0, rule: label };
   if (decision === 'too-new') {
-    return new MillraceError('ERR_MILLRACE_FORMAT_TOO_NEW', `${path}: written by a newer millrace: upgrade this one`, {
+    return new MillraceError('ERR_MILLRACE_FORMAT_TOO_NEW', `${path}: written by a newer version: upgrade millrace`, {
       details,
     });
   }
   if (decision === 'foreign') {
     return new MillraceError(
       'ERR_MILLRACE_FOREIGN_FILE',
-      `${path}: belongs to another store: remove it and put back this store's own`,
+      `${path}: belongs to another store: replace it with this store's file`,
       {
         details,
       },
     );
   }
-  return new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${path}: missing or damaged (${label}): ${SALVAGE_ADVICE}`, {
+  return new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${path}: missing or corrupt (${label}): ${SALVAGE_ADVICE}`, {
     details,
   });
 }

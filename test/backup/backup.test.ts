@@ -246,7 +246,7 @@ suite('identity', () => {
     await store.backup(describeDirectory(work.target));
     const dir = join(work.parent, 'copy');
     const taken = restore(work.target, { dir, objects: work.path('objects') });
-    await assert.rejects(taken, coded('ERR_MILLRACE_OBJECT_EXISTS', 'holds no segments'));
+    await assert.rejects(taken, coded('ERR_MILLRACE_OBJECT_EXISTS', 'a location without segments'));
     const objects = join(work.parent, 'objects-of-copy');
     await restore(work.target, { dir, objects });
     await using copy = await open({ dir, objects });

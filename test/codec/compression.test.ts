@@ -87,7 +87,7 @@ describe('compression', () => {
 describe('decompression of hostile input', () => {
   it('refuses a claim of 4 GiB before allocating it', () => {
     const error = corruption(() => decompress(CODEC.lz4, new Uint8Array(100), 2 ** 32 - 1));
-    assert.match(error.message, new RegExp(`no chunk is larger than ${CHUNK_RAW_BYTES_MAX}`));
+    assert.match(error.message, new RegExp(`exceeds the chunk limit of ${CHUNK_RAW_BYTES_MAX}`));
   });
 
   it('refuses a claim that LZ4 cannot reach from so few bytes', () => {

@@ -161,7 +161,7 @@ suite('manifest damage', () => {
     stale.put(pathOf(1, 'log'), log!);
     await assert.rejects(openOver(stale), (error) => {
       assert.ok(isMillraceError(error, 'ERR_MILLRACE_MANIFEST_CORRUPT'));
-      assert.match(error.message, /the log ends here, and reached to \d+ when the store was closed/);
+      assert.match(error.message, /the log ends here, but ended at \d+ when the store was closed/);
       return true;
     });
     later.put(CLOSE_MARK_PATH, mark!);
@@ -179,7 +179,7 @@ suite('manifest damage', () => {
       await coordinator.close();
     }
     left.put(pathOf(1, 'log'), right.contentOf(pathOf(1, 'log')));
-    await assert.rejects(openOver(left), /not the one that was there when the store was closed/);
+    await assert.rejects(openOver(left), /has changed since the store was closed/);
   });
 
   test('a full disk keeps the mark of before, and can be closed on', async () => {

@@ -32,5 +32,5 @@ for (const [what, ids] of [
 
 test('bytes that are no UTF-8 are refused: they would all be the same character', () => {
   const line = Buffer.concat([Buffer.from('{"id":"'), Buffer.of(0xff), Buffer.from('"}')]);
-  assert.throws(() => keyIn(line), { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /line 7: it is not UTF-8/ });
+  assert.throws(() => keyIn(line), { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /line 7: invalid UTF-8/ });
 });

@@ -117,7 +117,7 @@ describe('damage to a segment', () => {
     content.writeUInt8(0xff, 260);
     const [problem] = await problemsOf(content);
     assert.ok(problem !== undefined);
-    assert.match(problem.message, new RegExp(`segment ${FACTS.objectKey} is damaged at byte \\d+: expected checksum`));
+    assert.match(problem.message, new RegExp(`segment ${FACTS.objectKey} is corrupt at byte \\d+: expected checksum`));
     assert.match(problem.message, /millrace verify/);
     assert.equal(problem.details.objectKey, FACTS.objectKey);
     assert.ok(Number(problem.details.position) < 260);
@@ -189,7 +189,7 @@ describe('the identity of a segment', () => {
   it('is checked: another object under this key', async () => {
     const error = await openError(await smallSegment(), { ...EXPECTED, objectKey: 'segments/00/0000000000000002' });
     assert.equal(error.code, 'ERR_MILLRACE_SEGMENT_CORRUPT');
-    assert.match(error.message, /lies under another's key/);
+    assert.match(error.message, /is stored under the wrong key/);
   });
 
   it('is left aside for a tool that knows only a path', async () => {

@@ -67,7 +67,7 @@ describe('chunks passed through', () => {
         writer.beginRun(5, 11);
         await writer.addStoredChunk(chunk);
       }),
-      /first offset 10 where the run goes on at 11/,
+      /first offset 10 where the run continues at 11/,
     );
     await assert.rejects(
       writeSegment(async (writer) => {

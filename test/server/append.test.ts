@@ -99,7 +99,7 @@ suite('lines', () => {
     const client = await served(t);
     const body = Buffer.concat([Buffer.from('{"value":"'), Buffer.from([0xff]), Buffer.from('"}\n')]);
     const answer = await client.ask('POST', CREATE, { body, headers: LINES });
-    assert.match(answer.text, /line 1: it is not UTF-8/);
+    assert.match(answer.text, /line 1: invalid UTF-8/);
   });
 
   test('a body larger than the ring passes through it, with a bounded part of it on the way', async (t) => {

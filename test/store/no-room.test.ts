@@ -36,7 +36,7 @@ async function onSmallDisk(t: TestContext): Promise<{ child: StoreProcess; dir: 
 const random = new SeededRandom(SEED);
 const noise = () => Buffer.from(random.bytes(18)).toString('hex');
 const smallDisk = { skip: whyNoSmallDisk() };
-const FULL = { code: 'ERR_MILLRACE_DISK_FULL', message: /make room/ };
+const FULL = { code: 'ERR_MILLRACE_DISK_FULL', message: /free disk space/ };
 
 test('a store for which there is no room is not half made', smallDisk, async (t) => {
   const { child, dir, disk } = await onSmallDisk(t);
@@ -139,7 +139,7 @@ test(
     for (const path of [folder.parent, empty, folder.dir]) chmodSync(path, 0o755);
     const before = listing(folder.parent);
     const child = await StoreProcess.start(t, { user: NOBODY });
-    const refused = { code: 'ERR_MILLRACE_DIRECTORY_UNUSABLE', message: /check who may read and write/ };
+    const refused = { code: 'ERR_MILLRACE_DIRECTORY_UNUSABLE', message: /check its permissions/ };
     for (const dir of [empty, join(empty, 'below'), folder.dir]) {
       await assert.rejects(child.call('open', { dir, wal: SMALL_WAL }), refused, dir);
     }

@@ -190,7 +190,7 @@ test('offsets that no stream can have are refused', async (t) => {
   const wrong = [-1, 0.5, NaN, Infinity, 2 ** 53, '1', null, undefined, {}, 1n] as number[];
   for (const offset of wrong) {
     const code = typeof offset === 'number' ? 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE' : 'ERR_MILLRACE_INVALID_ARGUMENT';
-    await assert.rejects(stream.get(offset), coded(code, 'is not a whole number'));
+    await assert.rejects(stream.get(offset), coded(code, 'must be an integer'));
     await assert.rejects(stream.trim(offset), coded(code));
     await assert.rejects(stream.storeOffset('r', offset), coded(code));
   }

@@ -59,7 +59,7 @@ interface Expected {
 async function rejectsAsDamaged(
   expected: Expected,
   settings: Partial<LaneSettings> = {},
-  said = new RegExp(`at ${expected.position} was acknowledged and is damaged`),
+  said = new RegExp(`at ${expected.position} was acknowledged and is corrupt`),
 ): Promise<void> {
   await assert.rejects(recover(disk, settings), (error) => {
     assert.ok(isMillraceError(error, 'ERR_MILLRACE_WAL_CORRUPT'), String(error));
@@ -105,8 +105,8 @@ describe('the place where a block is due', () => {
       assert.ok(isMillraceError(error, 'ERR_MILLRACE_WAL_CORRUPT'), String(error));
       const position = FIRST_BLOCK_POSITION;
       assert.deepEqual(error.details, { file: pathOfFilling(1), position, blockSequence: 0, rule: 'B2' });
-      assert.match(error.message, /the manifest is older than the log: put back the `manifest\/`/);
-      assert.doesNotMatch(error.message, /salvage: true|damaged/);
+      assert.match(error.message, /the manifest is older than the WAL: restore the `manifest\/`/);
+      assert.doesNotMatch(error.message, /salvage: true|corrupt/);
       return true;
     });
   });
@@ -119,7 +119,7 @@ describe('the place where a block is due', () => {
     }
     const settings = { flushed: { slotSequence: 0, blockSequence: -1 } };
     const place = { slotSequence: 1, position: FIRST_BLOCK_POSITION, blockSequence: 0, rule: 'B2' };
-    await rejectsAsDamaged(place, settings, /where the manifest is older than the log, put back the `manifest/);
+    await rejectsAsDamaged(place, settings, /if the manifest is older than the WAL, restore the `manifest/);
   });
 
   it('B3: is damaged when a later write of the filling found it durable', async () => {
@@ -176,7 +176,7 @@ describe('the place where a block is due', () => {
       lane.batch(1, value);
       lane.seal();
     }
-    const either = /where the manifest is older than the log, put back the `manifest/;
+    const either = /if the manifest is older than the WAL, restore the `manifest/;
     for (const lost of [0, 1]) {
       const content = disk.contentOf(pathOfFilling(lost));
       const before = content.slice();
@@ -459,7 +459,7 @@ describe('a block', () => {
     await assert.rejects(recover(disk, { salvage: true }), (error) => {
       assert.ok(isMillraceError(error, 'ERR_MILLRACE_WAL_GAP'));
       assert.deepEqual(error.details, { streamId: 1, expected: 0, found: 5 });
-      assert.match(error.message, /the manifest is not of the time of the log, but older: put back the `manifest/);
+      assert.match(error.message, /the manifest is older than the WAL: restore the `manifest/);
       assert.doesNotMatch(error.message, /bug/);
       return true;
     });

@@ -28,7 +28,7 @@ export function checkStreamName(name: string): void {
   if (bytes === 0 || bytes > STREAM_NAME_BYTES_MAX || !survives) {
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_STREAM_NAME',
-      `a stream name is 1 to ${STREAM_NAME_BYTES_MAX} bytes of well-formed text, got ${bytes} bytes`,
+      `stream name must be 1 to ${STREAM_NAME_BYTES_MAX} bytes of well-formed text, got ${bytes} bytes`,
     );
   }
 }
@@ -45,7 +45,7 @@ export function checkTrackingReference(reference: string): void {
   if (bytes === 0 || bytes > REFERENCE_BYTES_MAX || !survives) {
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_REFERENCE',
-      `a reference is 1 to ${REFERENCE_BYTES_MAX} bytes of well-formed text without U+0000, got ${bytes} bytes`,
+      `reference must be 1 to ${REFERENCE_BYTES_MAX} bytes of well-formed text without U+0000, got ${bytes} bytes`,
     );
   }
 }

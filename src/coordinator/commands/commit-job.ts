@@ -19,13 +19,9 @@ export function commitJob(state: State, commit: CommitJob): Decision<JobAnswer> 
   if (state.finishedJobs.get(jobId)?.token === token) return decide({ replayed: true });
   const job = findJob(state, jobId, token);
   if (job === undefined) {
-    throw new MillraceError(
-      'ERR_MILLRACE_LEASE_LOST',
-      `job ${jobId} is no longer held: its outputs are to be aborted`,
-      {
-        details: { jobId },
-      },
-    );
+    throw new MillraceError('ERR_MILLRACE_LEASE_LOST', `job ${jobId} lost its lease: abort its outputs`, {
+      details: { jobId },
+    });
   }
   const parents = new Parents(state, job);
   const outputs = commit.outputs.map((output) => placeOutput(state, output, parents));
@@ -82,7 +78,7 @@ class Parents {
       const row = this.row(key);
       if (row === undefined) continue;
       if (streamId !== undefined && this.#state.runs.get(row, RUN.streamId) !== streamId) {
-        throw conflict(`the run at ${reference.byteOffset} of ${reference.objectKey} is of another stream`, {
+        throw conflict(`the run at ${reference.byteOffset} of ${reference.objectKey} belongs to another stream`, {
           expected: streamId,
           actual: this.#state.runs.get(row, RUN.streamId),
         });

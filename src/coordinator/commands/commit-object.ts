@@ -120,7 +120,8 @@ class Watermarks {
     const { publishers } = asked;
     const run = publishers === undefined ? asked : placedRun(asked, 0);
     const { streamId } = run;
-    if (relative && run.firstOffset !== 0) throw invalid(`a relative run counts from 0, not from ${run.firstOffset}`);
+    if (relative && run.firstOffset !== 0)
+      throw invalid(`a relative run must start at offset 0, not ${run.firstOffset}`);
     const stream = this.#find(streamId);
     if (stream === undefined) return { run, answer: { streamId, firstOffset: undefined } };
     if (publishers !== undefined && !(stream.publishers ??= new PublisherMarks(stream.row)).accepts(publishers)) {
@@ -135,7 +136,7 @@ class Watermarks {
       );
     }
     if (run.epoch < stream.epoch) {
-      throw conflict(`stream ${streamId} is at epoch ${stream.epoch}, a run of epoch ${run.epoch} comes too late`, {
+      throw conflict(`stream ${streamId} is at epoch ${stream.epoch}, so a run of epoch ${run.epoch} is stale`, {
         streamId,
         expected: stream.epoch,
         actual: run.epoch,

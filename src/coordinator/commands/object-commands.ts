@@ -23,7 +23,8 @@ export function reserveObjects(
 
 /** Throws unless the key may still be committed. */
 export function checkReserved(state: State, object: ObjectRow | undefined, key: string): ObjectRow {
-  if (object === undefined) throw conflict(`object ${key} was not reserved here, or is forgotten by now`, { key });
+  if (object === undefined)
+    throw conflict(`object ${key} was not reserved here, or its reservation has been removed`, { key });
   if (object.state !== 'reserved' || state.now >= object.stateAt) {
     throw conflict(`the reservation of object ${key} has ended: write it again under a new key`, {
       key,
@@ -49,7 +50,7 @@ export function checkLane(state: State, wal: FlushedSlot): void {
   const flushed = state.lanes.get(wal.lane);
   if (flushed !== undefined && wal.slotSequence <= flushed.slotSequence) {
     throw conflict(
-      `lane ${wal.lane} is flushed up to slot sequence ${flushed.slotSequence}, ${wal.slotSequence} comes too late`,
+      `lane ${wal.lane} is flushed up to slot sequence ${flushed.slotSequence}, so ${wal.slotSequence} is stale`,
       { lane: wal.lane, expected: flushed.slotSequence + 1, actual: wal.slotSequence },
     );
   }
@@ -113,7 +114,7 @@ function oldTombstones(state: State, times: CoordinatorTimes): { objectNumbers: 
 /** The key belongs to another content: a bug of the caller, or two writers with one key. */
 export function checkSameContent(object: ObjectRow, commit: ObjectCommit): void {
   if (object.bytes === commit.bytes && object.checksum === commit.checksum) return;
-  throw new MillraceError('ERR_MILLRACE_CONFLICT', `object ${commit.key} is committed with another content`, {
+  throw new MillraceError('ERR_MILLRACE_CONFLICT', `object ${commit.key} is already committed with different content`, {
     details: { key: commit.key, expected: object.checksum, actual: commit.checksum },
   });
 }

@@ -49,7 +49,7 @@ function beyondEnd({ streamId, nextOffset }: StreamRow, reference: string, offse
 function tooMany(streamId: number, count: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_TOO_MANY_REFERENCES',
-    `stream ${streamId} would have ${count} references, ${REFERENCES_MAX} are the most it may have: delete some first`,
+    `stream ${streamId} would have ${count} references, above the maximum of ${REFERENCES_MAX}: delete some first`,
     { details: { streamId, count, limit: REFERENCES_MAX } },
   );
 }

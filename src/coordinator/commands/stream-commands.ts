@@ -73,7 +73,7 @@ export function checkTruncation(stream: StreamRow, truncation: Truncation, water
   checkEpoch(truncation.epoch);
   if (truncation.epoch <= epoch) {
     throw conflict(
-      `stream ${stream.streamId} is at epoch ${epoch}, a truncation under epoch ${truncation.epoch} comes too late`,
+      `stream ${stream.streamId} is at epoch ${epoch}, so a truncation at epoch ${truncation.epoch} is stale`,
       { streamId: stream.streamId, expected: epoch, actual: truncation.epoch },
     );
   }

@@ -28,7 +28,7 @@ export class ByteReader {
 
   byte(): number {
     const value = this.#bytes[this.#position];
-    if (value === undefined) throw new PayloadError('a value ends behind its block');
+    if (value === undefined) throw new PayloadError('a value extends past the end of its block');
     this.#position += 1;
     return value;
   }
@@ -57,7 +57,7 @@ export class ByteReader {
   }
 
   checksum(): string {
-    if (this.remaining < 8) throw new PayloadError('a checksum ends behind its block');
+    if (this.remaining < 8) throw new PayloadError('a checksum extends past the end of its block');
     const value = this.#view.getBigUint64(this.#position, true);
     this.#position += 8;
     return value.toString(16).padStart(16, '0');
@@ -66,13 +66,13 @@ export class ByteReader {
   /** Text of at most `limit` bytes. */
   text(limit: number): string {
     const length = this.unsigned();
-    if (length > limit || length > this.remaining) throw new PayloadError(`a text of ${length} bytes is too long`);
+    if (length > limit || length > this.remaining) throw new PayloadError(`a string of ${length} bytes is too long`);
     const bytes = this.#bytes.subarray(this.#position, this.#position + length);
     this.#position += length;
     try {
       return decoder.decode(bytes);
     } catch (cause) {
-      throw new PayloadError('a text is not UTF-8', { cause });
+      throw new PayloadError('a string is not valid UTF-8', { cause });
     }
   }
 }

@@ -9,7 +9,7 @@ import { isShortage } from '../../base/descriptors.ts';
 export function corrupt(file: string, position: number, what: string, cause?: unknown): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_MANIFEST_CORRUPT',
-    `${file} is damaged at ${position}: ${what}. Restore the manifest directory from a backup`,
+    `${file} is corrupt at byte ${position}: ${what}. Restore the manifest directory from a backup`,
     { details: { file, position }, cause },
   );
 }

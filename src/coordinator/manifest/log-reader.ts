@@ -75,7 +75,7 @@ export class LogReplay {
     const { sequence, position } = this.#end;
     const later = await findLaterBlock(window, this.#identity, this.#end);
     if (later !== undefined) {
-      throw corrupt(window.path, position, `block ${sequence} is not sound, and the one at ${later} is`);
+      throw corrupt(window.path, position, `block ${sequence} is invalid, but a valid block follows at ${later}`);
     }
     this.#refuseCut();
     this.#tornBytes = Math.max(0, window.size - position);
@@ -86,14 +86,14 @@ export class LogReplay {
     const { sequence, position, previous } = this.#end;
     if (this.#reached?.sequence !== sequence) return;
     if (this.#reached.position === position && this.#reached.previous === previous) return;
-    const problem = `block ${sequence - 1} is not the one that was there when the store was closed`;
+    const problem = `block ${sequence - 1} has changed since the store was closed`;
     throw corrupt(this.#handle.path, this.#lastBlock, problem);
   }
 
   #refuseCut(): void {
     const { sequence, position } = this.#end;
     if (this.#reached === undefined || this.#reached.sequence <= sequence) return;
-    const problem = `the log ends here, and reached to ${this.#reached.position} when the store was closed`;
+    const problem = `the log ends here, but ended at ${this.#reached.position} when the store was closed`;
     throw corrupt(this.#handle.path, position, problem);
   }
 

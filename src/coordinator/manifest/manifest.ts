@@ -117,7 +117,7 @@ async function loadGeneration(
     const replay = new LogReplay(logHandle, identityOf(place, BLOCK_KIND.log, fileNumber), start, state, mark);
     await replay.advance(limit);
     // The opening block was durable before CURRENT named the log.
-    if (replay.end.sequence === 0) throw corrupt(logHandle.path, 0, 'the opening block is not sound');
+    if (replay.end.sequence === 0) throw corrupt(logHandle.path, 0, 'the opening block is invalid');
     return { state, fileNumber, snapshotBytes: end.position, replay, logHandle };
   } catch (error) {
     await logHandle.close();
@@ -254,7 +254,7 @@ function refuseLostCurrent({ fileSystem, directory }: ManifestPlace): void {
     if (parsed === undefined) continue;
     const size = fileSystem.statSync(join(directory, name))?.size ?? 0;
     if (parsed.fileNumber === 1 && (parsed.kind === 'snapshot' || size <= EMPTY_LOG_BYTES)) continue;
-    throw corrupt(join(directory, CURRENT_NAME), 0, `it is missing, and ${name} says that there was one`);
+    throw corrupt(join(directory, CURRENT_NAME), 0, `the file is missing, but ${name} shows that it existed`);
   }
 }
 

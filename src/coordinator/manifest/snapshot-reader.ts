@@ -21,7 +21,7 @@ export async function readSnapshot(window: FileWindow, identity: FileIdentity, p
   for (;;) {
     const block = await readBlock(window, identity, end);
     if (block === undefined)
-      throw corrupt(window.path, end.position, `block ${end.sequence} of the snapshot is not sound`);
+      throw corrupt(window.path, end.position, `block ${end.sequence} of the snapshot is invalid`);
     try {
       const reader = new ByteReader(block.payload);
       while (reader.remaining > 0) loader.add(snapshotRow.read(reader));

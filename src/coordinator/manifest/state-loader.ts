@@ -25,7 +25,8 @@ export class StateLoader {
 
   add(row: SnapshotRow): void {
     if (this.#ended) throw new PayloadError('a row follows the end of the snapshot');
-    if ((this.#rows === 0) !== (row.type === 'head')) throw new PayloadError('the head row comes first, and once');
+    if ((this.#rows === 0) !== (row.type === 'head'))
+      throw new PayloadError('the head row must come first, and only once');
     switch (row.type) {
       case 'head':
         this.#addHead(row);
@@ -92,7 +93,7 @@ export class StateLoader {
   #addObject(row: ObjectSnapshotRow): void {
     const state = this.#state;
     if (row.number >= state.nextObjectNumber || state.objects.has(row.number)) {
-      throw new PayloadError(`object ${row.number} was not made yet, or twice`);
+      throw new PayloadError(`object ${row.number} was never reserved, or is listed twice`);
     }
     const { type: _type, ...facts } = row;
     const object: ObjectRow = Object.assign(newObjectRow(row.number, row.nonce, 0), facts);
@@ -107,7 +108,7 @@ export class StateLoader {
     this.#checkWatermark();
     const state = this.#state;
     if (row.streamId >= state.nextStreamId || state.streams.has(row.streamId) || state.streamsByName.has(row.name)) {
-      throw new PayloadError(`stream ${row.streamId} was not made yet, or twice`);
+      throw new PayloadError(`stream ${row.streamId} was never created, or is listed twice`);
     }
     const stream = newStreamRow(row.streamId, row.name, row.config);
     stream.firstOffset = row.firstOffset;

@@ -19,7 +19,7 @@ export async function claim(
   leaseMs: number,
   random: Random,
 ): Promise<Job | undefined> {
-  if (!isStorable(worker)) throw invalid('the name of a worker in PostgreSQL is well-formed text without U+0000');
+  if (!isStorable(worker)) throw invalid('worker name must be well-formed text without U+0000 in PostgreSQL');
   const token = Buffer.from(random.bytes(TOKEN_BYTES)).toString('hex');
   return change(
     database,

@@ -83,7 +83,7 @@ export function checkPostgresOptions(options: PostgresOptions): PostgresSettings
   const { schema = SCHEMA_DEFAULT, migrate = true } = options;
   if (typeof schema !== 'string' || !SCHEMA_PATTERN.test(schema)) {
     throw invalid(
-      'option schema is at most 63 lower-case letters, digits and underscores, and does not start with pg_',
+      'option schema must be at most 63 lower-case letters, digits and underscores, and must not start with pg_',
     );
   }
   return {
@@ -103,10 +103,10 @@ export function checkPostgresOptions(options: PostgresOptions): PostgresSettings
 function checkConnection(options: PostgresOptions): PostgresSettings['connection'] {
   const { password, ssl, connectionString } = options;
   if (password !== undefined && typeof password !== 'string' && typeof password !== 'function') {
-    throw invalid('option password is a string, or a function that returns one');
+    throw invalid('option password must be a string, or a function that returns one');
   }
   if (ssl !== undefined && typeof ssl !== 'boolean' && typeof ssl !== 'object') {
-    throw invalid('option ssl is true, false, or options of node:tls');
+    throw invalid('option ssl must be true, false, or options of node:tls');
   }
   if (connectionString !== undefined) parseConnectionString(connectionString);
   optional('port', options.port, 1, 65_535);
@@ -121,18 +121,19 @@ function checkConnection(options: PostgresOptions): PostgresSettings['connection
  * then an `@` is left behind the host. `option` is what the caller knows it by.
  */
 export function parseConnectionString(connectionString: string, option = 'option connectionString'): URL {
-  const form = `${option} is postgresql://user:password@host:port/database`;
-  if (!URL.canParse(connectionString)) throw invalid(`${form}; special characters in it are percent-encoded`);
+  const form = `${option} must have the form postgresql://user:password@host:port/database`;
+  if (!URL.canParse(connectionString)) throw invalid(`${form}; special characters must be percent-encoded`);
   const url = new URL(connectionString);
   if (url.protocol !== 'postgres:' && url.protocol !== 'postgresql:') throw invalid(form);
   if (`${url.pathname}${url.search}${url.hash}`.includes('@')) {
-    throw invalid(`${form}; special characters in it, such as "@" behind the host, are percent-encoded`);
+    throw invalid(`${form}; special characters, such as "@" after the host, must be percent-encoded`);
   }
   return url;
 }
 
 function text(name: string, value: string | undefined): string | undefined {
   if (value === undefined) return undefined;
-  if (typeof value !== 'string' || value === '' || value.includes('\0')) throw invalid(`option ${name} is a text`);
+  if (typeof value !== 'string' || value === '' || value.includes('\0'))
+    throw invalid(`option ${name} must be a non-empty string without U+0000`);
   return value;
 }

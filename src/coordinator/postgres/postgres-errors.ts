@@ -72,7 +72,7 @@ export function unresolvedError(last: unknown, place: Place, waited: number): Mi
   const reason = sqlStateOf(last) ?? networkReason(last);
   return new MillraceError(
     'ERR_MILLRACE_UNAVAILABLE',
-    `${place.name} did not say within ${waited} ms whether a commit took effect (${reason}): ask again`,
+    `${place.name} did not confirm within ${waited} ms whether a commit took effect (${reason}): try again`,
     { details: { reason, inDoubt: true } },
   );
 }
@@ -110,10 +110,10 @@ function remedyOf(state: string | undefined, code: ErrorCode): string {
   if (state?.startsWith('28') === true) return '; check user, password and pg_hba.conf';
   if (state === '3D000') return '; create the database, or correct its name';
   if (state === '42P01' || state?.startsWith('3F') === true) return '; the schema is missing: open with migrate: true';
-  if (state === '42501') return '; grant the role the rights on the schema';
+  if (state === '42501') return '; grant the role privileges on the schema';
   if (state === '25006' || state === '0A000') return '; a standby or a read-only server: connect to the primary';
   if (state === '53300') return '; raise max_connections, or lower maxConnections';
-  if (state === 'XX001' || state === 'XX002') return '; the database is damaged: restore it, or rebuild its indexes';
+  if (state === 'XX001' || state === 'XX002') return '; the database is corrupt: restore it, or rebuild its indexes';
   if (state === undefined && code === 'ERR_MILLRACE_REFUSED') return '; check password, TLS and connection options';
   return '';
 }

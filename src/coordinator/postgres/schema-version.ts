@@ -30,7 +30,7 @@ export function checkVersion(row: VersionRow | undefined, schema: string): void 
 export function tooNew(version: number, schema: string): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_FORMAT_TOO_NEW',
-    `schema ${schema} has version ${version}, this millrace knows up to ${SCHEMA_VERSION}: update millrace`,
+    `schema ${schema} has version ${version}, newer than the supported ${SCHEMA_VERSION}: upgrade millrace`,
     { details: { schema, version, known: SCHEMA_VERSION } },
   );
 }

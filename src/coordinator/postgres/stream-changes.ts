@@ -36,7 +36,7 @@ export async function makeStream(
 function unstorable(): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_INVALID_STREAM_NAME',
-    'a stream name in PostgreSQL is well-formed text without U+0000',
+    'stream name must be well-formed text without U+0000 in PostgreSQL',
   );
 }
 

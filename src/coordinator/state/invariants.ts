@@ -35,8 +35,8 @@ function checkStream(state: State, stream: StreamRow, inStreams: Set<number>, fo
   const { runs } = state;
   const where = `stream ${stream.streamId}`;
   if (stream.firstOffset > stream.nextOffset) found.push(`${where}: the log start is above the high watermark`);
-  if (stream.streamId >= state.nextStreamId) found.push(`${where}: its id was not handed out`);
-  if (state.streamsByName.get(stream.name) !== stream) found.push(`${where}: its name leads elsewhere`);
+  if (stream.streamId >= state.nextStreamId) found.push(`${where}: its id was never assigned`);
+  if (state.streamsByName.get(stream.name) !== stream) found.push(`${where}: its name maps to another stream`);
   const sums = { records: 0, userBytes: 0, trackingBytes: 0, storedBytes: 0, heldBytes: 0, heldRuns: 0 };
   const marks = { snapshotRuns: 0, trackingRuns: 0 };
   const objects = new Set<number>();
@@ -58,7 +58,7 @@ function checkStream(state: State, stream: StreamRow, inStreams: Set<number>, fo
     if (isBelow(state, row, stream.firstOffset)) {
       sums.heldRuns += 1;
       sums.heldBytes += runs.get(row, RUN.byteLength);
-      if (sums.heldRuns !== index + 1) found.push(`${where}: the run at ${first} is held behind one that is not`);
+      if (sums.heldRuns !== index + 1) found.push(`${where}: the run at ${first} is held after one that is not`);
       continue;
     }
     objects.add(runs.get(row, RUN.objectNumber));

@@ -45,12 +45,12 @@ async function checkBucket(requests: S3Requests): Promise<void> {
     if (!isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND')) throw error;
     throw new MillraceError(
       'ERR_MILLRACE_REFUSED',
-      `there is no ${requests.place}; create the bucket, or correct its name`,
+      `${requests.place} does not exist; create the bucket, or correct its name`,
       { cause: error },
     );
   }
 }
 
 function lengthMissing(key: string, place: string): MillraceError {
-  return new MillraceError('ERR_MILLRACE_READ_FAILED', `${place} did not say how long object ${key} is`);
+  return new MillraceError('ERR_MILLRACE_READ_FAILED', `${place} did not report the size of object ${key}`);
 }

@@ -163,5 +163,5 @@ export async function abortUpload(requests: S3Requests, key: string, uploadId: s
 }
 
 function answerIncomplete(operation: string, place: string): MillraceError {
-  return new MillraceError('ERR_MILLRACE_UNAVAILABLE', `the answer to ${operation} from ${place} is incomplete`);
+  return new MillraceError('ERR_MILLRACE_UNAVAILABLE', `the response to ${operation} from ${place} is incomplete`);
 }

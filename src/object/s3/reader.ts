@@ -141,7 +141,7 @@ async function openBody(
     try {
       const response = await client.send(command, { abortSignal });
       const body = response.Body as unknown as BodyStream | undefined;
-      if (body === undefined) throw badBody(range, 'the answer has no body');
+      if (body === undefined) throw badBody(range, 'the response has no body');
       try {
         checkHeaders(response, range);
       } catch (error) {
@@ -171,7 +171,7 @@ async function receive(
   signal: AbortSignal,
 ): Promise<Uint8Array> {
   const body = response.Body as unknown as BodyStream | undefined;
-  if (body === undefined) throw badBody(range, 'the answer has no body');
+  if (body === undefined) throw badBody(range, 'the response has no body');
   const stop = (): void => body.destroy();
   // The SDK lets go of the signal once the headers are there.
   signal.addEventListener('abort', stop, { once: true });
@@ -196,10 +196,10 @@ function checkHeaders(response: GetObjectCommandOutput, range: Range): number {
   const { first, last, total } = describedRange(response, range);
   if (position + length > total) throw objectEndsEarly(key, position, length, total);
   if (first !== position || last !== position + length - 1) {
-    throw badBody(range, `the answer is the range [${first}, ${last + 1})`);
+    throw badBody(range, `the response covers the range [${first}, ${last + 1})`);
   }
   if (response.ContentLength !== undefined && response.ContentLength !== length) {
-    throw badBody(range, `the answer announces ${response.ContentLength} bytes`);
+    throw badBody(range, `the response announces ${response.ContentLength} bytes`);
   }
   return total;
 }
@@ -213,7 +213,7 @@ function describedRange(
   if (match !== null) return { first: Number(match[1]), last: Number(match[2]), total: Number(match[3]) };
   const total = response.ContentLength;
   if (response.$metadata.httpStatusCode !== HTTP_WHOLE || total === undefined) {
-    throw badBody(range, 'the answer does not say which range it is');
+    throw badBody(range, 'the response has no valid Content-Range');
   }
   return { first: 0, last: total - 1, total };
 }

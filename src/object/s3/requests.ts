@@ -118,7 +118,7 @@ export class S3Requests {
       if (!controller.signal.aborted || isMillraceError(error)) throw error;
       throw new MillraceError(
         'ERR_MILLRACE_UNAVAILABLE',
-        `${request.operation} at ${place} was not answered within ${requestTimeout} ms`,
+        `${request.operation} at ${place} timed out after ${requestTimeout} ms`,
         { details: { operation: request.operation } },
       );
     } finally {

@@ -96,9 +96,10 @@ function codeByStatus(status: number | undefined): ErrorCode {
 
 function remedy(code: ErrorCode, name: string): string {
   if (name === 'NoSuchBucket') return '; create the bucket, or correct its name';
-  if (name === 'RequestTimeTooSkewed') return '; set the clock of this machine';
+  if (name === 'RequestTimeTooSkewed') return '; correct the system clock';
   if (code === 'ERR_MILLRACE_REFUSED') return '; check credentials, permissions, region and bucket';
-  if (code === 'ERR_MILLRACE_UNSUPPORTED') return '; the server lacks it: try conditionalWrites: false';
+  if (code === 'ERR_MILLRACE_UNSUPPORTED')
+    return '; the server does not implement this request: try conditionalWrites: false';
   return '';
 }
 

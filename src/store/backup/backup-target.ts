@@ -16,7 +16,7 @@ import { fencedDescriptor } from '../directory/fenced-objects.ts';
 /** A directory, or an object store such as `s3({ bucket, prefix })` whose prefix nothing else uses. */
 export type BackupTarget = string | ObjectStoreComponent;
 
-const TARGET = 'a backup target is the path of a directory or an object store';
+const TARGET = 'backup target must be a directory path or an object store';
 
 /** Runs `work` on the target; `write` makes a directory that is missing, and keeps other writers out of it. */
 export async function withTarget<T>(
@@ -69,7 +69,7 @@ async function claim(root: string): Promise<FencedLock> {
     return await lockStore(root);
   } catch (error) {
     if (isMillraceError(error, 'ERR_MILLRACE_LOCKED')) {
-      const message = `another backup into ${root} is under way: wait until it has ended`;
+      const message = `another backup into ${root} is in progress: wait until it has finished`;
       throw new MillraceError('ERR_MILLRACE_LOCKED', message, { details: { directory: root }, cause: error });
     }
     throw openFailure(root, error);
@@ -86,7 +86,7 @@ function refuseInside(root: string): void {
     if (hasIdentity(fileSystem, path)) {
       throw new MillraceError(
         'ERR_MILLRACE_DIRECTORY_UNUSABLE',
-        `${root} is in the directory of a store, ${path}: back up into a directory outside of every store`,
+        `${root} is inside the store ${path}: back up into a directory outside any store`,
         { details: { directory: root, store: path } },
       );
     }

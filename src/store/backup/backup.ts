@@ -146,7 +146,7 @@ export function describe({ number, createdAt, storeId, streams, records, objects
 /** Backups that are removed take segments with them. */
 function refuseSamePlace(source: ObjectStoreDescriptor, target: ObjectStoreDescriptor): void {
   if (!isDeepStrictEqual(placeOf(source), placeOf(target))) return;
-  throw invalid('the target is where the store has its own objects: give backups another directory, bucket or prefix');
+  throw invalid("the target holds the store's own objects: back up into another directory, bucket or prefix");
 }
 
 /** How one gets there makes no other place of it. */
@@ -160,6 +160,6 @@ function placeOf({ module, options }: ObjectStoreDescriptor): unknown {
 function unsupported(): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_UNSUPPORTED',
-    'the metadata of this store is in a service: back up the database, then the objects; see docs/backup.md',
+    'the metadata of this store is in a database: back up the database, then the objects; see docs/backup.md',
   );
 }

@@ -92,10 +92,10 @@ export async function restore(target: BackupTarget, options: string | RestoreOpt
 function checked(options: RestoreOptions): { backup: number | undefined; sameStore: boolean; dir: string } {
   checkOptionNames(options, OPTION_NAMES, 'restore');
   const { dir } = options;
-  if (!isDirectoryPath(dir)) throw invalid('option dir is the path of a directory, not a URL');
+  if (!isDirectoryPath(dir)) throw invalid('option dir must be a directory path, not a URL');
   const { objects } = options;
   if (objects !== undefined && !isDirectoryPath(objects)) {
-    checkComponent('option objects is what `s3(...)` of `millrace/s3` gives, or the path of a directory', objects);
+    checkComponent('option objects must be a directory path or the result of `s3(...)` from `millrace/s3`', objects);
   }
   checkProgress(options);
   const backup = optional('backup', options.backup, 1, Number.MAX_SAFE_INTEGER);
@@ -221,7 +221,7 @@ function findMark(fileSystem: FileSystem, paths: StorePaths): Uint8Array | undef
   if (stranger !== undefined) {
     throw new MillraceError(
       'ERR_MILLRACE_DIRECTORY_UNUSABLE',
-      `${paths.root} is not empty (${stranger}): restore into a directory that is`,
+      `${paths.root} is not empty (${stranger}): restore into an empty directory`,
       { details: { directory: paths.root } },
     );
   }
@@ -246,7 +246,7 @@ function writeMark(fileSystem: FileSystem, paths: StorePaths, storeId: Uint8Arra
 function occupied(key: string): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_OBJECT_EXISTS',
-    `the object store holds ${key} already: restore into one, or under a prefix, that holds no segments`,
+    `the object store already holds ${key}: restore into a location without segments`,
     { details: { objectKey: key } },
   );
 }

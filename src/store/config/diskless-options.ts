@@ -33,7 +33,7 @@ export type DisklessSettings = Required<DisklessOptions>;
 const NAMES = new Set(['slotBytes', 'interval', 'slots', 'maxQueuedBytes']);
 
 export function disklessSettings(given: DisklessOptions = {}): DisklessSettings {
-  if (typeof given !== 'object') throw invalid('option diskless is an object of options');
+  if (typeof given !== 'object') throw invalid('option diskless must be an object');
   checkOptionNames(given, NAMES, 'open', 'diskless.');
   const most = Number.MAX_SAFE_INTEGER;
   const settings = {

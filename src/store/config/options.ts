@@ -120,13 +120,14 @@ const WAL_OPTION_NAMES = new Set(['slots', 'slotBytes', 'flushInterval', 'maxQue
 /** Checks options; throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option and its range. */
 export function settingsOf(input: string | OpenOptions): Settings {
   if ((input as unknown) instanceof URL) {
-    throw invalid('open takes the path of a directory, not a URL; fileURLToPath makes one of a file URL');
+    throw invalid('open expects a directory path, not a URL: convert a file URL with fileURLToPath');
   }
   const options = typeof input === 'string' ? { dir: input } : input;
-  if (typeof options !== 'object' || options === null) throw invalid('open takes a directory or options');
+  if (typeof options !== 'object' || options === null)
+    throw invalid('open expects a directory path or an options object');
   checkOptionNames(options, OPTION_NAMES, 'open');
   const given = options.wal === false ? {} : (options.wal ?? {});
-  if (typeof given !== 'object') throw invalid('option wal is false, or an object of options');
+  if (typeof given !== 'object') throw invalid('option wal must be false or an object');
   checkOptionNames(given, WAL_OPTION_NAMES, 'open', 'wal.');
   const { flushInterval, maxQueuedBytes } = given;
   const readOnly = flag('readOnly', options.readOnly);
@@ -154,7 +155,7 @@ function directoryGiven({ dir, objects, coordinator }: OpenOptions): string | un
   if (dir === undefined && objects !== undefined && coordinator !== undefined) return undefined;
   if (!isDirectoryPath(dir)) {
     throw invalid(
-      'option dir is the path of a directory, not a URL; only stores with `objects` and `coordinator` do without',
+      'option dir must be a directory path, not a URL; it is optional only with both `objects` and `coordinator`',
     );
   }
   return dir;
@@ -163,23 +164,23 @@ function directoryGiven({ dir, objects, coordinator }: OpenOptions): string | un
 function objectsGiven(objects: OpenOptions['objects'], readOnly: boolean): ObjectStoreComponent | undefined {
   if (isDirectoryPath(objects)) return describeDirectory(objects, readOnly);
   if (objects !== undefined)
-    checkComponent('option objects is what `s3(...)` of `millrace/s3` gives, or the path of a directory', objects);
+    checkComponent('option objects must be a directory path or the result of `s3(...)` from `millrace/s3`', objects);
   return objects;
 }
 
 function coordinatorGiven(coordinator: OpenOptions['coordinator']): CoordinatorComponent | undefined {
-  const what = 'option coordinator is what `postgres(...)` of `millrace/postgres` gives';
+  const what = 'option coordinator must be the result of `postgres(...)` from `millrace/postgres`';
   if (coordinator !== undefined) checkComponent(what, coordinator);
   return coordinator;
 }
 
 function disklessGiven({ wal, diskless, coordinator }: OpenOptions): DisklessSettings | undefined {
   if (wal === false) return disklessSettings(diskless);
-  if (diskless !== undefined) throw invalid('option diskless is for stores without a WAL: give `wal: false` too');
+  if (diskless !== undefined) throw invalid('option diskless requires `wal: false`');
   if (coordinator === undefined) return undefined;
   throw new MillraceError(
     'ERR_MILLRACE_UNSUPPORTED',
-    'option coordinator needs `wal: false`: with a WAL, offsets are assigned at the append, by one process',
+    'option coordinator requires `wal: false`: with a WAL, one process assigns the offsets',
   );
 }
 
@@ -194,7 +195,7 @@ function trackingOf(given: Partial<TrackingSettings>): TrackingSettings {
   checkOptionNames(given, TRACKING_OPTION_NAMES, 'open', 'tracking.');
   const { budget = TRACKING_SETTINGS_DEFAULT.budget } = given;
   if (!(typeof budget === 'number' && budget > 0 && budget <= 1))
-    throw invalid('option tracking.budget is above 0 and at most 1');
+    throw invalid('option tracking.budget must be above 0 and at most 1');
   const maxInterval = whole(
     'tracking.maxInterval',
     given.maxInterval,

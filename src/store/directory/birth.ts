@@ -73,7 +73,7 @@ export function removeMade(fileSystem: FileSystem, made: readonly string[]): voi
 /** Throws for a directory that a restore has begun to fill. */
 export function refuseRestoring(fileSystem: FileSystem, root: string): void {
   if (fileSystem.statSync(join(root, RESTORE_MARK)) === undefined) return;
-  throw unusable(root, 'a restore into it was cut short: run it again');
+  throw unusable(root, 'a restore into it was interrupted: run it again');
 }
 
 /** The store's id; `undefined` when the directory is empty or a birth in it was cut short. */
@@ -89,7 +89,7 @@ export function findStore(fileSystem: FileSystem, paths: StorePaths): Uint8Array
   if (stranger !== undefined) {
     throw unusable(
       paths.root,
-      `it is no millrace store and holds other files (${stranger}): choose an empty directory`,
+      `it is not a millrace store and contains other files (${stranger}): choose an empty directory`,
     );
   }
   return undefined;
@@ -99,7 +99,7 @@ export function findStore(fileSystem: FileSystem, paths: StorePaths): Uint8Array
 export function checkManifest(fileSystem: FileSystem, paths: StorePaths): void {
   const path = join(paths.manifest, CURRENT_NAME);
   if (fileSystem.statSync(path) !== undefined) return;
-  throw new MillraceError('ERR_MILLRACE_MANIFEST_CORRUPT', `${path}: it is missing: restore it from a backup`, {
+  throw new MillraceError('ERR_MILLRACE_MANIFEST_CORRUPT', `${path}: the file is missing: restore it from a backup`, {
     details: { file: path },
   });
 }
@@ -153,7 +153,7 @@ function clearFolder(fileSystem: FileSystem, folder: string): void {
 export function openFailure(root: string, error: unknown): unknown {
   if (error instanceof MillraceError || !isAnySystemError(error)) return error;
   if (isSystemError(error, 'ENOSPC', 'EDQUOT')) {
-    const message = `${root}: the disk is full: make room, then open the store again`;
+    const message = `${root}: the disk is full: free disk space, then open the store again`;
     return new MillraceError('ERR_MILLRACE_DISK_FULL', message, { details: { directory: root }, cause: error });
   }
   return unusable(root, `${error.message}: ${remedyOf(error)}`, error);
@@ -164,7 +164,7 @@ function isAnySystemError(error: unknown): error is NodeJS.ErrnoException {
 }
 
 function remedyOf(error: NodeJS.ErrnoException): string {
-  if (isSystemError(error, 'EACCES', 'EPERM', 'EROFS')) return 'check who may read and write there';
+  if (isSystemError(error, 'EACCES', 'EPERM', 'EROFS')) return 'check its permissions';
   if (isSystemError(error, 'ENOTDIR')) return 'a part of the path is a file, choose a directory';
   // A parent that cannot be made, as under /proc: nothing of a store was ever there to be restored.
   if (isSystemError(error, 'ENOENT') && error.syscall === 'mkdir') return 'check the path';

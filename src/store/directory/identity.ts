@@ -52,7 +52,7 @@ function readStoreFile(fileSystem: FileSystem, directory: string): Uint8Array | 
     view.getUint32(0, true) === STORE_MAGIC &&
     view.getBigUint64(CHECKED_BYTES, true) === xxh64(bytes.subarray(0, CHECKED_BYTES));
   if (!intact) {
-    throw new MillraceError('ERR_MILLRACE_MANIFEST_CORRUPT', `${path}: damaged: restore it from a backup`, {
+    throw new MillraceError('ERR_MILLRACE_MANIFEST_CORRUPT', `${path} is corrupt: restore it from a backup`, {
       details: { file: path, position: 0 },
     });
   }
@@ -60,7 +60,7 @@ function readStoreFile(fileSystem: FileSystem, directory: string): Uint8Array | 
   if (version > STORE_VERSION) {
     throw new MillraceError(
       'ERR_MILLRACE_FORMAT_TOO_NEW',
-      `${path}: format ${version}, this millrace knows up to ${STORE_VERSION}: upgrade it`,
+      `${path}: format version ${version} is newer than the supported ${STORE_VERSION}: upgrade millrace`,
       { details: { file: path, version } },
     );
   }

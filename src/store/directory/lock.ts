@@ -25,6 +25,7 @@ import { delimiter, join } from 'node:path';
 import { Fence, FENCE_INTERVAL, FENCE_LEASE, HOLDER_FILE, identityAt } from '../../base/fence.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { systemTimers } from '../../base/timers.ts';
+import { ADVICE } from '../../errors/advice.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { notPlain } from '../../object/object-errors.ts';
 import { isVisiblyFlocked, ping } from './lock-probe.ts';
@@ -65,11 +66,9 @@ export async function lockStore(directory: string): Promise<FencedLock> {
 }
 
 function refuse(directory: string): never {
-  throw new MillraceError(
-    'ERR_MILLRACE_LOCKED',
-    `${directory} is open for writing elsewhere: close it there, or open it with \`readOnly: true\``,
-    { details: { directory } },
-  );
+  throw new MillraceError('ERR_MILLRACE_LOCKED', `${directory} is open for writing elsewhere: ${ADVICE.locked}`, {
+    details: { directory },
+  });
 }
 
 /** `undefined` where there is no `flock` program. */

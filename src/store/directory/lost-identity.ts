@@ -43,7 +43,7 @@ export async function refuseLostIdentity(
   const path = join(paths.root, STORE_FILE);
   throw new MillraceError(
     'ERR_MILLRACE_MANIFEST_CORRUPT',
-    `${path}: it is missing, and ${witness} says that there was a store: restore it from a backup`,
+    `${path}: the file is missing, but ${witness} shows that a store existed: restore it from a backup`,
     { details: { file: path, position: 0, witness } },
   );
 }

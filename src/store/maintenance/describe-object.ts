@@ -22,10 +22,10 @@ export async function describeObject(
   objects: ObjectStore,
   key: string,
 ): Promise<DescribedObject> {
-  if (typeof key !== 'string') throw invalid(`the key of an object is a string, not ${shown(key)}`);
+  if (typeof key !== 'string') throw invalid(`object key must be a string, not ${shown(key)}`);
   const object = await findObject(coordinator, key);
   if (object === undefined) {
-    throw new MillraceError('ERR_MILLRACE_OBJECT_NOT_FOUND', `the store knows no object ${JSON.stringify(key)}`, {
+    throw new MillraceError('ERR_MILLRACE_OBJECT_NOT_FOUND', `the store has no object ${JSON.stringify(key)}`, {
       details: { key },
     });
   }

@@ -13,9 +13,9 @@ export function checkObjectFilter(filter: ObjectFilter): void {
   checkOptionNames(filter, NAMES, 'store.objects');
   const { state, after } = filter;
   if (state !== undefined && !OBJECT_STATES.includes(state)) {
-    throw invalid(`option state is one of ${OBJECT_STATES.join(', ')}, not ${shown(state)}`);
+    throw invalid(`option state must be one of ${OBJECT_STATES.join(', ')}, not ${shown(state)}`);
   }
-  if (after !== undefined && typeof after !== 'string') throw invalid('option after is the key of an object');
+  if (after !== undefined && typeof after !== 'string') throw invalid('option after must be an object key');
   flag('unclaimed', filter.unclaimed);
   for (const name of NUMBERS) optional(name, filter[name], 0, Number.MAX_SAFE_INTEGER);
 }

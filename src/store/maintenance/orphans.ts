@@ -69,7 +69,7 @@ export async function removeOrphans(search: OrphanSearch, options: OrphanOptions
   if (!(Number.isFinite(minAge) && minAge >= ORPHAN_AGE_MIN)) {
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_ARGUMENT',
-      `minAge is milliseconds from ${ORPHAN_AGE_MIN} on, not ${shown(minAge)}: younger objects may be on their way`,
+      `minAge must be at least ${ORPHAN_AGE_MIN} ms, not ${shown(minAge)}: newer objects may still be committed`,
     );
   }
   const { coordinator, objects } = search;

@@ -97,7 +97,7 @@ async function verifyObject(
 ): Promise<string[]> {
   try {
     const size = await objects.size(key);
-    if (size !== bytes) return [size === undefined ? 'it is missing' : `${size} bytes where ${bytes} were committed`];
+    if (size !== bytes) return [size === undefined ? 'it is missing' : `expected ${bytes} bytes, found ${size}`];
     const source = { size, read: (position: number, length: number) => objects.read(key, position, length) };
     const report = await verifySegment(source, { objectKey: key, storeId, checksum: BigInt(`0x${checksum}`) });
     counts.chunks += report.chunks;

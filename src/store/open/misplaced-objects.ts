@@ -2,6 +2,7 @@
 import { resolve } from 'node:path';
 import type { FileSystem } from '../../base/file-system.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
+import { ADVICE } from '../../errors/advice.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { DirectoryObjectStore } from '../../object/directory-object-store.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
@@ -58,8 +59,8 @@ async function refuseElsewhere(committed: readonly string[], objects: ObjectStor
   const place = settings.objects === undefined ? "the store's directory" : 'the location of option objects';
   throw new MillraceError(
     'ERR_MILLRACE_OBJECT_NOT_FOUND',
-    `${place} holds none of the ${committed.length} objects of the store, such as ${newest}: set option objects to ` +
-      'the location they were written to, restore a backup, or open with `salvage: true` to continue without them',
+    `${place} holds none of the ${committed.length} objects of the store, such as ${newest}: ` +
+      `${ADVICE.objectsElsewhere}`,
     { details: { objectKey: newest, objects: committed.length } },
   );
 }

@@ -2,6 +2,7 @@
 import { resolve } from 'node:path';
 import { fencedFileSystem } from '../../base/fenced-file-system.ts';
 import type { FileSystem } from '../../base/file-system.ts';
+import { ADVICE } from '../../errors/advice.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { STORE_ID_BYTES } from '../../ring/block-format.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
@@ -48,11 +49,9 @@ export async function withReadOnlyDirectory<T>(
     const storeId = readIdentity(fileSystem, paths.root);
     if (storeId === undefined) {
       refuseRestoring(fileSystem, paths.root);
-      throw new MillraceError(
-        'ERR_MILLRACE_STORE_NOT_FOUND',
-        `${paths.root} holds no store: open it for writing to create one`,
-        { details: { directory: paths.root } },
-      );
+      throw new MillraceError('ERR_MILLRACE_STORE_NOT_FOUND', `${paths.root} holds no store: ${ADVICE.storeMissing}`, {
+        details: { directory: paths.root },
+      });
     }
     checkManifest(fileSystem, paths);
     const hasWal = hasLog(fileSystem, paths.root);

@@ -43,7 +43,7 @@ export async function attachProducer(handle: ProducerHandle): Promise<Producer> 
   }
   throw new MillraceError(
     'ERR_MILLRACE_INVALID_ARGUMENT',
-    'attachProducer takes what `store.producer()` made, sent with its `transferList`',
+    'attachProducer expects the handle from `store.producer()`, sent with its `transferList`',
   );
 }
 
@@ -52,7 +52,7 @@ function claim(lane: LaneHandover): void {
   if (Atomics.exchange(new Int32Array(lane.claim), 0, 1) === 0) return;
   throw new MillraceError(
     'ERR_MILLRACE_INVALID_ARGUMENT',
-    'the handle has been attached before: a lane has one writer, ask `store.producer()` for another one',
+    'the handle is already attached: call `store.producer()` for another one',
   );
 }
 
@@ -216,7 +216,7 @@ export class Producer {
 
   async #track(streamId: number, contents: readonly Uint8Array[]): Promise<void> {
     const stream = this.#streams.get(streamId);
-    if (stream === undefined) throw new MillraceError('ERR_MILLRACE_CLOSED', `stream ${streamId} was given back`);
+    if (stream === undefined) throw new MillraceError('ERR_MILLRACE_CLOSED', `stream ${streamId} was released`);
     await this.#lane.appendTracking(stream.state, sourceOf(contents));
   }
 
@@ -322,7 +322,10 @@ export class ProducerStream {
   #lane(): Lane {
     const lane = this.#host.lane();
     if (!this.#barred) return lane;
-    throw new MillraceError('ERR_MILLRACE_CLOSED', `${this.name} was given back: ask the producer for it again`);
+    throw new MillraceError(
+      'ERR_MILLRACE_CLOSED',
+      `${this.name} was released: call producer.stream() for a new handle`,
+    );
   }
 }
 

@@ -109,7 +109,7 @@ async function answerOf<T>(pool: WorkerGroup, job: FlushJob | RewriteJob | CopyJ
     return (await pool.run(job, loadsUserCode)) as JobAnswer<T>;
   } catch (cause) {
     if (isMillraceError(cause)) throw jobFailure(cause);
-    const message = `a pool worker ended in the middle of a ${job.type}: ${String(cause)}`;
+    const message = `a pool worker exited during a ${job.type}: ${String(cause)}`;
     throw jobFailure(new MillraceError('ERR_MILLRACE_WORKER_DIED', message, { details: { workerEnded: true }, cause }));
   }
 }

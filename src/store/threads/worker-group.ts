@@ -128,11 +128,11 @@ export class WorkerGroup {
   }
 
   #failure(): MillraceError {
-    const cause = this.#cause ?? new Error('it ended while it was loaded');
+    const cause = this.#cause ?? new Error('it exited while loading');
     return new MillraceError(
       'ERR_MILLRACE_WORKER_DIED',
-      `a pool worker cannot be started from ${this.#file}: ${String(cause)}: mend the file, or say with setWorkerFiles ` +
-        'where it is, and open the store again',
+      `a pool worker cannot be started from ${this.#file}: ${String(cause)}: fix the file or set its location ` +
+        'with setWorkerFiles, then open the store again',
       { details: { file: this.#file }, cause },
     );
   }

@@ -24,7 +24,7 @@ test('a URL is taken for no directory, makes none, and is not repeated with its 
     for (const call of calls) {
       await assert.rejects(call, (error: Error) => {
         assert.ok(!error.message.includes(SECRET), error.message);
-        return coded('ERR_MILLRACE_INVALID_ARGUMENT', 'path of a directory')(error);
+        return coded('ERR_MILLRACE_INVALID_ARGUMENT', 'directory path')(error);
       });
     }
   }

@@ -249,7 +249,7 @@ suite('producers in other threads', () => {
     const store = await openSmall(directory());
     const handle = await store.producer();
     const producer = await attachProducer(handle);
-    const again = { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /attached before/ };
+    const again = { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /already attached/ };
     await assert.rejects(attachProducer(handle), again);
     const stream = await producer.stream('once');
     for (let offset = 0; offset < 20; offset += 1) assert.equal(await stream.append(`${offset}`), offset);

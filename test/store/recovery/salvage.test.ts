@@ -166,14 +166,14 @@ test('a manifest out of an older backup is called older than the log, and nothin
   });
   rmSync(folder.path('manifest'), { recursive: true });
   cpSync(stale, folder.path('manifest'), { recursive: true });
-  const remedy = 'put back the `manifest/` that was there with this log';
+  const remedy = 'restore the `manifest/` that belongs to this WAL';
   for (const [code, salvage] of [
     ['ERR_MILLRACE_WAL_CORRUPT', false],
     ['ERR_MILLRACE_WAL_GAP', true],
   ] as const) {
     await assert.rejects(folder.open({ wal: WAL, salvage }), (error: Error) => {
       coded(code, remedy, /older/)(error);
-      assert.doesNotMatch(error.message, /a bug|is damaged|salvage: true/);
+      assert.doesNotMatch(error.message, /a bug|is corrupt|salvage: true/);
       return true;
     });
   }

@@ -80,7 +80,7 @@ test('when a worker of the pool ends in the middle of a flush, nothing is lost a
 const UNUSABLE: readonly (readonly [name: string, source: string | undefined, cause: string])[] = [
   ['is missing', undefined, 'ERR_MODULE_NOT_FOUND'],
   ['throws while it is loaded', `throw new Error('boo');`, 'Error: boo'],
-  ['exits while it is loaded', 'process.exit(3);', 'ended while it was loaded'],
+  ['exits while it is loaded', 'process.exit(3);', 'exited while loading'],
 ];
 
 for (const [name, source, cause] of UNUSABLE) {
@@ -125,7 +125,7 @@ test('workers start from files: what is no file URL is refused by name', () => {
       () => {
         setWorkerFiles({ pool: new URL(place) });
       },
-      coded('ERR_MILLRACE_INVALID_ARGUMENT', 'pool is no file URL'),
+      coded('ERR_MILLRACE_INVALID_ARGUMENT', 'pool must be a file URL'),
     );
   }
 });

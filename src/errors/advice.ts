@@ -1,0 +1,12 @@
+/** Remedies in error messages that name the API. The CLI replaces each with one that a shell user can follow. */
+export const ADVICE = {
+  locked: 'close it there, or open it with `readOnly: true`',
+  objectsElsewhere:
+    'set option objects to their location, restore a backup, or open with `salvage: true` to continue without them',
+  objectMissing: 'set option objects to the location it was written to',
+  walCorrupt: 'open with `salvage: true` to skip the lost records',
+  segmentCorrupt: 'run "millrace verify" to list the affected records',
+  storeMissing: 'open it for writing to create one',
+  streamMissing: 'a read-only store cannot create it',
+  recordTooLarge: ' (option maxRecordBytes)',
+} as const;
