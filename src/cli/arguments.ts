@@ -17,10 +17,12 @@ const WHOLE = /^\d+$/;
 const SECONDS_BELOW = 1e11;
 
 export function parseDirectory(text: string): string {
-  if (text === '' || text.includes('\0')) throw new InvalidArgumentError('Use the path of a directory.');
+  if (text === '' || text.includes('\0')) throw new InvalidArgumentError('Use a directory path.');
   if (isDirectoryPath(text)) return text;
   // An error of the argument would repeat it, and a URL may hold a password.
-  throw usageError('a store in a database is named by --coordinator, a bucket by --objects');
+  throw usageError(
+    '<dir> must be a directory path, not a URL: use --coordinator for a database and --objects for a bucket',
+  );
 }
 
 export function parseStreamName(text: string): string {
@@ -42,29 +44,33 @@ export interface StoredOffset {
 /** A consumer, `=` and an offset. The last `=` counts: names may hold others. */
 export function parseStoredOffset(text: string): StoredOffset {
   const equals = text.lastIndexOf('=');
-  if (equals < 1) throw new InvalidArgumentError('Use a consumer, = and an offset, such as billing=41.');
+  if (equals < 1) throw new InvalidArgumentError('Use consumer=offset, such as billing=41.');
   return { reference: parseReference(text.slice(0, equals)), offset: parseOffset(text.slice(equals + 1)) };
 }
 
 export function parseOffset(text: string): number {
   const offset = wholeNumber(text);
-  if (offset === undefined) throw new InvalidArgumentError('An offset is a whole number from 0 on.');
+  if (offset === undefined) throw new InvalidArgumentError('Use an offset: a non-negative integer.');
   return offset;
 }
 
 export function parsePositive(text: string): number {
   const value = wholeNumber(text);
-  if (value === undefined || value < 1) throw new InvalidArgumentError('Use a whole number from 1 on.');
+  if (value === undefined || value < 1) throw new InvalidArgumentError('Use a positive integer.');
   return value;
 }
 
 /** Milliseconds. */
 export function parseDuration(text: string): number {
-  return scaled(text, DURATION_UNITS, 'Use milliseconds from 1 on, or a number with ms, s, m, h or d, such as 7d.');
+  return scaled(
+    text,
+    DURATION_UNITS,
+    'Use a positive number of milliseconds, or a number with ms, s, m, h or d, such as 7d.',
+  );
 }
 
 export function parseBytes(text: string): number {
-  return scaled(text, BYTE_UNITS, 'Use bytes from 1 on, or a number with a unit, such as 10GiB or 500MB.');
+  return scaled(text, BYTE_UNITS, 'Use a positive number of bytes, or a number with a unit, such as 10GiB or 500MB.');
 }
 
 /** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. */
@@ -78,14 +84,14 @@ export function parseFrom(text: string): ReadFrom {
 
 export function parseLimit(text: string): number {
   const limit = wholeNumber(text);
-  if (limit === undefined) throw new InvalidArgumentError('Use a whole number from 0 on.');
+  if (limit === undefined) throw new InvalidArgumentError('Use a non-negative integer.');
   return limit;
 }
 
 /** 0 stands for any that is free. */
 export function parsePort(text: string): number {
   const port = wholeNumber(text);
-  if (port === undefined || port > PORT_MAX) throw new InvalidArgumentError(`Use a whole number up to ${PORT_MAX}.`);
+  if (port === undefined || port > PORT_MAX) throw new InvalidArgumentError(`Use an integer from 0 to ${PORT_MAX}.`);
   return port;
 }
 

@@ -8,7 +8,7 @@ const BUCKET = /^s3:\/\/[^/]/;
 
 export function parseTarget(text: string): string {
   const wrong = text === '' || text.includes('\0') || (isBucket(text) && !BUCKET.test(text));
-  if (wrong) throw new InvalidArgumentError('Use the path of a directory, or s3://bucket/prefix/.');
+  if (wrong) throw new InvalidArgumentError('Use a directory path or s3://bucket/prefix/.');
   return text;
 }
 

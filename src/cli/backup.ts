@@ -26,15 +26,15 @@ interface BackupOptions {
 
 export function backupCommand(): Command {
   return new Command('backup')
-    .summary('back a store up')
+    .summary('back up a store')
     .description(
-      'Copies what a store holds into a directory or a bucket: the first time all of it, later only the segments ' +
-        'that are new. A backup is there whole or not at all. Where another process has the store open, it holds ' +
-        'what is in segments; otherwise the log is recovered first, as the next writer would do.',
+      'Copies a store into a directory or a bucket. Backups are atomic, and after the first only new segments ' +
+        'are copied. If another process has the store open, the backup holds the flushed records; otherwise the ' +
+        'write-ahead log is recovered first.',
     )
     .argument('<dir>', 'directory of the store', parseDirectory)
-    .argument('<target>', `${TARGET_HELP}; of this store alone`, parseTarget)
-    .option('--keep <n>', 'keep the latest n backups, and remove the others', parsePositive)
+    .argument('<target>', `${TARGET_HELP}; one target per store`, parseTarget)
+    .option('--keep <n>', 'keep the latest n backups and remove the others', parsePositive)
     .addOption(objectsOption())
     .option('--json', 'print the report as a JSON object')
     .addHelpText(

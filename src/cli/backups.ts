@@ -22,13 +22,13 @@ const HEADING = ['backup', 'made', 'streams', 'records', 'segments', 'bytes', 's
 
 export function backupsCommand(): Command {
   return new Command('backups')
-    .summary('list or check the backups in a target')
+    .summary('list or verify the backups in a target')
     .description(
-      'Lists the complete backups in a target; with --verify checks every byte of one, by default the latest.',
+      'Lists the complete backups in a target. With --verify, checks every byte of one, by default the latest.',
     )
     .argument('<target>', TARGET_HELP, parseTarget)
-    .option('--verify', 'check a backup; exit code 1 when it is damaged')
-    .option('--backup <n>', 'which one to check', parsePositive)
+    .option('--verify', 'verify a backup; exit code 1 if it is corrupt')
+    .option('--backup <n>', 'number of the backup to verify', parsePositive)
     .option('--json', 'print a JSON object')
     .addHelpText(
       'after',
@@ -61,7 +61,7 @@ async function list(target: string, json: boolean): Promise<void> {
 
 /** A target that was mistyped must not pass for one that is still empty. */
 function noSuchDirectory(target: string): MillraceError {
-  return new MillraceError('ERR_MILLRACE_BACKUP_NOT_FOUND', `${target}: there is no such directory`);
+  return new MillraceError('ERR_MILLRACE_BACKUP_NOT_FOUND', `${target}: no such directory`);
 }
 
 async function verify(target: string, { backup, json }: BackupsOptions): Promise<void> {

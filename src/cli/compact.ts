@@ -29,17 +29,19 @@ export function compactCommand(): Command {
   return withPlace(new Command('compact'))
     .summary('merge and clean up segments')
     .description(
-      'Runs compaction until nothing is due: applies retention, merges small segments, and keeps the latest record ' +
-        'of each key where a stream is configured so. Needs a store in a directory for itself. What it replaces is ' +
-        'deleted a minute later by whoever has the store open then, so that readers can finish. With --pause it ' +
-        'tells all processes that have the store open, or open it later, to start no compaction in the background ' +
-        'until --resume: they hear of it within their `compaction.interval`, ten seconds by default; jobs that run ' +
-        'go on, and so does this command without the option. Ctrl-C lets the jobs that run finish, and starts no more.',
+      'Runs compaction until nothing is due: applies retention, merges small segments, and keeps the latest ' +
+        'record of each key in streams compacted by key. Requires exclusive access to a store in a directory. ' +
+        'Replaced segments stay for a minute, so that readers can finish; a process that has the store open then ' +
+        'deletes them. --pause stops background compaction in all processes, current and future, until --resume. ' +
+        'They notice within their `compaction.interval`, ten seconds by default. Running jobs and manual ' +
+        'compactions are not paused. Ctrl-C lets running jobs finish and starts no more.',
     )
     .option('--stream <name>', 'only segments that hold this stream', parseStreamName)
-    .option('--force', 'do not wait for ages and ratios')
-    .addOption(new Option('--pause', 'pause it in all processes').conflicts(['resume', 'stream', 'force']))
-    .addOption(new Option('--resume', 'end the pause').conflicts(['stream', 'force']))
+    .option('--force', 'ignore age and ratio thresholds')
+    .addOption(
+      new Option('--pause', 'pause background compaction in all processes').conflicts(['resume', 'stream', 'force']),
+    )
+    .addOption(new Option('--resume', 'resume background compaction').conflicts(['stream', 'force']))
     .option('--json', 'print the summary as a JSON object')
     .addHelpText(
       'after',

@@ -16,9 +16,9 @@ interface Completed {
 /** `commandsOf` is asked when the script is made: by then all commands are there. */
 export function completionCommand(commandsOf: () => readonly Command[]): Command {
   return new Command('completion')
-    .summary('print a completion script for a shell')
-    .description('Prints a script that makes a shell complete commands, options and paths.')
-    .addArgument(new Argument('<shell>', 'which shell').choices(SHELLS))
+    .summary('print a shell completion script')
+    .description('Prints a shell script that completes commands, options and paths.')
+    .addArgument(new Argument('<shell>', 'name of the shell').choices(SHELLS))
     .addHelpText(
       'after',
       examples(

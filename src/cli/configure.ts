@@ -16,8 +16,8 @@ export function configureCommand(): Command {
   const command = new Command('configure')
     .summary('change the settings of a stream')
     .description(
-      'Changes the settings that are named and keeps the others. Needs the store for itself. Retention takes whole ' +
-        'runs of records, at the next flush; by bytes it leaves the newest one.',
+      'Changes the given settings and keeps the others. Requires exclusive access to the store. Retention ' +
+        'removes whole runs of records at the next flush; --max-bytes always keeps the newest run.',
     )
     .argument('<dir>', 'directory of the store', parseDirectory)
     .argument('<stream>', 'name of the stream', parseStreamName);
@@ -35,7 +35,7 @@ export function configureCommand(): Command {
 }
 
 async function configure(dir: string, name: string, { json, objects, ...settings }: ConfigureOptions): Promise<void> {
-  if (Object.keys(settings).length === 0) throw usageError('name a setting to change');
+  if (Object.keys(settings).length === 0) throw usageError('specify at least one setting to change');
   const store = await openToMakeRoom({ dir, ...(await objectsGiven(objects)) });
   try {
     const stream = await existingStream(store, name);

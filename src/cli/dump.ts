@@ -23,14 +23,14 @@ const DUMPERS: readonly Dumper[] = [identityDumper, slotDumper, cleanMarkDumper,
 
 export function dumpCommand(): Command {
   return new Command('dump')
-    .summary('show what is in files of a store')
+    .summary('show the contents of store files')
     .description(
-      'Shows what is in files of a store: STORE, a slot of the write-ahead log or its clean mark, a segment, or a ' +
-        'file of the manifest. Tells them apart by their first bytes. Exit code 1 when one is damaged.',
+      'Shows the contents of store files: STORE, a write-ahead log file or its shutdown marker, a segment, or a ' +
+        'manifest file. Detects the type from the first bytes. Exit code 1 if a file is corrupt.',
     )
     .argument('<files...>', 'paths of the files')
-    .option('--frames', 'a slot: also list the frames in every block')
-    .option('--json', 'print a JSON object a file')
+    .option('--frames', 'for a write-ahead log file, also list the frames of every block')
+    .option('--json', 'print one JSON object per file')
     .addHelpText(
       'after',
       examples(
@@ -73,18 +73,18 @@ function followed(path: string): string {
 }
 
 async function recognize(input: InputFile): Promise<Dumper> {
-  if (basename(input.name) === LOCK_FILE) throw notDumpable(input, 'it only shows that a writer has been here');
+  if (basename(input.name) === LOCK_FILE) throw notDumpable(input, 'it is only the lock file');
   if (input.size === 0) throw notDumpable(input, 'it is empty');
   const start = new Uint8Array(MAGIC_READ_BYTES);
   start.set(await input.read(0, Math.min(input.size, start.length)));
   const view = viewOf(start);
   const found = DUMPERS.find(({ magic }) => view.getUint32(magic.position, true) === magic.value);
   if (found !== undefined) return found;
-  throw notDumpable(input, `no file of a store, or damaged at its beginning: it starts with ${hexadecimal(start)}`);
+  throw notDumpable(input, `not a store file, or its header is corrupt: it starts with ${hexadecimal(start)}`);
 }
 
 function notDumpable({ name }: InputFile, reason: string): MillraceError {
-  return new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', `there is nothing to show of ${name}: ${reason}`, {
+  return new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', `cannot dump ${name}: ${reason}`, {
     details: { file: name },
   });
 }

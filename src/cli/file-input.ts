@@ -76,8 +76,8 @@ function refuseShortened(before: number, readBytes: number, now: number): void {
   if (now >= before || readBytes >= before) return;
   throw new MillraceError(
     'ERR_MILLRACE_READ_FAILED',
-    `the input was made shorter while it was read, from ${before} bytes to ${now}, when ${readBytes} had been read: ` +
-      'the records counted are kept; append what comes behind them from a copy of the file that nobody truncates',
+    `the input was truncated from ${before} bytes to ${now} after ${readBytes} had been read: the records ` +
+      'counted are kept; append the rest from a stable copy of the file',
     { details: { before, now, readBytes } },
   );
 }

@@ -16,20 +16,16 @@ interface GcOptions extends PlaceOptions {
 
 export function gcCommand(): Command {
   return withPlace(new Command('gc'))
-    .summary('find and delete objects that the store does not know')
+    .summary('find and delete orphaned objects')
     .description(
-      'Lists all objects and deletes those that the metadata of the store does not know: a process that was stopped ' +
-        'for hours may leave some. Keeps what is younger than --min-age, and what is not of this store. After ' +
-        'metadata was restored from a backup, everything written since looks unknown: look with --dry-run first. ' +
-        'What compaction replaces is deleted without this command. Needs a store in a directory for itself, except ' +
-        'with --dry-run.',
+      "Lists all objects and deletes the orphans, which the store's metadata does not reference. A process that " +
+        'was suspended for hours can leave some. Keeps objects newer than --min-age and those of other stores. ' +
+        'After metadata is restored from a backup, everything written since looks orphaned: check with --dry-run ' +
+        'first. Objects replaced by compaction are deleted without this command. Requires exclusive access to a ' +
+        'store in a directory, except with --dry-run.',
     )
-    .option('--dry-run', 'list them, and delete nothing')
-    .option(
-      '--min-age <ms>',
-      'age from which an unknown object is garbage (default a day, at least an hour)',
-      parsePositive,
-    )
+    .option('--dry-run', 'list orphans without deleting them')
+    .option('--min-age <ms>', 'minimum age of an orphan (default: one day, at least one hour)', parsePositive)
     .option('--json', 'print the report as a JSON object')
     .addHelpText('after', examples('millrace gc ./data --dry-run', `millrace gc ${PLACE_EXAMPLE}`))
     .action((dir: string | undefined, options: GcOptions) => collect(dir, options));

@@ -13,7 +13,7 @@ import { noteOn } from './unflushed-note.ts';
 export function infoCommand(): Command {
   return new Command('info')
     .summary('describe a stream')
-    .description('Describes a stream: what it holds in segments, and how it is configured.')
+    .description('Shows the flushed contents and the settings of a stream.')
     .argument('<dir>', 'directory of the store', parseDirectory)
     .argument('<stream>', 'name of the stream', parseStreamName)
     .option('--json', 'print a JSON object')

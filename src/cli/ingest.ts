@@ -38,14 +38,14 @@ export function ingestCommand(): Command {
   const command = new Command('ingest')
     .summary('append the lines of standard input to a stream')
     .description(
-      'Appends the lines of standard input to a stream, one record a line, durably. Makes the store and the ' +
-        'stream when they do not exist. A byte order mark at the start is skipped; of \\r\\n the \\r stays in the ' +
-        'record, but for --crlf. Ctrl-C ends it cleanly: what was read so far is kept and counted.',
+      'Durably appends the lines of standard input to a stream, one record per line. Creates the store and the ' +
+        'stream if they do not exist. Skips a leading byte order mark. The \\r of \\r\\n stays in the record ' +
+        'unless --crlf is set. Ctrl-C stops cleanly: lines already read are stored and counted.',
     )
     .argument('<dir>', 'directory of the store', parseDirectory)
     .argument('<stream>', 'name of the stream', parseStreamName)
-    .option('--key-field <name>', 'lines are JSON objects: take the key from this field, which is not nested')
-    .option('--crlf', 'lines end with CRLF or LF: keep neither');
+    .option('--key-field <name>', 'parse lines as JSON objects and take the key from this top-level field')
+    .option('--crlf', 'strip CRLF as well as LF line endings');
   return withStreamSettings(command)
     .addOption(objectsOption())
     .option('--json', 'print the summary as a JSON object')
@@ -143,7 +143,8 @@ function refuseDirectory(): void {
   if (!fstatSync(STDIN).isDirectory()) return;
   throw new MillraceError(
     'ERR_MILLRACE_INVALID_ARGUMENT',
-    'standard input is a directory (EISDIR): give a file or a pipe, as in `millrace ingest ./data access < access.log`',
+    'standard input is a directory (EISDIR): use a file or a pipe, as in `millrace ingest ./data access < ' +
+      'access.log`',
   );
 }
 
@@ -181,7 +182,7 @@ async function attempt(work: () => Promise<void>): Promise<Error | undefined> {
 
 function interruption(signal: AbortSignal): MillraceError | undefined {
   if (!signal.aborted) return undefined;
-  const message = `${String(signal.reason)} ended the ingest before the input did: the records counted are kept`;
+  const message = `${String(signal.reason)} stopped the ingest before the input ended: the records counted are kept`;
   return new MillraceError('ERR_MILLRACE_ABORTED', message);
 }
 

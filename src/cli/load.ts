@@ -43,37 +43,39 @@ const LOW_SHARE = 0.1;
 
 export function loadCommand(): Command {
   return new Command('load')
-    .summary('measure what this machine can take')
+    .summary('run a load test on this machine')
     .description(
-      'Sends records at a set rate, whatever becomes of the earlier ones, and reports how long each took from when ' +
-        'it was due until it was durable, and until a follower had read it. Makes the store, which stays for another ' +
-        'test. Exit code 1 when a record was refused or never sent.',
+      'Sends records at a fixed rate without waiting for acknowledgements. Reports the latency from each ' +
+        "record's scheduled time until it is durable, and until a follower has read it. Creates the store and " +
+        'keeps it for further tests. Exit code 1 if a record was rejected or never sent.',
     )
-    .argument('<dir>', 'directory of the store, on the disk in question', parseDirectory)
+    .argument('<dir>', 'directory of the store, on the disk to test', parseDirectory)
     .addOption(
-      new Option('--profile <name>', 'how the rate changes: steady, up a ramp, or in bursts')
-        .choices(PROFILES)
-        .default('steady'),
+      new Option('--profile <name>', 'shape of the load: steady, ramp or burst').choices(PROFILES).default('steady'),
     )
-    .option('--rate <n>', 'records a second; the most of them with ramps and bursts', parsePositive, RATE_DEFAULT)
-    .option('--low-rate <n>', 'where ramps begin and bursts end (default: a tenth)', parsePositive)
-    .option('--seconds <n>', 'how long', parsePositive, SECONDS_DEFAULT)
-    .option('--warm-up <n>', 'seconds before them that are not counted', parseLimit, 1)
-    .option('--period <n>', 'seconds from burst to burst', parsePositive, PERIOD_DEFAULT)
-    .option('--size <bytes>', 'of a record', parsePositive, 1_024)
-    .option('--batch <n>', 'records that share a call of appendMany, at most', parsePositive, 1)
+    .option('--rate <n>', 'records per second; the peak rate of ramps and bursts', parsePositive, RATE_DEFAULT)
+    .option(
+      '--low-rate <n>',
+      'initial rate of ramps, and rate between bursts (default: a tenth of --rate)',
+      parsePositive,
+    )
+    .option('--seconds <n>', 'duration of the measurement', parsePositive, SECONDS_DEFAULT)
+    .option('--warm-up <n>', 'seconds of warm-up, which are not measured', parseLimit, 1)
+    .option('--period <n>', 'seconds from one burst to the next', parsePositive, PERIOD_DEFAULT)
+    .option('--size <bytes>', 'record size', parsePositive, 1_024)
+    .option('--batch <n>', 'maximum records per appendMany call', parsePositive, 1)
     .option('--streams <n>', 'streams', parsePositive, 1)
-    .option('--producers <n>', 'producers, which share the rate', parsePositive, 1)
-    .option('--publishers', 'producers are publishers, whose records are deduplicated')
-    .option('--threads <n>', 'threads for the producers, with a lane each; 0: the one of the store', parseLimit, 0)
-    .option('--followers <n>', 'consumers that follow a stream each', parseLimit, 1)
-    .option('--keys <n>', 'different keys of records, in streams compacted by key; 0: none', parseLimit, 0)
+    .option('--producers <n>', 'number of producers, which share the rate', parsePositive, 1)
+    .option('--publishers', 'send through publishers, whose records are deduplicated')
+    .option('--threads <n>', "producer threads, each with its own lane; 0 uses the store's thread", parseLimit, 0)
+    .option('--followers <n>', 'number of consumers, each following one stream', parseLimit, 1)
+    .option('--keys <n>', 'distinct keys, in streams compacted by key; 0 for no keys', parseLimit, 0)
     .option('--eager-compaction', 'merge segments after seconds instead of minutes')
-    .option('--slots <n>', 'slots of the ring (default: 4, or what the store has)', parsePositive)
-    .option('--slot-bytes <n>', 'bytes of a slot (default: 32 MiB, or what the store has)', parsePositive)
-    .option('--max-in-flight <n>', 'records that wait for their answer, at most', parsePositive, IN_FLIGHT_DEFAULT)
-    .option('--report <file>', 'write a page with plots there')
-    .option('--remove', 'delete the directory at the end, if this command made it')
+    .option('--slots <n>', "ring slots (default: 4, or the store's setting)", parsePositive)
+    .option('--slot-bytes <n>', "slot size (default: 32 MiB, or the store's setting)", parsePositive)
+    .option('--max-in-flight <n>', 'maximum unacknowledged records', parsePositive, IN_FLIGHT_DEFAULT)
+    .option('--report <file>', 'write an HTML report with plots')
+    .option('--remove', 'delete the directory afterwards, if this command created it')
     .option('--json', 'print the result, samples included, as a JSON object')
     .addHelpText(
       'after',
@@ -132,11 +134,11 @@ async function measure(settings: LoadSettings, { report, json }: LoadOptions): P
 function checkOptions({ size, threads, streams, publishers }: LoadOptions): void {
   const problem =
     size < STAMP_BYTES
-      ? `A record of a load test is at least ${STAMP_BYTES} bytes, for the time it carries.`
+      ? `--size must be at least ${STAMP_BYTES} bytes, because each record carries its scheduled time.`
       : threads > streams
-        ? `A stream is in one thread: use --streams ${threads} or more with --threads ${threads}.`
+        ? `Each thread needs its own stream: use --streams ${threads} or more with --threads ${threads}.`
         : threads > 0 && publishers === true
-          ? 'Publishers are in the thread of the store: leave out --threads or --publishers.'
+          ? "Publishers run in the store's thread: omit --threads or --publishers."
           : undefined;
   if (problem !== undefined) throw new InvalidArgumentError(problem);
 }
@@ -148,7 +150,7 @@ function checkReport(path: string): void {
     closeSync(openSync(path, 'a'));
     if (isNew) rmSync(path);
   } catch (error) {
-    throw usageError(`the report cannot be written (${String(error)}): name a file that you may write with --report`);
+    throw usageError(`the report cannot be written (${String(error)}): pass a writable file to --report`);
   }
 }
 

@@ -177,6 +177,6 @@ function describeDamage(damage: Damage, lane: number, geometry: RingGeometry | u
   const slotIndex = geometry === undefined ? slotSequence : slotIndexOf(geometry, slotSequence);
   return {
     where: `wal/${slotFileName(lane, slotIndex)}`,
-    problem: `block ${blockSequence} at ${position} was acknowledged and is damaged (${label})`,
+    problem: `block ${blockSequence} at ${position} was acknowledged and is corrupt (${label})`,
   };
 }

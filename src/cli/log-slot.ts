@@ -33,7 +33,7 @@ export interface SlotContents {
 
 const PROBLEMS: Readonly<Record<Exclude<FileDecision, 'use'>, string>> = {
   create: 'missing',
-  damaged: 'missing or damaged',
+  damaged: 'missing or corrupt',
   'too-new': 'written by a newer millrace',
   foreign: 'belongs to another store',
 };
@@ -107,7 +107,7 @@ function recordsOf(image: Uint8Array, block: FoundBlock): Map<number, number> {
   const totals = new Map<number, number>();
   const from = block.position + BLOCK_HEADER_BYTES;
   const damaged = (problem: string, at: number): MillraceError =>
-    new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${problem} at ${at}, in a block whose checksum holds`);
+    new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${problem} at ${at}, in a block with a valid checksum`);
   walkFrames(viewOf(image), from, from + block.payloadBytes, damaged, ({ streamId, recordCount }) => {
     totals.set(streamId, (totals.get(streamId) ?? 0) + recordCount);
   });

@@ -14,7 +14,7 @@ const HEADING = ['stream', 'records', 'first', 'next', 'bytes', 'stored', 'ratio
 export function lsCommand(): Command {
   return new Command('ls')
     .summary('list the streams of a store')
-    .description('Lists the streams of a store with what they hold in segments.')
+    .description('Lists the streams of a store and their flushed contents.')
     .argument('<dir>', 'directory of the store', parseDirectory)
     .option('--json', 'print a JSON object')
     .addHelpText('after', examples('millrace ls ./data', "millrace ls ./data --json | jq '.streams[].name'"))

@@ -44,7 +44,7 @@ export function isInMemory(directory: string): boolean {
 export function requireDisk(directory: string): void {
   if (!isInMemory(directory)) return;
   const { kind } = fileSystemOf(directory);
-  throw new Error(`${directory} is on ${kind}, which is memory: choose a directory on a real disk with --dir`);
+  throw new Error(`${directory} is on ${kind}, an in-memory file system: choose a directory on a real disk with --dir`);
 }
 
 function fileSystemOf(directory: string): FileSystemFacts {

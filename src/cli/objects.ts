@@ -20,10 +20,17 @@ export function objectsCommand(): Command {
   return withPlace(new Command('objects'))
     .summary('list the objects of a store, or describe one')
     .description(
-      'Lists what the metadata says of the objects of a store: state, generation, live and dead bytes. With --key ' +
-        'one of them, and what it holds of which stream. `millrace dump` shows what is in the file itself.',
+      "Lists the objects in a store's metadata: state, generation, live and dead bytes. With --key, describes " +
+        'one object and the stream ranges it holds. `millrace dump` shows the contents of the file itself.',
     )
-    .addOption(new Option('--state <state>', 'only these').choices(['reserved', 'committed', 'deleting', 'gone']))
+    .addOption(
+      new Option('--state <state>', 'list only objects in this state').choices([
+        'reserved',
+        'committed',
+        'deleting',
+        'gone',
+      ]),
+    )
     .option('--key <key>', 'describe this object')
     .option('--json', 'print a JSON object')
     .addHelpText('after', examples('millrace objects ./data', `millrace objects ${PLACE_EXAMPLE} --state deleting`))

@@ -22,16 +22,16 @@ const HEADING = ['consumer', 'offset', 'lag'] as const;
 
 export function offsetsCommand(): Command {
   return new Command('offsets')
-    .summary('list, set or delete the offsets of consumers')
+    .summary('list, set or delete consumer offsets')
     .description(
-      'Lists the consumers of a stream: the offset each has stored, that of the last record it is done with, and the ' +
-        'records behind it. Works beside a process that has the store open, on what is in segments; --set and ' +
-        '--delete need the store for themselves.',
+      'Lists the consumers of a stream, each with its stored offset (the last record it processed) and its lag ' +
+        'in records. Shows flushed offsets, and works while another process has the store open. --set and --delete ' +
+        'require exclusive access to the store.',
     )
     .argument('<dir>', 'directory of the store', parseDirectory)
     .argument('<stream>', 'name of the stream', parseStreamName)
-    .option('--set <consumer=offset>', 'store an offset for a consumer, forward or back', parseStoredOffset)
-    .option('--delete <consumer>', 'forget a consumer', parseReference)
+    .option('--set <consumer=offset>', "move a consumer's stored offset forward or back", parseStoredOffset)
+    .option('--delete <consumer>', "delete a consumer's stored offset", parseReference)
     .addOption(objectsOption())
     .option('--json', 'print a JSON object')
     .addHelpText(
@@ -63,7 +63,7 @@ async function change(stream: Stream, { set, delete: forgotten }: OffsetsOptions
   if (forgotten === undefined || (await stream.deleteOffset(forgotten, { durable: true }))) return;
   throw new MillraceError(
     'ERR_MILLRACE_INVALID_REFERENCE',
-    `${stream.name} has no consumer ${JSON.stringify(forgotten)}: "millrace offsets" lists those it has`,
+    `${stream.name} has no consumer ${JSON.stringify(forgotten)}: "millrace offsets" lists its consumers`,
   );
 }
 

@@ -53,7 +53,7 @@ export async function existingStream(store: Store, name: string): Promise<Stream
   if ((await store.streams()).some((stream) => stream.name === name)) return store.stream(name);
   throw new MillraceError(
     'ERR_MILLRACE_STREAM_NOT_FOUND',
-    `there is no stream ${JSON.stringify(name)}: "millrace ls" lists those there are`,
+    `there is no stream ${JSON.stringify(name)}: "millrace ls" lists the streams`,
     { details: { stream: name } },
   );
 }

@@ -23,7 +23,7 @@ export function print(text: string | Uint8Array): Promise<void> {
 }
 
 function outputFailure(cause: Error): MillraceError {
-  const message = `standard output: ${cause.message}: what was written there is not complete`;
+  const message = `standard output: ${cause.message}: the output is incomplete`;
   return new MillraceError('ERR_MILLRACE_WRITE_FAILED', message, { cause });
 }
 

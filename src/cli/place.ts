@@ -27,7 +27,7 @@ export const PLACES = 'a directory, or s3://bucket/prefix/?endpoint=url&region=n
 
 /** Where the objects of a store in a directory are, when not in the directory. */
 export function objectsOption(): Option {
-  return new Option('--objects <place>', `where its objects are, if not in its directory: ${PLACES}`);
+  return new Option('--objects <place>', `location of the objects, if outside the store's directory: ${PLACES}`);
 }
 
 /** Adds the argument and the options that name a store. */
@@ -38,15 +38,15 @@ export function withPlace(command: Command): Command {
     .addOption(objectsOption())
     .addHelpText(
       'after',
-      '\nA store that processes share is named by its database and its bucket. Passwords and keys come from the ' +
-        'environment,\nas PostgreSQL and AWS tools read it.',
+      '\nSpecify a shared store with --coordinator and --objects. Credentials come from the environment,\n' +
+        'as for PostgreSQL and AWS tools.',
     );
 }
 
 export function placeOf(dir: string | undefined, { coordinator, objects }: PlaceOptions): Place {
   if (dir !== undefined && coordinator === undefined) return { dir, ...(objects === undefined ? {} : { objects }) };
   if (dir === undefined && coordinator !== undefined && objects !== undefined) return { dir, coordinator, objects };
-  throw usageError('a store is a directory, maybe with --objects, or --coordinator and --objects together');
+  throw usageError('specify either a directory, optionally with --objects, or both --coordinator and --objects');
 }
 
 /** Opens a store that exists; never makes one, and starts no compaction in the background. */
@@ -81,14 +81,15 @@ export async function objectsGiven(text: string | undefined): Promise<Pick<OpenO
 /** The text is not repeated in errors: it may hold a password. */
 export async function objectsAt(text: string): Promise<ObjectStoreComponent | string> {
   if (!text.startsWith('s3:')) return parseDirectory(text);
-  if (!URL.canParse(text)) throw usageError(`--objects is ${PLACES}`);
+  if (!URL.canParse(text)) throw usageError(`--objects must be ${PLACES}`);
   const url = new URL(text);
   if (url.username !== '' || url.password !== '') {
-    throw usageError('--objects takes no keys: they come from the environment, as for the tools of AWS');
+    throw usageError('--objects must not contain credentials: set them in the environment, as for AWS tools');
   }
   const options: Record<string, string> = { bucket: url.hostname, prefix: url.pathname.slice(1) };
   for (const [name, value] of url.searchParams) {
-    if (name !== 'endpoint' && name !== 'region') throw usageError(`--objects knows endpoint and region, not ${name}`);
+    if (name !== 'endpoint' && name !== 'region')
+      throw usageError(`--objects accepts the parameters endpoint and region, not ${name}`);
     options[name] = value;
   }
   // What the SDK thinks of the version of Node, once in each thread, is no error: those are one line.
@@ -102,6 +103,9 @@ async function loaded<T>(peer: string, load: () => Promise<T>): Promise<T> {
     return await load();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ERR_MODULE_NOT_FOUND') throw error;
-    throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', `this needs the package ${peer}: npm install ${peer}`);
+    throw new MillraceError(
+      'ERR_MILLRACE_UNSUPPORTED',
+      `this command requires the package ${peer}: npm install ${peer}`,
+    );
   }
 }

@@ -3,16 +3,16 @@ import { Command } from 'commander';
 import { PACKAGE_VERSION } from '../base/package-version.ts';
 
 const DETAILS = `
-Exit codes: 0 ok, 1 failed or damage found, 2 wrong usage.
-Errors are one line on standard error, "millrace: CODE: message"; an object
-with --json.
+Exit codes: 0 success, 1 failure or corruption found, 2 usage error.
+Errors are one line on standard error, "millrace: CODE: message", or a JSON
+object with --json.
 
-ingest, configure, trim, recover, compact, gc, load and serve need the store for
-themselves, as does offsets with --set or --delete; compact --pause and
---resume, and gc --dry-run, do not. The others change nothing and work beside a
-process that has it open, on what is in segments: a writer moves records there
-when a slot of its log is full, every 10 seconds, and when it closes; after a
-crash, millrace recover does.
+ingest, configure, trim, recover, compact, gc, load, serve, and offsets with
+--set or --delete require exclusive access to the store; compact --pause and
+--resume, gc --dry-run and serve --read-only do not. The other commands work
+while another process has the store open, and see only flushed records. A writer
+flushes when a slot of its write-ahead log is full, every 10 seconds, and when
+it closes. After a crash, run millrace recover.
 
 Examples:
   seq 1000000 | millrace ingest ./data numbers

@@ -26,8 +26,8 @@ export function readCommand(): Command {
   return new Command('read')
     .summary('print the records of a stream')
     .description(
-      'Prints the records of a stream, one value a line, as the bytes that were written. Values that may hold ' +
-        'newlines need --json. Works while another process has the store open, on what is in segments.',
+      "Prints the values of a stream's records as raw bytes, one per line. Use --json if values may contain " +
+        'newlines. Reads flushed records, and works while another process has the store open.',
     )
     .argument('<dir>', 'directory of the store', parseDirectory)
     .argument('<stream>', 'name of the stream', parseStreamName)
@@ -35,11 +35,11 @@ export function readCommand(): Command {
     .option('--limit <count>', 'stop after this many records', parseLimit)
     .option(
       '--follow',
-      'wait for more at the end, until Ctrl-C; what another process appends shows when it is in segments, up to 10 ' +
-        'seconds later, and next is the end of what is there',
+      'wait for new records until Ctrl-C; records of another process appear once flushed, up to 10 seconds ' +
+        'later, and --from next starts after the last flushed record',
     )
     .addOption(objectsOption())
-    .option('--json', 'print an object a line: offset, timestamp, key, value (text, or {"base64"})')
+    .option('--json', 'print one JSON object per line: offset, timestamp, key, value (text, or {"base64"})')
     .addHelpText(
       'after',
       examples(

@@ -30,13 +30,13 @@ interface LostCut {
 
 export function recoverCommand(): Command {
   return new Command('recover')
-    .summary('recover what a crash left in the log')
+    .summary('replay the write-ahead log after a crash')
     .description(
-      'Opens the store for writing, as the next writer would, moves what is in the write-ahead log only into ' +
-        'segments, and says what that was. Needs the store for itself.',
+      'Opens the store for writing, flushes the records that are only in the write-ahead log to segments, and ' +
+        'reports them. Requires exclusive access to the store.',
     )
     .argument('<dir>', 'directory of the store', parseDirectory)
-    .option('--salvage', 'skip acknowledged records that are damaged in the log: they are lost')
+    .option('--salvage', 'skip corrupt parts of the write-ahead log, and lose their acknowledged records')
     .addOption(objectsOption())
     .option('--json', 'print a JSON object')
     .addHelpText('after', examples('millrace recover ./data', 'millrace recover ./data --salvage --json'))
@@ -74,14 +74,14 @@ async function recover(dir: string, { salvage, objects, json }: RecoverOptions):
       ? 'nothing to recover: no record was in the log only\n'
       : `${counted(found.records, 'record')} recovered from ${counted(found.blocks, 'block')} of the log\n`,
   );
-  if (found.damages > 0) await print(`${counted(found.damages, 'damaged place')} of the log skipped\n`);
+  if (found.damages > 0) await print(`${counted(found.damages, 'corrupt range')} of the log skipped\n`);
   for (const { stream, firstOffset, nextOffset } of lost) {
     await print(`lost: ${stream}: offsets ${firstOffset} to ${nextOffset - 1}\n`);
   }
   for (const { stream, nextOffset } of lostTruncations) {
     await print(
-      `lost: ${stream}: a truncation; the stream goes on at offset ${nextOffset}, and records right below may be ` +
-        'older ones that it had cut\n',
+      `lost: ${stream}: a truncation; the stream continues at offset ${nextOffset}, and the records just before ` +
+        'it may be ones that were truncated\n',
     );
   }
 }

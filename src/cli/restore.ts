@@ -18,17 +18,17 @@ interface RestoreCommandOptions {
 
 export function restoreCommand(): Command {
   return new Command('restore')
-    .summary('make a store of a backup')
+    .summary('restore a store from a backup')
     .description(
-      'Makes a store of a backup, by default the latest, in a directory that is missing or empty, and checks every ' +
-        'byte on the way. The store is a new one, with an id of its own; --same-store keeps the id, to move a store ' +
-        'whose original is never opened again. When it is interrupted, run it again.',
+      'Restores a backup, by default the latest, into a new or empty directory, and verifies every byte. The ' +
+        'restored store gets a new id; --same-store keeps the id, to move a store whose original is never opened ' +
+        'again. If the restore is interrupted, run it again.',
     )
     .argument('<target>', TARGET_HELP, parseTarget)
     .argument('<dir>', 'directory of the new store', parseDirectory)
-    .option('--backup <n>', 'which backup', parsePositive)
-    .option('--same-store', 'keep the id of the store: it has moved')
-    .addOption(new Option('--objects <place>', `where its objects go, if not into the directory: ${PLACES}`))
+    .option('--backup <n>', 'number of the backup to restore', parsePositive)
+    .option('--same-store', "keep the store's id, to move the store")
+    .addOption(new Option('--objects <place>', `location for the objects, if outside the store's directory: ${PLACES}`))
     .option('--json', 'print the report as a JSON object')
     .addHelpText(
       'after',

@@ -32,18 +32,21 @@ export function serveCommand(): Command {
   return new Command('serve')
     .summary('serve the store over HTTP, with a dashboard')
     .description(
-      'Serves the store over HTTP until Ctrl-C: appends, reads, followers and metrics for any language, and a ' +
-        'dashboard for browsers. Listens on this machine alone; any other address needs a token, and a proxy that ' +
-        'speaks TLS in front of it.',
+      'Serves the store over HTTP until Ctrl-C: appends, reads, followers, metrics and a dashboard. Listens on ' +
+        'the loopback interface by default. Any other address requires a token, and should be used with a TLS ' +
+        'proxy.',
     )
     .argument('<dir>', 'directory of the store', parseDirectory)
-    .option('--port <number>', 'port to listen on; 0 takes a free one', parsePort, PORT_DEFAULT)
+    .option('--port <number>', 'port to listen on; 0 picks a free one', parsePort, PORT_DEFAULT)
     .option('--host <host>', 'name or address to listen on', '127.0.0.1')
-    .option('--token <token>', `what requests have to carry; rather set ${TOKEN_VARIABLE}, which others cannot see`)
-    .option('--allow-host <name...>', 'host names that requests may name, such as that of a proxy')
-    .option('--max-body <bytes>', 'the largest body of a request', parsePositive)
-    .option('--max-followers <n>', 'requests that follow a stream at once (default: 256)', parseLimit)
-    .option('--read-only', 'serve beside the process that has the store open: what is in segments')
+    .option(
+      '--token <token>',
+      `bearer token that requests must carry; prefer ${TOKEN_VARIABLE}, which other users cannot see`,
+    )
+    .option('--allow-host <name...>', "additional Host header values to accept, such as a proxy's name")
+    .option('--max-body <bytes>', 'maximum size of a request body', parsePositive)
+    .option('--max-followers <n>', 'maximum concurrent followers (default: 256)', parseLimit)
+    .option('--read-only', 'serve flushed records only; another process may have the store open')
     .addOption(objectsOption())
     .option('--json', 'print the address as a JSON object')
     .addHelpText(
@@ -64,7 +67,7 @@ async function serveDirectory(dir: string, options: ServeCommandOptions, signal:
   const store = await openFor(dir, options);
   store.on('failed', (error) => {
     const reason = error instanceof Error ? error.message : String(error);
-    note(`the store has stopped, and refuses appends until this process is started again: ${reason}`, json);
+    note(`the store has stopped, and rejects appends until this process is restarted: ${reason}`, json);
     process.exitCode = 1;
   });
   try {
@@ -73,7 +76,7 @@ async function serveDirectory(dir: string, options: ServeCommandOptions, signal:
       if (json) await printJson({ url: server.url, dir, readOnly: options.readOnly === true });
       else await print(`${dir} is served at ${server.url} until Ctrl-C\n`);
       await untilAborted(signal);
-      note(`${String(signal.reason)}: finishing what is under way`, json);
+      note(`${String(signal.reason)}: finishing active requests`, json);
     } finally {
       await server.close();
     }
@@ -86,13 +89,13 @@ async function openFor(dir: string, { readOnly, objects, json }: ServeCommandOpt
   const where = { dir, ...(await objectsGiven(objects)) };
   if (readOnly === true) return open({ ...where, readOnly });
   const made = (): void => {
-    note(`there was no store in ${dir}: this is a new one`, json === true);
+    note(`there was no store in ${dir}: created a new one`, json === true);
   };
   try {
     return await openOrMake(where, made);
   } catch (error) {
     if (!isMillraceError(error, 'ERR_MILLRACE_LOCKED')) throw error;
-    const message = `${error.message}; "millrace serve ${dir} --read-only" serves what is in segments beside it`;
+    const message = `${error.message}; "millrace serve ${dir} --read-only" serves its flushed records meanwhile`;
     throw new MillraceError(error.code, message, { details: error.details, cause: error });
   }
 }

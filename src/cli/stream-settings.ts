@@ -18,17 +18,13 @@ export interface StreamSettings {
 
 export function withStreamSettings(command: Command): Command {
   return command
-    .option(
-      '--max-bytes <n>',
-      'retention: bytes of keys and values to keep at least, such as 10GiB, or none',
-      parseSize,
-    )
+    .option('--max-bytes <n>', 'retention: key and value bytes to keep, such as 10GiB, or none', parseSize)
     .option('--max-age <ms>', 'retention: how long to keep a record after its timestamp, such as 7d, or none', parseAge)
-    .option('--compression <codec>', 'lz4 or none, from now on; a new stream takes lz4', parseCompression)
+    .option('--compression <codec>', 'lz4 (default) or none; applies to new data', parseCompression)
     .option('--cleanup <policy>', 'delete, or compact to keep the latest record of each key', parseCleanup)
     .option(
       '--deletion-deadline <ms>',
-      'how long until the bytes of removed records are gone, such as 24h, or none',
+      'deadline for erasing the bytes of removed records, such as 24h, or none',
       parseAge,
     );
 }

@@ -18,8 +18,8 @@ export function trimCommand(): Command {
   return new Command('trim')
     .summary('remove the records below an offset')
     .description(
-      'Removes the records of a stream below an offset: they cannot be read any more, and compaction frees their ' +
-        'bytes. There is no way back. Needs the store for itself.',
+      'Permanently removes the records of a stream below an offset. They become unreadable at once, and ' +
+        'compaction frees their space later. Requires exclusive access to the store.',
     )
     .argument('<dir>', 'directory of the store', parseDirectory)
     .argument('<stream>', 'name of the stream', parseStreamName)

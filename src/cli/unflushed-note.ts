@@ -14,7 +14,7 @@ export function noteOn(dir: string, what: string, records: number): string | und
   const verb = records === 1 ? 'is' : 'are';
   return (
     `${counted(records, 'newer record')} of ${what} ${verb} in the write-ahead log only: ` +
-    'the process that has the store open moves them to segments within seconds; if there is none, run: ' +
+    'the process that has the store open flushes them within seconds; if there is none, run: ' +
     `millrace recover ${dir}`
   );
 }

@@ -16,10 +16,10 @@ const NAMED_MAX = 8;
 
 export function verifyCommand(): Command {
   return withPlace(new Command('verify'))
-    .summary('check a store for damage')
+    .summary('check a store for corruption')
     .description(
-      'Checks the manifest, every byte of every segment, and the write-ahead log. Changes nothing, and works while ' +
-        'another process has the store open. Exit code 1 when anything is damaged.',
+      'Checks the manifest, every byte of every segment, and the write-ahead log. Changes nothing, and works ' +
+        'while another process has the store open. Exit code 1 if anything is corrupt.',
     )
     .option('--json', 'print the report as a JSON object')
     .addHelpText(

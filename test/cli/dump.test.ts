@@ -118,11 +118,11 @@ suite('dump', () => {
     const mark = firstFileOf(fixture.store, '.clean');
     const { start, flushed } = (await dumpOf(mark)) as unknown as Record<'start' | 'flushed', Record<string, number>>;
     assert.deepEqual([start['slotSequence'], flushed['slotSequence']], [1, 0]);
-    assert.match(await host.succeed(['dump', mark]), /^goes on with slot sequence +1$/m);
+    assert.match(await host.succeed(['dump', mark]), /^resumes at slot sequence +1$/m);
     appendFileSync(mark, 'x');
     const { code, stdout } = await host.run(['dump', mark]);
     assert.equal(code, 1);
-    assert.match(stdout, /^damaged: \d+ bytes, where the file has \d+$/m);
+    assert.match(stdout, /^damaged: expected \d+ bytes, found \d+$/m);
     fixture.remove();
   });
 
@@ -131,7 +131,7 @@ suite('dump', () => {
     const lock = firstFileOf(fixture.store, 'LOCK');
     const { code, stderr } = await host.run(['dump', lock]);
     assert.equal(code, 1);
-    assert.match(stderr, /nothing to show of [^\n]*LOCK: it only shows that a writer has been here\n$/);
+    assert.match(stderr, /cannot dump [^\n]*LOCK: it is only the lock file\n$/);
     fixture.remove();
   });
 

@@ -20,7 +20,7 @@ test('objects move to another place when they are copied, and not before', async
     const open = withStore({ dir: store, objects: place }, async () => undefined);
     await assert.rejects(open, {
       code: 'ERR_MILLRACE_OBJECT_NOT_FOUND',
-      message: /copy what is below .*objects there/,
+      message: /objects but not in the location of option objects: copy the files/,
     });
     assert.equal(await host.succeed(['read', store, 'values']), 'one\ntwo\n');
 
@@ -32,7 +32,7 @@ test('objects move to another place when they are copied, and not before', async
 
     const lost = await host.run(['read', store, 'values']);
     assert.equal(lost.code, 1);
-    assert.match(lost.stderr, /ERR_MILLRACE_OBJECT_NOT_FOUND: .*name with --objects the place/);
+    assert.match(lost.stderr, /ERR_MILLRACE_OBJECT_NOT_FOUND: .*set --objects to the location/);
   } finally {
     fixture.remove();
   }

@@ -41,7 +41,7 @@ suite('millrace load', () => {
     assert.equal(result.latency.count, 500);
     const page = readFileSync(report, 'utf8');
     assert.doesNotMatch(page, /(src|href)=|@import|url\(|https?:\/\/|NaN|Infinity|undefined/);
-    for (const title of ['Memory', 'Ring', 'Compaction backlog', 'By percentile', 'Records a second']) {
+    for (const title of ['Memory', 'Ring', 'Compaction backlog', 'By percentile', 'Records per second']) {
       assert.ok(page.includes(`<figcaption>${title}`), title);
     }
     assert.match(await succeed(['ls', dir]), /load-00002/);
@@ -71,7 +71,10 @@ suite('millrace load', () => {
     const [dir, report] = [join(folder, 'unreported'), join(folder, 'no', 'such', 'folder.html')];
     const { code, stderr } = await runCli(['load', dir, ...short, '--report', report]);
     assert.equal(code, 2);
-    assert.match(stderr, /ERR_MILLRACE_INVALID_ARGUMENT: the report cannot be written .*ENOENT.*: name a file/);
+    assert.match(
+      stderr,
+      /ERR_MILLRACE_INVALID_ARGUMENT: the report cannot be written .*ENOENT.*: pass a writable file/,
+    );
     assert.ok(!existsSync(dir));
   });
 
@@ -79,7 +82,7 @@ suite('millrace load', () => {
     const fixture = await storeWith({ orders: ['a'] });
     const { code, stderr } = await runCli(['load', fixture.store, ...short, '--remove']);
     assert.equal(code, 2);
-    assert.match(stderr, /ERR_MILLRACE_INVALID_ARGUMENT: .* holds the stream "orders".*: name another directory/);
+    assert.match(stderr, /ERR_MILLRACE_INVALID_ARGUMENT: .* holds the stream "orders".*: use another directory/);
     assert.ok(existsSync(fixture.store));
     fixture.remove();
   });

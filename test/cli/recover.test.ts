@@ -32,7 +32,7 @@ suite('recover', () => {
     const fixture = await damagedStore();
     const printed = (await host.succeed(['recover', fixture.store, '--salvage'])).split('\n');
     assert.match(printed[0] ?? '', /^9 records recovered from \d blocks of the log$/);
-    assert.deepEqual(printed.slice(1), ['1 damaged place of the log skipped', 'lost: values: offsets 4 to 4', '']);
+    assert.deepEqual(printed.slice(1), ['1 corrupt range of the log skipped', 'lost: values: offsets 4 to 4', '']);
     assert.equal((await host.succeed(['read', fixture.store, 'values'])).trim().split('\n').length, 9);
     assert.match(await host.succeed(['recover', fixture.store]), /^nothing to recover/);
     fixture.remove();

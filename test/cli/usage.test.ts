@@ -39,7 +39,7 @@ suite('usage', () => {
   test('--help lists every command and explains the exit codes', async () => {
     const help = await succeed(['--help']);
     for (const command of COMMANDS) assert.match(help, new RegExp(`^ {2}${command} `, 'm'));
-    assert.match(help, /0 ok, 1 failed or damage found, 2 wrong usage/);
+    assert.match(help, /0 success, 1 failure or corruption found, 2 usage error/);
   });
 
   for (const command of COMMANDS) {
@@ -66,12 +66,12 @@ suite('usage', () => {
     ['an unknown option', ['ls', '--limt', 'x'], /unknown option '--limt'/],
     ['a missing argument', ['read', 'x'], /missing required argument 'stream'/],
     ['one argument too many', ['ls', 'x', 'y'], /too many arguments/],
-    ['an empty directory name', ['ls', ''], /path of a directory/],
-    ['a stream name with a slash', ['info', 'x', '../../x'], /holds no slash/],
+    ['an empty directory name', ['ls', ''], /directory path/],
+    ['a stream name with a slash', ['info', 'x', '../../x'], /must not contain a slash/],
     ['a stream name with a control character', ['info', 'x', 'a\u0007b'], /control characters/],
     ['an endless stream name', ['info', 'x', 'n'.repeat(100_000)], /at most 255 bytes/],
-    ['a negative limit', ['read', 'x', 's', '--limit', '-1'], /whole number/],
-    ['a limit that is no number', ['read', 'x', 's', '--limit', '1e3'], /whole number/],
+    ['a negative limit', ['read', 'x', 's', '--limit', '-1'], /non-negative integer/],
+    ['a limit that is no number', ['read', 'x', 's', '--limit', '1e3'], /non-negative integer/],
     ['a place that is none', ['read', 'x', 's', '--from', 'yesterday'], /first, last, next, an offset/],
     ['an offset that no number can hold', ['read', 'x', 's', '--from', '99999999999999999999'], /an offset/],
     ['a date that is none', ['read', 'x', 's', '--from', '@2026-99-99'], /a time such as/],
@@ -79,13 +79,13 @@ suite('usage', () => {
     ['more threads than streams', ['load', 'x', '--threads', '2'], /--streams 2 or more/],
     ['a record without room for its stamp', ['load', 'x', '--size', '7'], /at least 8 bytes/],
     ['an unknown codec', ['ingest', 'x', 's', '--compression', 'zip'], /lz4 or none/],
-    ['an age in no unit', ['configure', 'x', 's', '--max-age', '7w'], /milliseconds .* 7d/],
-    ['an age of nothing', ['configure', 'x', 's', '--max-age', '0d'], /milliseconds .* 7d/],
-    ['a unit alone', ['configure', 'x', 's', '--max-age', 'd'], /milliseconds .* 7d/],
+    ['an age in no unit', ['configure', 'x', 's', '--max-age', '7w'], /milliseconds, .* 7d/],
+    ['an age of nothing', ['configure', 'x', 's', '--max-age', '0d'], /milliseconds, .* 7d/],
+    ['a unit alone', ['configure', 'x', 's', '--max-age', 'd'], /milliseconds, .* 7d/],
     ['a size in no unit', ['configure', 'x', 's', '--max-bytes', '1.5GiB'], /bytes .* 10GiB/],
     ['a size beyond all', ['configure', 'x', 's', '--max-bytes', '9999TiB'], /bytes .* 10GiB/],
-    ['a port that is none', ['serve', 'x', '--port', '99999'], /whole number up to 65535/],
-    ['no setting to change', ['configure', 'x', 's'], /name a setting/],
+    ['a port that is none', ['serve', 'x', '--port', '99999'], /integer from 0 to 65535/],
+    ['no setting to change', ['configure', 'x', 's'], /specify at least one setting/],
     ['a bucket without a name', ['verify', 'x', '--objects', 's3://'], /name of a bucket/],
   ];
   for (const [what, args, message] of wrong) {
@@ -121,7 +121,7 @@ suite('usage', () => {
     assert.match(stdout, /it is missing/);
     assert.throws(() => statSync(nowhere), { code: 'ENOENT' });
     const listed = await host.run(['backups', nowhere]);
-    assert.deepEqual([listed.code, listed.stderr.includes('there is no such directory')], [1, true]);
+    assert.deepEqual([listed.code, listed.stderr.includes('no such directory')], [1, true]);
     assert.throws(() => statSync(nowhere), { code: 'ENOENT' });
     fixture.remove();
   });

@@ -118,7 +118,7 @@ suite('verify', () => {
     assert.deepEqual([report.code, report.problems.length], [1, 1]);
     assert.match(
       report.problems[0]?.problem ?? '',
-      new RegExp(`^block \\d+ at ${position} was acknowledged and is damaged`),
+      new RegExp(`^block \\d+ at ${position} was acknowledged and is corrupt`),
     );
     fixture.remove();
   });

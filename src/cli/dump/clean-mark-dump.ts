@@ -8,20 +8,20 @@ export const cleanMarkDumper: Dumper = { kind: 'clean mark', magic: { position: 
 
 async function dump(input: InputFile): Promise<FileDump> {
   if (input.size !== CLEAN_BYTES) {
-    const problem = `${input.size} bytes, where the file has ${CLEAN_BYTES}`;
+    const problem = `expected ${CLEAN_BYTES} bytes, found ${input.size}`;
     return { facts: [['bytes', input.size]], tables: [], json: { bytes: input.size }, problems: [problem] };
   }
   const { version, lane, storeId, start, flushed, sound } = parseCleanMark(viewOf(await input.read(0, CLEAN_BYTES)));
   const store = Buffer.from(storeId).toString('hex');
-  const problems = sound ? [] : ['the checksum does not hold'];
-  if (version > CLEAN_VERSION) problems.push(`version ${version}, this millrace knows up to ${CLEAN_VERSION}`);
+  const problems = sound ? [] : ['checksum mismatch'];
+  if (version > CLEAN_VERSION) problems.push(`version ${version} is newer than the supported ${CLEAN_VERSION}`);
   return {
     facts: [
       ['store', store],
       ['version', version],
       ['lane', lane],
-      ['goes on with slot sequence', start.slotSequence],
-      ['goes on behind block', start.blockSequence],
+      ['resumes at slot sequence', start.slotSequence],
+      ['resumes after block', start.blockSequence],
       ['slot sequence in segments', flushed.slotSequence],
       ['last block in segments', flushed.blockSequence],
     ],

@@ -15,7 +15,7 @@ const CHECKSUM = 24;
 
 async function dump(input: InputFile): Promise<FileDump> {
   if (input.size !== FILE_BYTES) {
-    const problem = `${input.size} bytes, where the file has ${FILE_BYTES}`;
+    const problem = `expected ${FILE_BYTES} bytes, found ${input.size}`;
     return { facts: [['bytes', input.size]], tables: [], json: { bytes: input.size }, problems: [problem] };
   }
   const bytes = await input.read(0, FILE_BYTES);
@@ -23,8 +23,8 @@ async function dump(input: InputFile): Promise<FileDump> {
   const version = view.getUint16(VERSION, true);
   const storeId = Buffer.from(bytes.subarray(STORE_ID, STORE_ID + STORE_ID_BYTES)).toString('hex');
   const sound = xxh64(bytes.subarray(0, CHECKSUM)) === view.getBigUint64(CHECKSUM, true);
-  const problems = sound ? [] : ['the checksum does not hold'];
-  if (version > STORE_VERSION) problems.push(`version ${version}, this millrace knows up to ${STORE_VERSION}`);
+  const problems = sound ? [] : ['checksum mismatch'];
+  if (version > STORE_VERSION) problems.push(`version ${version} is newer than the supported ${STORE_VERSION}`);
   return {
     facts: [
       ['store', storeId],

@@ -28,8 +28,8 @@ export function openInput(fileSystem: FileSystem, path: string, name: string): I
 
 function openFile(fileSystem: FileSystem, path: string, name: string): FileHandle {
   const kind = kindOf(fileSystem, path);
-  if (kind === undefined) throw unreadable(name, 'there is no such file: check the path');
-  if (kind === 'directory') throw unreadable(name, 'it is a directory: name one file in it');
+  if (kind === undefined) throw unreadable(name, 'no such file: check the path');
+  if (kind === 'directory') throw unreadable(name, 'it is a directory: specify a file in it');
   try {
     const handle = fileSystem.openSync(path, { access: 'read' });
     // Reading is what fails on a directory, and on a disk that is broken.

@@ -50,7 +50,7 @@ interface Chain {
 
 async function dump(input: InputFile): Promise<FileDump> {
   if (input.size < BLOCK_HEADER_BYTES) {
-    const problem = `${input.size} bytes, where a block has ${BLOCK_HEADER_BYTES} at least`;
+    const problem = `expected at least ${BLOCK_HEADER_BYTES} bytes, found ${input.size}`;
     return { facts: [['bytes', input.size]], tables: [], json: { bytes: input.size }, problems: [problem] };
   }
   const window = new FileWindow(input.handle, input.size);
@@ -67,7 +67,7 @@ async function dump(input: InputFile): Promise<FileDump> {
       ['file number', identity.fileNumber],
       ['bytes', input.size],
       ['blocks', chain.blocks.length],
-      ['bytes behind the last block', restBytes],
+      ['bytes after the last block', restBytes],
     ],
     tables: [{ heading: ['position', 'block', 'time', 'entry', 'details'], rows: chain.blocks.flatMap(rowsOf) }],
     json: { ...facts, blocks: chain.blocks },
@@ -133,12 +133,12 @@ function contentOf(
 async function problemsOf(window: FileWindow, identity: FileIdentity, chain: Chain): Promise<string[]> {
   const { end, problem, ended } = chain;
   if (problem !== undefined) return [problem];
-  const here = `block ${end.sequence} at ${end.position} is not sound`;
+  const here = `block ${end.sequence} at ${end.position} is invalid`;
   if (end.sequence === 0) return [here];
   if (identity.kind === BLOCK_KIND.snapshot && !ended) return [here];
   // Behind the end of a log may lie what a power loss left of a block that nobody was told of.
   const later = await findLaterBlock(window, identity, end);
-  return later === undefined ? [] : [`${here}, and one at ${later} is`];
+  return later === undefined ? [] : [`${here}, but a valid block follows at ${later}`];
 }
 
 function rowsOf({ position, sequence, now, entries }: BlockDump): Cell[][] {

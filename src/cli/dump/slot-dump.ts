@@ -36,7 +36,7 @@ const FRAME_HEADING = ['position', 'block', 'kind', 'stream', 'first', 'next', '
 
 async function dump(input: InputFile, options: DumpOptions): Promise<FileDump> {
   if (input.size < PAGE_BYTES || input.size > SLOT_BYTES_MAX) {
-    const problem = `${input.size} bytes, where a slot has ${PAGE_BYTES} to ${SLOT_BYTES_MAX}`;
+    const problem = `expected ${PAGE_BYTES} to ${SLOT_BYTES_MAX} bytes, found ${input.size}`;
     return { facts: [['bytes', input.size]], tables: [], json: { bytes: input.size }, problems: [problem] };
   }
   const image = await input.read(0, input.size);
@@ -66,10 +66,10 @@ async function dump(input: InputFile, options: DumpOptions): Promise<FileDump> {
 
 function headerProblems(header: SlotHeader, image: Uint8Array): string[] {
   const problems: string[] = [];
-  if (xxh64(image.subarray(0, SLOT_CHECKED_BYTES)) !== header.checksum) problems.push('the checksum of the header');
-  if (header.version > SLOT_VERSION) problems.push(`version ${header.version}, this millrace knows ${SLOT_VERSION}`);
-  if (header.slotBytes !== image.length)
-    problems.push(`${image.length} bytes where the header has ${header.slotBytes}`);
+  if (xxh64(image.subarray(0, SLOT_CHECKED_BYTES)) !== header.checksum) problems.push('header checksum mismatch');
+  if (header.version > SLOT_VERSION)
+    problems.push(`version ${header.version} is newer than the supported ${SLOT_VERSION}`);
+  if (header.slotBytes !== image.length) problems.push(`expected ${header.slotBytes} bytes, found ${image.length}`);
   return problems;
 }
 
@@ -77,7 +77,7 @@ function describeBlock(image: Uint8Array, block: FoundBlock): BlockDump {
   const from = block.position + BLOCK_HEADER_BYTES;
   const frames: FrameDump[] = [];
   const damaged = (problem: string, at: number): MillraceError =>
-    new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${problem} at ${at}, in a block whose checksum holds`);
+    new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${problem} at ${at}, in a block with a valid checksum`);
   walkFrames(viewOf(image), from, from + block.payloadBytes, damaged, (header, position) => {
     frames.push({ position, kindName: kindName(header.kind), ...header });
   });

@@ -19,8 +19,9 @@ export function loadPage(result: LoadResult): string {
     `<p class="${keptUp(result) ? 'met' : 'missed'}">${escape(capitalized(verdictText(result)))}.</p>`,
     cards(result),
     '<h2>Latency</h2>',
-    '<p>Every record counts from when it was due, not from when it was sent: a stall delays all that came due in it,',
-    'and all of them show here.</p>',
+    '<p>Latency is measured from the time a record was due to be sent, not from when it was sent, so a stall ' +
+      'counts',
+    'for every record that it delays.</p>',
     '<div class="plots">',
     latencyPlot(result, 'Due to acknowledged', ({ latency }) => latency),
     ...(result.endToEnd.count === 0
@@ -29,7 +30,7 @@ export function loadPage(result: LoadResult): string {
     percentilePlot(result),
     '</div>',
     percentileTable(result),
-    '<h2>Throughput and what it takes</h2>',
+    '<h2>Throughput and resource use</h2>',
     '<div class="plots">',
     ...resourcePlots(result),
     '</div>',
@@ -61,7 +62,7 @@ function cards({
     ['p99.9', `${significant(latency.p999)} ms`],
     ['slowest', `${significant(latency.max)} ms`],
     ...(endToEnd.count === 0 ? [] : [['read p99', `${significant(endToEnd.p99)} ms`] as const]),
-    ['memory at most', bytes(peakResidentBytes)],
+    ['peak memory', bytes(peakResidentBytes)],
     ['cores in use', (processorSeconds / seconds).toFixed(2)],
   ];
   return `<dl class="cards">${facts
@@ -141,7 +142,7 @@ function percentileTable({ latency, endToEnd, lateness }: LoadResult): string {
 function resourcePlots(result: LoadResult): string[] {
   return [
     overTime(result, {
-      title: 'Records a second',
+      title: 'Records per second',
       yText: shortScaled,
       lines: [
         { name: 'due', values: valuesOf(result, ({ dueRate }) => dueRate) },
@@ -162,7 +163,7 @@ function resourcePlots(result: LoadResult): string[] {
     }),
     overTime(result, {
       title: 'Ring',
-      note: 'slots whose records are in no segment yet',
+      note: 'slots with unflushed records',
       lines: [{ name: 'slots in use', values: valuesOf(result, ({ slotsInUse }) => slotsInUse) }],
       limit: { name: 'all slots', value: result.slots },
     }),

@@ -43,7 +43,7 @@ function record(sequence: Sequence, index: number, bytes: number): Buffer {
   let items = '';
   for (let room = bytes - head.length - tail.length; items.length < room;) items += `${item(sequence)},`;
   const room = bytes - head.length - tail.length - NOTE.length;
-  if (room < 0) throw new RangeError(`no record is as short as ${bytes} bytes`);
+  if (room < 0) throw new RangeError(`record size of ${bytes} bytes is too small`);
   // Whole items as far as they go; the rest of the exact size is a note.
   const end = items.lastIndexOf('},', room - 1);
   const whole = end < 0 ? '' : items.slice(0, end + 1);

@@ -23,9 +23,9 @@ export function loadText(result: LoadResult): string {
       ['asked', scheduleText(result)],
       [
         'memory',
-        `${bytes(result.peakResidentBytes)} at most, ${bytes(result.slots * result.slotBytes)} of it the ring`,
+        `${bytes(result.peakResidentBytes)} peak, including ${bytes(result.slots * result.slotBytes)} for the ring`,
       ],
-      ['processor', `${(processorSeconds / seconds).toFixed(2)} of ${result.machine.cores} cores`],
+      ['CPU', `${(processorSeconds / seconds).toFixed(2)} of ${result.machine.cores} cores`],
       ['stored', result.storedBytes === 0 ? 'all still in the log' : `${bytes(result.storedBytes)} in segments`],
       ['compaction', `${counted(compaction.jobs, 'job')}, ${bytes(compaction.readBytes)} read`],
       ['verdict', verdictText(result)],
@@ -41,7 +41,7 @@ export function scheduleText({ settings }: Pick<LoadResult, 'settings'>): string
     ramp: `${count(lowRate)} to ${count(rate)} records/s`,
     burst: `${count(lowRate)} records/s, bursts of ${count(rate)} every ${period} s`,
   }[profile];
-  const together = batch === 1 ? '' : `, up to ${batch} a call`;
+  const together = batch === 1 ? '' : `, up to ${batch} per call`;
   return `${rates} of ${count(recordBytes)} B for ${seconds} s${together}`;
 }
 
@@ -63,7 +63,7 @@ export function verdictText(result: LoadResult): string {
     return `none: ${interrupted} ended it after ${seconds.toFixed(1)} of ${settings.seconds} s`;
   const parts = Object.entries(failed).map(([code, records]) => `${count(records)} refused with ${code}`);
   if (unsent > 0) parts.push(`${count(unsent)} never sent`);
-  if (unanswered > 0) parts.push(`${count(unanswered)} never answered`);
+  if (unanswered > 0) parts.push(`${count(unanswered)} never acknowledged`);
   return `did not keep up: ${parts.join(', ')}`;
 }
 
