@@ -131,7 +131,7 @@ suite('dashboard', { skip: reason }, () => {
     await page.waitForSelector('dialog[open]');
     await page.keyboard.type('not the token');
     await page.keyboard.press('Enter');
-    await page.getByText('That was not the token of this server.').waitFor();
+    await page.getByText('Invalid token.').waitFor();
     await page.fill('#token', TOKEN);
     await page.keyboard.press('Enter');
     await page.waitForSelector('#state[data-state="live"]');

@@ -64,10 +64,7 @@ export async function download(path, name) {
 function askForToken(isWrong) {
   asking ??= new Promise((resolve) => {
     const dialog = byId('token-dialog');
-    setText(
-      byId('token-hint'),
-      isWrong ? 'That was not the token of this server.' : 'It is kept until you close this tab.',
-    );
+    setText(byId('token-hint'), isWrong ? 'Invalid token.' : 'The token is stored until you close this tab.');
     const done = () => {
       // What no header can carry is no token either.
       token = byId('token').value.replace(/[^\x21-\x7e]/g, '');

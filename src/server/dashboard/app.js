@@ -44,7 +44,7 @@ function notice(text) {
 
 /** What the server says of a stream that is gone is for programs: how to make one. */
 function textOf({ code, status, message }) {
-  return code === 'ERR_MILLRACE_STREAM_NOT_FOUND' ? 'There is no such stream.' : `${message} (${code ?? status})`;
+  return code === 'ERR_MILLRACE_STREAM_NOT_FOUND' ? 'Stream not found.' : `${message} (${code ?? status})`;
 }
 
 async function refresh() {

@@ -46,7 +46,7 @@ export class Chart {
     this.#label = label;
     host.tabIndex = 0;
     host.setAttribute('role', 'group');
-    host.setAttribute('aria-label', `${label}, last five minutes. Arrow keys read single points.`);
+    host.setAttribute('aria-label', `${label}, last five minutes. Use the arrow keys to read individual points.`);
     host.append(this.#root, this.#reading);
     host.addEventListener('pointermove', (event) => this.#point(event));
     host.addEventListener('pointerleave', () => this.#pick(undefined));
@@ -177,7 +177,7 @@ export class Chart {
     const parts = this.#series.map(({ key, name }) => {
       const values = this.#points.map((point) => point[key]).filter((value) => typeof value === 'number');
       if (values.length === 0) return `${name} none`.trim();
-      return `${name} at most ${this.#format(Math.max(...values))}, now ${this.#format(values.at(-1))}`.trim();
+      return `${name} peak ${this.#format(Math.max(...values))}, now ${this.#format(values.at(-1))}`.trim();
     });
     return `${this.#label}: ${parts.join('; ')}`;
   }

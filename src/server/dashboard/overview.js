@@ -13,13 +13,13 @@ export class Overview {
   #uptime = 0;
   #latest;
   #ingest = new Chart(byId('ingest-chart'), {
-    label: 'Records appended a second',
+    label: 'Records appended per second',
     series: [{ key: 'rate', name: '', tone: 'one', isArea: true }],
     format: (value) => `${compact(value)}/s`,
     least: 10,
   });
   #latency = new Chart(byId('latency-chart'), {
-    label: 'Time until an append was durable',
+    label: 'Time until an append is durable',
     series: [
       { key: 'p99', name: 'p99', tone: 'two' },
       { key: 'p50', name: 'p50', tone: 'one' },
@@ -72,7 +72,7 @@ export class Overview {
 function drawRing({ ring, wal, flush, isReadOnly }) {
   byId('slots').hidden = ring === undefined;
   if (ring === undefined) {
-    setPairs(byId('ring'), [['Ring', isReadOnly ? 'of the process that writes' : 'none']]);
+    setPairs(byId('ring'), [['Ring', isReadOnly ? 'in the writer process' : 'none']]);
     return;
   }
   const slots = byId('slots');
@@ -84,9 +84,9 @@ function drawRing({ ring, wal, flush, isReadOnly }) {
   const isFull = ring.queuedBytes > 0;
   setPairs(byId('ring'), [
     ['Slots in use', `${ring.slotsInUse} of ${ring.slots}`, ring.slotsInUse === ring.slots ? 'warn' : undefined],
-    ['Slot', bytes(ring.slotBytes)],
-    ['Waiting for room', isFull ? bytes(ring.queuedBytes) : 'nothing', isFull ? 'warn' : undefined],
-    ['Log writes', wal === undefined ? 'no log' : wal.mode],
+    ['Slot size', bytes(ring.slotBytes)],
+    ['Queued', isFull ? bytes(ring.queuedBytes) : 'none', isFull ? 'warn' : undefined],
+    ['WAL writes', wal === undefined ? 'no WAL' : wal.mode],
     ['Flushes', `${flush.running} running, ${flush.waiting} waiting`],
     ['Flushed', flush.records === 1 ? '1 record' : `${compact(flush.records)} records`],
   ]);
@@ -106,8 +106,8 @@ function drawDisk({ objects, ring, wal }) {
   setPairs(byId('disk'), [
     ['Live', bytes(objects.liveBytes), 'one'],
     ['Dead, until rewritten', bytes(dead), 'two'],
-    ['To be deleted', bytes(objects.deletingBytes), 'three'],
-    ...(log === 0 ? [] : [['Log, preallocated', bytes(log), 'none']]),
+    ['Pending deletion', bytes(objects.deletingBytes), 'three'],
+    ...(log === 0 ? [] : [['WAL, preallocated', bytes(log), 'none']]),
     ['Total', bytes(total)],
   ]);
 }
@@ -126,7 +126,7 @@ function drawGenerations(generations) {
     (row, item) => {
       const live = item.bytes === 0 ? '–' : `${Math.round((item.liveBytes / item.bytes) * 100)} %`;
       const merged = item.generation === 1 ? 'Merged' : `Merged, ${item.generation}`;
-      const name = item.generation === 0 ? 'Appended' : item.isCompacted ? 'Latest by key' : merged;
+      const name = item.generation === 0 ? 'Appended' : item.isCompacted ? 'Key-compacted' : merged;
       [name, count(item.objects), bytes(item.bytes), live].forEach((text, index) => setText(row.children[index], text));
     },
   );
@@ -134,7 +134,7 @@ function drawGenerations(generations) {
 
 function drawCompaction({ compaction, objects }) {
   if (compaction === undefined) {
-    setPairs(byId('compaction'), [['Jobs under way', count(objects.jobs)]]);
+    setPairs(byId('compaction'), [['Running jobs', count(objects.jobs)]]);
     return;
   }
   const { jobs, running, paused, readBytes, writtenBytes, recordsDropped, failures, lastError } = compaction;
@@ -144,7 +144,7 @@ function drawCompaction({ compaction, objects }) {
     ['Done', done.map(([kind, number]) => `${count(number)} ${JOB_NAMES[kind] ?? kind}`).join(', ') || 'nothing yet'],
     ['Read', bytes(readBytes)],
     ['Written', bytes(writtenBytes)],
-    ['Records left out', count(recordsDropped)],
+    ['Records dropped', count(recordsDropped)],
     ['Failures', failures === 0 ? 'none' : `${count(failures)}, ${lastError}`, failures > 0 ? 'warn' : undefined],
   ]);
 }

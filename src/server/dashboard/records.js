@@ -27,7 +27,7 @@ function rest({ offset, value }, valueBytes, path) {
   if (value === null || bytesOf(value).length >= valueBytes) return [];
   const link = element('button', { type: 'button', class: 'link' }, 'download');
   link.addEventListener('click', () => void download(`${path}/records/${offset}`, `record-${offset}`));
-  return [element('p', { class: 'muted' }, `the beginning of ${bytes(valueBytes)} · `, link)];
+  return [element('p', { class: 'muted' }, `preview, ${bytes(valueBytes)} in total · `, link)];
 }
 
 function contentNodes(content, view, absent) {

@@ -1,7 +1,7 @@
 /** Colours: as the system has them, light or dark. Loaded first, so that a page never flashes in the other ones. */
 const STORAGE_KEY = 'millrace-theme';
 const THEMES = ['auto', 'light', 'dark'];
-const LABELS = { auto: 'as system', light: 'light', dark: 'dark' };
+const LABELS = { auto: 'system', light: 'light', dark: 'dark' };
 
 function stored() {
   try {
