@@ -42,7 +42,7 @@ export class Access {
   checkHost(headers: IncomingHttpHeaders): void {
     const host = nameOf(headers.host ?? '');
     if (host !== '' && (this.#hosts === undefined || this.#hosts.has(host))) return;
-    throw badRequest(421, `this server does not answer for host ${JSON.stringify(host)}: see --allow-host`);
+    throw badRequest(421, `host ${JSON.stringify(host)} is not allowed: see --allow-host`);
   }
 
   /** Throws for a request that a page of another origin sent. */
@@ -50,7 +50,7 @@ export class Access {
     const { origin, host = '' } = headers;
     const site = headers['sec-fetch-site'];
     if (TRUSTED_SITES.has(site) && (origin === undefined || isSameHost(origin, host))) return;
-    throw badRequest(403, `requests of pages of another origin (${origin ?? String(site)}) are refused`);
+    throw badRequest(403, `cross-origin requests are not allowed (${origin ?? String(site)})`);
   }
 
   /** Throws unless the request carries the token, if there is one. */
@@ -62,7 +62,7 @@ export class Access {
     throw new HttpError(
       401,
       'ERR_MILLRACE_UNAUTHORIZED',
-      given === undefined ? 'send the token as Authorization: Bearer <token>' : 'this is not the token of this server',
+      given === undefined ? 'missing token: send it as Authorization: Bearer <token>' : 'invalid token',
       { 'www-authenticate': 'Bearer realm="millrace"' },
     );
   }

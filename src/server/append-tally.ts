@@ -73,7 +73,7 @@ export class AppendTally implements AppendTarget {
   #withId(record: RecordInput): PublishedInput {
     const publishingId = this.#nextPublishingId++;
     if (!Number.isSafeInteger(publishingId)) {
-      throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'publishing ids end at 2^53 - 1');
+      throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'publishing id must not exceed 2^53 - 1');
     }
     return isBareValue(record) ? { publishingId, value: record } : { ...record, publishingId };
   }

@@ -62,7 +62,7 @@ function appenderOf(exchange: Exchange): AppendBody {
   if (LINES.has(mediaType) || isOfLines) return appendLines.bind(undefined, exchange, readerOf(exchange));
   if (SINGLE.has(mediaType)) return appendOne.bind(undefined, exchange, optionsOf(exchange));
   const known = 'application/x-ndjson for many records, application/octet-stream for one';
-  throw badRequest(415, `content type ${mediaType || '(none)'} is not taken here: send ${known}`);
+  throw badRequest(415, `unsupported content type ${mediaType || '(none)'}: send ${known}`);
 }
 
 async function targetOf(exchange: Exchange): Promise<Stream> {
@@ -98,12 +98,14 @@ function optionsOf(exchange: Exchange): AppendOptions {
 
 function readerOf(exchange: Exchange): LineReader | undefined {
   for (const name of ['key', 'timestamp']) {
-    if (exchange.query(name) !== undefined) throw badRequest(400, `query parameter ${name} is for a single record`);
+    if (exchange.query(name) !== undefined) {
+      throw badRequest(400, `query parameter ${name} is only allowed when appending a single record`);
+    }
   }
   const keyField = exchange.query('keyField');
   const format = exchange.queryChoice('format', 'records', ['records', 'lines']);
   if (keyField !== undefined && format !== 'lines')
-    throw badRequest(400, 'query parameter keyField needs format=lines');
+    throw badRequest(400, 'query parameter keyField requires format=lines');
   return lineReader(format, keyField);
 }
 
@@ -158,7 +160,7 @@ function publisherOf({ request }: Exchange): { reference: string; firstPublishin
   if (typeof reference !== 'string' || typeof id !== 'string' || !WHOLE.test(id)) {
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_ARGUMENT',
-      'a publisher sends both Millrace-Publisher, its name, and Millrace-Publishing-Id, a whole number from 0 on',
+      'a publisher must send both Millrace-Publisher (its name) and Millrace-Publishing-Id (a non-negative integer)',
     );
   }
   return { reference: decoded(reference), firstPublishingId: Number(id) };

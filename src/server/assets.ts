@@ -32,7 +32,7 @@ function contentOf(path: string): Buffer {
   } catch (error) {
     throw new MillraceError(
       'ERR_MILLRACE_READ_FAILED',
-      `${path}: not readable; a program that was bundled needs the files of the server beside it, see docs/bundling.md`,
+      `${path}: not readable; a bundled program needs the server's static files next to it, see docs/bundling.md`,
       { cause: error },
     );
   }
@@ -88,6 +88,6 @@ export function getPage(exchange: Exchange): void {
 export function getPageFile(exchange: Exchange): void {
   const file = exchange.parameter('file');
   const mediaType = Object.hasOwn(PAGE_FILES, file) ? PAGE_FILES[file] : undefined;
-  if (mediaType === undefined) throw badRequest(404, `the page has no file ${JSON.stringify(file)}`);
+  if (mediaType === undefined) throw badRequest(404, `the dashboard has no file ${JSON.stringify(file)}`);
   sendAsset(exchange, assetOf(join(PAGE_FOLDER, file), mediaType), PAGE_HEADERS);
 }

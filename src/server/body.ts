@@ -18,7 +18,7 @@ export function mediaTypeOf({ request }: Exchange): string {
 export async function* chunksOf({ request }: Exchange, maxBytes: number): AsyncGenerator<Buffer> {
   const encoding = request.headers['content-encoding'] ?? 'identity';
   if (encoding !== 'identity')
-    throw badRequest(415, `content encoding ${encoding} is not taken: send the body as it is`);
+    throw badRequest(415, `unsupported content encoding ${encoding}: send the body unencoded`);
   const announced = Number(request.headers['content-length'] ?? 0);
   if (announced > maxBytes) throw tooLarge(announced, maxBytes);
   let bytes = 0;
@@ -59,10 +59,10 @@ export async function objectOf(exchange: Exchange): Promise<Record<string, unkno
   const bytes = await bytesOf(exchange, JSON_BYTES_MAX);
   if (bytes.length === 0) return {};
   // A page of another origin can send other types without being asked whether it may.
-  if (mediaTypeOf(exchange) !== 'application/json') throw badRequest(415, 'send the body as application/json');
+  if (mediaTypeOf(exchange) !== 'application/json') throw badRequest(415, 'content type must be application/json');
   const value = isUtf8(bytes) ? parsed(bytes.toString()) : undefined;
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Record<string, unknown>;
-  throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'the body is no JSON object in UTF-8');
+  throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'request body must be a JSON object in UTF-8');
 }
 
 function parsed(text: string): unknown {
@@ -74,5 +74,5 @@ function parsed(text: string): unknown {
 }
 
 function tooLarge(bytes: number, maxBytes: number): HttpError {
-  return badRequest(413, `a body of ${bytes} bytes: at most ${maxBytes} are taken in one request`);
+  return badRequest(413, `request body must be at most ${maxBytes} bytes, got at least ${bytes}`);
 }

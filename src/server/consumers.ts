@@ -22,7 +22,7 @@ export async function getConsumer(exchange: Exchange): Promise<void> {
 export async function putConsumer(exchange: Exchange): Promise<void> {
   const { offset, ...others } = await objectOf(exchange);
   if (typeof offset !== 'number' || Object.keys(others).length > 0) {
-    throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'the body of a stored offset is {"offset": n}');
+    throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'request body must be {"offset": <number>}');
   }
   const durable = exchange.queryFlag('durable');
   const reference = exchange.parameter('consumer');

@@ -31,6 +31,6 @@ export async function streamOf(store: Store, name: string): Promise<Stream> {
   throw new HttpError(
     404,
     'ERR_MILLRACE_STREAM_NOT_FOUND',
-    `there is no stream ${JSON.stringify(name)}: PUT /v1/streams/{stream} makes one`,
+    `stream ${JSON.stringify(name)} does not exist: create it with PUT /v1/streams/{stream}`,
   );
 }

@@ -73,7 +73,7 @@ export class Exchange {
     if (text === undefined) return fallback;
     const value = Number(text);
     if (WHOLE.test(text) && value >= from && value <= to) return value;
-    throw badRequest(400, `query parameter ${name} is a whole number from ${from} to ${to}, not ${text}`);
+    throw badRequest(400, `query parameter ${name} must be an integer from ${from} to ${to}, got ${text}`);
   }
 
   queryFlag(name: string): boolean {
@@ -84,7 +84,7 @@ export class Exchange {
     const text = this.query(name) ?? fallback;
     const choice = choices.find((candidate) => candidate === text);
     if (choice !== undefined) return choice;
-    throw badRequest(400, `query parameter ${name} is ${choices.join(' or ')}, not ${text}`);
+    throw badRequest(400, `query parameter ${name} must be ${choices.join(' or ')}, got ${text}`);
   }
 
   /** Answers with an object. */

@@ -23,7 +23,7 @@ export async function follow(exchange: Exchange): Promise<void> {
     throw new HttpError(
       429,
       'ERR_MILLRACE_TOO_MANY_REQUESTS',
-      `${metrics.followers} requests follow streams already, and the server takes no more at once`,
+      `too many followers: the limit of ${settings.maxFollowers} concurrent follow requests is reached`,
     );
   }
   metrics.followers += 1;
@@ -42,7 +42,7 @@ function resumed(exchange: Exchange, options: ReadOptions): ReadOptions {
   const id = exchange.request.headers['last-event-id'];
   if (id === undefined || id === '') return options;
   if (typeof id === 'string' && WHOLE.test(id)) return { ...options, from: Number(id) + 1 };
-  throw badRequest(400, 'Last-Event-ID is the offset of a record');
+  throw badRequest(400, `Last-Event-ID must be a record offset, got ${JSON.stringify(id)}`);
 }
 
 async function send(exchange: Exchange, stream: Stream, options: ReadOptions): Promise<void> {

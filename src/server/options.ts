@@ -62,19 +62,21 @@ const NAMES: ReadonlySet<string> = new Set([...Object.keys(NUMBERS), ...OTHERS])
 export function serverSettings(options: ServeOptions): ServerSettings {
   checkOptionNames(options, NAMES, 'serve');
   const { host = '127.0.0.1', token, allowedHosts = [], onError = () => undefined } = options;
-  if (typeof host !== 'string' || host === '') throw invalid('option host is a name or an address');
+  if (typeof host !== 'string' || host === '') {
+    throw invalid(`option host must be a host name or an address, got ${shown(host)}`);
+  }
   const areNames = Array.isArray(allowedHosts) && allowedHosts.every((name) => typeof name === 'string');
-  if (!areNames) throw invalid('option allowedHosts is an array of host names');
+  if (!areNames) throw invalid('option allowedHosts must be an array of host names');
   checkFunction('onError', onError);
   if (token !== undefined && !isToken(token)) {
-    throw invalid(`option token has ${TOKEN_CHARACTERS_MIN} printable ASCII characters or more, and no spaces`);
+    throw invalid(`option token must have at least ${TOKEN_CHARACTERS_MIN} printable ASCII characters and no spaces`);
   }
   const numbers = Object.fromEntries(
     (Object.keys(NUMBERS) as NumberName[]).map((name) => [name, numberOf(name, options[name])]),
   ) as Record<NumberName, number>;
   const { heartbeatInterval, idleTimeout } = numbers;
   if (heartbeatInterval >= idleTimeout && options.heartbeatInterval !== undefined) {
-    throw invalid(`option heartbeatInterval (${heartbeatInterval}) is less than idleTimeout (${idleTimeout})`);
+    throw invalid(`option heartbeatInterval (${heartbeatInterval}) must be less than idleTimeout (${idleTimeout})`);
   }
   return {
     ...numbers,
@@ -94,5 +96,5 @@ function numberOf(name: NumberName, value: number | undefined): number {
   const { fallback, from, to } = NUMBERS[name];
   if (value === undefined) return fallback;
   if (Number.isSafeInteger(value) && value >= from && value <= to) return value;
-  throw invalid(`option ${name} is a whole number from ${from} to ${to}, not ${shown(value)}`);
+  throw invalid(`option ${name} must be an integer from ${from} to ${to}, got ${shown(value)}`);
 }

@@ -79,7 +79,7 @@ export interface Problem {
 /** `headers` go with the answer. Nothing of an unexpected error but its being one leaves the process. */
 export function problemOf(error: unknown): { problem: Problem; headers: Readonly<Record<string, string>> } {
   if (!isMillraceError(error)) {
-    const detail = 'this is a bug: the log of the server has more';
+    const detail = 'internal error: this is a bug, see the server log for details';
     return {
       problem: describe(500, { code: 'INTERNAL', message: detail, retryable: false, details: {} }),
       headers: {},

@@ -54,7 +54,9 @@ export function* partsOf(batch: RecordBatch): Generator<RecordBatch> {
 export function readOptionsOf(exchange: Exchange, fallback: ReadFrom): ReadOptions {
   const from = exchange.query('from');
   const consumer = exchange.query('consumer');
-  if (from !== undefined && consumer !== undefined) throw badRequest(400, 'give from or consumer, not both');
+  if (from !== undefined && consumer !== undefined) {
+    throw badRequest(400, 'query parameters from and consumer must not be used together');
+  }
   const onTrimmed = exchange.queryChoice('onTrimmed', 'error', ['error', 'skip']);
   if (consumer !== undefined) return { from: { reference: consumer }, onTrimmed };
   return { from: from === undefined ? fallback : placeOf(from), onTrimmed };
@@ -67,17 +69,17 @@ function placeOf(text: string): ReadFrom {
   const time = text.startsWith('@') ? text.slice(1) : '';
   const timestamp = WHOLE.test(time) ? Number(time) : Date.parse(time);
   if (!Number.isNaN(timestamp)) return { timestamp };
-  throw badRequest(400, `from is first, last, next, an offset, or @ and a time, not ${JSON.stringify(text)}`);
+  throw badRequest(400, `from must be first, last, next, an offset or @<time>, got ${JSON.stringify(text)}`);
 }
 
 /** `GET /v1/streams/{stream}/records/{offset}`: the bytes of the value, and the rest in headers. */
 export async function readOne(exchange: Exchange): Promise<void> {
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
   const text = exchange.parameter('offset');
-  if (!WHOLE.test(text)) throw badRequest(400, `${JSON.stringify(text)} is no offset`);
+  if (!WHOLE.test(text)) throw badRequest(400, `offset must be a non-negative integer, got ${JSON.stringify(text)}`);
   const record = await stream.get(Number(text));
   if (record === undefined) {
-    throw new HttpError(404, 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE', `${stream.name} has no record at ${text}`);
+    throw new HttpError(404, 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE', `${stream.name} has no record at offset ${text}`);
   }
   const headers = {
     'millrace-offset': String(record.offset),

@@ -34,20 +34,20 @@ export class RequestMetrics {
       {
         name: 'millrace_http_requests_total',
         type: 'counter',
-        help: 'Requests answered, by operation and status.',
+        help: 'Requests completed, by operation and status.',
         samples: rows.map((row) => ({ labels: labels(row), value: row.requests })),
       },
       {
         name: 'millrace_http_request_seconds_total',
         type: 'counter',
-        help: 'Time that answering them took.',
+        help: 'Total time spent handling requests.',
         samples: rows.map((row) => ({ labels: labels(row), value: row.duration / SECOND })),
       },
-      { name: 'millrace_http_active', type: 'gauge', help: 'Requests under way.', samples: [{ value: this.active }] },
+      { name: 'millrace_http_active', type: 'gauge', help: 'Requests in progress.', samples: [{ value: this.active }] },
       {
         name: 'millrace_http_followers',
         type: 'gauge',
-        help: 'Requests that follow a stream.',
+        help: 'Open follow requests.',
         samples: [{ value: this.followers }],
       },
     ];

@@ -49,9 +49,9 @@ export class Router {
       }
       allowed.push(route.method, ...(takesHead ? ['HEAD'] : []));
     }
-    if (allowed.length === 0) throw badRequest(404, `there is nothing at ${path}: /openapi.json lists what there is`);
+    if (allowed.length === 0) throw badRequest(404, `no route for ${path}: see /openapi.json for the routes`);
     const allow = allowed.join(', ');
-    throw badRequest(405, `${String(method)} is not possible at ${path}: use ${allow}`, { allow });
+    throw badRequest(405, `method ${String(method)} is not allowed for ${path}: use ${allow}`, { allow });
   }
 }
 
@@ -68,6 +68,6 @@ export function decoded(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {
-    throw badRequest(400, `${JSON.stringify(text)} is no percent-encoded UTF-8`);
+    throw badRequest(400, `${JSON.stringify(text)} is not valid percent-encoded UTF-8`);
   }
 }

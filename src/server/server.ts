@@ -83,14 +83,14 @@ export class StoreServer implements AsyncDisposable {
 export async function serve(store: Store, options: ServeOptions = {}): Promise<StoreServer> {
   // No `instanceof`: in a bundle the store may be of another copy of its class.
   if (typeof (store as Partial<Store> | null | undefined)?.stats !== 'function')
-    throw invalid('serve takes an open store');
+    throw invalid('the first argument of serve must be an open store');
   const settings = serverSettings(options);
   const { address, family } = await addressOf(settings.host);
   const loopback = isLoopback(address, family);
   if (!loopback && settings.token === undefined) {
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_ARGUMENT',
-      `${settings.host} can be reached from other machines: set a token that requests have to carry`,
+      `${settings.host} is reachable from other machines: set a token to authenticate requests`,
     );
   }
   const stopping = new AbortController();
@@ -250,16 +250,16 @@ function discardRest(request: IncomingMessage): void {
 
 /** Whom a request with two is for depends on who reads it: a proxy in front may have gone by the other one. */
 function checkSingleHost({ headersDistinct }: IncomingMessage): void {
-  if ((headersDistinct.host?.length ?? 0) > 1) throw badRequest(400, 'a request names one host');
+  if ((headersDistinct.host?.length ?? 0) > 1) throw badRequest(400, 'request must have only one Host header');
 }
 
 /** A misspelt parameter must not be passed over in silence, nor one of two. */
 function checkQuery(given: URLSearchParams, known: readonly string[]): void {
   for (const name of given.keys()) {
-    if (given.getAll(name).length > 1) throw badRequest(400, `query parameter ${name} is given more than once`);
+    if (given.getAll(name).length > 1) throw badRequest(400, `duplicate query parameter ${name}`);
     if (known.includes(name)) continue;
-    const hint = known.length === 0 ? 'it takes none' : `it takes ${known.join(', ')}`;
-    throw badRequest(400, `there is no query parameter ${JSON.stringify(name)} here: ${hint}`);
+    const hint = known.length === 0 ? 'this route accepts none' : `this route accepts ${known.join(', ')}`;
+    throw badRequest(400, `unknown query parameter ${JSON.stringify(name)}: ${hint}`);
   }
 }
 

@@ -69,7 +69,7 @@ export async function deleteStream(exchange: Exchange): Promise<void> {
   const name = exchange.parameter('stream');
   if (!(await exchange.context.store.deleteStream(name))) {
     const shown = JSON.stringify(name.slice(0, STREAM_NAME_BYTES_MAX));
-    throw new HttpError(404, 'ERR_MILLRACE_STREAM_NOT_FOUND', `there is no stream ${shown}`);
+    throw new HttpError(404, 'ERR_MILLRACE_STREAM_NOT_FOUND', `stream ${shown} does not exist`);
   }
   exchange.noContent();
 }
@@ -78,7 +78,7 @@ export async function deleteStream(exchange: Exchange): Promise<void> {
 export async function trimStream(exchange: Exchange): Promise<void> {
   const { before, ...others } = await objectOf(exchange);
   if (typeof before !== 'number' || Object.keys(others).length > 0) {
-    throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'the body of a trim is {"before": offset}');
+    throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'request body must be {"before": <offset>}');
   }
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
   await stream.trim(before);
