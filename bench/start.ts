@@ -29,8 +29,8 @@ function makeDirectory(parent: string, size: number): string {
   mkdirSync(parent, { recursive: true });
   const { bavail, bsize } = statfsSync(parent);
   if (bavail * bsize < size + SPARE_BYTES) {
-    const needed = `${bytes(size + SPARE_BYTES)} may be needed`;
-    throw new Error(`${parent} has ${bytes(bavail * bsize)} left, ${needed}: choose another --dir, or fewer --bytes`);
+    const needed = `but the run may need ${bytes(size + SPARE_BYTES)}`;
+    throw new Error(`${parent} has ${bytes(bavail * bsize)} free, ${needed}: choose another --dir or lower --bytes`);
   }
   return mkdtempSync(join(parent, 'millrace-start-'));
 }
@@ -50,7 +50,7 @@ async function start(options: StartOptions): Promise<Figures> {
     // What a failed run left is evidence; what the user stopped is not.
     keep ||= !stopped;
     if (keep) process.stderr.write(`npm start: the data is kept in ${dir}\n`);
-    throw stopped ? new Error('stopped before its end') : error;
+    throw stopped ? new Error('interrupted') : error;
   } finally {
     if (!keep) rmSync(dir, { recursive: true, force: true });
   }

@@ -30,7 +30,7 @@ export async function checkStreams(
     bytes += digest.bytes;
     expectation.advance(index, digest.records);
     if (digest.value() !== expectation.hash(index)) {
-      throw new Error(`${stream.name}: the records behind the acknowledged ones are not those that were appended`);
+      throw new Error(`${stream.name}: the records after the acknowledged ones differ from those appended`);
     }
   }
   return { records, bytes };
@@ -53,17 +53,18 @@ async function readStream(
       const offset = batch.offset(record);
       const value = batch.value(record);
       if (offset !== digest.records) throw new Error(`${stream.name}: offset ${offset} follows ${digest.records - 1}`);
-      if (value === null) throw new Error(`${stream.name}: the record at ${offset} has lost its value`);
+      if (value === null) throw new Error(`${stream.name}: the record at offset ${offset} has no value`);
       digest.add(batch.timestamp(record), value);
       if (digest.records !== acknowledged) continue;
-      if (digest.value() !== hash) throw new Error(`${stream.name}: an acknowledged record is not what was appended`);
+      if (digest.value() !== hash)
+        throw new Error(`${stream.name}: an acknowledged record differs from what was appended`);
       proven = true;
     }
     progress(digest.bytes);
   }
   if (!proven)
-    throw new Error(`${stream.name}: ${acknowledged} records were acknowledged, ${digest.records} are there`);
+    throw new Error(`${stream.name}: ${acknowledged} records were acknowledged, but only ${digest.records} were found`);
   if (digest.records > total)
-    throw new Error(`${stream.name}: ${digest.records} records are there, ${total} were planned`);
+    throw new Error(`${stream.name}: found ${digest.records} records, expected at most ${total}`);
   return digest;
 }

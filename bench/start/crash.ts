@@ -55,7 +55,7 @@ export function ingestAndCrash(options: CrashOptions): Promise<Crash> {
     // `close` comes after the last report was read: what was on its way when the child died counts.
     child.once('close', (code, killedBy) => {
       if (duration !== undefined && killedBy === 'SIGKILL') resolve({ duration, latency });
-      else reject(new Error(`the ingesting process ended by itself (${killedBy ?? `exit code ${code ?? 0}`})`));
+      else reject(new Error(`the ingest process exited unexpectedly (${killedBy ?? `exit code ${code ?? 0}`})`));
     });
   });
 }

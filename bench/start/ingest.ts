@@ -69,5 +69,5 @@ async function appendSingly(stream: Stream, plan: Plan, step: Step, observer: In
 }
 
 function checkOffset(stream: Stream, expected: number, found: number): void {
-  if (found !== expected) throw new Error(`${stream.name}: offset ${found} was assigned where ${expected} was due`);
+  if (found !== expected) throw new Error(`${stream.name}: append returned offset ${found}, expected ${expected}`);
 }

@@ -13,12 +13,12 @@ export interface StartOptions {
 
 export const HELP: string = `usage: npm start -- [--bytes <size>] [--dir <directory>] [--keep] [--json]
 
-Ingests real records durably in a child process, kills it midway, recovers, proves that every
-acknowledged record is there, ingests the rest and reads everything back.
+Ingests real records durably in a child process, kills it midway, recovers, verifies that every
+acknowledged record survived, ingests the rest and reads everything back.
 
-  --bytes <size>  user bytes in total, such as 250MB (default 1GB)
-  --dir <path>    where to make the store's directory (default ${tmpdir()})
-  --keep          leave the data there
+  --bytes <size>  total user bytes, such as 250MB (default 1GB)
+  --dir <path>    where to create the store's directory (default ${tmpdir()})
+  --keep          keep the data after the run
   --json          print the figures as a JSON object
 `;
 
@@ -45,5 +45,5 @@ function parseSize(text: string): number {
   const match = SIZE.exec(text);
   const size = match === null ? NaN : Number(match[1]) * (UNITS[(match[2] ?? 'B').toLowerCase()] ?? NaN);
   if (Number.isSafeInteger(size) && size > 0) return size;
-  throw new Error(`--bytes takes a size such as 250MB, not ${JSON.stringify(text)}`);
+  throw new Error(`--bytes must be a positive size such as 250MB, got ${JSON.stringify(text)}`);
 }

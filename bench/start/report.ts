@@ -48,8 +48,8 @@ const HEADING = [
 ];
 /** How the log was written, for people. */
 const WAYS: Readonly<Record<string, string>> = {
-  direct: 'written past the page cache',
-  buffered: 'written through the page cache, and synced',
+  direct: 'written with direct I/O',
+  buffered: 'written through the page cache and synced',
 };
 const SECOND = 1_000;
 const MEGABYTE = 1e6;
@@ -58,14 +58,14 @@ export function reportText(figures: Figures): string {
   const { recovery, userBytes, storedBytes, walMode, directory, kept, duration, streams } = figures;
   const lines = [
     table(HEADING, figures.phases.map(row)),
-    `latency      from a call until all of it is on disk, with ${STEPS_IN_FLIGHT} groups of appends on their way`,
-    `recovery     the store was open again after ${count(Math.round(recovery.duration))} ms, ` +
-      `${count(recovery.walRecords)} records came from the write-ahead log`,
-    `durability   all ${count(recovery.acknowledged)} acknowledged records were there, whole and in order ` +
-      `(and ${count(recovery.unreported)} more whose acknowledgement died with the process)`,
-    `compression  ${bytes(userBytes)} in ${streams} streams take ${bytes(storedBytes)}: ` +
+    `latency      from each call until its records are durable, with ${STEPS_IN_FLIGHT} groups of appends in flight`,
+    `recovery     reopened the store in ${count(Math.round(recovery.duration))} ms, ` +
+      `replayed ${count(recovery.walRecords)} records from the write-ahead log`,
+    `durability   all ${count(recovery.acknowledged)} acknowledged records survived, intact and in order ` +
+      `(plus ${count(recovery.unreported)} whose acknowledgement was lost in the kill)`,
+    `compression  ${bytes(userBytes)} in ${streams} streams stored as ${bytes(storedBytes)}: ` +
       `${(userBytes / storedBytes).toFixed(2)}x`,
-    `data         ${directory} (${kept ? 'kept' : 'deleted'}; log ${WAYS[walMode] ?? walMode})`,
+    `data         ${directory} (${kept ? 'kept' : 'deleted'}; WAL ${WAYS[walMode] ?? walMode})`,
     `total        ${(duration / SECOND).toFixed(1)} s`,
   ];
   return `${lines.join('\n')}\n`;

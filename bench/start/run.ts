@@ -73,7 +73,7 @@ async function crashPhase(
   signal: AbortSignal,
 ): Promise<Phase> {
   const share = KILL_SHARE_LEAST + Math.random() * KILL_SHARE_RANGE;
-  const bar = startProgress('ingest in a child process, to be killed', plan.totalBytes);
+  const bar = startProgress('ingest until the child process is killed', plan.totalBytes);
   try {
     const { duration, latency } = await ingestAndCrash({
       dir,
@@ -146,5 +146,5 @@ async function ingestPhase(
 function checkComplete({ records, bytes }: Phase, plan: Plan): void {
   const planned = plan.totals.reduce((sum, total) => sum + total, 0);
   if (records === planned && bytes === plan.totalBytes) return;
-  throw new Error(`${records} records with ${bytes} bytes were read, ${planned} with ${plan.totalBytes} were appended`);
+  throw new Error(`read ${records} records (${bytes} bytes), but appended ${planned} (${plan.totalBytes} bytes)`);
 }

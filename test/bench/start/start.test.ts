@@ -31,7 +31,7 @@ suite('start', () => {
     const { code, stdout, stderr } = await start('--bytes', '20MB', '--dir', directory.path);
     assert.deepEqual({ code, stderr }, { code: 0, stderr: '' });
     assert.match(stdout, /^ingest, killed at 5\d %|60 %/m);
-    assert.match(stdout, /acknowledged records were there, whole and in order/);
+    assert.match(stdout, /acknowledged records survived, intact and in order/);
     assert.deepEqual(readdirSync(directory.path), ['other']);
     directory.remove();
   });
