@@ -55,7 +55,7 @@ async function build(fingerprint) {
   copyAssets();
   if (code !== 0) throw new Error('the build failed: see the errors above');
   await bundle();
-  if (removed > 0) console.error(`millrace: removed ${removed} files from dist that have no source any more`);
+  if (removed > 0) console.error(`millrace: removed ${removed} stale files from dist`);
   writeFileSync(join(ROOT, STAMP), fingerprint);
 }
 

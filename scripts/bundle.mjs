@@ -51,7 +51,8 @@ function filesIn(folder) {
     for (const { filter, compiled, bundled } of PLACES) {
       onLoad({ filter }, ({ path }) => {
         const text = readFileSync(path, 'utf8');
-        if (!text.includes(compiled)) throw new Error(`${path} names no file as ${compiled}: what did it become?`);
+        if (!text.includes(compiled))
+          throw new Error(`${path} does not contain ${compiled}: update PLACES in scripts/bundle.mjs`);
         return { contents: text.replaceAll(compiled, `${folder}/${bundled}`), resolveDir: dirname(path) };
       });
     }

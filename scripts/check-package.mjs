@@ -85,7 +85,7 @@ async function installAndRun(source, ...flags) {
   await step(`install of ${source}`, runNpm(install, { cwd: project }));
   write('readme.mjs', program);
   const output = execFileSync(process.execPath, ['readme.mjs'], { cwd: project, encoding: 'utf8', timeout: 300_000 });
-  if (output !== PROGRAM_OUTPUT) throw new Error(`the program of the README printed ${JSON.stringify(output)}`);
+  if (output !== PROGRAM_OUTPUT) throw new Error(`the README example printed ${JSON.stringify(output)}`);
   await step('command line', runNode([join('node_modules', '.bin', manifest.name), '--help'], { cwd: project }));
   return readdirSync(join(project, 'node_modules', manifest.name), { recursive: true }).sort();
 }
@@ -113,14 +113,14 @@ function pack() {
   const [packed] = JSON.parse(output);
   console.log(`package: ${packed.filename}, ${packed.entryCount} files, ${packed.unpackedSize} bytes unpacked`);
   if (packed.unpackedSize > UNPACKED_BYTES_MAX)
-    throw new Error(`more than ${UNPACKED_BYTES_MAX} bytes: what slipped in?`);
+    throw new Error(`the unpacked package exceeds ${UNPACKED_BYTES_MAX} bytes: check for unintended files`);
   return join(folder, packed.filename);
 }
 
 /** The README says what an installation brings. */
 function checkFigures() {
   if (process.platform !== 'linux' || process.arch !== 'x64') {
-    console.log('package: what the README says an installation brings is for Linux x64: not compared');
+    console.log('package: skipping the install size check, because the README figure is for Linux x64');
     return;
   }
   const modules = join(project, 'node_modules');
@@ -132,9 +132,9 @@ function checkFigures() {
   const [said, saidPackages, saidMegabytes] = /(\d+) packages, ([\d.]+) MB/.exec(readme);
   const difference = Math.abs(bytes / (1e6 * Number(saidMegabytes)) - 1);
   if (packages !== Number(saidPackages) || difference > SIZE_TOLERANCE) {
-    throw new Error(`an installation brings ${found}, and the README says ${said}`);
+    throw new Error(`the install size is ${found}, but the README says ${said}`);
   }
-  console.log(`package: an installation brings ${found}`);
+  console.log(`package: the install size is ${found}`);
 }
 
 /** What the shipped documents link to is shipped. */
@@ -147,7 +147,7 @@ function checkLinks(installed) {
       .filter((target) => !existsSync(join(installed, dirname(page), target)))
       .map((to) => `${page}: ${to}`);
   });
-  if (dead.length > 0) throw new Error(`links that lead to nothing in the package:\n${dead.join('\n')}`);
+  if (dead.length > 0) throw new Error(`broken links in the package:\n${dead.join('\n')}`);
 }
 
 async function step(name, running) {

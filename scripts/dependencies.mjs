@@ -29,11 +29,12 @@ function whyStale() {
     const present = installed[path];
     // Packages for other platforms are in the lockfile and never installed.
     if (path === '' || (present === undefined && entry.optional === true)) continue;
-    if (present?.version !== entry.version || present?.integrity !== entry.integrity) return `${path} is not as locked`;
+    if (present?.version !== entry.version || present?.integrity !== entry.integrity)
+      return `${path} does not match package-lock.json`;
     if (!existsSync(join(ROOT, path, 'package.json'))) return `${path} was removed`;
   }
   const extra = Object.keys(installed).find((path) => locked[path] === undefined);
-  return extra === undefined ? undefined : `${extra} is installed but not locked`;
+  return extra === undefined ? undefined : `${extra} is installed but not in package-lock.json`;
 }
 
 function packagesOf(file) {

@@ -24,7 +24,7 @@ export async function prepare() {
 function checkNode() {
   const [major, minor] = process.versions.node.split('.').map(Number);
   if (major > NODE_MIN.major || (major === NODE_MIN.major && minor >= NODE_MIN.minor)) return;
-  throw new Error(`Node ${NODE_MIN.major}.${NODE_MIN.minor} or newer is needed, this is ${process.version}`);
+  throw new Error(`Node ${NODE_MIN.major}.${NODE_MIN.minor} or newer is required, found ${process.version}`);
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1]).href) await prepare();

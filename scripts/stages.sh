@@ -31,7 +31,7 @@ stage() {
 summarize() {
   local name joined
   for name in ${failed[@]+"${failed[@]}"}; do
-    printf '\n=== the end of what %s printed\n' "$name"
+    printf '\n=== last output of %s\n' "$name"
     tail -n "$LINES_AGAIN" "$logs/$name"
   done
   joined=$(printf ', %s' "${ran[@]}")

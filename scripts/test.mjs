@@ -37,7 +37,7 @@ await prepare();
 const files = filesBelow('dist/test').filter((file) => file.endsWith('.test.js'));
 const absent = staleEntries(files);
 if (absent.length > 0) {
-  console.error(`millrace: scripts/suites.mjs names files that are not there: ${absent.join(', ')}`);
+  console.error(`millrace: scripts/suites.mjs lists missing files: ${absent.join(', ')}`);
   process.exit(1);
 }
 const meant = suite === undefined && filters.length > 0 ? files : files.filter((file) => suiteOf(file) === suite);
