@@ -2,6 +2,7 @@
  * Compares a run with an earlier one, by what machines have in common: ratios to the floor of the same run. A figure is
  * worse when its median moved in the wrong direction by more than both runs' own ranges explain.
  */
+import { figureLabel } from './format.ts';
 import { ratioOf, type Results } from './results.ts';
 import type { Spread } from './statistics.ts';
 
@@ -45,14 +46,14 @@ export function comparisonText(changes: readonly Change[], before: Results, now:
   const worse = changes.filter((change) => change.worse);
   const lines = worse.map(
     ({ workload, figure, before: then, now: ratio, noise }) =>
-      `WORSE  ${workload}, ${figure}: ratio ${ratio.median.toFixed(3)}, was ${then.median.toFixed(3)}, ` +
+      `WORSE  ${workload}, ${figureLabel(figure)}: ratio ${ratio.median.toFixed(3)}, was ${then.median.toFixed(3)}, ` +
       `noise ${noise.toFixed(3)}`,
   );
   const sameMachine = before.machine.processor === now.machine.processor && before.machine.cores === now.machine.cores;
   if (!sameMachine) {
     lines.push(`The earlier run was on another machine: ${before.machine.processor}, ${before.machine.cores} cores.`);
   }
-  if (before.quick || now.quick) lines.push('A quick run took part: the comparison shows that it works, no more.');
-  lines.push(`${changes.length} ratios compared with the earlier run, ${worse.length} worse beyond their noise.`);
+  if (before.quick || now.quick) lines.push('At least one run used --quick, so this comparison is only a smoke test.');
+  lines.push(`${changes.length} ratios compared with the earlier run, ${worse.length} worse by more than the noise.`);
   return `${lines.join('\n')}\n`;
 }

@@ -1,9 +1,16 @@
 /** A figure as the row of a table: for the terminal and for the report. */
-import { formatSpread, formatSubject, formatValue } from './format.ts';
+import { figureLabel, formatSpread, formatSubject, formatValue } from './format.ts';
 import { type FigureResult, ratioOf, targetText, verdictOf } from './results.ts';
 import { spreadOf } from './statistics.ts';
 
-export const FIGURE_HEADING: readonly string[] = ['figure', 'floor', 'millrace', 'ratio', 'target (goal)', 'verdict'];
+export const FIGURE_HEADING: readonly string[] = [
+  'figure',
+  'baseline',
+  'millrace',
+  'ratio',
+  'target (goal)',
+  'verdict',
+];
 
 /** One cell for each part of `FIGURE_HEADING`; the verdict is the last. */
 export function figureCells(figure: FigureResult): string[] {
@@ -12,7 +19,7 @@ export function figureCells(figure: FigureResult): string[] {
   const ratio = ratioOf(figure);
   const verdict = verdictOf(figure);
   return [
-    name,
+    figureLabel(name),
     floor.length === 0 ? '-' : formatSpread(spreadOf(floor), format),
     formatSpread(spreadOf(millrace), format),
     ratio === undefined ? '-' : formatSpread(ratio, (value) => `${value.toFixed(2)}x`),

@@ -5,6 +5,23 @@ import type { Subject, Unit } from './workload.ts';
 
 const MEBIBYTE = 1_024 * 1_024;
 
+/** Figure names are keys in results files and must not change, so those that read badly are printed differently. */
+const FIGURE_LABELS: ReadonlyMap<string, string> = new Map([
+  ['thread time a record', 'thread time per record'],
+  ['processor time a million records', 'CPU time per million records'],
+  ['scan processor time a million records', 'scan CPU time per million records'],
+  ['disk bytes a user byte', 'disk bytes per user byte'],
+]);
+
+export function figureLabel(name: string): string {
+  return FIGURE_LABELS.get(name) ?? name;
+}
+
+/** The baseline's name in results files and in `--peers` is `floor`. */
+export function peerLabel(name: string): string {
+  return name === 'floor' ? 'baseline' : name;
+}
+
 /** `1.23M/s`, `456 MB/s`, `0.12 ms`. */
 export function formatValue(value: number, unit: Unit): string {
   return formatWith(value, unit, significant, scaled);
@@ -44,7 +61,7 @@ function formatWith(value: number, unit: Unit, plain: Formatter, large: Formatte
 export function formatSubject(value: number, subject: Subject, unit: Unit): string {
   if (subject === 'ratio') return `${value.toFixed(2)}x`;
   const text = formatValue(value, unit);
-  return subject === 'difference' ? `floor ${value < 0 ? '-' : '+'} ${text.replace('-', '')}` : text;
+  return subject === 'difference' ? `baseline ${value < 0 ? '-' : '+'} ${text.replace('-', '')}` : text;
 }
 
 /** `1.2 (1.1-1.3)`: the median, and the range of all rounds. */

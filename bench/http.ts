@@ -14,12 +14,11 @@ import { makeScratch } from './scratch.ts';
 
 const HELP = `usage: npm run bench:http -- [options]
 
-Sends requests to the HTTP server of a store with wrk, which has to be installed, and reports how many a second were
-answered, how long the answers took, and how many failed.
+Loads a store's HTTP server with wrk, which must be installed, and reports throughput, latency and failed requests.
 
-  --seconds <n>      for each kind of request (default 10)
-  --connections <n>  that wrk keeps busy, one request each at a time (default 64)
-  --dir <path>       where to write, on a real disk (default .data below the current directory)
+  --seconds <n>      duration for each kind of request (default 10)
+  --connections <n>  concurrent connections, each with one request in flight (default 64)
+  --dir <path>       working directory, on a real disk (default .data in the current directory)
 `;
 
 const RECORDS = '/v1/streams/load/records';
@@ -37,7 +36,7 @@ interface Load {
 }
 
 const LOADS: readonly Load[] = [
-  { name: 'GET /healthz, the floor', path: '/healthz', records: 0 },
+  { name: 'GET /healthz (baseline)', path: '/healthz', records: 0 },
   { name: 'append 1 record of 100 B', path: RECORDS, body: VALUE, type: 'application/octet-stream', records: 1 },
   {
     name: `append ${LINES} lines of 100 B`,
@@ -64,7 +63,7 @@ const { values } = parseArgs({
   },
 });
 if (values.help) process.stdout.write(HELP);
-else if (!hasWrk()) process.stdout.write('nothing is measured: wrk is not installed (Debian: apt-get install wrk)\n');
+else if (!hasWrk()) process.stdout.write('skipped: wrk is not installed (Debian: apt-get install wrk)\n');
 else await measure(parseCount('seconds', values.seconds), parseCount('connections', values.connections));
 
 async function measure(seconds: number, connections: number): Promise<void> {
@@ -96,7 +95,7 @@ async function measure(seconds: number, connections: number): Promise<void> {
 
 function cellsOf(said: string, records: number): string[] {
   const rate = Number(RATE.exec(said)?.[1]);
-  if (!Number.isFinite(rate)) throw new Error(`wrk said: ${said}`);
+  if (!Number.isFinite(rate)) throw new Error(`unexpected output from wrk: ${said}`);
   const failures = [...said.matchAll(FAILURES)].map(([, refused, errors]) => refused ?? errors).join(', ');
   const latencies = [50, 99].map((share) => LATENCY(share).exec(said)?.[1] ?? '');
   return [rate.toFixed(0), records === 0 ? '' : (rate * records).toFixed(0), ...latencies, failures || '0'];

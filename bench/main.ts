@@ -46,9 +46,7 @@ async function bench(options: BenchOptions): Promise<number> {
 
 function earlierResults(): Results {
   if (existsSync(COMMITTED_RESULTS)) return readResults(COMMITTED_RESULTS);
-  throw new Error(
-    'there is no bench/results.json to check against: make it with npm run bench -- --json bench/results.json',
-  );
+  throw new Error('--check needs bench/results.json: create it with npm run bench -- --json bench/results.json');
 }
 
 function chosenWorkloads(only: readonly string[]): Workload[] {

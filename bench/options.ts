@@ -21,18 +21,18 @@ export interface BenchOptions {
 
 export const HELP = `usage: npm run bench -- [options]
 
-Measures millrace beside the floor: what the disk and a copy cost on this machine, in the same run.
+Compares millrace with a baseline measured in the same run: the cost of a copy and a synced write on this machine.
 
-  --quick           tiny sizes: shows within a minute that the suite works; its figures say nothing
+  --quick           smoke test with tiny sizes, under a minute; its figures are meaningless
   --rounds <n>      rounds of each workload (default 7, quick 2)
-  --only <names>    workloads whose name contains one of these, separated by commas; --list shows the names
+  --only <names>    run workloads whose name contains one of these comma-separated names; see --list
   --size <size>     user bytes of the sustained workload (default 8GB, quick 256MB)
-  --ballast <size>  fill at most so much free memory before each workload, so that no side pays for the first
-                    touch of memory (default 64GB, which means all of it; quick 0)
-  --dir <path>      where to write, on a real disk (default .data below the current directory, or the system's
-                    directory for temporary files)
-  --json <file>     write the figures there
-  --check           compare the ratios with bench/results.json; exit 1 when one is worse beyond its noise
+  --ballast <size>  fill up to this much free memory before each workload, so that neither side pays for
+                    first-touch page faults (default 64GB, which means all of it; quick 0)
+  --dir <path>      working directory, on a real disk (default .data in the current directory, or the system's
+                    temporary directory)
+  --json <file>     write the results as JSON
+  --check           compare the ratios with bench/results.json; exit 1 if one is worse by more than the noise
   --list            print the names of the workloads
 `;
 
@@ -79,7 +79,7 @@ export function parseBenchOptions(args: readonly string[]): BenchOptions {
 export function parseCount(name: string, text: string): number {
   const count = Number(text);
   if (Number.isSafeInteger(count) && count > 0) return count;
-  throw new Error(`--${name} takes a whole number from 1 on, not ${JSON.stringify(text)}`);
+  throw new Error(`--${name} must be a positive integer, got ${JSON.stringify(text)}`);
 }
 
 export function parseSize(name: string, text: string | undefined, fallback: number): number {
@@ -87,7 +87,7 @@ export function parseSize(name: string, text: string | undefined, fallback: numb
   const match = SIZE.exec(text);
   const size = match === null ? NaN : Number(match[1]) * (UNITS[(match[2] ?? 'B').toLowerCase()] ?? NaN);
   if (Number.isFinite(size)) return Math.round(size);
-  throw new Error(`--${name} takes a size such as 250MB, not ${JSON.stringify(text)}`);
+  throw new Error(`--${name} must be a size such as 250MB, got ${JSON.stringify(text)}`);
 }
 
 /** The directory asked for, or one below the current directory where that can be written to. */

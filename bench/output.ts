@@ -15,10 +15,10 @@ export function resultsText(results: Results): string {
   return [
     machineText(machine),
     table(HEADING, workloads.flatMap(rows)),
-    'Median and range over the rounds; ratios are taken round by round, millrace to floor.',
+    'Median and range over the rounds; ratios are millrace to baseline, computed per round.',
     `${verdicts.length - missed} of ${verdicts.length} targets met, ${missed} missed.`,
     ...failures.map(({ name, failure }) => `${name} failed: ${failure ?? ''}`),
-    ...(quick ? ['This was a quick run: it shows that the suite works, and its figures say nothing.'] : []),
+    ...(quick ? ['This was a quick run: it is only a smoke test, and its figures are meaningless.'] : []),
     '',
   ].join('\n');
 }

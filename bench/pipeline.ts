@@ -15,10 +15,10 @@ import { makeScratch } from './scratch.ts';
 
 const HELP = `usage: npm run bench:pipeline -- [options]
 
-Sends files through pipeline() into a stream and out of it again, and reports the memory that it takes, by kind.
+Pipes files into a stream and back out with pipeline(), and reports peak memory use by kind.
 
-  --size <size>   of the largest file (default 1GB); a quarter of it goes before
-  --dir <path>    where to write, on a real disk (default .data below the current directory)
+  --size <size>   size of the largest file (default 1GB); a file of a quarter of that size runs first
+  --dir <path>    working directory, on a real disk (default .data in the current directory)
 `;
 
 const SIZE_DEFAULT = 1e9;
@@ -39,7 +39,7 @@ else
 async function measure(size: number, dir: string): Promise<void> {
   const store = await open(join(dir, 'store'));
   await through(dir, await store.stream('warm-up'), WARM_UP_BYTES);
-  print(['file', 'way', 'seconds', 'before', ...KINDS.map((kind) => `most ${kind}`)]);
+  print(['file', 'direction', 'seconds', 'rss before', ...KINDS.map((kind) => `peak ${kind}`)]);
   for (const bytes of [Math.round(size / SMALLER), size]) {
     for (const row of await through(dir, await store.stream(`file-${bytes}`), bytes)) print(row);
   }
@@ -53,7 +53,7 @@ async function through(dir: string, stream: Stream, bytes: number): Promise<stri
   const into = await watched(() => pipeline(createReadStream(source), stream.writable()));
   rmSync(source);
   const outOf = await watched(() => pipeline(stream.readable(), valuesOf, createWriteStream(copy)));
-  if (statSync(copy).size !== bytes) throw new Error(`${bytes} bytes went in, and ${statSync(copy).size} came out`);
+  if (statSync(copy).size !== bytes) throw new Error(`wrote ${bytes} bytes, but read back ${statSync(copy).size}`);
   rmSync(copy);
   return [
     [megabytes(bytes), 'in', ...into],

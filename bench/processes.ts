@@ -41,8 +41,8 @@ export function runChild(
     child.on('exit', (code, signal) => {
       process.off('exit', kill);
       if (code === 0 || (dies && signal === 'SIGKILL')) resolve(message);
-      else if (signal !== null) reject(new Error(`${entry} was ended by ${signal}; its time is ${timeout} ms`));
-      else reject(new Error(`${entry} ended with exit code ${code ?? 'unknown'}: see its output above`));
+      else if (signal !== null) reject(new Error(`${entry} was killed by ${signal}; its timeout is ${timeout} ms`));
+      else reject(new Error(`${entry} exited with code ${code ?? 'unknown'}: see its output above`));
     });
   });
 }
@@ -50,7 +50,7 @@ export function runChild(
 /** In a child: the job it was started with. */
 export function jobOf<Job>(): Job {
   const [, , text] = process.argv;
-  if (text === undefined) throw new Error('this program is started by the benchmarks, with a job');
+  if (text === undefined) throw new Error('missing job argument: this program must be started by a benchmark');
   return JSON.parse(text) as Job;
 }
 

@@ -9,11 +9,11 @@ import { readResults } from './results.ts';
 
 const HELP = `usage: npm run bench:report -- [options]
 
-Makes one HTML page, which needs nothing else, from results files; either may be missing.
+Builds a self-contained HTML page from the results files. One of the two may be missing.
 
-  --bench <file>  figures of npm run bench (default bench/results.json)
-  --peers <file>  figures of npm run bench:peers (default bench/peers/results.json)
-  --out <file>    the page (default .data/benchmarks.html)
+  --bench <file>  results of npm run bench (default bench/results.json)
+  --peers <file>  results of npm run bench:peers (default bench/peers/results.json)
+  --out <file>    output file (default .data/benchmarks.html)
 `;
 const EXIT_USAGE = 2;
 
@@ -37,7 +37,7 @@ function writeReport(benchPath: string, peersPath: string, outPath: string): voi
   const bench = existsSync(benchPath) ? readResults(benchPath) : undefined;
   const peers = existsSync(peersPath) ? readPeerResults(peersPath) : undefined;
   if (bench === undefined && peers === undefined) {
-    throw new Error(`there is neither ${benchPath} nor ${peersPath}: make one with --json, or name them`);
+    throw new Error(`neither ${benchPath} nor ${peersPath} exists: create one with --json, or pass --bench or --peers`);
   }
   makeDirectory(dirname(outPath));
   writeFileSync(outPath, reportPage({ bench, peers }));

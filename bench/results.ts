@@ -80,7 +80,7 @@ export function readResults(path: string): Results {
   const results = JSON.parse(readFileSync(path, 'utf8')) as Partial<Results>;
   if (results.kind !== 'bench' || results.version !== RESULTS_VERSION) {
     throw new Error(
-      `${path} is not a results file of this version: make it again with npm run bench -- --json ${path}`,
+      `${path} is not a results file of this version: regenerate it with npm run bench -- --json ${path}`,
     );
   }
   return results as Results;

@@ -8,7 +8,7 @@ export interface Spread {
 
 /** Of at least one sample. An even number of samples has the mean of the middle two as its median. */
 export function spreadOf(samples: readonly number[]): Spread {
-  if (samples.length === 0) throw new RangeError('a spread needs a sample');
+  if (samples.length === 0) throw new RangeError('a spread needs at least one sample');
   const sorted = [...samples].sort((left, right) => left - right);
   const middle = (sorted.length - 1) / 2;
   const low = sorted[Math.floor(middle)]!;
@@ -18,7 +18,7 @@ export function spreadOf(samples: readonly number[]): Spread {
 
 /** The smallest sample that at least `share` (0 to 1) of all samples do not exceed. Sorts `samples` in place. */
 export function percentile(samples: Float64Array, share: number): number {
-  if (samples.length === 0) throw new RangeError('a percentile needs a sample');
+  if (samples.length === 0) throw new RangeError('a percentile needs at least one sample');
   samples.sort();
   return samples[Math.max(0, Math.ceil(samples.length * share) - 1)]!;
 }

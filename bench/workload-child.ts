@@ -12,6 +12,6 @@ export interface WorkloadJob extends Setting {
 
 const job = jobOf<WorkloadJob>();
 const workload = WORKLOADS.find(({ name }) => name === job.name);
-if (workload === undefined) throw new Error(`there is no workload ${job.name}`);
+if (workload === undefined) throw new Error(`unknown workload ${job.name}`);
 await loadChecksum();
 await answer(await measure(workload, job, job.rounds));

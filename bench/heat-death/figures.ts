@@ -34,7 +34,7 @@ const ENTRY_BYTES = trackingEntryBytes({ type: TRACKING_ENTRY.offset, reference:
 
 function lastOf({ samples }: VariantResult): Sample {
   const last = samples.at(-1);
-  if (last === undefined) throw new Error('a scenario of at least one sample');
+  if (last === undefined) throw new Error('a scenario must have at least one sample');
   return last;
 }
 
@@ -54,21 +54,21 @@ export function promisesOf({ samples, settings }: VariantResult): KeptPromise[] 
   const reads = Math.max(...samples.map(({ runsToOpen }) => runsToOpen));
   return [
     {
-      text: 'samples in which user data inside the retention is missing',
+      text: 'samples in which user data within retention is missing',
       value: `${lacking.length} of ${samples.length}`,
       kept: lacking.length === 0,
     },
     {
-      text: `largest share of tracking in what is stored, after ${SETTLED_HOURS} hours`,
+      text: `peak tracking share of stored bytes, after ${SETTLED_HOURS} hours`,
       value: `${(100 * most).toFixed(2)} %, budget ${100 * tracking.budget} %`,
       kept: most <= tracking.budget,
     },
     {
-      text: 'longest time that a commit is gathered',
-      value: `${Math.max(...samples.map(({ interval }) => interval))} ms, bound ${tracking.maxInterval} ms`,
+      text: 'longest time that a commit is buffered',
+      value: `${Math.max(...samples.map(({ interval }) => interval))} ms, limit ${tracking.maxInterval} ms`,
       kept: samples.every(({ interval }) => interval <= tracking.maxInterval),
     },
-    { text: 'most runs that opening the stream reads for its tracking', value: `${reads}`, kept: reads <= 256 },
+    { text: 'most runs read to load tracking at open', value: `${reads}`, kept: reads <= 256 },
   ];
 }
 
@@ -97,27 +97,27 @@ export function measuresOf(results: readonly VariantResult[], scenario: Scenario
   const deltaBytes = readers * ENTRY_BYTES;
   const deltas = all.settings.flushInterval / all.settings.tracking.maxInterval;
   const measures = [
-    bytes('all of them', 'user data kept', last.keptUserBytes, everyCommit),
+    bytes('all', 'user data retained', last.keptUserBytes, everyCommit),
     bytes(
-      'gathering commits',
-      'tracking in the log',
+      'coalescing commits',
+      'tracking in the WAL',
       last.loggedTrackingBytes,
       commits * trackingFrameBytes(ENTRY_BYTES),
     ),
-    bytes('trailers', 'tracking stored by a flush', deltaBytes, deltas * chunkBytes(deltaBytes, 0)),
-    count('eviction', 'references known', last.references, readers + Math.ceil(last.hours)),
+    bytes('trailers', 'tracking stored per flush', deltaBytes, deltas * chunkBytes(deltaBytes, 0)),
+    count('eviction', 'references', last.references, readers + Math.ceil(last.hours)),
   ];
   if (fixed !== undefined) {
-    measures.push(bytes('adaptive interval', 'tracking in the log, a second', perSecond(last), perSecond(fixed)));
+    measures.push(bytes('adaptive interval', 'tracking in the WAL per second', perSecond(last), perSecond(fixed)));
   }
   if (uncompacted !== undefined) {
     const { trackingBytes, keptUserBytes, keptIfAllCounted } = uncompacted;
     measures.push(bytes('compaction', 'tracking stored', last.trackingBytes, trackingBytes));
-    measures.push(bytes('counting user bytes', 'user data kept, uncompacted', keptUserBytes, keptIfAllCounted));
+    measures.push(bytes('counting user bytes', 'user data retained, uncompacted', keptUserBytes, keptIfAllCounted));
   }
   if (unsnapshotted !== undefined) {
-    measures.push(count('snapshots', 'runs to read at opening', last.runsToOpen, unsnapshotted.runsToOpen));
-    measures.push(bytes('snapshots', 'kept for tracking alone', last.heldBytes, unsnapshotted.heldBytes));
+    measures.push(count('snapshots', 'runs read at open', last.runsToOpen, unsnapshotted.runsToOpen));
+    measures.push(bytes('snapshots', 'retained only for tracking', last.heldBytes, unsnapshotted.heldBytes));
   }
   return measures;
 }

@@ -10,13 +10,13 @@ export interface HeatDeathOptions {
 
 export const HELP = `usage: npm run bench:heat-death -- [options]
 
-Simulates a stream with one user record a second and 500 readers that commit their offsets 100 times a second each, with
-64 MiB of retention: does user data stay, and what does each measure against tracking buy?
+Simulates a stream with one user record per second, 64 MiB of retention and 500 consumers that each commit their offset
+100 times per second. Checks that user data is retained, and measures how much each mechanism reduces tracking overhead.
 
   --quick        two hours instead of a week
   --days <n>     simulated days (default 7)
-  --json <file>  write the figures there; - writes them to stdout instead of the text
-  --html <file>  write the report with its plots there (default .data/heat-death.html)
+  --json <file>  write the results as JSON; - prints them instead of the text
+  --html <file>  write the report with plots (default .data/heat-death.html)
 `;
 
 const DAY = 86_400;
@@ -36,7 +36,7 @@ export function parseHeatDeathOptions(args: readonly string[]): HeatDeathOptions
   });
   const days = Number(values.days ?? '7');
   if (!(days > 0 && days <= 365))
-    throw new Error(`--days takes a number up to 365, not ${JSON.stringify(values.days)}`);
+    throw new Error(`--days must be a positive number up to 365, got ${JSON.stringify(values.days)}`);
   const seconds = values.quick ? QUICK_SECONDS : Math.ceil(days * DAY);
   return { seconds, json: values.json, html: values.html, help: values.help };
 }

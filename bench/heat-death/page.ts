@@ -18,8 +18,8 @@ export function scenarioText({ scenario, variants }: HeatDeathResult): string {
   const { readers, commitsPerSecond, recordBytes } = scenario;
   const days = (variants[0]?.seconds ?? 0) / 86_400;
   return (
-    `${significant(days)} simulated days of one record of ${recordBytes} bytes a second, with ${readers} readers ` +
-    `that commit ${commitsPerSecond} times a second each, in 64 MiB of retention.`
+    `${significant(days)} simulated days of one record of ${recordBytes} bytes per second, with ${readers} consumers ` +
+    `that each commit ${commitsPerSecond} times per second, and 64 MiB of retention.`
   );
 }
 
@@ -27,37 +27,37 @@ export function heatDeathPage(result: HeatDeathResult): string {
   const [all] = result.variants;
   if (all === undefined) return '';
   return htmlPage(
-    'The heat death of a stream, averted',
+    'Offset tracking overhead',
     [
-      `<p>${escape(scenarioText(result))} Were every commit written, and counted by retention, they would push the ` +
-        'user data out within a minute.</p>',
-      `<p>To repeat it: <code>${escape(result.command)}</code>, in a checkout of the same version.</p>`,
-      '<h2>What has to hold</h2>',
+      `<p>${escape(scenarioText(result))} If every commit were written and counted toward retention, ` +
+        'commits would displace the user data within a minute.</p>',
+      `<p>To reproduce, run <code>${escape(result.command)}</code> in a checkout of the same version.</p>`,
+      '<h2>Requirements</h2>',
       htmlTable(
-        ['promise', 'found', 'verdict'],
+        ['requirement', 'measured', 'verdict'],
         promisesOf(all).map(({ text, value, kept }) => [text, value, kept ? 'holds' : 'broken']),
       ),
-      '<h2>What each measure buys</h2>',
+      '<h2>Effect of each mechanism</h2>',
       htmlTable(
-        ['measure', 'with it', 'without'],
+        ['mechanism', 'with', 'without'],
         measuresOf(result.variants, result.scenario).map((row) => [
           `${row.measure}: ${row.what}`,
           amount(row.with, row.unit),
           amount(row.without, row.unit),
         ]),
       ),
-      '<h2>With every measure</h2>',
-      '<p>User data fills the retention and stays there. A young stream is mostly tracking, until its first segments ' +
-        'are compacted.</p>',
+      '<h2>With all mechanisms</h2>',
+      '<p>User data grows to the retention limit and stays there. A new stream is mostly tracking until its first ' +
+        'segments are compacted.</p>',
       '<div class="plots">',
       plot('MiB stored', all, [USER_DATA, TRACKING]),
-      plot('tracking, percent of what is stored', all, [['tracking', (sample) => 100 * storedShare(sample)]], {
+      plot('tracking, percent of stored bytes', all, [['tracking', (sample) => 100 * storedShare(sample)]], {
         name: 'budget',
         value: 100 * all.settings.tracking.budget,
       }),
       '</div>',
-      '<h2>Without one of them</h2>',
-      '<p>Each for as long as it takes to see the difference.</p>',
+      '<h2>With one mechanism disabled</h2>',
+      '<p>Each variant runs only long enough to show the difference.</p>',
       '<div class="plots">',
       ...result.variants
         .slice(1)
@@ -66,7 +66,7 @@ export function heatDeathPage(result: HeatDeathResult): string {
             USER_DATA,
             TRACKING,
             ['user data if all bytes counted', ({ keptIfAllCounted }) => keptIfAllCounted / MEBIBYTE],
-            ['kept for tracking alone', ({ heldBytes }) => heldBytes / MEBIBYTE],
+            ['retained only for tracking', ({ heldBytes }) => heldBytes / MEBIBYTE],
           ]),
         ),
       '</div>',

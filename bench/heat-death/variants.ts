@@ -27,7 +27,7 @@ const ALL_ON: StoreSettings = {
 const FIXED_INTERVAL = { budget: 1e9, maxInterval: 100 };
 
 export const VARIANTS: readonly Variant[] = [
-  { name: 'all on', text: 'the store as it is', settings: ALL_ON, share: 1, commitEvery: 5 },
+  { name: 'all on', text: 'the default configuration', settings: ALL_ON, share: 1, commitEvery: 5 },
   {
     name: 'no compaction',
     text: 'superseded tracking stays in its segments',
@@ -37,14 +37,14 @@ export const VARIANTS: readonly Variant[] = [
   },
   {
     name: 'no snapshots',
-    text: 'opening has to read all tracking there ever was, and segments stay for it',
+    text: 'opening reads the whole tracking history, and segments are retained for it',
     settings: { ...ALL_ON, snapshots: false, compaction: false },
     share: 0.12,
     commitEvery: 5,
   },
   {
     name: 'fixed interval',
-    text: 'a delta every 100 ms, whatever its share of what is written',
+    text: 'a delta every 100 ms, regardless of its share of written bytes',
     settings: { ...ALL_ON, tracking: FIXED_INTERVAL },
     share: 1 / 500,
     commitEvery: 0.125,

@@ -45,11 +45,13 @@ export function indexPage(results: readonly ScenarioResult[], command: string, q
   });
   const machine = results[0]?.result.machine;
   return htmlPage('millrace under load', [
-    '<p>Records are sent at a set rate, whatever becomes of the earlier ones, and each counts from when it was due.',
+    '<p>The load is open-loop: records are sent on a fixed schedule, and latency counts from the scheduled time.',
     'Each test has a page with its plots.</p>',
-    quick ? '<p class="missed">A quick run: it shows that the tests work, and its figures say nothing.</p>' : '',
+    quick
+      ? '<p class="missed">This was a quick run: it is only a smoke test, and its figures are meaningless.</p>'
+      : '',
     htmlTable(ROW_HEADING, rows),
     machine === undefined ? '' : `<h2>Machine</h2><pre>${escape(machineText(machine).trimEnd())}</pre>`,
-    `<p>To repeat it: <code>${escape(command)}</code>, in a checkout of the same version.</p>`,
+    `<p>To reproduce, run <code>${escape(command)}</code> in a checkout of the same version.</p>`,
   ]);
 }

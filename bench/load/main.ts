@@ -13,13 +13,13 @@ import { argumentsOf, quick, type Scenario, SCENARIOS } from './scenarios.ts';
 
 const HELP = `usage: npm run bench:load -- [options]
 
-Runs load tests of many kinds and writes a page with plots for each, and one that leads to them.
+Runs the load tests, and writes a page of plots for each and an index page.
 
-  --quick         one second each at a tenth of the rate: shows that it works; its figures say nothing
-  --only <names>  tests whose name contains one of these, separated by commas:
+  --quick         smoke test: one second each at a tenth of the rate; its figures are meaningless
+  --only <names>  run tests whose name contains one of these comma-separated names:
                   ${SCENARIOS.map(({ name }) => name).join(', ')}
-  --dir <path>    where stores are made, on a real disk (default .data below the current directory)
-  --out <path>    directory of the pages and of the figures as JSON (default .data/load)
+  --dir <path>    where to create stores, on a real disk (default .data in the current directory)
+  --out <path>    output directory for the pages and JSON results (default .data/load)
 `;
 const EXIT_USAGE = 2;
 const CLI = join(import.meta.dirname, '..', '..', 'bundle', 'cli.js');

@@ -12,9 +12,17 @@ export interface Scenario {
 const SECONDS = 20;
 
 export const SCENARIOS: readonly Scenario[] = [
-  scenario('steady', 'one producer, one append a record, and a follower', 10_000),
-  scenario('batches', 'what a service sends that gathers what comes in', 100_000, '--batch', '64'),
-  scenario('ramp', 'where this machine stops to keep up', 400_000, '--profile', 'ramp', '--batch', '256'),
+  scenario('steady', 'one producer, one append per record, and a follower', 10_000),
+  scenario('batches', 'a service that batches incoming records', 100_000, '--batch', '64'),
+  scenario(
+    'ramp',
+    'a rising rate, to find where this machine saturates',
+    400_000,
+    '--profile',
+    'ramp',
+    '--batch',
+    '256',
+  ),
   scenario('bursts', 'ten times the usual rate, a quarter of the time', 200_000, '--profile', 'burst', '--batch', '64'),
   scenario(
     'publishers',
@@ -29,7 +37,7 @@ export const SCENARIOS: readonly Scenario[] = [
   scenario('followers', 'eight followers of one stream', 20_000, '--followers', '8'),
   scenario(
     'compaction',
-    'merges and key compaction beside appends',
+    'merges and key compaction concurrent with appends',
     50_000,
     '--batch',
     '16',

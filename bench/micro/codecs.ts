@@ -35,7 +35,7 @@ export const compression: Workload = micro({
 
 export const decompression: Workload = micro({
   name: 'decompress',
-  what: 'decompresses 64 KiB with LZ4, into memory that is reused',
+  what: 'decompresses 64 KiB with LZ4, into a reused buffer',
   floor: 'copies 64 KiB',
   amount: { bytes: CHUNK_RAW_BYTES_TARGET },
   prepare: () => {

@@ -22,16 +22,16 @@ const OBJECTS_MAX = 4_096;
 
 export const coordinatorCommit: Workload = micro({
   name: 'coordinator-commit',
-  what: 'judges and applies the commit of an object with a run of each of 64 streams; time is per run',
-  floor: 'turns the same commit into JSON',
+  what: 'validates and applies the commit of an object with one run for each of 64 streams; time is per run',
+  floor: 'serializes the same commit as JSON',
   amount: { items: STREAMS },
   prepare: commits,
 });
 
 export const coordinatorFind: Workload = micro({
   name: 'coordinator-find',
-  what: 'finds the run of an offset among 16,384 of a stream',
-  floor: 'searches a sorted array of as many numbers by halves',
+  what: 'finds the run of an offset among 16,384 runs of one stream',
+  floor: 'binary search in a sorted array of the same length',
   amount: { items: QUESTIONS },
   prepare: finds,
 });

@@ -32,8 +32,8 @@ export const frameWrite: Workload = micro({
 
 export const frameRead: Workload = micro({
   name: 'frame-read',
-  what: 'decodes a frame of 100 B records and hands out each record',
-  floor: 'makes a view of each record',
+  what: 'decodes a frame of 100 B records and returns each record',
+  floor: 'creates a view of each record',
   amount: { items: RECORDS },
   prepare: () => {
     const memory = new FrameMemory(allocatePages(FRAME_BYTES_TARGET).buffer);

@@ -23,8 +23,8 @@ const STRIDE = 7_919;
 
 export const ringAppend: Workload = micro({
   name: 'ring-append',
-  what: 'puts 100 B records into the ring as frames, one stream, and gives full slots back',
-  floor: 'copies the same records into memory as large',
+  what: 'appends 100 B records of one stream to the ring as frames, and releases full slots',
+  floor: 'copies the same records into a buffer of the same size',
   amount: { items: RECORDS },
   prepare: () => ({ millrace: appendToRing(), floor: copyToMemory() }),
 });
@@ -32,7 +32,7 @@ export const ringAppend: Workload = micro({
 export const ringStaged: Workload = micro({
   name: 'ring-staged',
   what: 'copies batches of 100 B records into the staging arena and from there into the ring, as when the ring is full',
-  floor: 'puts the same records straight into the ring',
+  floor: 'appends the same records directly to the ring',
   amount: { items: RECORDS },
   prepare: () => ({ millrace: appendToRing(new StagingArena()), floor: appendToRing() }),
 });
@@ -40,7 +40,7 @@ export const ringStaged: Workload = micro({
 export const memtableAdd: Workload = micro({
   name: 'memtable-add',
   what: 'adds frames of 64 streams to the memtable, and drops them with their slot',
-  floor: 'pushes the same numbers to an array a stream, found in a Map',
+  floor: 'pushes the same numbers to one array per stream, looked up in a Map',
   amount: { items: FRAMES },
   prepare: () => ({ millrace: addToMemtable(), floor: pushToArrays() }),
 });
@@ -48,7 +48,7 @@ export const memtableAdd: Workload = micro({
 export const memtableFind: Workload = micro({
   name: 'memtable-find',
   what: 'finds the frame of an offset among 65,536',
-  floor: 'looks the offset up in a Map that knows it',
+  floor: 'looks up the offset in a prebuilt Map',
   amount: { items: FRAMES },
   prepare: findFrames,
 });

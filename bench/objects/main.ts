@@ -14,16 +14,16 @@ import type { Row } from './row.ts';
 
 const HELP = `usage: npm run bench:objects -- [options]
 
-Merges objects in a directory and on S3, drives the embedded coordinator, and lets writers commit to a PostgreSQL that
-is started for it, each in a process of its own, and says which targets are met.
+Measures merges in a directory and on S3, the embedded coordinator, and concurrent commits to a temporary PostgreSQL
+server. Each runs in its own process. Reports which targets are met.
 
-  --size <size>  user bytes that are merged (default 1GB, quick 32MB)
+  --size <size>  user bytes to merge (default 1GB, quick 32MB)
   --runs <n>     runs in the coordinator (default 1,000,000, quick 20,000)
-  --rounds <n>   merges of each kind in a directory, of which the median counts (default 3, quick 1)
-  --only <names> of merge, s3, coordinator, postgres, separated by commas (default all)
-  --dir <path>   where to write (default .data below the current directory, or the system's directory for temporary
-                 files); with a directory in memory the disk is no bound
-  --quick        tiny sizes: shows that it works; its figures say nothing
+  --rounds <n>   merges of each kind in a directory; the median is reported (default 3, quick 1)
+  --only <names> comma-separated parts to run: merge, s3, coordinator, postgres (default all)
+  --dir <path>   working directory (default .data in the current directory, or the system's temporary directory);
+                 an in-memory directory removes the disk as a bottleneck
+  --quick        smoke test with tiny sizes; its figures are meaningless
 `;
 
 const EXIT_MISSED = 1;
@@ -78,7 +78,8 @@ function partsOf(only: string | undefined): readonly Part[] {
   if (only === undefined) return PARTS;
   const names = only.split(',');
   const unknown = names.find((name) => !PARTS.some((part) => part === name));
-  if (unknown !== undefined) throw new Error(`--only knows ${PARTS.join(', ')}, not ${JSON.stringify(unknown)}`);
+  if (unknown !== undefined)
+    throw new Error(`--only must be one or more of ${PARTS.join(', ')}, got ${JSON.stringify(unknown)}`);
   return PARTS.filter((part) => names.includes(part));
 }
 
@@ -124,17 +125,17 @@ async function coordinatorRows(dir: string, commits: number): Promise<Row[]> {
 async function postgresRows(commits: number): Promise<Row[]> {
   const found = await measurePostgres(WRITERS, commits, TIMEOUT);
   if (typeof found === 'string') {
-    process.stderr.write(`npm run bench:objects: PostgreSQL is left out: ${found}\n`);
+    process.stderr.write(`npm run bench:objects: skipping PostgreSQL: ${found}\n`);
     return [];
   }
-  const name = `PostgreSQL, ${WRITERS} writers at once`;
+  const name = `PostgreSQL, ${WRITERS} concurrent writers`;
   return [
     { what: `${name}: commits of 10 runs`, value: commits / found.seconds, unit: 'operations/s' },
-    { what: `${name}: a commit, p50`, value: found.p50Milliseconds, unit: 'ms' },
-    { what: `${name}: a commit, p99`, value: found.p99Milliseconds, unit: 'ms' },
-    { what: `${name}: deadlocks ended by the server`, value: found.deadlocks, unit: 'operations' },
+    { what: `${name}: commit latency p50`, value: found.p50Milliseconds, unit: 'ms' },
+    { what: `${name}: commit latency p99`, value: found.p99Milliseconds, unit: 'ms' },
+    { what: `${name}: deadlocks detected`, value: found.deadlocks, unit: 'operations' },
     {
-      what: `${name}: errors that reach the user`,
+      what: `${name}: errors returned to callers`,
       value: found.errors,
       unit: 'operations',
       target: { bound: 'at most', limit: 0 },

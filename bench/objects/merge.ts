@@ -63,7 +63,7 @@ export async function directoryRows(dir: string, bytes: number, rounds: number, 
 export async function bucketRows(dir: string, bytes: number): Promise<Row[]> {
   const obstacle = whyNoCeph();
   if (obstacle !== undefined) {
-    process.stderr.write(`npm run bench:objects: merges on S3 are left out: ${obstacle}\n`);
+    process.stderr.write(`npm run bench:objects: skipping merges on S3: ${obstacle}\n`);
     return [];
   }
   const server = await startCeph();
@@ -79,8 +79,8 @@ export async function bucketRows(dir: string, bytes: number): Promise<Row[]> {
       const name = `merge on S3, ${classes === 1 ? 'one output' : `${classes} outputs`} at once`;
       const target = { bound: 'at most', limit: MEMORY_MAX } as const;
       rows.push(
-        { what: `${name}: user bytes of input`, value: userBytes / seconds, unit: 'bytes/s' },
-        { what: `${name}: growth of the process`, value: rewriteMemoryBytes, unit: 'bytes', target },
+        { what: `${name}: user throughput`, value: userBytes / seconds, unit: 'bytes/s' },
+        { what: `${name}: memory growth`, value: rewriteMemoryBytes, unit: 'bytes', target },
       );
     }
     return rows;
@@ -116,20 +116,20 @@ function mergeRows({ name, rate }: Case, rounds: readonly MergeAnswer[]): Row[] 
   const memory = { bound: 'at most', limit: MEMORY_MAX } as const;
   return [
     {
-      what: `${name}: user bytes of input`,
+      what: `${name}: user throughput`,
       value: median(({ userBytes, seconds }) => userBytes / seconds),
       unit: 'bytes/s',
       target: { bound: 'at least', limit: rate },
     },
-    { what: `${name}: input as stored`, value: median((found) => found.readBytes / found.seconds), unit: 'bytes/s' },
+    { what: `${name}: stored throughput`, value: median((found) => found.readBytes / found.seconds), unit: 'bytes/s' },
     {
-      what: `${name}: of what a copy reaches`,
+      what: `${name}: ratio to plain copy`,
       value: median(({ floorSeconds = 0, seconds }) => floorSeconds / seconds),
       unit: 'share',
     },
     { what: `${name}: input buffers`, value: most((found) => found.peakBufferedBytes), unit: 'bytes', target: memory },
     {
-      what: `${name}: growth of process`,
+      what: `${name}: memory growth`,
       value: most((found) => found.rewriteMemoryBytes),
       unit: 'bytes',
       target: memory,
@@ -138,7 +138,7 @@ function mergeRows({ name, rate }: Case, rounds: readonly MergeAnswer[]): Row[] 
     { what: `${name}: chunks passed`, value: median((found) => found.chunksPassed), unit: 'records' },
     { what: `${name}: chunks written`, value: median((found) => found.chunksWritten), unit: 'records' },
     {
-      what: `${name}: requests of a scan`,
+      what: `${name}: scan request savings`,
       value: median(({ requestsBefore, requestsAfter }) => requestsBefore / requestsAfter),
       unit: 'times',
       target: { bound: 'at least', limit: 10 },

@@ -48,7 +48,7 @@ await answer({
 
 async function createStreams(): Promise<number[]> {
   const [first] = coordinators;
-  if (first === undefined) throw new Error('there is at least one writer');
+  if (first === undefined) throw new Error('at least one writer is required');
   const created: number[] = [];
   for (let stream = 0; stream < STREAMS; stream += 1) {
     created.push((await first.createStream(`stream-${stream}`, STREAM_CONFIG_DEFAULT)).stream.streamId);

@@ -1,5 +1,5 @@
 /** What millrace has to reach beside the best engine that makes the same promise. */
-import { formatValue } from '../format.ts';
+import { figureLabel, formatValue } from '../format.ts';
 import { spreadOf } from '../statistics.ts';
 import type { Figure, Unit } from '../workload.ts';
 import type { PeerResults, PeerRow } from './results.ts';
@@ -64,14 +64,14 @@ function judgedValue({ subject, millrace, best }: JudgedBudget): number | undefi
 }
 
 /** Of `budgetCells`. */
-export const BUDGET_HEADING: readonly string[] = ['budget', 'verdict', 'millrace', 'best durable engine', 'ratio'];
+export const BUDGET_HEADING: readonly string[] = ['target', 'verdict', 'millrace', 'best durable engine', 'ratio'];
 
 export function budgetCells(budget: JudgedBudget): string[] {
   const { workload, figure, subject, bound, limit, unit, millrace, best, verdict } = budget;
   const sign = bound === 'at least' ? '>=' : '<=';
   const wanted = subject === 'value' ? formatValue(limit, unit) : `${limit} x the best`;
   return [
-    `${workload} ${figure} ${sign} ${wanted}`,
+    `${workload} ${figureLabel(figure)} ${sign} ${wanted}`,
     verdict,
     millrace === undefined ? '-' : formatValue(millrace, unit),
     best === undefined ? '-' : `${best.peer} ${formatValue(best.value, unit)}`,

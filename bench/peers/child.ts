@@ -35,7 +35,7 @@ const BLOCK_BYTES = 512;
 
 const job = jobOf<PeerJob>();
 const peer = PEERS.find(({ name }) => name === job.peer);
-if (peer === undefined) throw new Error(`there is no peer ${job.peer}`);
+if (peer === undefined) throw new Error(`unknown peer ${job.peer}`);
 await answer(await stepOf(job.step)(peer, job));
 
 function stepOf(step: PeerJob['step']): (peer: Peer, job: PeerJob) => Promise<PeerValues> {
@@ -94,7 +94,7 @@ async function read({ open, gets }: Peer, job: PeerJob): Promise<PeerValues> {
   const { dir, streams, records, recordBytes, reads } = job;
   const log = await open({ dir, streams, recordBytes, ...new Producer([]).answers });
   const found = await log.count();
-  if (found !== records) throw new Error(`${found} records are there where ${records} were written`);
+  if (found !== records) throw new Error(`found ${found} records, expected ${records}`);
   // Once to compile the code and to fill the page cache.
   await scanAll(log, records, recordBytes);
   const scanned = await scanAll(log, records, recordBytes);

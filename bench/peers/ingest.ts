@@ -81,7 +81,7 @@ export class Producer {
     const now = performance.now();
     while (this.#answered > 0) {
       const group = this.#groups[0];
-      if (group === undefined) throw new Error('more was acknowledged than was appended');
+      if (group === undefined) throw new Error('more records were acknowledged than appended');
       const records = Math.min(this.#answered, group.left);
       this.#latencies.push({ milliseconds: now - group.at, records });
       group.left -= records;

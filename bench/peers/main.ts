@@ -33,7 +33,7 @@ async function comparePeers(options: PeerBenchOptions, signal: AbortSignal): Pro
     const reason = absenceOf(program);
     return reason === undefined ? [] : [{ name, reason }];
   });
-  for (const { name, reason } of absent) process.stderr.write(`npm run bench:peers: without ${name}: ${reason}\n`);
+  for (const { name, reason } of absent) process.stderr.write(`npm run bench:peers: skipping ${name}: ${reason}\n`);
   const peers = asked.filter(({ name }) => absent.every((peer) => peer.name !== name));
   const started = new Date();
   const dir = mkdtempSync(join(makeDirectory(options.dir), 'millrace-peers-'));
@@ -74,7 +74,7 @@ function interruption(): AbortSignal {
   const controller = new AbortController();
   for (const name of ['SIGINT', 'SIGTERM'] as const) {
     process.once(name, () => {
-      controller.abort(new Error(`broken off by ${name}`));
+      controller.abort(new Error(`interrupted by ${name}`));
     });
   }
   return controller.signal;

@@ -21,19 +21,19 @@ export interface PeerBenchOptions {
 
 export const PEER_HELP = `usage: npm run bench:peers -- [options]
 
-Compares millrace with other engines that keep records, and with the floor: the same records, windows and machine, in
-rounds that interleave them, each run in a process of its own.
+Compares millrace with other storage engines and a raw-disk baseline, using the same records, in-flight limits and
+machine. Rounds are interleaved, and each run has its own process.
 
-  --quick           tiny sizes: shows that the suite works; its figures say nothing
-  --rounds <n>      rounds (default 3, quick 1); engines that acknowledge what is not on disk have one
-  --seconds <n>     seconds of each ingest, at most; a load of what is read takes at most four times that
+  --quick           smoke test with tiny sizes; its figures are meaningless
+  --rounds <n>      rounds (default 3, quick 1); engines that acknowledge before syncing run only one
+  --seconds <n>     time limit for each ingest; loading data for reads takes up to four times as long
                     (default 1, quick 0.15)
-  --minutes <n>     begin no round that would probably end later than that (default 25); the first is always run
-  --only <names>    workloads whose name contains one of these, separated by commas
-  --peers <names>   engines whose name contains one of these
-  --ballast <size>  fill at most so much free memory before each run (default 64GB, quick 0)
-  --dir <path>      where to write, on a real disk (default .data below the current directory)
-  --json <file>     write the figures there
+  --minutes <n>     skip rounds that would probably end after this limit (default 25); the first always runs
+  --only <names>    run workloads whose name contains one of these comma-separated names
+  --peers <names>   run engines whose name contains one of these; the baseline is named floor
+  --ballast <size>  fill up to this much free memory before each run (default 64GB, quick 0)
+  --dir <path>      working directory, on a real disk (default .data in the current directory)
+  --json <file>     write the results as JSON
 `;
 
 const ROUNDS_DEFAULT = 3;
@@ -77,7 +77,7 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
 function parsePositive(name: string, text: string | undefined, fallback: number): number {
   const value = text === undefined ? fallback : Number(text);
   if (Number.isFinite(value) && value > 0) return value;
-  throw new Error(`--${name} takes a number above 0, not ${JSON.stringify(text)}`);
+  throw new Error(`--${name} must be a positive number, got ${JSON.stringify(text)}`);
 }
 
 function split(names: readonly string[]): string[] {

@@ -1,7 +1,7 @@
 /** A comparison for people. */
 import { table } from '../../src/cli/text.ts';
 import { machineText } from '../../src/cli/machine.ts';
-import { formatSpread, formatValue } from '../format.ts';
+import { figureLabel, formatSpread, formatValue, peerLabel } from '../format.ts';
 import { spreadOf } from '../statistics.ts';
 import { BUDGET_HEADING, budgetCells, judgeBudgets } from './budgets.ts';
 import type { PeerDescription, PeerResults, PeerRow, PeerWorkloadResult } from './results.ts';
@@ -12,14 +12,14 @@ export function peerResultsText(results: PeerResults): string {
     machineText(machine),
     table(
       ['engine', 'versions', 'when an append is acknowledged, the record is'],
-      peers.map(({ name, versions, guarantee }) => [name, versions, guarantee]),
+      peers.map(({ name, versions, guarantee }) => [peerLabel(name), versions, guarantee]),
     ),
-    ...absent.map(({ name, reason }) => `without ${name}: ${reason}`),
+    ...absent.map(({ name, reason }) => `skipped ${name}: ${reason}`),
     ...workloads.map((workload) => workloadText(workload, peers)),
     ...budgetsText(results),
-    'Median and range over the rounds. * marks engines that acknowledge what is not on disk: one round, no comparison.',
-    `Ingest of at most ${seconds} s a run; ${minutes.toFixed(1)} minutes in all.`,
-    ...(quick ? ['This was a quick run: it shows that the suite works, and its figures say nothing.'] : []),
+    'Median and range over the rounds. * marks engines that acknowledge before syncing: one round, not compared.',
+    `Each run ingests for at most ${seconds} s; ${minutes.toFixed(1)} minutes in total.`,
+    ...(quick ? ['This was a quick run: it is only a smoke test, and its figures are meaningless.'] : []),
     '',
   ].join('\n');
 }
@@ -30,18 +30,20 @@ function budgetsText(results: PeerResults): string[] {
   const met = budgets.filter(({ verdict }) => verdict === 'met').length;
   return [
     table(BUDGET_HEADING, budgets.map(budgetCells)),
-    `${met} of ${budgets.length} budgets met, judged by medians; engines with * are never the best.`,
+    `${met} of ${budgets.length} targets met, based on medians; engines marked * never count as the best.`,
   ];
 }
 
 function workloadText({ name, what, figures, rows }: PeerWorkloadResult, peers: readonly PeerDescription[]): string {
   const volatile = new Set(peers.filter(({ durable }) => !durable).map((peer) => peer.name));
-  const heading = ['engine', ...figures.map((figure) => figure.name)];
+  const heading = ['engine', ...figures.map((figure) => figureLabel(figure.name))];
   const lines = rows.map((row) => [
-    volatile.has(row.peer) ? `${row.peer} *` : row.peer,
+    volatile.has(row.peer) ? `${row.peer} *` : peerLabel(row.peer),
     ...figures.map(({ name: figure, unit }) => cell(row, figure, (value) => formatValue(value, unit))),
   ]);
-  const failures = rows.flatMap(({ peer, failure }) => (failure === undefined ? [] : [`${peer} failed: ${failure}\n`]));
+  const failures = rows.flatMap(({ peer, failure }) =>
+    failure === undefined ? [] : [`${peerLabel(peer)} failed: ${failure}\n`],
+  );
   return `${name}: ${what}\n${table(heading, lines)}${failures.join('')}`;
 }
 

@@ -71,7 +71,7 @@ export function indexOfKey(key: Uint8Array): number {
 /** For logs that cannot be read. */
 export function unreadable(name: string): Pick<PeerLog, 'count' | 'get' | 'scan'> {
   const refuse = (): never => {
-    throw new Error(`${name} keeps nothing that could be read`);
+    throw new Error(`${name} does not support reads`);
   };
   return { count: async () => refuse(), get: refuse, scan: async () => refuse() };
 }

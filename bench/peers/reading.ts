@@ -25,7 +25,7 @@ export async function scanAll(log: PeerLog, records: number, recordBytes: number
   const seconds = (performance.now() - begun) / 1_000;
   const processor = processorSeconds(log) - processorBefore;
   if (found !== records || bytes !== records * recordBytes) {
-    throw new Error(`the scan found ${found} records with ${bytes} bytes where ${records} were written`);
+    throw new Error(`the scan found ${found} records with ${bytes} bytes after ${records} records were written`);
   }
   return { seconds, processorSeconds: processor };
 }

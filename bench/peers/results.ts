@@ -56,7 +56,7 @@ export interface PeerResults {
 export function readPeerResults(path: string): PeerResults {
   const results = JSON.parse(readFileSync(path, 'utf8')) as Partial<PeerResults>;
   if (results.kind !== 'peers' || results.version !== PEER_RESULTS_VERSION) {
-    throw new Error(`${path} is not a comparison of this version: make it again with npm run bench:peers`);
+    throw new Error(`${path} is not a peer results file of this version: regenerate it with npm run bench:peers`);
   }
   return results as PeerResults;
 }

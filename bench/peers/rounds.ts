@@ -2,6 +2,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Ballast } from '../ballast.ts';
+import { peerLabel } from '../format.ts';
 import { makeDirectory } from '../options.ts';
 import { runChild } from '../processes.ts';
 import type { PeerJob, PeerValues } from './child.ts';
@@ -43,7 +44,7 @@ export async function runRounds(
   let next = 0;
   for (let round = 1; round <= options.rounds; round += 1) {
     if (elapsed() + next > options.minutes) {
-      process.stderr.write(`${round - 1} rounds took ${elapsed().toFixed(1)} min: there is no time for another one\n`);
+      process.stderr.write(`${round - 1} rounds took ${elapsed().toFixed(1)} min: another would exceed --minutes\n`);
       break;
     }
     next = 0;
@@ -51,7 +52,7 @@ export async function runRounds(
     for (const [index, run] of runs.entries()) {
       const runBegun = elapsed();
       const place = `round ${round} of ${options.rounds}, run ${index + 1} of ${runs.length}`;
-      process.stderr.write(`${runBegun.toFixed(1)} min: ${place}: ${run.workload.name}, ${run.peer.name}\n`);
+      process.stderr.write(`${runBegun.toFixed(1)} min: ${place}: ${run.workload.name}, ${peerLabel(run.peer.name)}\n`);
       await ballast.fill();
       await runOnce(run, makeDirectory(join(dir, 'run')), options, signal);
       rmSync(join(dir, 'run'), { recursive: true, force: true });

@@ -72,7 +72,7 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
   ),
   {
     name: 'streams-1000',
-    what: '1 KiB records to 1,000 streams in turn, 4,096 in flight',
+    what: '1 KiB records to 1,000 streams round-robin, 4,096 in flight',
     kind: 'ingest',
     recordBytes: KIB,
     window: WIDE,
@@ -82,7 +82,7 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
   },
   ...SIZES.slice(0, 2).map(({ label, text, bytes }): PeerWorkload => ({
     name: `read-${label}`,
-    what: `${text} records in one stream, in the page cache: a scan in order, and gets at random places`,
+    what: `${text} records in one stream, in the page cache: a sequential scan and random gets`,
     kind: 'read',
     recordBytes: bytes,
     window: WIDE,
@@ -92,7 +92,7 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
   })),
   {
     name: 'reopen',
-    what: 'from open to the last record read and one more acknowledged, after kill -9 behind the last acknowledgement',
+    what: 'time to open, read the last record and durably append one more, after kill -9 with all appends acked',
     kind: 'reopen',
     recordBytes: KIB,
     window: WIDE,

@@ -3,6 +3,7 @@ import { MIB } from '../../src/limits/limits.ts';
 import { short } from '../../src/report/format.ts';
 import { linePlot } from '../../src/report/line-plot.ts';
 import { FIGURE_HEADING, figureCells } from '../figure-cells.ts';
+import { figureLabel } from '../format.ts';
 import { type FigureResult, ratioOf, type Results, verdictOf, type WorkloadResult } from '../results.ts';
 import { type Bar, barChart } from './bars.ts';
 import { type Cell, escape, htmlTable } from '../../src/report/html.ts';
@@ -11,10 +12,10 @@ export function benchSection({ workloads }: Results): string {
   const measured = workloads.filter(({ failure }) => failure === undefined);
   const failed = workloads.filter(({ failure }) => failure !== undefined);
   return [
-    '<h2 id="floor">Beside the floor</h2>',
-    '<p>The floor copies the same records into aligned memory, overwrites a file that was written before, and',
-    'syncs: what the disk and a copy cost, without a format, a checksum, an index or a reader. Ratios are taken',
-    'round by round, millrace to floor: 1x is as fast as the floor. Thin lines are the range over the rounds, dotted',
+    '<h2 id="floor">Compared with the baseline</h2>',
+    '<p>The baseline copies the same records into aligned memory, overwrites a previously written file and syncs.',
+    'It measures the cost of the disk and a copy, with no format, checksum, index or reader. Ratios are millrace to',
+    'baseline, computed per round: 1x is as fast as the baseline. Thin lines show the range over the rounds; dotted',
     'marks are targets and goals.</p>',
     ratioChart(measured),
     ...measured.flatMap(memorySection),
@@ -34,12 +35,12 @@ function ratioChart(workloads: readonly WorkloadResult[]): string {
       const sign = target.bound === 'at most' ? ', lower is better' : '';
       const text = `${ratio.median.toFixed(2)}x ${verdictOf(figure)}${sign}`;
       const parts = [{ value: ratio.median, kind: 'millrace' }];
-      return [{ label: `${name} ${figure.name}`, parts, range: [ratio.min, ratio.max], text, marks }];
+      return [{ label: `${name} ${figureLabel(figure.name)}`, parts, range: [ratio.min, ratio.max], text, marks }];
     }),
   );
   return bars.length === 0
     ? ''
-    : barChart('Ratios of millrace to the floor', bars, { axis: (ratio) => `${short(ratio)}x` });
+    : barChart('Ratios of millrace to the baseline', bars, { axis: (ratio) => `${short(ratio)}x` });
 }
 
 function memorySection({ name, figures, series }: WorkloadResult): string[] {
@@ -59,7 +60,7 @@ function memorySection({ name, figures, series }: WorkloadResult): string[] {
 function workloadSection({ name, what, floor, figures }: WorkloadResult): string {
   return [
     `<h3>${escape(name)}</h3>`,
-    `<p>${escape(what)}. Floor: ${escape(floor)}.</p>`,
+    `<p>${escape(what)}. Baseline: ${escape(floor)}.</p>`,
     htmlTable(FIGURE_HEADING, figures.map(figureRow)),
   ].join('\n');
 }

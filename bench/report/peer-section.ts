@@ -1,5 +1,5 @@
 /** The part of the report on millrace beside other engines. */
-import { formatSpread, formatTick, formatValue } from '../format.ts';
+import { figureLabel, formatSpread, formatTick, formatValue, peerLabel } from '../format.ts';
 import { isOwn } from '../peers/budgets.ts';
 import type { PeerDescription, PeerResults, PeerRow, PeerWorkloadResult } from '../peers/results.ts';
 import { spreadOf } from '../statistics.ts';
@@ -14,14 +14,14 @@ const OVERVIEW = 'rate';
 export function peerSection({ peers, absent, workloads }: PeerResults): string {
   const known = new Map(peers.map((peer) => [peer.name, peer]));
   return [
-    '<h2 id="peers">Beside other engines</h2>',
-    '<p>The same records, windows and machine; each run in a process of its own, in interleaved rounds. Bars are',
-    'medians, thin lines the range over the rounds. An engine that is marked with * acknowledges what is not on',
-    'disk yet: its figures are those of a weaker promise, it has one round, and it is never the best that millrace',
-    'is judged by. The floor keeps no format, checksum or index: it copies the records into a file and syncs. Of',
-    'servers, client and server count together.</p>',
+    '<h2 id="peers">Compared with other engines</h2>',
+    '<p>All engines use the same records, in-flight limits and machine. Rounds are interleaved, and each run has its',
+    'own process. Bars show medians, and thin lines the range over the rounds. Engines marked * acknowledge before',
+    'syncing. Because that guarantee is weaker, they run one round and never count as the best engine. The baseline',
+    'copies the records into a file and syncs, with no format, checksum or index. For servers, figures include both',
+    'the client and the server.</p>',
     guaranteeTable(peers),
-    ...absent.map(({ name, reason }) => `<p class="note">Without ${escape(name)}: ${escape(reason)}.</p>`),
+    ...absent.map(({ name, reason }) => `<p class="note">Skipped ${escape(name)}: ${escape(reason)}.</p>`),
     overview(workloads, peers),
     ...workloads.map((workload) => workloadSection(workload, known)),
   ].join('\n');
@@ -29,7 +29,7 @@ export function peerSection({ peers, absent, workloads }: PeerResults): string {
 
 /** Label and guarantee as they stand beside a number. */
 function labelOf({ name, durable }: PeerDescription): string {
-  return durable ? name : `${name} *`;
+  return durable ? peerLabel(name) : `${name} *`;
 }
 
 function guaranteeNote({ durable }: PeerDescription): string {
@@ -41,7 +41,7 @@ function guaranteeTable(peers: readonly PeerDescription[]): string {
     ['engine', 'after a power loss', 'when an append is acknowledged, the record is', 'versions'],
     peers.map((peer) => [
       labelOf(peer),
-      { html: peer.durable ? '<span class="met">kept</span>' : '<span class="missed">may be gone</span>' },
+      { html: peer.durable ? '<span class="met">kept</span>' : '<span class="missed">may be lost</span>' },
       prose(peer.guarantee),
       prose(peer.versions === '' ? 'this repository' : peer.versions),
     ]),
@@ -67,9 +67,9 @@ function overview(workloads: readonly PeerWorkloadResult[], peers: readonly Peer
     }),
   ]);
   return [
-    '<h3>Records ingested a second</h3>',
-    '<p>Medians; <strong>bold</strong>: the best durable engine beside millrace. The names say record size and records',
-    'in flight.</p>',
+    '<h3>Ingest throughput in records per second</h3>',
+    '<p>Medians; <strong>bold</strong>: the best durable engine other than millrace. Columns give record size and',
+    'records in flight.</p>',
     htmlTable(['engine', ...ingests.map(({ name }) => name.replace('ingest-', ''))], rows),
   ].join('\n');
 }
@@ -92,7 +92,7 @@ function workloadSection(workload: PeerWorkloadResult, peers: ReadonlyMap<string
     return peer === undefined ? row.peer : labelOf(peer);
   };
   const failures = rows.flatMap(({ peer, failure }) =>
-    failure === undefined ? [] : [`<p class="missed">${escape(`${peer} failed: ${failure}`)}</p>`],
+    failure === undefined ? [] : [`<p class="missed">${escape(`${peerLabel(peer)} failed: ${failure}`)}</p>`],
   );
   return [
     `<h3>${escape(name)}</h3>`,
@@ -100,7 +100,7 @@ function workloadSection(workload: PeerWorkloadResult, peers: ReadonlyMap<string
     ...figures.filter((figure) => CHARTED.has(figure.name)).map((figure) => chart(workload, figure, peers)),
     '<details><summary>all figures</summary>',
     htmlTable(
-      ['engine', ...figures.map((figure) => figure.name)],
+      ['engine', ...figures.map((figure) => figureLabel(figure.name))],
       rows.map((row) => [rowLabel(row), ...figures.map((figure) => spreadText(row, figure))]),
     ),
     '</details>',
@@ -140,11 +140,12 @@ function chart(
   const ratios = base === undefined || measured.length === 1 ? '' : `; ratios are to ${theName(base.peer)}`;
   const note = `<span class="note">${escape(`${better} is better${ratios}`)}</span>`;
   const axis = (value: number): string => formatTick(value, unit);
-  return `<h4>${escape(name)} ${note}</h4>\n${barChart(`${workload.name}: ${name}`, bars, { axis })}`;
+  const label = figureLabel(name);
+  return `<h4>${escape(label)} ${note}</h4>\n${barChart(`${workload.name}: ${label}`, bars, { axis })}`;
 }
 
 function theName(peer: string): string {
-  return peer === 'floor' ? 'the floor' : peer;
+  return peer === 'floor' ? 'the baseline' : peer;
 }
 
 function ratioText(ratio: number): string {

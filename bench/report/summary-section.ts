@@ -1,7 +1,7 @@
 /** The top of the report: what a reader in a hurry takes away, and what the figures depend on. */
 import { type Machine, machineText } from '../../src/cli/machine.ts';
 import { type Cell, escape, htmlTable } from '../../src/report/html.ts';
-import { formatValue } from '../format.ts';
+import { figureLabel, formatValue } from '../format.ts';
 import { BUDGET_HEADING, budgetCells, judgeBudgets, type JudgedBudget } from '../peers/budgets.ts';
 import type { PeerResults } from '../peers/results.ts';
 import { type Results, verdictOf } from '../results.ts';
@@ -11,10 +11,12 @@ type Run = Results | PeerResults;
 export function summarySection(bench: Results | undefined, peers: PeerResults | undefined): string {
   const quick = [bench, peers].some((run) => run?.quick === true);
   return [
-    '<p>millrace is an embedded stream storage engine for Node.js. Here it stands beside other engines that keep',
-    'records, and beside the floor: what the disk and a copy of the same records cost on the same machine.</p>',
+    '<p>millrace is an embedded stream storage engine for Node.js. This report compares it with other storage',
+    'engines, and with a baseline: the cost of copying the same records and syncing them on the same machine.</p>',
     contents(bench, peers),
-    quick ? '<p class="missed">A quick run: it shows that the suite works, and its figures say nothing.</p>' : '',
+    quick
+      ? '<p class="missed">This was a quick run: it is only a smoke test, and its figures are meaningless.</p>'
+      : '',
     ...(peers === undefined ? [] : budgetSection(peers)),
     ...(bench === undefined ? [] : [targetText(bench)]),
   ].join('\n');
@@ -22,10 +24,10 @@ export function summarySection(bench: Results | undefined, peers: PeerResults | 
 
 function contents(bench: Results | undefined, peers: PeerResults | undefined): string {
   const links = [
-    ...(peers === undefined ? [] : [['budgets', 'Budgets']]),
-    ['machine', 'The machine, and how to repeat it'],
-    ...(peers === undefined ? [] : [['peers', 'Beside other engines']]),
-    ...(bench === undefined ? [] : [['floor', 'Beside the floor']]),
+    ...(peers === undefined ? [] : [['budgets', 'Targets']]),
+    ['machine', 'Hardware and commands'],
+    ...(peers === undefined ? [] : [['peers', 'Compared with other engines']]),
+    ...(bench === undefined ? [] : [['floor', 'Compared with the baseline']]),
   ].map(([id = '', name = '']) => `<a href="#${id}">${escape(name)}</a>`);
   return `<nav><p>${links.join(' · ')}</p></nav>`;
 }
@@ -34,12 +36,11 @@ function contents(bench: Results | undefined, peers: PeerResults | undefined): s
 export function factsSection(runs: readonly Run[]): string {
   const machines = new Map(runs.map(({ machine }) => [JSON.stringify(machine), machine]));
   return [
-    '<h2 id="machine">The machine, and how to repeat it</h2>',
+    '<h2 id="machine">Hardware and commands</h2>',
     ...[...machines.values()].map(machineBlock),
-    '<p>In a checkout of the same version, on a machine with nothing else to do:</p>',
+    '<p>To reproduce, run this in a checkout of the same version on an idle machine:</p>',
     `<pre>${runs.map((run) => escape(`# started ${startText(run)}\n${run.command}`)).join('\n')}</pre>`,
-    '<p>A figure without its machine means nothing, and figures of two machines are not comparable; their ratios are,',
-    'roughly.</p>',
+    '<p>Absolute figures depend on the machine. Only ratios are roughly comparable between machines.</p>',
   ].join('\n');
 }
 
@@ -48,7 +49,8 @@ function machineBlock(machine: Machine): string {
 }
 
 function startText(run: Run): string {
-  const duration = run.kind === 'peers' ? `, ${run.minutes.toFixed(0)} minutes, ingest of ${run.seconds} s a run` : '';
+  const duration =
+    run.kind === 'peers' ? `, ${run.minutes.toFixed(0)} minutes, ingest of ${run.seconds} s per run` : '';
   return `${run.startedAt}${duration}`;
 }
 
@@ -62,9 +64,9 @@ function budgetSection(peers: PeerResults): string[] {
     .flatMap((budget) => card(budget, whats.get(budget.workload) ?? budget.workload));
   return [
     `<dl class="cards">${cards.join('')}</dl>`,
-    '<h2 id="budgets">Budgets beside the best engine with the same promise</h2>',
-    `<p>${met} of ${budgets.length} met, judged by medians. Only engines whose acknowledgement means that the record`,
-    'is on disk can be the best. millrace has a promise for each record.</p>',
+    '<h2 id="budgets">Targets against the best engine with the same durability</h2>',
+    `<p>${met} of ${budgets.length} met, based on medians. Only engines that sync before acknowledging`,
+    'can count as the best. millrace is measured with one promise per record.</p>',
     htmlTable(
       BUDGET_HEADING,
       budgets.map((budget): Cell[] => {
@@ -91,11 +93,11 @@ function verdictCell(verdict: JudgedBudget['verdict']): Cell {
 
 function targetText({ workloads }: Results): string {
   const judged = workloads.flatMap(({ name, figures }) =>
-    figures.map((figure) => ({ name: `${name} ${figure.name}`, verdict: verdictOf(figure) })),
+    figures.map((figure) => ({ name: `${name} ${figureLabel(figure.name)}`, verdict: verdictOf(figure) })),
   );
   const missed = judged.filter(({ verdict }) => verdict === 'missed').map(({ name }) => name);
   const count = judged.filter(({ verdict }) => verdict !== 'no target').length;
   if (count === 0) return '';
   const which = missed.length === 0 ? '' : ` Missed: ${missed.join(', ')}.`;
-  return `<p>Targets beside the floor: ${count - missed.length} of ${count} met.${escape(which)}</p>`;
+  return `<p>Targets against the baseline: ${count - missed.length} of ${count} met.${escape(which)}</p>`;
 }

@@ -36,20 +36,20 @@ Runs the planners and the coordinator's state machine of this checkout through s
 reports objects, requests, amplification, dollars and deadlines, for the defaults and for other settings.
 
   --days <n>        simulated days (default ${DAYS_DEFAULT}, quick ${DAYS_QUICK})
-  --thinning <n>    one burst of objects in so many is simulated
+  --thinning <n>    simulate one in every n bursts of objects
                     (default ${WORKLOAD_DEFAULT.thinning}, quick ${THINNING_QUICK})
-  --rate <GiB/s>    of the whole fleet, as stored (default 1)
-  --streams <n>     of the whole fleet (default ${WORKLOAD_DEFAULT.streams})
-  --writers <n>     over which the streams are spread (default ${WORKLOAD_DEFAULT.writers})
+  --rate <GiB/s>    write throughput of the whole fleet, in stored bytes (default 1)
+  --streams <n>     streams in the whole fleet (default ${WORKLOAD_DEFAULT.streams})
+  --writers <n>     writers that the streams are spread over (default ${WORKLOAD_DEFAULT.writers})
   --skew <s>        exponent of Zipf's law over the streams (default ${WORKLOAD_DEFAULT.skew})
-  --reads <n>       how often a byte is read from objects (default ${READS_DEFAULT.perByte})
-  --price <list>    such as put=0.005,get=0.0004,storage=0.023,metadata=0.25,workerHour=0.04,delete=0: dollars for 1,000
-                    requests, a GiB for 30 days, an hour of a worker
-  --only <names>    settings whose name contains one of these, separated by commas; the defaults always run
+  --reads <n>       how many times each byte is read from objects (default ${READS_DEFAULT.perByte})
+  --price <list>    such as put=0.005,get=0.0004,storage=0.023,metadata=0.25,workerHour=0.04,delete=0: dollars per 1,000
+                    requests, per GiB for 30 days, and per worker-hour
+  --only <names>    run settings whose name contains one of these comma-separated names; the defaults always run
   --seed <n>        the same seed gives the same figures (default 1)
-  --html <file>     the report (default .data/simulation.html)
-  --json <file>     the figures; - prints them instead of the table
-  --quick           a day in seconds: shows that it works
+  --html <file>     write the report (default .data/simulation.html)
+  --json <file>     write the results as JSON; - prints them instead of the table
+  --quick           smoke test: simulates one day in seconds
 `;
 
 const FLAGS = {
@@ -101,7 +101,7 @@ export function parseSimOptions(args: readonly string[]): SimOptions {
 function parseNumber(name: string, text: string | undefined, fallback: number): number {
   const value = text === undefined ? fallback : Number(text);
   if (Number.isFinite(value) && value >= 0 && text !== '') return value;
-  throw new Error(`--${name} takes a number from 0 on, not ${JSON.stringify(text)}`);
+  throw new Error(`--${name} must be a non-negative number, got ${JSON.stringify(text)}`);
 }
 
 export function parsePrices(list: string): Prices {
@@ -109,7 +109,9 @@ export function parsePrices(list: string): Prices {
   for (const entry of list.split(',').filter((text) => text !== '')) {
     const [name = '', value] = entry.split('=');
     if (!Object.hasOwn(PRICES_DEFAULT, name)) {
-      throw new Error(`--price knows ${Object.keys(PRICES_DEFAULT).join(', ')}, not ${JSON.stringify(name)}`);
+      throw new Error(
+        `--price name must be one of ${Object.keys(PRICES_DEFAULT).join(', ')}, got ${JSON.stringify(name)}`,
+      );
     }
     prices[name] = parseNumber('price', value ?? '', 0);
   }

@@ -10,9 +10,9 @@ import { FIGURE_ROWS, JOB_HEADING, jobRows, scalingText } from './table.ts';
 
 /** Storage last: what is left out by one chart must not change the colours of the rest. */
 const PART_NAMES = {
-  ingest: 'PUTs of appends',
-  rewriteReads: 'GETs of rewrites',
-  rewriteWrites: 'PUTs of rewrites',
+  ingest: 'append PUTs',
+  rewriteReads: 'rewrite GETs',
+  rewriteWrites: 'rewrite PUTs',
   workers: 'workers',
   metadata: 'metadata',
   reads: 'reads',
@@ -26,7 +26,7 @@ export function simulationPage(result: SimResult): string {
     'millrace compaction, simulated',
     [
       `<p>${escape(scalingText(result))}</p>`,
-      `<p>To repeat it: <code>${escape(result.command)}</code>, in a checkout of the same version.</p>`,
+      `<p>To reproduce, run <code>${escape(result.command)}</code> in a checkout of the same version.</p>`,
       ...(defaults === undefined ? [] : defaultsSection(defaults, result)),
       ...comparisonSection(result.variants),
     ],
@@ -81,16 +81,16 @@ function comparisonSection(variants: readonly VariantResult[]): string[] {
       { partNames: parts.map((part) => PART_NAMES[part]) },
     );
   return [
-    '<h2>Dollars for 1,000 GiB written</h2>',
-    stacked('dollars for 1,000 GiB written', PARTS),
+    '<h2>Dollars per 1,000 GiB written</h2>',
+    stacked('dollars per 1,000 GiB written', PARTS),
     '<h2>The same without storage</h2>',
     stacked(
-      'dollars for 1,000 GiB written, storage left out',
+      'dollars per 1,000 GiB written, excluding storage',
       PARTS.filter((part) => part !== 'storage'),
     ),
-    '<h2>GETs for a GiB of one stream</h2>',
+    '<h2>GETs per GiB of one stream</h2>',
     barChart(
-      'GETs for a GiB after merging',
+      'GETs per GiB after merging',
       variants.map(({ name, figures: { readGetsPerGibAfter } }) => ({
         label: name,
         parts: [{ value: readGetsPerGibAfter, kind: 'part-0' }],

@@ -20,8 +20,8 @@ const THREAD_TARGET: Target = { subject: 'value', bound: 'at most', limit: 150 }
 export function burst(size: RecordSize): Workload {
   return {
     name: `burst-${size.label}`,
-    what: `appendMany of ${size.text} records, 1 MiB a call, as much as the ring holds`,
-    floor: 'copies 1 MiB, overwrites and syncs it, and so on',
+    what: `appendMany of ${size.text} records, 1 MiB per call, as much as the ring holds`,
+    floor: 'copies, overwrites and syncs 1 MiB at a time',
     figures: [
       { name: 'rate', unit: 'records/s', better: 'higher', target: TARGETS[size.label]! },
       { name: 'bytes', unit: 'bytes/s', better: 'higher' },

@@ -18,8 +18,8 @@ const TARGETS: Readonly<Record<string, Target>> = {
 export function inFlight(size: RecordSize): Workload {
   return {
     name: `in-flight-${size.label}`,
-    what: `append of ${size.text} records, a promise each, 4,096 in flight, as much as the ring holds`,
-    floor: 'copies 1 MiB, overwrites and syncs it, and so on',
+    what: `append of ${size.text} records, one promise each, 4,096 in flight, as much as the ring holds`,
+    floor: 'copies, overwrites and syncs 1 MiB at a time',
     figures: [
       { name: 'rate', unit: 'records/s', better: 'higher', target: TARGETS[size.label]! },
       { name: 'ack p50', unit: 'ms', better: 'lower' },

@@ -14,8 +14,8 @@ const LINE_BYTES = 256;
 
 export const ingest: Workload = {
   name: 'ingest',
-  what: `lines of ${LINE_BYTES} B from a file, cut, appended and counted as \`millrace ingest\` does`,
-  floor: 'appendMany of the same lines, which lie in memory already, each a Buffer, 1 MiB a call',
+  what: `lines of ${LINE_BYTES} B from a file, split, appended and counted as \`millrace ingest\` does`,
+  floor: 'appendMany of the same lines, already in memory as Buffers, 1 MiB per call',
   figures: [
     {
       name: 'rate',
@@ -59,7 +59,7 @@ async function prepare(setting: Setting): Promise<Session> {
     } finally {
       closeSync(descriptor);
     }
-    if (appender.kept.records !== count) throw new Error(`${appender.kept.records} lines instead of ${count}`);
+    if (appender.kept.records !== count) throw new Error(`appended ${appender.kept.records} lines, expected ${count}`);
   };
   return {
     round: takeTurns(

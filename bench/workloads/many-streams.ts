@@ -16,8 +16,8 @@ const MAKE_AT_ONCE = 1_000;
 export function manyStreams(count: number, target: Target): Workload {
   return {
     name: `streams-${count}`,
-    what: `append of 1 KiB records to ${count.toLocaleString('en-US')} streams in turn, 4,096 in flight`,
-    floor: 'millrace itself, the same records in one stream',
+    what: `append of 1 KiB records to ${count.toLocaleString('en-US')} streams round-robin, 4,096 in flight`,
+    floor: 'millrace with the same records in one stream',
     figures: [
       { name: 'rate', unit: 'records/s', better: 'higher', target },
       { name: 'rate until in segments', unit: 'records/s', better: 'higher' },

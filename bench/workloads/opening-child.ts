@@ -65,7 +65,7 @@ async function openAndCheck(): Promise<void> {
   const store = await open(options);
   const milliseconds = performance.now() - begun;
   const { nextOffset } = await (await store.stream('records')).info();
-  if (nextOffset !== records) throw new Error(`${nextOffset} records were found where ${records} were written`);
+  if (nextOffset !== records) throw new Error(`found ${nextOffset} records, expected ${records}`);
   await store.close();
   await answer({ milliseconds } satisfies OpeningAnswer);
 }

@@ -21,8 +21,8 @@ export function openingAfterKill(name: string, ringMebibytes: number, target: Ta
   const fullBytes = Math.floor(ringMebibytes * RING_SHARE) * MIB;
   return {
     name,
-    what: `open in a new process, after another was killed with ${fullBytes / MIB} MiB of 1 KiB records in the log`,
-    floor: 'reads the log files through the page cache',
+    what: `open in a new process, after another was killed with ${fullBytes / MIB} MiB of 1 KiB records in the WAL`,
+    floor: 'reads the WAL files through the page cache',
     figures: [{ name: 'time', unit: 'ms', better: 'lower', target }],
     roundsMax: 5,
     warmUps: 0,
@@ -44,7 +44,7 @@ export function openingAfterKill(name: string, ringMebibytes: number, target: Ta
 export const openingAfterClose: Workload = {
   name: 'open-after-close',
   what: 'open in a new process, after another closed the store with 256 MiB of 1 KiB records in segments',
-  floor: 'none: there is nothing that has to be read',
+  floor: 'none: nothing needs to be read',
   figures: [{ name: 'time', unit: 'ms', better: 'lower', target: { subject: 'value', bound: 'at most', limit: 50 } }],
   warmUps: 0,
   prepare: async (setting) => {

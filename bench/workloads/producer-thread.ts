@@ -12,7 +12,7 @@ export interface ProducerThreadData {
 }
 
 const port = parentPort;
-if (port === null) throw new Error('producer-thread runs as a worker thread');
+if (port === null) throw new Error('producer-thread must run as a worker thread');
 const { handle, stream: name, recordBytes, window } = workerData as ProducerThreadData;
 const pool = recordPool(recordBytes);
 const mask = pool.length - 1;

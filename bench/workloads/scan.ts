@@ -22,9 +22,10 @@ export function scan(size: RecordSize): Workload {
   return {
     name: `scan-${size.label}`,
     what:
-      `reads ${size.text} records from segments: every record of readBatches, into new memory or with the option reuse, ` +
+      `reads ${size.text} records from segments: every record of readBatches, with and without the reuse option, ` +
       'and one by one with read',
-    floor: 'reads a file of the same records through the page cache, 1 MiB at a time, and makes a view of each record',
+    floor:
+      'reads a file of the same records through the page cache, 1 MiB at a time, and creates a view of each record',
     figures: [
       { name: 'readBatches', unit: 'records/s', better: 'higher', ...targeted(targets.batches) },
       { name: 'readBatches bytes', unit: 'bytes/s', better: 'higher', ...targeted(targets.bytes) },
@@ -128,5 +129,5 @@ async function timedAsync(work: () => Promise<number>, expected: number): Promis
 }
 
 function requireEqual(found: number, expected: number): void {
-  if (found !== expected) throw new Error(`the scan found ${found} where ${expected} were written`);
+  if (found !== expected) throw new Error(`the scan found ${found} instead of ${expected}`);
 }

@@ -21,7 +21,7 @@ const MILLION = 1e6;
 export const sustained: Workload = {
   name: 'sustained',
   what: 'appendMany of 1 KiB records, 8 calls in flight, while the flush compresses with LZ4 and writes segments',
-  floor: 'copies 1 MiB, overwrites and syncs it, and so on',
+  floor: 'copies, overwrites and syncs 1 MiB at a time',
   figures: [
     { name: 'bytes', unit: 'bytes/s', better: 'higher', target: ratioAtLeast(0.35, 0.4) },
     { name: 'rate', unit: 'records/s', better: 'higher' },

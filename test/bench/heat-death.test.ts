@@ -34,7 +34,7 @@ test('user data inside the retention stays, and each measure buys something', as
   assert.ok((last?.writtenUserBytes ?? 0) > 13 * MIB);
   assert.ok((last?.keptUserBytes ?? Infinity) < 12 * MIB);
   for (const { measure, what, with: on, without } of measuresOf(results, FEW)) {
-    const better = what.includes('user data kept') ? on > without : on < without;
+    const better = what.includes('user data retained') ? on > without : on < without;
     assert.ok(better, `${measure}, ${what}: ${on} instead of ${without}`);
   }
 });
@@ -60,7 +60,7 @@ test('one commit between two deltas leads to the same log as hundreds', () => {
 test('the report is one file with its plots in it', async () => {
   const variants = await resultsOf(30, 64 * MIB);
   const page = heatDeathPage({ command: 'npm run bench:heat-death -- --quick', scenario: SCENARIO, variants });
-  assert.ok(page.includes('<svg') && page.includes('What each measure buys'));
+  assert.ok(page.includes('<svg') && page.includes('Effect of each mechanism'));
   assert.doesNotMatch(page, /(src|href)=|url\(|@import/);
 });
 

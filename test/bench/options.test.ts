@@ -24,8 +24,8 @@ suite('options', () => {
   test('sizes have units; what is none is refused with its name', () => {
     assert.equal(parseSize('size', '1.5kB', 0), 1_500);
     assert.equal(parseSize('size', undefined, 7), 7);
-    assert.throws(() => parseSize('size', 'much', 0), /--size takes a size/);
-    assert.throws(() => parseBenchOptions(['--rounds', '0']), /--rounds takes a whole number/);
+    assert.throws(() => parseSize('size', 'much', 0), /--size must be a size/);
+    assert.throws(() => parseBenchOptions(['--rounds', '0']), /--rounds must be a positive integer/);
     assert.throws(() => parseBenchOptions(['--fast']), /--fast/);
   });
 });

@@ -65,7 +65,7 @@ suite('the report', () => {
   test('says beside each number what an acknowledgement means, and who is not there', () => {
     assert.match(page, /millrace <small>on disk<\/small>/);
     assert.match(page, /remote-server is not installed/);
-    assert.match(page, /Budgets beside the best engine/);
+    assert.match(page, /Targets against the best engine/);
     assert.match(page, />not measured</);
   });
 
@@ -76,8 +76,8 @@ suite('the report', () => {
   });
 
   test('is made of either part alone', () => {
-    assert.doesNotMatch(reportPage({ bench: resultsOf([figure()]), peers: undefined }), /Beside other engines/);
-    assert.doesNotMatch(reportPage({ bench: undefined, peers }), /Beside the floor/);
+    assert.doesNotMatch(reportPage({ bench: resultsOf([figure()]), peers: undefined }), /Compared with other engines/);
+    assert.doesNotMatch(reportPage({ bench: undefined, peers }), /Compared with the baseline/);
   });
 
   test('holds no number that is not one', () => {

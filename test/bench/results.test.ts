@@ -58,7 +58,7 @@ suite('results files', () => {
     const path = join(dir, 'other.json');
     for (const more of [{ version: 0 }, { kind: 'peers' }]) {
       writeFileSync(path, JSON.stringify({ ...resultsOf([]), ...more }));
-      assert.throws(() => readResults(path), /make it again with npm run bench/);
+      assert.throws(() => readResults(path), /regenerate it with npm run bench/);
     }
   });
 });
@@ -73,10 +73,16 @@ suite('the table', () => {
     assert.match(text, /1 of 2 targets met, 1 missed/);
   });
 
+  test('prints the baseline and CPU time under those names, whatever the results file calls them', () => {
+    const text = resultsText(resultsOf([figure({ name: 'processor time a million records' })]));
+    assert.match(text, /figure +baseline +millrace/);
+    assert.match(text, /burst +CPU time per million records /);
+  });
+
   test('names workloads that failed, and quick runs', () => {
     const failed = { name: 'scan', what: 'reads', floor: 'reads', figures: [], failure: 'no room', seconds: 1 };
     const text = resultsText(resultsOf([], { workloads: [failed], quick: true }));
     assert.match(text, /scan failed: no room/);
-    assert.match(text, /its figures say nothing/);
+    assert.match(text, /its figures are meaningless/);
   });
 });

@@ -27,7 +27,7 @@ const WRITE_TIMEOUT = 1;
 export const asyncAppendOnlyLog: Peer = {
   name: 'async-append-only-log',
   packages: ['async-append-only-log'],
-  guarantee: 'on disk: `onDrain`, after the sync of each 64 KiB block (the callback of append comes before any write)',
+  guarantee: 'on disk: `onDrain`, after the sync of each 64 KiB block (the append callback runs before any write)',
   durable: true,
   groups: 2,
   reads: true,

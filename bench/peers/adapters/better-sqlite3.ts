@@ -34,7 +34,7 @@ const MANY = `CREATE TABLE IF NOT EXISTS records
 export const betterSqlite3: Peer = {
   name: 'better-sqlite3',
   packages: ['better-sqlite3'],
-  guarantee: 'on disk: journal_mode WAL, synchronous FULL, a transaction a group',
+  guarantee: 'on disk: journal_mode WAL, synchronous FULL, one transaction per group',
   durable: true,
   groups: 1,
   reads: true,

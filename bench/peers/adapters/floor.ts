@@ -16,7 +16,7 @@ export const floor: Peer = {
         file.write(values);
         acknowledged(values.length);
       },
-      ...unreadable('the floor'),
+      ...unreadable('the baseline'),
       close: async () => {
         file.close();
       },

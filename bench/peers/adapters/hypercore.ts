@@ -22,7 +22,7 @@ const SCAN_AT_ONCE = 512;
 export const hypercore: Peer = {
   name: 'hypercore',
   packages: ['hypercore', 'corestore'],
-  guarantee: 'in the page cache: the binding has no sync',
+  guarantee: 'in the page cache: the binding cannot sync',
   durable: false,
   groups: 2,
   reads: true,

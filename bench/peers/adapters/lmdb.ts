@@ -22,7 +22,7 @@ const STREAM_SPAN = 2 ** 40;
 export const lmdb: Peer = {
   name: 'lmdb',
   packages: ['lmdb'],
-  guarantee: 'on disk: `flushed` of the transaction (the promise of put itself comes before the sync)',
+  guarantee: 'on disk: `flushed` of the transaction (the promise from put resolves before the sync)',
   durable: true,
   groups: 2,
   reads: true,

@@ -2,12 +2,12 @@
 import { open, type Stream } from '../../../src/index.ts';
 import type { Peer, PeerLog, PeerOptions } from '../peer.ts';
 
-const GUARANTEE = 'on disk: a sync of the log';
+const GUARANTEE = 'on disk: the WAL is synced';
 
 export const millrace: Peer = {
   name: 'millrace',
   packages: [],
-  guarantee: `${GUARANTEE}; a promise a record`,
+  guarantee: `${GUARANTEE}; one promise per record`,
   durable: true,
   groups: 1,
   reads: true,
@@ -17,7 +17,7 @@ export const millrace: Peer = {
 export const millraceMany: Peer = {
   name: 'millrace appendMany',
   packages: [],
-  guarantee: `${GUARANTEE}; a promise a group, as most peers have it`,
+  guarantee: `${GUARANTEE}; one promise per group, like most peers`,
   durable: true,
   groups: 2,
   reads: false,

@@ -58,7 +58,7 @@ export const jetStream: Peer = {
   program: PROGRAM,
   get guarantee() {
     if (this.durable) return 'on disk: `sync_interval: always`';
-    return 'in the page cache: synced every two minutes (this version does not know `sync_interval: always`)';
+    return 'in the page cache: synced every two minutes (this version does not support `sync_interval: always`)';
   },
   get durable() {
     return syncsAlways();

@@ -72,7 +72,7 @@ export const rabbitMq: Peer = {
   name: 'rabbitmq streams',
   packages: ['rabbitmq-stream-js-client'],
   program: PROGRAM,
-  guarantee: 'in the page cache: a stream confirms what is written, and leaves the sync to the system',
+  guarantee: 'in the page cache: streams confirm after the write, and leave the sync to the operating system',
   durable: false,
   groups: 2,
   reads: true,
@@ -218,7 +218,7 @@ function logOf(
     },
     count,
     get: () => {
-      throw new Error('a stream has no reads of single records');
+      throw new Error('RabbitMQ streams do not support point reads');
     },
     scan: async (visit) => {
       const records = await count();

@@ -44,7 +44,7 @@ export const redis: Peer = {
   name: 'redis streams',
   packages: ['ioredis'],
   program: PROGRAM,
-  guarantee: 'on disk: `appendfsync always`, a transaction a group; all of it is in memory too',
+  guarantee: 'on disk: `appendfsync always`, one transaction per group; all data is also in memory',
   durable: true,
   groups: 2,
   reads: true,

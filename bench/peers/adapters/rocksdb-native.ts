@@ -27,7 +27,7 @@ interface Entry {
 export const rocksdbNative: Peer = {
   name: 'rocksdb-native',
   packages: ['rocksdb-native'],
-  guarantee: 'in the page cache: the binding has no sync',
+  guarantee: 'in the page cache: the binding cannot sync',
   durable: false,
   groups: 2,
   reads: true,

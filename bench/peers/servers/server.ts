@@ -57,7 +57,7 @@ export class Server {
         const late = performance.now() - begun > READY_TIMEOUT;
         if (this.#ended || late) {
           await this.stop();
-          const state = late ? 'does not answer' : 'ended by itself';
+          const state = late ? 'is not responding' : 'exited unexpectedly';
           throw new Error(`the server ${state}: ${String(error)}\n${lastLines(this.#log)}`, { cause: error });
         }
       }

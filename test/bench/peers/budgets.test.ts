@@ -63,8 +63,8 @@ suite('budgets beside other engines', () => {
     );
     const text = peerResultsText(results);
     assert.match(text, /ingest-1k-4096 rate >= 3 x the best +met +310\/s +fast 100\/s +3\.10x/);
-    assert.match(text, /1 of 2 budgets met/);
-    assert.match(text, /without remote: remote-server is not installed/);
+    assert.match(text, /1 of 2 targets met/);
+    assert.match(text, /skipped remote: remote-server is not installed/);
   });
 
   test('name workloads and figures that there are', () => {

@@ -136,12 +136,12 @@ suite('the watch over deadlines', () => {
 suite('the command line of the simulation', () => {
   test('takes prices by name and refuses others', () => {
     assert.deepEqual(parsePrices('put=0.01,storage=0'), { ...PRICES_DEFAULT, put: 0.01, storage: 0 });
-    assert.throws(() => parsePrices('copy=1'), /--price knows put/);
-    assert.throws(() => parsePrices('put=much'), /--price takes a number/);
+    assert.throws(() => parsePrices('copy=1'), /--price name must be one of put/);
+    assert.throws(() => parsePrices('put=much'), /--price must be a non-negative number/);
   });
 
   test('refuses what is not a count', () => {
-    assert.throws(() => parseSimOptions(['--days', '0']), /--days takes a whole number/);
-    assert.throws(() => parseSimOptions(['--rate', 'fast']), /--rate takes a number/);
+    assert.throws(() => parseSimOptions(['--days', '0']), /--days must be a positive integer/);
+    assert.throws(() => parseSimOptions(['--rate', 'fast']), /--rate must be a non-negative number/);
   });
 });
