@@ -4,14 +4,14 @@ import { everySubject, Sweep, sweepFrom } from './sweep.ts';
 
 const USAGE = `usage: npm run test:bits -- [options]
 
-Every damage to every file of the golden stores, in turns, until all are done or the time is over.
+Applies every corruption case to every file of the golden stores, round-robin, until done or out of time.
 
-  --seconds <number>  how long at most; default 60
-  --seed <number>     repeats the order; printed
-  --only <text>       files whose name has the text
-  --case <number>     runs one case of them again
-  --from <number>     runs them file by file, from that case on; what is printed at the end says where to go on, so
-                      that a sweep of all of them is done in parts`;
+  --seconds <number>  time limit; default 60
+  --seed <number>     reproduces the order of cases; printed at the start
+  --only <text>       only files whose name contains this text
+  --case <number>     rerun one case
+  --from <number>     run file by file, starting at this case; prints where to continue, so that a full sweep can
+                      be split across runs`;
 
 /** Cases of one file before the next has its turn. */
 const TURN = 200;
@@ -58,7 +58,7 @@ async function runFrom(first: number): Promise<void> {
     if (performance.now() >= end) break;
   }
   console.log(`cases ${first} to ${next - 1} of ${total}: each was reported or repaired`);
-  console.log(next < total ? `go on with --from ${next}` : 'these were the last');
+  console.log(next < total ? `continue with --from ${next}` : 'no cases remain');
 }
 
 if (single !== undefined) {

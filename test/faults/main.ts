@@ -10,16 +10,16 @@ const SECONDS_DEFAULT = 110;
 const REPORT_INTERVAL = 10_000;
 const USAGE = `usage: npm run test:faults -- [options]
 
-Random workloads on a simulated disk that loses power at every step, or fails. A failure is printed as the command that
-repeats it.
+Runs random workloads on a simulated disk that loses power at every step or returns errors. On failure, prints the
+command that reproduces it.
 
-  --seconds <number>  how long; default ${SECONDS_DEFAULT}
-  --seed <number>     repeats all choices; printed
-  --jobs <number>     processes at once; default as many as there are processors
-  --every-call        every call fails once, not some of them
+  --seconds <number>  duration; default ${SECONDS_DEFAULT}
+  --seed <number>     reproduces all random choices; printed at the start
+  --jobs <number>     parallel processes; default the number of CPUs
+  --every-call        fail every call once, instead of a sample of calls
 
   --replay <steps> [--fault <call>,<choice>,<sticky>], --shared <steps>
-                      repeats one failure`;
+                      reproduce one failure`;
 /** What a state needs is soon garbage: an eighth of the time went into collecting it in spaces of the usual size. */
 const YOUNG_SPACE = '--max-semi-space-size=64';
 
@@ -65,7 +65,7 @@ async function main(): Promise<void> {
 async function repeat(failing: FailingCase): Promise<void> {
   const error = await replay(failing);
   if (error !== undefined) throw error;
-  console.log('nothing goes wrong');
+  console.log('the failure did not reproduce');
 }
 
 function parsePlan(plan: string | undefined): Pick<FailingCase, 'plan'> {
@@ -92,13 +92,13 @@ async function runJob(seed: number): Promise<void> {
     },
     failed: (error) => {
       console.error(error);
-      console.error('making it smaller');
+      console.error('shrinking the failing case');
     },
   });
   send(counts);
   if (failure !== undefined) {
     console.error(failure.error);
-    console.error(`again: ${commandFor(failure)}`);
+    console.error(`to reproduce: ${commandFor(failure)}`);
     process.exitCode = 1;
   }
   process.disconnect?.();
@@ -139,11 +139,11 @@ function report(done: readonly (Progress | undefined)[]): string {
     counts;
   const rate = Math.round((1_000_000 * states) / Math.max(1, cpu));
   return [
-    `${workloads} workloads, ${states} states after a power loss, ${rate} a second of a processor:`,
-    `  ${torn} are one write to the log, torn in another way each time, and ${states - torn} others (${draws} drawn)`,
-    `  ${opened} stores opened, and ${parts} manifests and logs recovered: the others differ from one of`,
-    '    these in nothing that opening reads',
-    `  ${duringRecovery} lost power in recovery, and ${continued} stores were written to and opened again`,
+    `${workloads} workloads, ${states} states after a power loss, ${rate} per CPU second:`,
+    `  ${torn} are different tears of a WAL write, and ${states - torn} are other states (${draws} sampled)`,
+    `  ${opened} stores opened, and ${parts} manifests and WALs recovered; every other state matches one of`,
+    '    these in all the data that opening reads',
+    `  ${duringRecovery} lost power during recovery, and ${continued} stores were written to and reopened`,
     `${failedCalls} workloads with a failing call`,
     `${sharedRecords} records acknowledged over unreliable services`,
   ].join('\n');

@@ -5,12 +5,12 @@ import { everyTarget, Fuzzer } from './fuzzer.ts';
 
 const USAGE = `usage: npm run test:fuzz -- [options]
 
-Hostile bytes for every decoder.
+Fuzzes every decoder with malformed input.
 
-  --seconds <number>  how long; default 60
-  --seed <number>     repeats all cases; printed
-  --only <text>       targets whose name has the text
-  --case <number>     runs one case of them again`;
+  --seconds <number>  duration; default 60
+  --seed <number>     reproduces all cases; printed at the start
+  --only <text>       only targets whose name contains this text
+  --case <number>     rerun one case`;
 
 /** Milliseconds that a target has before the next one's turn. */
 const TURN = 250;
@@ -55,5 +55,5 @@ if (single !== undefined) {
   }
   for (const { target } of fuzzers) await target.close?.();
   for (const { target, done: cases } of fuzzers) console.log(`${String(cases).padStart(10)}  ${target.name}`);
-  console.log(`${done()} cases, ${rate()}, seed ${seed}: each was decoded or refused, within bounds`);
+  console.log(`${done()} cases, ${rate()}, seed ${seed}: each was decoded or rejected within the resource limits`);
 }

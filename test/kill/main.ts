@@ -17,19 +17,19 @@ const USAGE = `usage: npm run test:kill -- [options]
 
 Kills processes that write to a store, and checks the store after each kill.
 
-  --seconds <number>    how long; default 60
-  --kills <number>      at most so many
-  --seed <number>       repeats the choices, though not the machine's timing; printed
-  --workload <name>     only this one; default all, in turn
-  --every [--from <n>]  before and after one file operation after the other; default: half by the clock, half at
-                        any operation that processes do
-  --power ext4|xfs      the store is on a disk of its own, whose power is cut at each kill
-  --faults              nobody is killed: file operations fail, early and late ones with the same chance; with
-                        --every one after the other
-  --device ext4|xfs     nobody is killed: the store is on a disk of its own, which fails at any moment
-  --workers             nobody is killed: any worker ends in the middle of its work, in any way, with --every one
-                        after the other; a thread is blocked for 10 s
-  --probe               with --power: no store, but what the system's own answers are worth around a power cut`;
+  --seconds <number>    duration; default 60
+  --kills <number>      maximum number of kills
+  --seed <number>       reproduces the random choices, but not the timing; printed at the start
+  --workload <name>     run only this workload; default all, round-robin
+  --every [--from <n>]  kill before and after each file operation in sequence; by default half of the kills are
+                        timed and half are at a random file operation
+  --power ext4|xfs      put the store on its own disk, and cut the disk's power at each kill
+  --faults              instead of killing, fail file operations, early and late ones with equal probability;
+                        with --every, each in sequence
+  --device ext4|xfs     instead of killing, put the store on its own disk, which fails at a random moment
+  --workers             instead of killing, terminate a random worker mid-job in a random way (with --every, each
+                        in sequence); also blocks a thread for 10 s
+  --probe               with --power: test without a store whether the system's successful syncs survive a power cut`;
 
 const options = commandLine(USAGE, {
   seed: { type: 'string' },
@@ -52,8 +52,8 @@ const values = {
   from: numberOf('from', options.from),
 };
 const { power, device, workload } = values;
-if (power !== undefined && !isFileSystem(power)) throw new Error('--power is ext4 or xfs');
-if (device !== undefined && !isFileSystem(device)) throw new Error('--device is ext4 or xfs');
+if (power !== undefined && !isFileSystem(power)) throw new Error(`--power must be ext4 or xfs, got ${power}`);
+if (device !== undefined && !isFileSystem(device)) throw new Error(`--device must be ext4 or xfs, got ${device}`);
 if (workload !== undefined) workloadNamed(workload);
 
 const { weapon, reason } = chooseWeapon();
@@ -61,7 +61,7 @@ if (reason !== undefined) console.log(reason);
 // By the clock alone there is no operation to kill at.
 const isEvery: boolean = values.every && weapon !== 'clock';
 const unable = power === undefined ? undefined : whyNoImageMounts(power);
-if (unable !== undefined) console.log(`skipped, for no power can be cut here: ${unable}`);
+if (unable !== undefined) console.log(`skipped: cannot simulate power cuts here: ${unable}`);
 else if (values.probe) await probe(power);
 else if (values.faults) await fail();
 else if (values.workers) await loseWorkers();
@@ -75,7 +75,7 @@ function isFileSystem(name: string): name is FileSystemName {
 async function fail(): Promise<void> {
   const unable = whyNoShim();
   if (unable !== undefined) {
-    console.log(`skipped, for no operation can be failed here: ${unable}`);
+    console.log(`skipped: cannot inject I/O errors here: ${unable}`);
     return;
   }
   const seed = values.seed ?? 1;
@@ -90,13 +90,13 @@ async function fail(): Promise<void> {
       if (reached.faults % 50 === 0) console.log(told(reached));
     },
   });
-  console.log(`${told(figures)}: nothing was tried again, reads went on, all were there`);
+  console.log(`${told(figures)}: nothing was retried, reads continued, no record was lost`);
 }
 
 async function failDevices(fileSystem: FileSystemName): Promise<void> {
   const unable = whyNoFailingDisk(fileSystem);
   if (unable !== undefined) {
-    console.log(`skipped, for no device can be made to fail here: ${unable}`);
+    console.log(`skipped: cannot simulate device failures here: ${unable}`);
     return;
   }
   const seed = values.seed ?? Date.now() % 2 ** 32;
@@ -112,7 +112,7 @@ async function failDevices(fileSystem: FileSystemName): Promise<void> {
   }
   const { failures, records } = figures;
   console.log(
-    `${failures} devices failed under ${records} acknowledged records: each store stopped, and had all of them`,
+    `${failures} device failures, ${records} acknowledged records: each store stopped, and no record was lost`,
   );
 }
 
@@ -130,20 +130,18 @@ async function loseWorkers(): Promise<void> {
     });
     if (happened) losses += 1;
   }
-  console.log(
-    `a thread was blocked for 10 s, and ${losses} workers ended in the middle of their work: nothing was lost`,
-  );
+  console.log(`a thread was blocked for 10 s, and ${losses} workers were terminated mid-job: nothing was lost`);
 }
 
 async function probe(fileSystem?: FileSystemName): Promise<void> {
-  if (fileSystem === undefined) throw new Error('--probe goes with --power');
+  if (fileSystem === undefined) throw new Error('--probe requires --power');
   const cuts = values.kills ?? 100;
   for (const way of WAYS) {
     const random = new SeededRandom(values.seed ?? 1);
     const { answers, late, lostEarly, lostLate } = await probeSync(fileSystem, way, cuts, random);
     console.log(
-      `${fileSystem}, ${way}, ${cuts} cuts: ${answers} answers, ${lostEarly} of those before the cut were lost; ` +
-        `${late} came after it had begun, of which ${lostLate} were lost`,
+      `${fileSystem}, ${way}, ${cuts} cuts: ${answers} successful syncs, ${lostEarly} lost from before the cut; ` +
+        `${late} returned after the cut began, of which ${lostLate} were lost`,
     );
   }
 }
@@ -166,5 +164,5 @@ async function run(power?: FileSystemName): Promise<void> {
     ...(isEvery ? { every: values.from } : {}),
     ...(power === undefined ? {} : { power }),
   });
-  console.log(`${told(figures)}: all were there, each once and in its place`);
+  console.log(`${told(figures)}: all were found, exactly once and at the right offset`);
 }

@@ -11,14 +11,14 @@ const DAY = 86_400_000;
 
 const USAGE = `usage: npm run test:planted -- [options]
 
-Plants known bugs into a copy of the compiled tree, one at a time, and fails when the tests miss one.
+Mutation testing: injects known bugs into a copy of the compiled tree, one at a time, and fails if the tests miss one.
 
-  --only <text>     bugs whose name has the text
-  --count <number>  so many of them; seeds that follow each other take all in turns
-  --seed <number>   default: the day
-  --jobs <number>   copies at once; default 2
-  --list            says what they are, as a table, and plants none
-  --json <file>     writes what became of each there`;
+  --only <text>     only bugs whose name contains this text
+  --count <number>  run only this many; consecutive seeds rotate through all bugs
+  --seed <number>   selects the bugs for --count; default the number of days since the epoch
+  --jobs <number>   parallel copies; default 2
+  --list            print the bugs as a table, without running them
+  --json <file>     write the result for each bug as JSON`;
 
 const values = commandLine(USAGE, {
   only: { type: 'string', default: '' },
@@ -50,7 +50,7 @@ async function hunt(bugs: readonly PlantedBug[]): Promise<number> {
     const green = await runGreen(trees, bugs);
     const red = [...green].filter(([, outcome]) => outcome.red || outcome.passed === 0);
     for (const [suite, { output }] of red)
-      console.error(`not green without a bug, or nothing of that name ran: ${suite}\n${output}`);
+      console.error(`tests fail without a mutation, or no test matched: ${suite}\n${output}`);
     if (red.length > 0) return 1;
     const verdicts = await huntAll(trees, bugs, green, tell);
     if (values.json !== undefined) save(values.json, verdicts);
@@ -69,13 +69,13 @@ function possible(bugs: readonly PlantedBug[]): PlantedBug[] {
   const [left, kept] = [bugs.filter(({ needs }) => needs !== undefined && missing !== undefined), new Set(bugs)];
   for (const bug of left) {
     kept.delete(bug);
-    console.log(`left out, for ${missing}: ${bug.name}`);
+    console.log(`skipped ${bug.name}: ${missing}`);
   }
   return [...kept];
 }
 
 const named = PLANTED_BUGS.filter(({ name }) => name.includes(values.only));
 const chosen = count === undefined ? named : turnOf(named, count, seed);
-if (chosen.length === 0) throw new Error(`no planted bug has ${values.only} in its name`);
+if (chosen.length === 0) throw new Error(`no mutation has ${values.only} in its name`);
 if (values.list) console.log(tableOf(chosen));
 else process.exitCode = await hunt(possible(chosen));

@@ -11,15 +11,15 @@ import { judge } from './verdict.ts';
 
 const USAGE = `usage: npm run soak -- [options]
 
-Hours of mixed load on one store, with kills, full disks and compaction; at the end, whether anything was lost, and
-whether memory, descriptors, files and latency stayed where they were. Exit code 1 when something was lost or has grown.
+Runs a long mixed load on one store, with kills, full disks and compaction. Exits with 1 if data was lost, or if memory,
+file descriptors, files or latency grew.
 
-  --minutes <number>  how long; default 10
-  --seed <number>     repeats the choices, though not the machine's timing; printed
-  --json <file>       writes what was seen there
-  --html <file>       writes the page with the plots there; default .data/soak.html
-  --dir <path>        where the store is made; default the system's directory for temporary files
-  --keep              leaves the store where it is; also done when something is lost`;
+  --minutes <number>  duration; default 10
+  --seed <number>     reproduces the random choices, but not the timing; printed at the start
+  --json <file>       write the results as JSON
+  --html <file>       write the report with plots; default .data/soak.html
+  --dir <path>        where to create the store; default the system's temporary directory
+  --keep              keep the store after the run; it is always kept if data was lost`;
 
 const values = commandLine(USAGE, {
   minutes: { type: 'string', default: '10' },
@@ -30,12 +30,12 @@ const values = commandLine(USAGE, {
   keep: { type: 'boolean', default: false },
 });
 const minutes = numberOf('minutes', values.minutes);
-if (!(minutes > 0)) throw new Error('--minutes is a number above 0');
+if (!(minutes > 0)) throw new Error(`--minutes must be a positive number, got ${values.minutes}`);
 const seed = numberOf('seed', values.seed) ?? Date.now() % 2 ** 32;
 const scratch: string = mkdtempSync(join(resolve(values.dir), 'millrace-soak-'));
 const room = makeRoom(scratch);
-console.log(`seed ${seed}; ${room.how === undefined ? 'no disk becomes full' : `disk full: ${room.how}`}`);
-if (room.reason !== undefined) console.log(`for here ${room.reason}`);
+console.log(`seed ${seed}; ${room.how === undefined ? 'disk-full faults disabled' : `disk full: ${room.how}`}`);
+if (room.reason !== undefined) console.log(`reason: ${room.reason}`);
 
 const interrupted = new AbortController();
 process.once('SIGINT', () => {
@@ -43,7 +43,7 @@ process.once('SIGINT', () => {
 });
 
 function told({ ending, endedAt, records, errors, openedFull }: Life): string {
-  const met = [...errors, ...(openedFull === undefined ? [] : [`opening it: ${openedFull}`])];
+  const met = [...errors, ...(openedFull === undefined ? [] : [`on open: ${openedFull}`])];
   return `${endedAt.toFixed(0).padStart(6)} s  ${ending.padEnd(5)}  ${records} records  ${met.join(', ')}`.trimEnd();
 }
 

@@ -7,10 +7,10 @@ import { runStress } from './store-stress.ts';
 const ROUND_SECONDS = 10;
 const USAGE = `usage: npm run test:stress -- [options]
 
-Appends, readers of every kind, flushes, retention, trims and compaction at once, in stores of a few seconds each.
+Runs appends, all kinds of readers, flushes, retention, trims and compaction concurrently, for a few seconds per store.
 
-  --seconds <number>  how long; default 60
-  --seed <number>     repeats the choices, not the timing; printed`;
+  --seconds <number>  duration; default 60
+  --seed <number>     reproduces the random choices, but not the timing; printed at the start`;
 
 const options = campaignOptions(USAGE);
 let { seed } = options;

@@ -7,10 +7,10 @@ import { SCENARIOS } from './scenarios.ts';
 const SECONDS_DEFAULT = 600;
 const USAGE = `usage: npm run test:interleavings -- [options]
 
-Every order in which producer and WAL worker can meet at their shared words, scenario by scenario.
+Explores every interleaving of the producer's and WAL worker's accesses to shared memory, for each scenario.
 
-  --seconds <number>  for each scenario at most; default ${SECONDS_DEFAULT}
-  --only <text>       scenarios whose name has the text`;
+  --seconds <number>  time limit per scenario; default ${SECONDS_DEFAULT}
+  --only <text>       only scenarios whose name contains this text`;
 
 const { seconds, only } = campaignOptions(USAGE, SECONDS_DEFAULT);
 
@@ -30,5 +30,5 @@ for (const [name, scenario] of Object.entries(SCENARIOS).filter(([each]) => each
   const started = performance.now();
   await explore(scenario, orders);
   const took = ((performance.now() - started) / 1_000).toFixed(1);
-  console.log(`${name}: ${orders.complete ? 'all' : 'the first'} ${orders.runs} orders in ${took} s`);
+  console.log(`${name}: ${orders.complete ? 'all' : 'the first'} ${orders.runs} interleavings in ${took} s`);
 }
