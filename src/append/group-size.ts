@@ -24,37 +24,50 @@ export interface GroupContext {
   readonly extensionBytes: number;
 }
 
-/**
- * An upper bound of the bytes that the records take as frames: with so much room in a block, they all go into it.
- * Throws when a record cannot be taken.
- */
+/** Upper bounds of a group's size. */
+export interface GroupSize {
+  /** As frames: with so much room in a block, all records go into it. */
+  readonly bytes: number;
+  /** Of keys and values alone. */
+  readonly userBytes: number;
+}
+
+/** Throws when a record cannot be taken. */
 export function measureGroup(
   records: readonly RecordInput[],
   context: GroupContext,
   roomOf: typeof valueRoom = valueRoom,
-): number {
+): GroupSize {
   let bytes = 0;
-  let earliest = context.now;
-  let latest = context.now;
+  let userBytes = 0;
+  // Timestamps start at most one frame in each stretch of records that are close in time.
+  let stretches = 0;
+  let earliest = -Infinity;
+  let latest = Infinity;
   for (let index = 0; index < records.length; index += 1) {
     const record = records[index] as RecordInput;
-    if (isBareValue(record)) {
-      checkRecord(record, 0, context.maxRecordBytes);
-      bytes += recordBytes(0, roomOf(record));
-      continue;
+    const isBare = isBareValue(record);
+    const value = isBare ? record : record.value;
+    const keyLength = isBare ? 0 : (keyBytes(record.key)?.length ?? 0);
+    checkRecord(value, keyLength, context.maxRecordBytes);
+    const room = roomOf(value);
+    bytes += recordBytes(keyLength, room);
+    userBytes += keyLength + room;
+    let timestamp = context.now;
+    if (!isBare && record.timestamp !== undefined) {
+      checkTimestamp(record.timestamp);
+      timestamp = record.timestamp;
     }
-    const keyLength = keyBytes(record.key)?.length ?? 0;
-    checkRecord(record.value, keyLength, context.maxRecordBytes);
-    bytes += recordBytes(keyLength, roomOf(record.value));
-    if (record.timestamp === undefined) continue;
-    checkTimestamp(record.timestamp);
-    earliest = Math.min(earliest, record.timestamp);
-    latest = Math.max(latest, record.timestamp);
+    if (timestamp < earliest) earliest = timestamp;
+    if (timestamp > latest) latest = timestamp;
+    if (latest - earliest <= TIMESTAMP_SPREAD_MAX) continue;
+    stretches += 1;
+    earliest = latest = timestamp;
   }
-  return withFrames(bytes, latest - earliest > TIMESTAMP_SPREAD_MAX ? records.length : 0, context);
+  return { bytes: withFrames(bytes, Math.max(0, stretches - 1), context), userBytes };
 }
 
-/** As `measureGroup`, of values that lie together. */
+/** The `bytes` of `measureGroup`, for values that lie together. */
 export function measurePacked({ bytes, ranges }: PackedValues, context: GroupContext): number {
   let sum = 0;
   for (let at = 0; at < ranges.length; at += 2) {

@@ -9,7 +9,7 @@ import type { Clock } from '../base/clock.ts';
 import { nextTick, queueMicrotask, setImmediate } from '../base/event-loop.ts';
 import { capture, capturedReject, capturedResolve } from '../base/promise-ends.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
-import { BLOCK_BYTES_TARGET, MIB } from '../limits/limits.ts';
+import { MIB } from '../limits/limits.ts';
 import type { LatencyHistogram } from '../metrics/latency-histogram.ts';
 import { type Followed, Memtable } from '../memtable/memtable.ts';
 import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
@@ -33,7 +33,7 @@ import { type Durability, type DurabilityObserver, type WaitDurable, WalDurabili
 import { FrameAppender, type WritableStreamState } from './frame-appender.ts';
 import { type Settle, type Turn, TurnQueue, type Waiting, WaitingTurn } from './turn-queue.ts';
 import { beyondEnd, queueFull } from './lane-errors.ts';
-import { groupOf, type PlaceableGroup, type PublishedBatch, type RecordGroup } from './record-group.ts';
+import { groupOf, type GroupRoom, type PlaceableGroup, type PublishedBatch, type RecordGroup } from './record-group.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
 import { StagingArena } from './staging-arena.ts';
 
@@ -213,8 +213,8 @@ export class Lane {
 
   /**
    * Appends many records with consecutive offsets; resolves with the first one when all are durable. They survive a
-   * crash all or none when they fit one block (1 MiB encoded); otherwise a prefix may. They wait for room however many
-   * others wait. Throws, with nothing done, when they are refused.
+   * crash all or none if the group is atomic; otherwise a prefix may. They wait for room however many others wait.
+   * Throws, with nothing done, when they are refused.
    */
   appendMany(
     stream: WritableStreamState,
@@ -224,15 +224,15 @@ export class Lane {
     if (this.#failure !== undefined) throw this.#failure;
     if (!this.#closeScheduled) this.#scheduleClose();
     const group = groupOf(records, published);
-    const bytes = this.#measure(group, published);
+    const room = this.#measure(group, published);
     const firstOffset = stream.nextOffset;
     if (group.length === 0) return Promise.resolve(firstOffset);
-    if (this.#queue.length > 0 || !this.#makeRoom(bytes)) {
-      if (published?.bounded === true) this.#refuseFull(bytes);
-      return this.#enqueue(stream, group, bytes, 0, firstOffset);
+    if (this.#queue.length > 0 || !this.#makeRoom(room)) {
+      if (published?.bounded === true) this.#refuseFull(room.bytes);
+      return this.#enqueue(stream, group, room, 0, firstOffset);
     }
     const index = this.#place(stream, group, 0);
-    if (index < group.length) return this.#enqueue(stream, group, bytes, index, firstOffset);
+    if (index < group.length) return this.#enqueue(stream, group, room, index, firstOffset);
     this.#latency.placed(this.#tick);
     const promise = new Promise<number>(capture);
     this.#durability.push(capturedResolve, capturedReject, stream.streamId, firstOffset);
@@ -346,24 +346,15 @@ export class Lane {
     for (const { reject } of queued) reject(error);
   }
 
-  #measure(group: RecordGroup, published: PublishedBatch | undefined): number {
+  #measure(group: RecordGroup, published: PublishedBatch | undefined): GroupRoom {
     const extensionBytes = published === undefined ? 0 : publisherExtensionBytes(published.tag.reference.length);
     const context = { maxRecordBytes: this.#options.maxRecordBytes, now: this.#now, extensionBytes };
-    return group.measure(context, this.#blockBytes);
+    return group.measure(context, blockPayloadMax(this.#options.geometry, BLOCK_HEADER_BYTES));
   }
 
-  get #blockBytes(): number {
-    return Math.min(BLOCK_BYTES_TARGET, blockPayloadMax(this.#options.geometry, BLOCK_HEADER_BYTES));
-  }
-
-  /** Whether a group of `bytes` enters the log in one block, so that a crash keeps all of it or none. */
-  #fitsBlock(bytes: number): boolean {
-    return bytes <= this.#blockBytes;
-  }
-
-  /** Opens a block that takes all of a group, if a block can; false when the ring is full. */
-  #makeRoom(bytes: number): boolean {
-    return !this.#fitsBlock(bytes) || this.producer.reserve(alignUp(bytes, FRAME_ALIGNMENT)) >= 0;
+  /** Opens a block that takes all of an atomic group; false when the ring is full. */
+  #makeRoom({ bytes, isAtomic }: GroupRoom): boolean {
+    return !isAtomic || this.producer.reserve(alignUp(bytes, FRAME_ALIGNMENT)) >= 0;
   }
 
   /** Writes records from `index` on; returns the index of the first that found the ring full. */
@@ -392,27 +383,27 @@ export class Lane {
   #enqueue(
     stream: WritableStreamState,
     group: RecordGroup,
-    bytes: number,
+    room: GroupRoom,
     index: number,
     firstOffset: number,
   ): Promise<number> {
     let [next, first] = [index, firstOffset];
     const waiting = group.held(this.#arena, index);
     const place = (): boolean => {
-      if (this.#slice <= 0 || (next === 0 && !this.#makeRoom(bytes))) return false;
+      if (this.#slice <= 0 || (next === 0 && !this.#makeRoom(room))) return false;
       if (next === 0) first = stream.nextOffset;
       const slice = this.#slice;
       // A slice may end between groups, never inside one that shares a block.
-      if (this.#fitsBlock(bytes)) this.#slice = Infinity;
+      if (room.isAtomic) this.#slice = Infinity;
       next = this.#place(stream, waiting, next);
-      if (this.#fitsBlock(bytes)) this.#slice = slice - bytes;
+      if (room.isAtomic) this.#slice = slice - room.bytes;
       return next === waiting.length;
     };
     const since = this.#options.clock.monotonic();
     const placed = ({ resolve, reject }: Settle): void => {
       this.#durability.push(this.#latency.timed(resolve, since), reject, stream.streamId, first);
     };
-    return this.#wait(new WaitingTurn({ place, placed }, bytes));
+    return this.#wait(new WaitingTurn({ place, placed }, room.bytes));
   }
 
   readonly #queued: QueuedAppendLane = {

@@ -1,4 +1,5 @@
 /** The records of one `appendMany`, in the forms that they come in: they enter the log together, in one turn. */
+import { BLOCK_BYTES_TARGET, MIB } from '../limits/limits.ts';
 import { PackedValues } from '../record/packed-values.ts';
 import {
   exactValueRoom,
@@ -9,9 +10,20 @@ import {
   valueRoom,
 } from '../record/record-input.ts';
 import type { FrameAppender, PublisherTag, WritableStreamState } from './frame-appender.ts';
-import { type GroupContext, measureGroup, measurePacked } from './group-size.ts';
+import { type GroupContext, type GroupSize, measureGroup, measurePacked } from './group-size.ts';
 import { RECORD_HEADER_BYTES } from '../record/frame-format.ts';
 import type { StagingArena, StagingChunk, StagingCursor } from './staging-arena.ts';
+
+/** An `appendMany` with up to this many bytes of keys and values is atomic, if a slot can hold it. */
+const ATOMIC_USER_BYTES_MAX: number = MIB;
+
+/** The room that a group needs in the ring. */
+export interface GroupRoom {
+  /** An upper bound of the bytes that the records take as frames. */
+  readonly bytes: number;
+  /** Whether they enter the log in one block, so that a crash keeps all of them or none. */
+  readonly isAtomic: boolean;
+}
 
 /** Records of a publisher. Ids are in the order of the records. */
 export interface PublishedBatch {
@@ -34,10 +46,10 @@ export interface PlaceableGroup {
 
 export interface RecordGroup extends PlaceableGroup {
   /**
-   * An upper bound of the bytes that the records take as frames. Text is counted exactly where that decides whether
-   * they fit `blockBytes`. Throws when one of them cannot be taken.
+   * `blockBytes`: the largest block of the ring. Text is counted exactly where that decides whether the group is
+   * atomic. Throws when a record cannot be taken.
    */
-  measure(context: GroupContext, blockBytes: number): number;
+  measure(context: GroupContext, blockBytes: number): GroupRoom;
   /** A copy of the records from `index` on, which wait for room: the caller may change its own meanwhile. */
   held(arena: StagingArena, index: number): PlaceableGroup;
 }
@@ -58,12 +70,13 @@ class ListGroup implements RecordGroup {
     return this.#records.length;
   }
 
-  measure(context: GroupContext, blockBytes: number): number {
-    const bound = measureGroup(this.#records, context);
-    if (bound <= blockBytes || bound > TEXT_BYTES_PER_UNIT * blockBytes) return bound;
-    const exact = measureGroup(this.#records, context, exactValueRoom);
-    if (exact <= blockBytes) this.#roomOf = exactValueRoom;
-    return exact;
+  measure(context: GroupContext, blockBytes: number): GroupRoom {
+    let size = measureGroup(this.#records, context);
+    if (!isWithin(size, blockBytes, 1) && isWithin(size, blockBytes, TEXT_BYTES_PER_UNIT)) {
+      size = measureGroup(this.#records, context, exactValueRoom);
+      if (isWithin(size, blockBytes, 1)) this.#roomOf = exactValueRoom;
+    }
+    return { bytes: size.bytes, isAtomic: isWithin(size, blockBytes, 1) };
   }
 
   place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {
@@ -97,6 +110,11 @@ class ListGroup implements RecordGroup {
   held(arena: StagingArena, index: number): PlaceableGroup {
     return new StagedGroup(arena, this.#records, index, this.#published);
   }
+}
+
+/** Whether a group is within `factor` times the limits of an atomic one. */
+function isWithin({ bytes, userBytes }: GroupSize, blockBytes: number, factor: number): boolean {
+  return bytes <= factor * blockBytes && userBytes <= factor * ATOMIC_USER_BYTES_MAX;
 }
 
 /** Records in the staging arena: frame by frame, unless each has its own timestamp or publishing id. */
@@ -158,8 +176,9 @@ class PackedGroup implements RecordGroup {
     return this.#values.length;
   }
 
-  measure(context: GroupContext): number {
-    return measurePacked(this.#values, context);
+  measure(context: GroupContext, blockBytes: number): GroupRoom {
+    const bytes = measurePacked(this.#values, context);
+    return { bytes, isAtomic: bytes <= Math.min(BLOCK_BYTES_TARGET, blockBytes) };
   }
 
   place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {

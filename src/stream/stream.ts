@@ -119,8 +119,8 @@ export class Stream {
 
   /**
    * Appends many records with consecutive offsets. Resolves with the first offset once all are durable. After a crash
-   * all or none are there when they take less than 1 MiB and fit a slot; otherwise a prefix may be. Waits for room
-   * however full the ring is.
+   * all or none are there when their keys and values total at most 1 MiB and they fit a slot; otherwise a prefix may
+   * be. Waits for room however full the ring is.
    */
   appendMany(records: readonly RecordInput[], options?: AppendControl): Promise<number> {
     try {

@@ -282,7 +282,7 @@ describe('a group of records', () => {
         const fileSystem = new SimulatedDisk({ directories: [DIRECTORY] });
         const wal = await SteppedWal.open({ fileSystem, geometry, maxRecordBytes: MIB });
         const context = { maxRecordBytes: MIB, now: wal.clock.now(), extensionBytes: 0 };
-        for (const records of groups.filter((each) => measureGroup(each, context) <= MIB)) {
+        for (const records of groups.filter((each) => measureGroup(each, context).bytes <= MIB)) {
           if (wal.lane.producer.slotSequence > 2) break;
           const sequence = wal.lane.producer.blockSequence;
           const opened = wal.lane.producer.hasOpenBlock;
@@ -371,7 +371,7 @@ describe('a group of records', () => {
     const wal = await SteppedWal.open({ geometry: { slots: 2, slotBytes: 2 * MIB } });
     const records = Array.from({ length: 5_000 }, (_, index) => ({ value: '', timestamp: (index % 2) * 2 ** 40 }));
     const context = { maxRecordBytes: 1_000, now: 0, extensionBytes: 0 };
-    const measured = measureGroup(records, context);
+    const measured = measureGroup(records, context).bytes;
     assert.ok(measured < MIB);
     void wal.lane.appendMany(wal.stream(1), records);
     assert.ok(wal.lane.producer.slotUsedBytes - 4096 - 64 <= measured);

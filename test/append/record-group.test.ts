@@ -1,33 +1,72 @@
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
+import fc from 'fast-check';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
+import type { RecordInput } from '../../src/record/record-input.ts';
 import { SteppedWal } from '../support/stepped-wal.ts';
 
 before(loadChecksum);
+
+const DAY = 86_400_000;
+
+/** Appends the group until one has to wait for room. */
+async function assertAtomic(slotBytes: number, records: readonly RecordInput[]): Promise<void> {
+  const wal = await SteppedWal.open({ geometry: { slots: 2, slotBytes } });
+  const stream = wal.stream(1);
+  const { producer } = wal.lane;
+  const closeBlock = producer.closeBlock.bind(producer);
+  const blockEnds = new Set<number>();
+  producer.closeBlock = () => {
+    blockEnds.add(stream.nextOffset % records.length);
+    return closeBlock();
+  };
+  const appends = [];
+  while (wal.lane.queuedBytes === 0) appends.push(wal.lane.appendMany(stream, records));
+  await wal.flush();
+  await wal.write();
+  assert.equal((await Promise.all(appends)).at(-1), (appends.length - 1) * records.length);
+  assert.deepEqual([...blockEnds], [0], 'blocks end only between groups');
+}
 
 for (const [slotBytes, count, value] of [
   [64 * KIB, 12, 'x'.repeat(3_000)],
   [64 * KIB, 15, 'x'.repeat(4_000)],
   [2 * MIB, 400, 'x'.repeat(1_000)],
   [2 * MIB, 1_000, 'é'.repeat(500)],
+  [2 * MIB, 1_024, 'x'.repeat(1_024)],
+  [4 * MIB, 80_000, 'short'],
 ] as const) {
   test(`${count} strings of ${Buffer.byteLength(value)} bytes share one block, also after waiting for room`, async () => {
-    const wal = await SteppedWal.open({ geometry: { slots: 2, slotBytes } });
-    const stream = wal.stream(1);
-    const { producer } = wal.lane;
-    const closeBlock = producer.closeBlock.bind(producer);
-    const blockEnds = new Set<number>();
-    producer.closeBlock = () => {
-      blockEnds.add(stream.nextOffset % count);
-      return closeBlock();
-    };
-    const records = Array.from({ length: count }, (_, index) => (index % 2 === 0 ? value : { value }));
-    const appends = [];
-    while (wal.lane.queuedBytes === 0) appends.push(wal.lane.appendMany(stream, records));
-    await wal.flush();
-    await wal.write();
-    assert.equal((await Promise.all(appends)).at(-1), (appends.length - 1) * count);
-    assert.deepEqual([...blockEnds], [0], 'blocks end only between groups');
+    await assertAtomic(
+      slotBytes,
+      Array.from({ length: count }, (_, index) => (index % 2 === 0 ? value : { value })),
+    );
   });
 }
+
+test('old timestamps take no room from a group that nearly fills a slot', async () => {
+  const records = Array.from({ length: 1_500 }, (_, index) => ({ value: 'x'.repeat(26), timestamp: index * 1_000 }));
+  await assertAtomic(64 * KIB, records);
+});
+
+test('a group of up to 1 MiB shares one block, whatever its sizes, keys and timestamps', async () => {
+  const shape = fc.record({
+    bytes: fc.constantFrom(20, 27, 1_000, 45_000),
+    isText: fc.boolean(),
+    key: fc.constantFrom(undefined, 'key'),
+    timestamp: fc.constantFrom(undefined, 0, 12 * DAY, 24 * DAY, 25 * DAY, 9_000 * DAY),
+  });
+  const shapes = fc.array(shape, { minLength: 1, maxLength: 6 });
+  const property = fc.asyncProperty(shapes, fc.constantFrom(400_000, MIB), async (cycle, userBytes) => {
+    const records: RecordInput[] = [];
+    for (let left = userBytes; ;) {
+      const { bytes, isText, key, timestamp } = cycle[records.length % cycle.length]!;
+      left -= bytes + (key?.length ?? 0);
+      if (left < 0) break;
+      records.push({ value: isText ? 'x'.repeat(bytes) : Buffer.alloc(bytes), key, timestamp });
+    }
+    await assertAtomic(8 * MIB, records);
+  });
+  await fc.assert(property, { numRuns: 12, endOnFailure: true });
+});

@@ -125,8 +125,8 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   {
     name: 'group of records spread over two blocks',
     file: 'src/append/lane.ts',
-    source: `return !this.#fitsBlock(bytes) || this.producer.reserve(alignUp(bytes, FRAME_ALIGNMENT)) >= 0;`,
-    replacement: `return !this.#fitsBlock(bytes) || alignUp(bytes, FRAME_ALIGNMENT) > 0;`,
+    source: `return !isAtomic || this.producer.reserve(alignUp(bytes, FRAME_ALIGNMENT)) >= 0;`,
+    replacement: `return !isAtomic || alignUp(bytes, FRAME_ALIGNMENT) > 0;`,
     breaks: 'a crash keeps all of a group that fits a block, or nothing of it',
     caughtBy: test('append/lane', 'begins in the next slot when the rest of this one has no room for all of it'),
   },
