@@ -58,3 +58,13 @@ test('a listener that changes an offset at every beforeExit does not keep the pr
     process.on('beforeExit', () => [0, 1].map((offset) => stream.storeOffset('billing', offset)));`);
   assert.match(warnings, /keep changing: call close/);
 });
+
+test('a listener that keeps working at beforeExit has its last offset written', async (t) => {
+  const folder = new StoreFolder(t);
+  const warnings = runProgram(`
+    const stream = await (await open(${JSON.stringify({ dir: folder.dir, wal: SMALL_WAL })})).stream('s');
+    let rounds = 0;
+    process.on('beforeExit', async () => rounds++ < 20 && stream.storeOffset('billing', await stream.append('a')));`);
+  assert.equal(warnings, '');
+  assert.equal(await (await (await folder.open()).stream('s')).queryOffset('billing'), 19);
+});
