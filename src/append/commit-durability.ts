@@ -7,7 +7,7 @@ import { assert, AssertionError } from '../base/assert.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { logPosition } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
-import { type Durability, type DurabilityObserver, DurableWaits } from './durability.ts';
+import { type Durability, type DurabilityObserver, DurableWaits, type GroupSplit } from './durability.ts';
 
 interface Entry {
   readonly resolve: (offset: number) => void;
@@ -15,6 +15,7 @@ interface Entry {
   readonly streamId: number;
   /** Counted by this process. */
   readonly offset: number;
+  readonly splits: GroupSplit[] | undefined;
 }
 
 /** What a commit made of a stream's run: what to add to its local offsets, or why it was refused. */
@@ -50,8 +51,14 @@ export class CommitDurability implements Durability {
     return this.#durableEnd;
   }
 
-  push(resolve: (offset: number) => void, reject: (error: unknown) => void, streamId: number, offset: number): void {
-    this.#open.push({ resolve, reject, streamId, offset });
+  push(
+    resolve: (offset: number) => void,
+    reject: (error: unknown) => void,
+    streamId: number,
+    offset: number,
+    splits?: GroupSplit[],
+  ): void {
+    this.#open.push({ resolve, reject, streamId, offset, splits });
     if (this.#open.length === 1) this.#observer.waiting(true);
   }
 
@@ -80,8 +87,8 @@ export class CommitDurability implements Durability {
     this.#observer.durable();
   }
 
-  /** Of the run in which the entry begins; of a later part of it that was refused or deleted, that. */
-  #outcomeOf({ streamId, offset }: Entry): RunOutcome | undefined {
+  /** Of the entry's first run, unless a later one was refused or deleted. Fills the entry's splits. */
+  #outcomeOf({ streamId, offset, splits }: Entry): RunOutcome | undefined {
     for (const outcomes of this.#outcomes) {
       const outcome = outcomes.get(streamId);
       if (outcome === undefined) {
@@ -89,6 +96,7 @@ export class CommitDurability implements Durability {
         continue;
       }
       if ('refused' in outcome || outcome.localOffset <= offset) return outcome;
+      splits?.unshift({ index: outcome.localOffset - offset, offset: outcome.localOffset + outcome.shift });
     }
     throw new AssertionError('the commit in which an append begins is remembered');
   }

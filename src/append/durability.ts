@@ -3,11 +3,26 @@ import { nextTick } from '../base/event-loop.ts';
 import type { LaneWords } from '../ring/lane-words.ts';
 import { AckQueue } from './ack-queue.ts';
 
+/** Where a group continues in another object: its records from `index` on have the offsets from `offset` on. */
+export interface GroupSplit {
+  readonly index: number;
+  readonly offset: number;
+}
+
 export interface Durability {
   /** Log position up to which everything is durable. */
   readonly durableEnd: number;
-  /** Adds an append whose last byte is in the block that is open now. */
-  push(resolve: (offset: number) => void, reject: (error: unknown) => void, streamId: number, offset: number): void;
+  /**
+   * Adds an append whose last byte is in the block that is open now. If its offsets may not be consecutive, `splits`
+   * is filled, in order, before it resolves.
+   */
+  push(
+    resolve: (offset: number) => void,
+    reject: (error: unknown) => void,
+    streamId: number,
+    offset: number,
+    splits?: GroupSplit[],
+  ): void;
   /** The open block was published. */
   closed(nextBlock: number, logEnd: number): void;
   /** Resolves when everything before `logEnd` is durable; rejects when it never will be. */

@@ -29,7 +29,13 @@ import type { RecordInput, RecordValue } from '../record/record-input.ts';
 import { checkRecord, checkTimestamp, valueRoom } from '../record/record-input.ts';
 import { publisherExtensionBytes } from '../record/tracking-format.ts';
 import { AppendLatency } from './append-latency.ts';
-import { type Durability, type DurabilityObserver, type WaitDurable, WalDurability } from './durability.ts';
+import {
+  type Durability,
+  type DurabilityObserver,
+  type GroupSplit,
+  type WaitDurable,
+  WalDurability,
+} from './durability.ts';
 import { FrameAppender, type WritableStreamState } from './frame-appender.ts';
 import { type Settle, type Turn, TurnQueue, type Waiting, WaitingTurn } from './turn-queue.ts';
 import { beyondEnd, queueFull } from './lane-errors.ts';
@@ -220,6 +226,7 @@ export class Lane {
     stream: WritableStreamState,
     records: readonly RecordInput[] | PackedValues,
     published?: PublishedBatch,
+    splits?: GroupSplit[],
   ): Promise<number> {
     if (this.#failure !== undefined) throw this.#failure;
     if (!this.#closeScheduled) this.#scheduleClose();
@@ -229,13 +236,13 @@ export class Lane {
     if (group.length === 0) return Promise.resolve(firstOffset);
     if (this.#queue.length > 0 || !this.#makeRoom(room)) {
       if (published?.bounded === true) this.#refuseFull(room.bytes);
-      return this.#enqueue(stream, group, room, 0, firstOffset);
+      return this.#enqueue(stream, group, room, 0, firstOffset, splits);
     }
     const index = this.#place(stream, group, 0);
-    if (index < group.length) return this.#enqueue(stream, group, room, index, firstOffset);
+    if (index < group.length) return this.#enqueue(stream, group, room, index, firstOffset, splits);
     this.#latency.placed(this.#tick);
     const promise = new Promise<number>(capture);
-    this.#durability.push(capturedResolve, capturedReject, stream.streamId, firstOffset);
+    this.#durability.push(capturedResolve, capturedReject, stream.streamId, firstOffset, splits);
     this.producer.offer(this.#elapsed);
     return promise;
   }
@@ -386,6 +393,7 @@ export class Lane {
     room: GroupRoom,
     index: number,
     firstOffset: number,
+    splits: GroupSplit[] | undefined,
   ): Promise<number> {
     let [next, first] = [index, firstOffset];
     const waiting = group.held(this.#arena, index);
@@ -401,7 +409,7 @@ export class Lane {
     };
     const since = this.#options.clock.monotonic();
     const placed = ({ resolve, reject }: Settle): void => {
-      this.#durability.push(this.#latency.timed(resolve, since), reject, stream.streamId, first);
+      this.#durability.push(this.#latency.timed(resolve, since), reject, stream.streamId, first, splits);
     };
     return this.#wait(new WaitingTurn({ place, placed }, room.bytes));
   }

@@ -1,4 +1,5 @@
 /** Appends batches of one request, as a publisher or not, and keeps account of where the records went. */
+import type { GroupSplit } from '../append/durability.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { AppendTarget } from '../lines/bounded-appender.ts';
 import { PackedValues } from '../record/packed-values.ts';
@@ -43,8 +44,11 @@ export class AppendTally implements AppendTarget {
   appendOrThrow(records: readonly RecordInput[] | PackedValues): Promise<number> {
     if (this.#publisher !== undefined) return this.#publish(this.#publisher, records);
     const { length } = records;
-    return this.#stream.appendOrThrow(records).then((firstOffset) => {
-      this.#add(firstOffset, length);
+    const splits: GroupSplit[] = [];
+    return this.#stream.appendOrThrow(records, splits).then((firstOffset) => {
+      for (const [part, { index, offset }] of [{ index: 0, offset: firstOffset }, ...splits].entries()) {
+        this.#add(offset, (splits[part]?.index ?? length) - index);
+      }
       return firstOffset;
     });
   }

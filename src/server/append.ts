@@ -34,7 +34,12 @@ export async function append(exchange: Exchange): Promise<void> {
   const headers = publisherOf(exchange);
   if (headers === undefined) return appenderOf(exchange)(await targetOf(exchange));
   const { reference, firstPublishingId } = headers;
-  const turn = exchange.context.publisherOrder.enter(exchange.parameter('stream'), reference, firstPublishingId);
+  const turn = exchange.context.publisherOrder.enter(
+    exchange.parameter('stream'),
+    reference,
+    firstPublishingId,
+    recordsMax(exchange),
+  );
   try {
     const appendBody = appenderOf(exchange);
     const stream = await targetOf(exchange);
@@ -42,7 +47,7 @@ export async function append(exchange: Exchange): Promise<void> {
     await exchange.patiently(turn.wait(publisher));
     await appendBody(stream, { publisher, firstPublishingId, turn });
   } catch (error) {
-    turn.failed(error, recordsMax(exchange));
+    turn.failed(error);
     throw error;
   } finally {
     turn.end();
@@ -128,7 +133,7 @@ async function appendLines(
     // What is on its way may become durable, and is counted then.
     await exchange.patiently(appender.settled());
     if (!isMillraceError(error)) throw error;
-    position?.turn.failed(error, recordsMax(exchange));
+    position?.turn.failed(error);
     const { problem, headers } = problemOf(error);
     for (const [name, value] of Object.entries(headers)) exchange.response.setHeader(name, value);
     exchange.json({ ...problem, kept: tally.summary() }, problem.status, PROBLEM_MEDIA_TYPE);

@@ -9,6 +9,8 @@ const UNREPORTED_MAX = 4_096;
 
 interface ActiveRequest {
   readonly firstId: number;
+  /** An upper bound: the body may not have arrived. */
+  readonly lastId: number;
   readonly ended: Promise<void>;
   end(): void;
 }
@@ -17,8 +19,7 @@ interface ActiveRequest {
 export interface PublisherTurn {
   /** Resolves when the request's ids cannot pass those of another active request. */
   wait(publisher: Publisher): Promise<void>;
-  /** The request failed, and had at most `records` records. */
-  failed(error: unknown, records: number): void;
+  failed(error: unknown): void;
   /** The request sends no more ids. */
   end(): void;
 }
@@ -31,8 +32,8 @@ export class PublisherOrder {
   readonly #unreported = new Map<string, Report[]>();
   #unreportedCount = 0;
 
-  /** Called as the request's headers arrive. */
-  enter(stream: string, reference: string, firstId: number): PublisherTurn {
+  /** Called as the headers of a request with at most `records` records arrive. */
+  enter(stream: string, reference: string, firstId: number, records: number): PublisherTurn {
     const key = JSON.stringify([stream, reference]);
     const active = this.#active.get(key) ?? new Set();
     let found: Publisher | undefined;
@@ -41,25 +42,29 @@ export class PublisherOrder {
       if (active.delete(request) && active.size === 0) this.#active.delete(key);
       wake();
     };
-    const request = { firstId, end, ended: new Promise<void>((resolve) => (wake = resolve)) };
+    const lastId = firstId + records - 1;
+    const request = { firstId, lastId, end, ended: new Promise<void>((resolve) => (wake = resolve)) };
     this.#active.set(key, active.add(request));
     return {
       wait: async (publisher) => {
         for (let before = preceding(active, firstId); before !== undefined; before = preceding(active, firstId)) {
-          if (firstId <= ((await publisher.lastPublishingId()) ?? -1) + 1) break;
+          if (firstId <= ((await publisher.lastSentId()) ?? -1) + 1) break;
           await before.ended;
         }
         // A retry replaces the requests before it, which may have stalled: later ones wait for the retry instead.
         for (const other of active) {
           if (other === request) break;
-          if (other.firstId <= firstId) other.end();
+          if (other.firstId > firstId) continue;
+          // The retry may be shorter, and must not let the rest pass for duplicates.
+          publisher.dropped([other.firstId, other.lastId]);
+          other.end();
         }
         found = publisher;
         for (const report of this.#take(key)) report(publisher);
       },
-      failed: (error, records) => {
-        if (found === undefined) this.#keep(key, reportOf(firstId, records, error));
-        else found.dropped([firstId, firstId + records - 1]);
+      failed: (error) => {
+        if (found === undefined) this.#keep(key, reportOf(request, error));
+        else found.dropped([firstId, lastId]);
       },
       end,
     };
@@ -84,10 +89,10 @@ export class PublisherOrder {
   }
 }
 
-function reportOf(firstId: number, records: number, error: unknown): Report {
+function reportOf({ firstId, lastId }: ActiveRequest, error: unknown): Report {
   return (publisher) => {
     publisher.refused([firstId], error);
-    publisher.dropped([firstId, firstId + records - 1]);
+    publisher.dropped([firstId, lastId]);
   };
 }
 

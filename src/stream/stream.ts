@@ -16,6 +16,7 @@ import type { StreamConfig, StreamDescription } from '../record/stream-config.ts
 import { BatchIterator } from '../read/batch-iterator.ts';
 import { type ConsumerOffset, consumerOffsets, storedOffsets } from '../tracking/consumers.ts';
 import type { StreamContext } from './context.ts';
+import type { GroupSplit } from '../append/durability.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
@@ -138,8 +139,8 @@ export class Stream {
    * @internal As `appendMany` for plain records, but throws when it is refused. The memory of packed values may be used
    * again when the call returns.
    */
-  appendOrThrow(records: readonly RecordInput[] | PackedValues): Promise<number> {
-    return this.#lane().appendMany(this.#state, records);
+  appendOrThrow(records: readonly RecordInput[] | PackedValues, splits?: GroupSplit[]): Promise<number> {
+    return this.#lane().appendMany(this.#state, records, undefined, splits);
   }
 
   /** Reads record by record. Errors end the iteration; see `ReadOptions`. */

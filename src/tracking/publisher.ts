@@ -2,6 +2,7 @@
 import { setImmediate } from '../base/event-loop.ts';
 import type { Timers } from '../base/timers.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
+import type { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import {
@@ -14,8 +15,10 @@ import {
   snapshotValue,
 } from '../record/record-snapshot.ts';
 import { EarlyRetries } from './early-retries.ts';
+import type { GroupSplit } from '../append/durability.ts';
 import type { PublisherTag, WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
+import type { PublishedBatch } from '../append/record-group.ts';
 import { type IdRange, refusalsOf, type RefusedIds } from '../append/refused-ids.ts';
 import type { PublisherReferences } from './stream-references.ts';
 
@@ -76,6 +79,8 @@ export class Publisher {
   #claim: Claim | undefined;
   /** A commit failed, and the claims made after it are still in flight. */
   #isInDoubt = false;
+  /** The lane failed with records in flight: the last id known here may not be stored. */
+  #failure: MillraceError | undefined;
   /** The promise of `references.ready` that is known to have resolved. */
   #loaded: Promise<void> | undefined;
   /** Calls that wait until the last id is known, in order. Each is told of a failure to load it. */
@@ -118,8 +123,21 @@ export class Publisher {
     );
   }
 
-  /** The highest id published so far; `undefined` when there is none. */
+  /**
+   * The highest id published so far, once its record is durable; `undefined` when there is none. Rejects if a failed
+   * write left that unknown.
+   */
   async lastPublishingId(): Promise<number | undefined> {
+    for (;;) {
+      const [id, claim] = await this.#inTurn(() => [this.#lastId(), this.#claim] as const);
+      await claim?.offset.catch(() => undefined);
+      if (this.#failure !== undefined) throw this.#failure;
+      if (claim?.isDurable !== false) return id;
+    }
+  }
+
+  /** @internal The highest id handed to the lane, durable or not. */
+  async lastSentId(): Promise<number | undefined> {
     return this.#inTurn(() => this.#lastId());
   }
 
@@ -223,12 +241,13 @@ export class Publisher {
       }
     }
     const fresh = { ids: freshIds, records: records.filter((_, index) => isFresh[index]), bounded };
+    const splits: GroupSplit[] = [];
     // An original that is still in flight may yet be refused, and its duplicate with it.
     const durable =
       freshIds.length > 0
-        ? this.#appendFresh(lane, fresh, last)
+        ? this.#appendFresh(lane, fresh, last, splits)
         : Promise.all([lane.barrier(), this.#claim?.offset]).then(() => 0);
-    const answers = this.#answer(ids, isFresh, durable, this.#claim);
+    const answers = this.#answer(ids, isFresh, durable, splits, this.#claim);
     this.#early?.resume();
     return answers;
   }
@@ -269,12 +288,14 @@ export class Publisher {
     ids: readonly number[],
     isFresh: readonly boolean[],
     firstOffset: Promise<number>,
+    splits: readonly GroupSplit[],
     claim: Claim | undefined,
   ): Promise<Published[]> {
-    let offset = await firstOffset;
+    const first = await firstOffset;
+    let fresh = 0;
     const answers: Published[] = [];
     for (let index = 0; index < ids.length; index += 1) {
-      if (isFresh[index] === true) answers.push({ offset: offset++, duplicate: false });
+      if (isFresh[index] === true) answers.push({ offset: offsetAt(fresh++, first, splits), duplicate: false });
       else answers.push({ offset: await this.#offsetOf(ids[index] as number, claim), duplicate: true });
     }
     return answers;
@@ -289,25 +310,27 @@ export class Publisher {
   }
 
   /** Resolves with the first offset. */
-  #appendFresh(lane: Lane, { ids, records, bounded }: Call, last: number): Promise<number> {
+  #appendFresh(lane: Lane, { ids, records, bounded }: Call, last: number, splits: GroupSplit[]): Promise<number> {
     const references = this.#host.references();
-    // Throws before anything is claimed: a refused record can be sent again under its id.
-    const firstOffset = lane.appendMany(this.#host.stream, records, {
+    const batch: PublishedBatch = {
       tag: this.#tag,
       publishingIds: ids,
       bounded,
       placed: (publishingId, offset) => {
         references.published(this.reference, publishingId, offset);
       },
-    });
+    };
+    // Throws before anything is claimed: a refused record can be sent again under its id.
+    const firstOffset = lane.appendMany(this.#host.stream, records, batch, splits);
     this.#refusals?.accepted(last, ids);
     const offset = firstOffset.then(
       (first) => {
         claim.isDurable = true;
-        return first + ids.length - 1;
+        return offsetAt(ids.length - 1, first, splits);
       },
       (error: unknown) => {
         this.refused(ids, error);
+        this.#failure = lane.failure;
         this.#refusals?.rewind(last);
         this.#isInDoubt = this.#claim !== claim;
         if (this.#claim === claim) {
@@ -335,6 +358,11 @@ export class Publisher {
     // A producer in another thread may have gone on since the last claim here.
     return claimed === undefined || known === undefined ? (claimed ?? known) : Math.max(claimed, known);
   }
+}
+
+function offsetAt(index: number, firstOffset: number, splits: readonly GroupSplit[]): number {
+  const split = splits.findLast((each) => each.index <= index);
+  return split === undefined ? firstOffset + index : split.offset + index - split.index;
 }
 
 function bytesOf(records: readonly RecordInput[]): number {

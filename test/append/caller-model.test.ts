@@ -15,7 +15,18 @@ const CHANNELS = ['millrace:append', 'millrace:flush'];
 const SIZES = [8, 9, 250, 3_001, 20_000, 45_002];
 const size = fc.constantFrom(...SIZES);
 const step = fc.record({
-  does: fc.constantFrom('append', 'many', 'getters', 'throwing', 'publish', 'publish', 'retry', 'pause', 'disturb'),
+  does: fc.constantFrom(
+    'append',
+    'many',
+    'getters',
+    'throwing',
+    'publish',
+    'publish',
+    'publishMany',
+    'retry',
+    'pause',
+    'disturb',
+  ),
   sizes: fc.array(size, { minLength: 1, maxLength: 5 }),
   keyed: fc.boolean(),
 });
@@ -49,6 +60,7 @@ class Caller {
     const plans = sizes.map((bytes) => ({ label: this.#labels++, bytes, keyed }));
     if (does === 'append') for (const plan of plans) this.#append(plan);
     else if (does === 'publish') for (const plan of plans) this.#publish(this.published.push(plan) - 1);
+    else if (does === 'publishMany') this.#publishMany(plans);
     else if (does === 'retry')
       for (const id of keyed ? this.#takeRefused().reverse() : this.#takeRefused()) this.#publish(id);
     else if (does === 'many') this.#appendMany(plans);
@@ -118,6 +130,21 @@ class Caller {
       return answer.offset!;
     });
     this.#track([plan], offset, () => this.#refused.add(id));
+  }
+
+  #publishMany(plans: Planned[]): void {
+    const ids = plans.map((plan) => this.published.push(plan) - 1);
+    const records = plans.map((plan, index) => ({
+      publishingId: ids[index]!,
+      value: Buffer.from(this.#fill(plan)),
+      ...(plan.keyed ? { key: textOf(plan.label), timestamp: plan.label } : {}),
+    }));
+    const call = this.#target.publisher('p').appendMany(records);
+    for (const { value } of records) value.fill('?');
+    for (const [index, plan] of plans.entries()) {
+      const offset = call.then((answers) => answers[index]!.offset!);
+      this.#track([plan], offset, () => this.#refused.add(ids[index]!));
+    }
   }
 
   #track(plans: Planned[], call: Promise<number>, refused?: () => void): void {

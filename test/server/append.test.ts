@@ -10,7 +10,7 @@ const LINES = { 'content-type': 'application/x-ndjson' };
 const BYTES = { 'content-type': 'application/octet-stream' };
 
 const BROKEN_LINES = [
-  ['hello', /line 2: it is not JSON/],
+  ['hello', /line 2: invalid JSON/],
   ['[1]', /line 2: it is no JSON object/],
   ['{"key":"k"}', /line 2: it has no value/],
   ['{"value":"v","keyy":"k"}', /line 2: it has a field .*keyy/],

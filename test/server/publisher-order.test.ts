@@ -48,6 +48,15 @@ test('a request that resumes after the last id does not wait for a stalled one',
   assert.equal((await answer).json().duplicates, 1);
 });
 
+test('the rest of a stalled request is not called a duplicate after a shorter retry and a higher id', async (t) => {
+  const { client, request, answer } = await stalled(t);
+  assert.equal((await post(client, LINES, 1, 'b\n')).json().records, 1);
+  assert.equal((await post(client, LINES, 3, 'd\n')).json().records, 1);
+  assert.match((await post(client, LINES, 2, 'c\n')).text, /id 2 of publisher p is not stored/);
+  request.end('b\nc\n');
+  assert.match((await answer).text, /id 2 of publisher p is not stored/);
+});
+
 test('the rest of a broken request is not called a duplicate after a higher id', async (t) => {
   const { client, request, answer } = await stalled(t);
   request.destroy();
