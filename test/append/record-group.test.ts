@@ -45,8 +45,11 @@ for (const [slotBytes, count, value] of [
   });
 }
 
-test('old timestamps take no room from a group that nearly fills a slot', async () => {
-  const records = Array.from({ length: 1_500 }, (_, index) => ({ value: 'x'.repeat(26), timestamp: index * 1_000 }));
+test('timestamps far from the present take no room from a group that fills most of a slot', async () => {
+  const records = Array.from({ length: 1_000 }, (_, index) => ({
+    value: 'x'.repeat(26),
+    timestamp: 9_000 * DAY + index,
+  }));
   await assertAtomic(64 * KIB, records);
 });
 

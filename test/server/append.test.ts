@@ -11,14 +11,14 @@ const BYTES = { 'content-type': 'application/octet-stream' };
 
 const BROKEN_LINES = [
   ['hello', /line 2: invalid JSON/],
-  ['[1]', /line 2: it is no JSON object/],
-  ['{"key":"k"}', /line 2: it has no value/],
-  ['{"value":"v","keyy":"k"}', /line 2: it has a field .*keyy/],
-  ['{"value":{"a":1}}', /line 2: its value is not text/],
-  ['{"value":{"base64":"?"}}', /line 2: its value is not text/],
-  ['{"value":"\\ud800"}', /line 2: its value holds half of a surrogate pair/],
-  ['{"value":"v","timestamp":1.5}', /line 2: its timestamp/],
-  ['{"__proto__":{"value":"v"}}', /line 2: it has/],
+  ['[1]', /line 2: expected a JSON object/],
+  ['{"key":"k"}', /line 2: value is missing/],
+  ['{"value":"v","keyy":"k"}', /line 2: unknown field .*keyy/],
+  ['{"value":{"a":1}}', /line 2: value must be a string/],
+  ['{"value":{"base64":"?"}}', /line 2: value must be a string/],
+  ['{"value":"\\ud800"}', /line 2: value contains an unpaired surrogate/],
+  ['{"value":"v","timestamp":1.5}', /line 2: timestamp must/],
+  ['{"__proto__":{"value":"v"}}', /line 2: unknown field/],
 ] as const;
 
 async function values({ store }: ServedStore): Promise<(string | undefined)[]> {
