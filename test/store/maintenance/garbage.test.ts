@@ -5,13 +5,13 @@
  */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { SeededRandom } from '../../src/base/random.ts';
-import type { ObjectEntry } from '../../src/object/object-store.ts';
-import { SteadyTime } from '../../src/base/clock.ts';
-import { removeOrphans } from '../../src/store/maintenance/orphans.ts';
-import { FaultyObjectStore, type ObjectFault } from '../../src/testing/faulty-object-store.ts';
-import { faultyCoordinator, Steps } from '../compaction/faults.ts';
-import { DAY, HOUR, keyed, latestOf, MINUTE, plain, type SeenRecord, STORE_ID, World } from '../compaction/world.ts';
+import { SeededRandom } from '../../../src/base/random.ts';
+import type { ObjectEntry } from '../../../src/object/object-store.ts';
+import { SteadyTime } from '../../../src/base/clock.ts';
+import { removeOrphans } from '../../../src/store/maintenance/orphans.ts';
+import { FaultyObjectStore, type ObjectFault } from '../../../src/testing/faulty-object-store.ts';
+import { faultyCoordinator, Steps } from '../../compaction/faults.ts';
+import { DAY, HOUR, keyed, latestOf, MINUTE, plain, type SeenRecord, STORE_ID, World } from '../../compaction/world.ts';
 
 const SEEDS = Number(process.env['MILLRACE_GARBAGE_SEEDS'] ?? 12);
 const ROUNDS = 12;
