@@ -23,9 +23,11 @@ interface CachedBlock {
 export class BlockCache {
   readonly #objects: LRUCache<string, CachedObject>;
   readonly #blocks: LRUCache<CachedBlock, CachedBlock>;
+  #maxBytes: number;
 
   constructor(maxBytes: number, maxObjects: number) {
     assert(maxBytes >= 0 && maxObjects > 0, 'a cache has bounds');
+    this.#maxBytes = maxBytes;
     this.#blocks = lru(maxBytes, {
       weigh: ({ bytes }) => bytes.byteLength,
       dispose: ({ object, index }) => object.blocks.delete(index),
@@ -36,6 +38,17 @@ export class BlockCache {
   /** Bytes held. */
   get bytes(): number {
     return this.#blocks.calculatedSize;
+  }
+
+  get maxBytes(): number {
+    return this.#maxBytes;
+  }
+
+  /** Moves the bound, which must not exceed the initial one, and evicts what no longer fits. */
+  resize(maxBytes: number): void {
+    assert(maxBytes >= 0, 'a cache has bounds');
+    this.#maxBytes = maxBytes;
+    this.#evict();
   }
 
   /** What is known of the object; counts as a use. */
@@ -62,6 +75,7 @@ export class BlockCache {
     if (this.#objects.peek(object.key) !== object || object.blocks.has(index)) return;
     const block: CachedBlock = { object, index, bytes };
     if (this.#blocks.set(block, block).has(block)) object.blocks.set(index, block);
+    this.#evict();
   }
 
   /** Drops everything known of an object. */
@@ -72,5 +86,9 @@ export class BlockCache {
   clear(): void {
     this.#objects.clear();
     assert(this.bytes === 0, 'an empty cache holds no bytes');
+  }
+
+  #evict(): void {
+    while (this.bytes > this.#maxBytes) this.#blocks.pop();
   }
 }

@@ -100,6 +100,11 @@ export class CachingObjectStore implements ObjectStore {
     return this.#inner.writerMemory;
   }
 
+  /** @internal Gives `bytes` more of `maxBytes` to another cache; a negative number takes them back. */
+  lend(bytes: number): void {
+    this.#cache.resize(this.#cache.maxBytes - bytes);
+  }
+
   create(key: string, memory?: number, bytes?: number): Promise<ObjectWriter> {
     return this.#inner.create(key, memory, bytes);
   }
@@ -108,13 +113,11 @@ export class CachingObjectStore implements ObjectStore {
     checkRange(position, length);
     throwIfAborted(signal);
     this.counters.servedBytes += length;
-    if (length > this.#bypassBytes) {
-      this.counters.bypassed += 1;
-      return this.#inner.read(key, position, length, signal);
-    }
+    if (length > this.#bypassBytes) return this.#bypass(key, position, length, signal);
     const object = this.#cache.object(key) ?? (await this.#look(key));
     if (object === undefined) throw objectNotFound(key, 'the object store');
     if (position + length > object.bytes) throw objectEndsEarly(key, position, length, object.bytes);
+    if (!this.#canKeep(object, position, length)) return this.#bypass(key, position, length, signal);
     const blocks = await unlessAborted(this.#blocksOf(object, position, length), signal);
     return this.#cut(blocks, position, length);
   }
@@ -149,6 +152,18 @@ export class CachingObjectStore implements ObjectStore {
   async close(): Promise<void> {
     this.#cache.clear();
     await this.#inner.close();
+  }
+
+  #bypass(key: string, position: number, length: number, signal: AbortSignal | undefined): Promise<Uint8Array> {
+    this.counters.bypassed += 1;
+    return this.#inner.read(key, position, length, signal);
+  }
+
+  /** Whether the cache can hold all the blocks of a range at once. */
+  #canKeep(object: CachedObject, position: number, length: number): boolean {
+    const start = position - (position % this.#blockBytes);
+    const end = Math.min(object.bytes, Math.ceil((position + length) / this.#blockBytes) * this.#blockBytes);
+    return end - start <= this.#cache.maxBytes;
   }
 
   /** Asks for the size, once for all who wait. That an object is absent is not remembered: it may be written next. */

@@ -19,8 +19,11 @@ export class BatchCache {
   readonly #passed: LRUCache<string, number>;
   /** Chunks whose first read is in progress. */
   readonly #reading = new Set<string>();
+  readonly #grown: ((bytes: number) => void) | undefined;
 
-  constructor(maxBytes: number) {
+  /** `grown` is called with each change of the bytes held, negative when they shrink. */
+  constructor(maxBytes: number, grown?: (bytes: number) => void) {
+    this.#grown = grown;
     this.#batches = lru(maxBytes, { weigh: ({ bytes }) => bytes });
     this.#passed = lru(maxBytes, { weigh: (bytes) => bytes });
   }
@@ -49,6 +52,8 @@ export class BatchCache {
 
   keep(name: string, batch: RecordBatch, bytes: number): void {
     assert(!this.#batches.has(name), 'a batch is kept once');
+    const before = this.#batches.calculatedSize;
     this.#batches.set(name, { batch, bytes });
+    this.#grown?.(this.#batches.calculatedSize - before);
   }
 }

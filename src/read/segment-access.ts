@@ -6,6 +6,7 @@ import { SpareMemory } from '../base/spare-memory.ts';
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
+import { CachingObjectStore } from '../object/caching-object-store.ts';
 import type { ObjectStore } from '../object/object-store.ts';
 import { type BatchOrigin, RecordBatch, type StreamRecord } from '../record/record-batch.ts';
 import { copyRecord, findRecord } from '../record/record-find.ts';
@@ -56,7 +57,9 @@ export class SegmentAccess {
   constructor(objects: ObjectStore, storeId: Uint8Array, cacheBytes: number) {
     this.#objects = objects;
     this.#storeId = storeId;
-    this.#cache = new BatchCache(cacheBytes);
+    // One budget: what decoded chunks hold is taken from the block cache.
+    const grown = objects instanceof CachingObjectStore ? (bytes: number): void => objects.lend(bytes) : undefined;
+    this.#cache = new BatchCache(cacheBytes, grown);
   }
 
   /**

@@ -161,3 +161,16 @@ test('any mix of concurrent reads returns exactly the bytes of the object', asyn
   });
   await fc.assert(property);
 });
+
+test('a read whose blocks cannot all be kept fetches only its own bytes', async () => {
+  for (const [maxBytes, position, fetched] of [
+    [BLOCK - 1, 0, 10],
+    [BLOCK, 0, BLOCK],
+    [BLOCK, BLOCK - 5, 10],
+    [BLOCK - 1, 10_000, OBJECT_BYTES - 10_000],
+  ] as const) {
+    const { metered, store } = await fixture({ maxBytes });
+    assert.deepEqual(Buffer.from(await store.read('k', position, 10)), expected(position, 10));
+    assert.equal(metered.counters.read.bytes, fetched, `${maxBytes} bytes of cache, position ${position}`);
+  }
+});

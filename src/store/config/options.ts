@@ -69,7 +69,10 @@ export interface OpenOptions {
   readonly coordinator?: CoordinatorComponent;
   /** Largest record, key and value together. Default 16 MiB, less where a slot is smaller. */
   readonly maxRecordBytes?: number;
-  /** Bytes of decoded chunks kept for readers. Default 32 MiB. */
+  /**
+   * Bytes of read cache. Default 32 MiB. It holds decoded chunks for `get`. With `objects` set, those take at most
+   * three quarters, and blocks of objects use whatever they leave.
+   */
   readonly cacheBytes?: number;
   /** Consumer offsets: `budget` 0.05 of user bytes, `maxInterval` 5,000 ms. */
   readonly tracking?: Partial<TrackingSettings>;

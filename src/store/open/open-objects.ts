@@ -15,11 +15,11 @@ export interface OpenedObjects {
   /** Of a remote store. */
   readonly cache: Readonly<CacheCounters> | undefined;
   readonly descriptor: ObjectStoreDescriptor;
-  /** The part of `cacheBytes` that is left for decoded chunks. */
+  /** The most of `cacheBytes` that decoded chunks may hold. */
   readonly chunkCacheBytes: number;
 }
 
-/** A directory is cached by the system; a remote store gets a block cache of half of `cacheBytes`. */
+/** A directory is cached by the system; a remote store gets a block cache, which shares `cacheBytes` with chunks. */
 export async function openObjects(
   { fileSystem, random, clock }: StoreEnvironment,
   settings: Settings,
@@ -29,10 +29,10 @@ export async function openObjects(
   const { objects: component, cacheBytes } = settings;
   if (component !== undefined) {
     const remote = new FencedObjectStore(await component.open(), fence);
-    const maxBytes = Math.floor(cacheBytes / 2);
-    const objects = new CachingObjectStore(remote, { maxBytes });
+    const objects = new CachingObjectStore(remote, { maxBytes: cacheBytes });
     const descriptor = fencedDescriptor(component.descriptor, fence);
-    return { objects, cache: objects.counters, descriptor, chunkCacheBytes: cacheBytes - maxBytes };
+    // Blocks never evict chunks, so a full chunk cache would otherwise disable the block cache for good.
+    return { objects, cache: objects.counters, descriptor, chunkCacheBytes: cacheBytes * 0.75 };
   }
   assert(paths !== undefined, 'a store without a directory says where its objects are');
   const directory = new DirectoryObjectStore({ root: paths.objects, fileSystem, random, clock });
