@@ -7,6 +7,13 @@ interface LruOptions<Value> {
   readonly dispose?: (value: Value) => void;
 }
 
+class Lru<Key extends string | object, Value extends number | boolean | object> extends LRUCache<Key, Value> {
+  /** The library deletes a last entry by clearing its arrays, in time proportional to the most entries it ever held. */
+  override delete(key: Key): boolean {
+    return this.size === 1 && this.has(key) ? this.pop() !== undefined : super.delete(key);
+  }
+}
+
 /**
  * An LRU cache of any capacity from 0 to Infinity, where the library takes positive integers only. Bounded by
  * `maxSize`, because `max` allocates room for all entries at once.
@@ -18,5 +25,5 @@ export function lru<Key extends string | object, Value extends number | boolean 
   const maxSize = capacity >= 1 ? Math.floor(Math.min(capacity, Number.MAX_SAFE_INTEGER)) : 1;
   // An entry that outweighs `maxSize` is not stored.
   const least = capacity >= 1 ? 1 : 2;
-  return new LRUCache({ ...options, maxSize, sizeCalculation: (value) => Math.max(least, weigh(value)) });
+  return new Lru({ ...options, maxSize, sizeCalculation: (value) => Math.max(least, weigh(value)) });
 }
