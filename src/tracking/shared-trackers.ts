@@ -36,8 +36,6 @@ export class SharedTrackers extends Trackers<SharedReferences> {
         this.#claim(streamId, reference, previousId, publishingId, offset);
       },
     });
-    // Only the statistics need the listing, so the stream opens without it too. An empty stream has no consumers.
-    if (stream.nextOffset > 0) await tracker.tracked().catch(() => undefined);
     this.opened.set(streamId, { name, stream, tracker });
     return tracker;
   }

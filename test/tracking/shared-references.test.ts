@@ -127,3 +127,15 @@ test('offsets of a stream that was deleted meanwhile keep no flush from going on
   await references.flush();
   await assert.rejects(references.store('a', 2, true), { code: 'ERR_MILLRACE_STREAM_NOT_FOUND' });
 });
+
+test('a listing that is older than a finished write does not lower the count of consumers', async () => {
+  const subject = new Subject();
+  const { references } = subject;
+  let answer = (): void => undefined;
+  subject.answered = new Promise((resolve) => (answer = resolve));
+  const listing = references.tracked();
+  await references.store('a', 1, true);
+  answer();
+  await listing;
+  assert.equal(references.stats().references, 1);
+});

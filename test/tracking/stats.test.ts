@@ -31,7 +31,11 @@ for (const [mode, options] of Object.entries(MODES)) {
       await store.close();
 
       store = await folder.open(options);
-      await store.stream('orders');
+      const reopened = await store.stream('orders');
+      await reopened.append('e');
+      // Without a WAL, neither opening nor appending lists the consumers.
+      assert.equal(references(), 'wal' in options ? 0 : 1);
+      await reopened.queryOffset('fast');
       assert.equal(references(), 1);
       await store.deleteStream('orders');
       assert.equal(references(), 0);
