@@ -283,8 +283,8 @@ export class FlushScheduler {
    */
   async #persist<T>(action: () => Promise<T>): Promise<T> {
     let shortSince: number | undefined;
-    for (let attempt = 0; ; attempt += 1) {
-      let pause = backoff(attempt, RETRY_FIRST, RETRY_MAX);
+    // Doubles the last pause, which a shortage may have capped, rather than counting attempts.
+    for (let pause = RETRY_FIRST; ; pause = backoff(1, pause, RETRY_MAX)) {
       if (this.#failure !== undefined) throw this.#failure;
       try {
         return await action();

@@ -26,6 +26,8 @@ interface Subject {
   readonly written: string[];
   readonly committed: string[];
   readonly failures: MillraceError[];
+  /** Milliseconds slept before each retry. */
+  readonly pauses: number[];
   readonly scheduler: FlushScheduler;
 }
 
@@ -40,6 +42,7 @@ async function start(
   const coordinator = await openEmbeddedCoordinator({ fileSystem, directory: '/manifest', storeId, clock, random });
   await coordinator.createStream('orders', PLAIN);
   const [written, committed, failures]: [string[], string[], MillraceError[]] = [[], [], []];
+  const pauses: number[] = [];
   const scheduler = new FlushScheduler({
     coordinator,
     runner: {
@@ -58,9 +61,12 @@ async function start(
     ...(isPressed === undefined ? {} : { isPressed }),
     committed: (_slot, { objectKey }) => committed.push(objectKey),
     failed: (error) => failures.push(error),
-    sleep: () => setImmediate(undefined),
+    sleep: (milliseconds) => {
+      pauses.push(milliseconds);
+      return setImmediate(undefined);
+    },
   });
-  return { coordinator, clock, written, committed, failures, scheduler };
+  return { coordinator, clock, written, committed, failures, pauses, scheduler };
 }
 
 function gate(): { readonly opened: Promise<void>; readonly open: () => void } {
@@ -191,4 +197,16 @@ test('a job that failed says why, even where its key cannot be given up', async 
   scheduler.add(lane, [slot], Promise.resolve());
   await assert.rejects(scheduler.drain(), { code: 'ERR_MILLRACE_DISK_FULL' });
   assert.equal(failures[0]?.code, 'ERR_MILLRACE_DISK_FULL');
+});
+
+test('retries during a descriptor shortage do not lengthen the backoff of a later outage', async () => {
+  const shortages = [...new Array<boolean>(7).fill(true), ...new Array<boolean>(5).fill(false)];
+  const { scheduler, pauses } = await start([run], () => {
+    const descriptors = shortages.shift();
+    if (descriptors === undefined) return;
+    throw new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'try again', { details: { descriptors } });
+  });
+  scheduler.add(lane, [slot], Promise.resolve());
+  await scheduler.drain();
+  assert.deepEqual(pauses, [100, 200, 400, 500, 500, 500, 500, 1_000, 2_000, 4_000, 8_000, 10_000]);
 });
