@@ -1,5 +1,6 @@
 /** Follows the manifest of another process, without writing or truncating anything. */
 import type { Clock } from '../base/clock.ts';
+import { Turns } from '../base/turns.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { Ledger, Query } from './ledger.ts';
 import { loadManifest, readCurrent, type LoadedManifest } from './manifest/manifest.ts';
@@ -10,8 +11,8 @@ export class FollowingLedger implements Ledger {
   readonly #clock: Clock;
   #loaded: LoadedManifest;
   #closed = false;
-  /** The refresh under way, and the one that starts after it for callers that came too late for the first. */
-  #running: Promise<void> = Promise.resolve();
+  readonly #refreshes = new Turns();
+  /** The refresh that has not started yet, shared by the callers that came too late for the one under way. */
   #waiting: Promise<void> | undefined;
 
   private constructor(place: ManifestPlace, clock: Clock, loaded: LoadedManifest) {
@@ -39,21 +40,17 @@ export class FollowingLedger implements Ledger {
 
   async refresh(): Promise<void> {
     this.#refuseClosed();
-    if (this.#waiting === undefined) {
-      const start = (): Promise<void> => {
-        this.#waiting = undefined;
-        return this.#closed ? Promise.resolve() : this.#follow();
-      };
-      this.#waiting = this.#running.then(start, start);
-      this.#running = this.#waiting;
-    }
+    this.#waiting ??= this.#refreshes.take(async () => {
+      this.#waiting = undefined;
+      if (!this.#closed) await this.#follow();
+    });
     await this.#waiting;
   }
 
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    await this.#running.catch(() => undefined);
+    await this.#refreshes.settled();
     await this.#loaded.logHandle.close();
   }
 

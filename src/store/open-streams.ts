@@ -1,6 +1,7 @@
 /** The streams that are open here: one handle for all who ask, for as long as there is a stream of that name. */
 import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { assert } from '../base/assert.ts';
+import { Turns } from '../base/turns.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
@@ -25,8 +26,8 @@ export class OpenStreams {
   readonly #segments: SegmentAccess;
   readonly #context: StreamContext;
   readonly #streams = new Map<string, OpenStream>();
-  /** The last opening or deletion of each name that is under way. */
-  readonly #turns = new Map<string, Promise<unknown>>();
+  /** Of the names with an opening or deletion under way. */
+  readonly #turns = new Map<string, Turns>();
 
   constructor(parts: Parts, segments: SegmentAccess, context: StreamContext) {
     this.#parts = parts;
@@ -72,16 +73,13 @@ export class OpenStreams {
   /** Openings and deletions of one name happen one after the other: a handle must not outlive its stream unnoticed. */
   async #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
     checkStreamName(name);
-    const turn = (this.#turns.get(name) ?? Promise.resolve()).then(work);
-    const settled = turn.then(
-      () => undefined,
-      () => undefined,
-    );
-    this.#turns.set(name, settled);
-    void settled.then(() => {
-      if (this.#turns.get(name) === settled) this.#turns.delete(name);
-    });
-    return turn;
+    const turns = this.#turns.get(name) ?? new Turns();
+    this.#turns.set(name, turns);
+    try {
+      return await turns.take(work);
+    } finally {
+      if (turns.isIdle) this.#turns.delete(name);
+    }
   }
 
   async #open(name: string, config: StreamConfig): Promise<OpenStream> {
