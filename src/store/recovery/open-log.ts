@@ -1,9 +1,6 @@
 /** Opens the WAL: recovers it into a ring, and changes its geometry where another one is asked for. */
-import type { Announcer } from '../../base/channels.ts';
 import { type Coordinator, ONE_RUN } from '../../coordinator/coordinator.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
-import { FlushScheduler } from '../../flush/scheduler.ts';
-import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart } from '../../ring/producer.ts';
 import type { Compression } from '../../record/stream-config.ts';
@@ -13,8 +10,7 @@ import { createSlotFiles, existingGeometry, rebuildSlotFiles } from '../../wal/s
 import type { SegmentAccess } from '../../read/segment-access.ts';
 import { snapshotsOfCuts } from '../../tracking/cut-tracking.ts';
 import { chooseGeometry, recordBytesMax, sameGeometry } from '../config/geometry.ts';
-import type { JobPool, StoreEnvironment } from '../config/environment.ts';
-import type { Settings } from '../config/options.ts';
+import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { replaceWalFolder } from '../directory/wal-folder.ts';
 
@@ -22,15 +18,9 @@ export const LANE = 0;
 const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 
 /** What opening for writing has put together so far. */
-export interface OpenedBase {
-  readonly environment: StoreEnvironment;
-  readonly settings: Settings;
+export interface OpenedBase extends JobContext {
   readonly paths: StorePaths;
-  readonly storeId: Uint8Array;
-  readonly announcer: Announcer;
   readonly coordinator: EmbeddedCoordinator;
-  readonly pool: JobPool;
-  readonly objects: ObjectStoreDescriptor;
   readonly segments: SegmentAccess;
 }
 
@@ -95,21 +85,12 @@ export async function flushRecovered(
   lane: number,
   { geometry, ring, recovered }: OpenedLog,
 ): Promise<void> {
-  const { environment, coordinator, pool, objects, storeId, announcer } = base;
-  const compression = await codecsOf(coordinator);
+  const compression = await codecsOf(base.coordinator);
   const cuts = await snapshotsOfCuts(base, ring, recovered);
-  const scheduler = new FlushScheduler({
-    coordinator,
-    runner: pool,
-    objects,
-    storeId,
-    clock: environment.clock,
+  const scheduler = makeFlushScheduler(base, {
     compression: () => compression,
-    relative: false,
     committed: () => undefined,
     failed: () => undefined,
-    sleep: (milliseconds) => environment.timers.sleep(milliseconds),
-    announcer,
   });
   for (const slot of recovered.fillings) {
     scheduler.add({ lane, ring, geometry }, [slot], Promise.resolve(), cuts.get(slot.slotSequence));
