@@ -61,7 +61,7 @@ suite('millrace serve', () => {
     assert.match(locked.stderr, /ERR_MILLRACE_LOCKED: .*--read-only/);
     child.kill('SIGINT');
     const { code, stderr } = await finished(child);
-    assert.deepEqual({ code, stderr }, { code: 0, stderr: '{"note":"SIGINT: finishing what is under way"}\n' });
+    assert.deepEqual({ code, stderr }, { code: 0, stderr: '{"note":"SIGINT: finishing active requests"}\n' });
     const records = await withStore({ dir: fixture.store }, async (store) => (await store.stream('orders')).info());
     assert.equal(records.records, 2);
   });

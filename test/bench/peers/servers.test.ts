@@ -31,7 +31,7 @@ suite('servers of the comparison', () => {
     const server = start("console.error('the licence is expired'); process.exitCode = 3");
     await assert.rejects(
       server.ready(() => Promise.reject(new Error('no answer'))),
-      /ended by itself: Error: no answer\nthe licence is expired/s,
+      /exited unexpectedly: Error: no answer\nthe licence is expired/s,
     );
   });
 
