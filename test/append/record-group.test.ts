@@ -67,7 +67,7 @@ test('a group of up to 1 MiB shares one block, whatever its sizes, keys and time
       const { bytes, isText, key, timestamp } = cycle[records.length % cycle.length]!;
       left -= bytes + (key?.length ?? 0);
       if (left < 0) break;
-      records.push({ value: isText ? 'x'.repeat(bytes) : Buffer.alloc(bytes), key, timestamp });
+      records.push({ value: isText ? 'x'.repeat(bytes) : Buffer.alloc(bytes), key, timestamp } as RecordInput);
     }
     await assertAtomic(8 * MIB, records);
   });

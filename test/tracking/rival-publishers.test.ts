@@ -60,7 +60,7 @@ test('batches that are resent after conflicts are stored once, in order, at thei
     await Promise.all(sizes.map((count) => send(recordsOf((total += count) - count, count))));
     const values = await texts(stream.read());
     assert.deepEqual(
-      values.filter((value) => value.startsWith('q')),
+      values.filter((value) => value?.startsWith('q')),
       recordsOf(0, total).map(({ value }) => value),
     );
     for (const [publishingId, { offset, duplicate }] of answers) {

@@ -60,7 +60,7 @@ async function refuseElsewhere(committed: readonly string[], objects: ObjectStor
   throw new MillraceError(
     'ERR_MILLRACE_OBJECT_NOT_FOUND',
     `${place} holds none of the ${committed.length} objects of the store, such as ${newest}: ` +
-      `${ADVICE.objectsElsewhere}`,
+      ADVICE.objectsElsewhere,
     { details: { objectKey: newest, objects: committed.length } },
   );
 }

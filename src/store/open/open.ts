@@ -3,7 +3,6 @@ import { resolve } from 'node:path';
 import { assert, required } from '../../base/assert.ts';
 import { Announcer } from '../../base/channels.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
-import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
 import { Followers } from '../../read/followers.ts';
 import { SegmentAccess } from '../../read/segment-access.ts';
@@ -110,7 +109,7 @@ function assemble(
   });
 }
 
-async function connect({ clock }: StoreEnvironment, settings: Settings): Promise<TimedCoordinator<Coordinator>> {
+async function connect({ clock }: StoreEnvironment, settings: Settings): Promise<TimedCoordinator> {
   const service = required(settings.coordinator, 'a store without a manifest has a coordinator service');
   return timedCoordinator(await service.open({ deleteGrace: settings.compaction.deleteGrace }), clock);
 }
