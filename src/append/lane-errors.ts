@@ -14,7 +14,7 @@ export function queueFull(queued: number, limit: number): MillraceError {
 export function beyondEnd(nextOffset: number, end: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_OFFSET_OUT_OF_RANGE',
-    `cannot truncate to ${nextOffset}: the stream ends at ${end}`,
+    `cannot truncate after offset ${nextOffset - 1}: the stream's next offset is ${end}`,
     { details: { nextOffset, end } },
   );
 }

@@ -30,11 +30,12 @@ export function compactCommand(): Command {
     .summary('merge and clean up segments')
     .description(
       'Runs compaction until nothing is due: applies retention, merges small segments, and keeps the latest ' +
-        'record of each key in streams compacted by key. Requires exclusive access to a store in a directory. ' +
-        'Replaced segments stay for a minute, so that readers can finish; a process that has the store open then ' +
-        'deletes them. --pause stops background compaction in all processes, current and future, until --resume. ' +
-        'They notice within their `compaction.interval`, ten seconds by default. Running jobs and manual ' +
-        'compactions are not paused. Ctrl-C lets running jobs finish and starts no more.',
+        'record of each key in streams compacted by key. Requires exclusive access to a store in a directory, ' +
+        'except with --pause and --resume. Replaced segments stay for a minute, so that readers can finish; a ' +
+        'process that has the store open then deletes them. --pause stops background compaction in all processes, ' +
+        'current and future, until --resume. Each process notices within its `compaction.interval`, ten seconds by ' +
+        'default. Running jobs and manual compactions are not paused. ' +
+        'Ctrl-C lets running jobs finish and starts no more.',
     )
     .option('--stream <name>', 'only segments that hold this stream', parseStreamName)
     .option('--force', 'ignore age and ratio thresholds')

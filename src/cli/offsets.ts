@@ -30,7 +30,11 @@ export function offsetsCommand(): Command {
     )
     .argument('<dir>', 'directory of the store', parseDirectory)
     .argument('<stream>', 'name of the stream', parseStreamName)
-    .option('--set <consumer=offset>', "move a consumer's stored offset forward or back", parseStoredOffset)
+    .option(
+      '--set <consumer=offset>',
+      "set one consumer's offset; an offset below the log start deletes it",
+      parseStoredOffset,
+    )
     .option('--delete <consumer>', "delete a consumer's stored offset", parseReference)
     .addOption(objectsOption())
     .option('--json', 'print a JSON object')

@@ -8,5 +8,5 @@ export const ADVICE = {
   segmentCorrupt: 'run "millrace verify" to list the affected records',
   storeMissing: 'open it for writing to create one',
   streamMissing: 'a read-only store cannot create it',
-  recordTooLarge: ' (option maxRecordBytes)',
+  recordTooLarge: ' (option maxRecordBytes, at most what a slot holds)',
 } as const;

@@ -26,7 +26,10 @@ export const ERROR_CODES = {
   ERR_MILLRACE_INVALID_ARGUMENT: { kind: 'invalid', retryable: false },
   /** A stream name is empty, too long, or contains a forbidden character. */
   ERR_MILLRACE_INVALID_STREAM_NAME: { kind: 'invalid', retryable: false },
-  /** A consumer or publisher reference is empty, too long, or contains control characters. */
+  /**
+   * A consumer or publisher reference is empty, too long or contains control characters. The CLI and HTTP also use
+   * this code for an unknown consumer.
+   */
   ERR_MILLRACE_INVALID_REFERENCE: { kind: 'invalid', retryable: false },
   /** An offset is outside the stream's range. */
   ERR_MILLRACE_OFFSET_OUT_OF_RANGE: { kind: 'invalid', retryable: false },

@@ -50,7 +50,7 @@ function problemOf(key: unknown, text: string): string | undefined {
     return isExact ? undefined : 'is a number that would be rounded: make it a string';
   }
   const found = key === undefined ? 'is missing' : `is ${key === null ? 'null' : 'an array or an object'}`;
-  return `${found}: the key must be a string, a number or a boolean`;
+  return `${found}: the key must be a top-level field with a string, a number or a boolean`;
 }
 
 function refuse(line: number, problem: string): MillraceError {

@@ -46,7 +46,7 @@ function recordOf(bytes: Buffer, line: number): RecordInput | undefined {
   const parsed = parse(bytes.toString('utf8', 0, end), line);
   for (const name of Object.keys(parsed)) {
     if (!NAMES.has(name))
-      throw refuse(line, `unknown field ${JSON.stringify(name)}: valid fields are value, key and timestamp`);
+      throw refuse(line, `unknown field ${JSON.stringify(name)}: use value, key and timestamp, or format=lines`);
   }
   const { value, key, timestamp } = parsed;
   if (value === undefined) throw refuse(line, 'value is missing: use null for a tombstone');
@@ -80,7 +80,10 @@ function contentOf(content: unknown, name: string, line: number): string | Buffe
   }
   const base64 = typeof content === 'object' && 'base64' in content ? content.base64 : undefined;
   if (typeof base64 === 'string' && BASE64.test(base64)) return Buffer.from(base64, 'base64');
-  throw refuse(line, `${name} must be a string, null or {"base64":"..."}; format=lines stores lines unparsed`);
+  throw refuse(
+    line,
+    `${name} must be a string, null or {"base64":"<valid base64>"}; format=lines stores lines unparsed`,
+  );
 }
 
 function refuse(line: number, problem: string): MillraceError {

@@ -69,15 +69,14 @@ export function checkBatchReadOptions(options: BatchReadOptions): void {
 }
 
 function check(options: ReadOptions, names: ReadonlySet<string>): void {
-  checkOptionNames(options, names, 'reading');
+  checkOptionNames(options, names, 'read');
   const { from = 'first', limit = Infinity, onTrimmed = 'error', signal } = options;
   if (limit !== Infinity && !(Number.isSafeInteger(limit) && limit >= 0)) {
     throw invalid(`limit must be a non-negative integer, not ${shown(limit)}`);
   }
   if (!isPlace(from)) {
-    throw invalid(
-      `from must be 'first', 'last', 'next', an offset, { timestamp } or { reference }, not ${shown(from)}`,
-    );
+    const given = shown(from) === 'an object' ? 'an object without either field' : shown(from);
+    throw invalid(`from must be 'first', 'last', 'next', an offset, { timestamp } or { reference }, not ${given}`);
   }
   if (!(onTrimmed === 'error' || onTrimmed === 'skip')) throw invalid("option onTrimmed must be 'error' or 'skip'");
   flag('follow', options.follow);

@@ -52,7 +52,7 @@ export function exactValueRoom(value: RecordValue): number {
 export function keyBytes(key: string | Uint8Array | null | undefined): Uint8Array | null {
   if (key === null || key === undefined) return null;
   const bytes = typeof key === 'string' ? Buffer.from(key) : key;
-  if (!isBytes(bytes)) throw invalid(`key must be a string, bytes or null, not ${describe(key)}`);
+  if (!isBytes(bytes)) throw invalid(`key must be a string, a Uint8Array or null, not ${describe(key)}`);
   if (bytes.length === 0) checkAttached(bytes);
   if (bytes.length > KEY_BYTES_MAX) {
     throw new MillraceError(
@@ -96,7 +96,7 @@ function checkAnyRecord(value: unknown, keyLength: number, maxRecordBytes: numbe
     if (value.length === 0) checkAttached(value);
     bytes += value.length;
   } else if (value !== null) {
-    throw invalid(`value must be a string, bytes or null, not ${describe(value)}`);
+    throw invalid(`value must be a string, a Uint8Array or null, not ${describe(value)}`);
   }
   if (bytes > maxRecordBytes) throw recordTooLarge(bytes, maxRecordBytes);
 }

@@ -27,10 +27,12 @@ export const SLOT_SPAN: number = SLOT_BYTES_MAX;
 
 /** What keeps a geometry from being used; `undefined` when nothing does. */
 export function geometryProblem({ slots, slotBytes }: RingGeometry): string | undefined {
-  if (!Number.isInteger(slots) || slots < SLOTS_MIN || slots > SLOTS_MAX) return 'slots is out of range';
-  if (!(slotBytes >= SLOT_BYTES_MIN && slotBytes <= SLOT_BYTES_MAX)) return 'slotBytes is out of range';
+  if (!Number.isInteger(slots) || slots < SLOTS_MIN || slots > SLOTS_MAX)
+    return `slots must be from ${SLOTS_MIN} to ${SLOTS_MAX}`;
+  if (!(slotBytes >= SLOT_BYTES_MIN && slotBytes <= SLOT_BYTES_MAX))
+    return `slotBytes must be from ${SLOT_BYTES_MIN} to ${SLOT_BYTES_MAX}`;
   if (slotBytes % MEMORY_PAGE_BYTES !== 0) return 'slotBytes must be a multiple of 64 KiB';
-  if (slots * slotBytes > RING_BYTES_MAX) return 'the ring is too large';
+  if (slots * slotBytes > RING_BYTES_MAX) return `the ring must not exceed ${RING_BYTES_MAX} bytes`;
   return undefined;
 }
 

@@ -165,7 +165,7 @@ function publisherOf({ request }: Exchange): { reference: string; firstPublishin
   if (typeof reference !== 'string' || typeof id !== 'string' || !WHOLE.test(id)) {
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_ARGUMENT',
-      'a publisher must send both Millrace-Publisher (its name) and Millrace-Publishing-Id (a non-negative integer)',
+      'Millrace-Publisher and Millrace-Publishing-Id must be sent together, and the id must be a non-negative integer',
     );
   }
   return { reference: decoded(reference), firstPublishingId: Number(id) };

@@ -12,8 +12,8 @@ export function checkOffset(offset: unknown): asserts offset is number {
 
 /** `bound`: where the stream ends, or begins. */
 export function outOfRange(stream: string, offset: number, bound: number): MillraceError {
-  const where = offset > bound ? 'beyond the end' : 'below the start';
-  return withBound(stream, offset, bound, `is ${where}, which is ${bound}`);
+  const where = offset > bound ? 'beyond the end: the next' : 'below the start: the first';
+  return withBound(stream, offset, bound, `is ${where} offset is ${bound}`);
 }
 
 /** For a place that has to be a record. `last`: the offset of the last one, -1 where there is none. */

@@ -14,7 +14,7 @@ const RETENTION_NAMES = new Set(['maxBytes', 'maxAge']);
 
 /** `base` with the options given; throws `ERR_MILLRACE_INVALID_ARGUMENT` naming option and range. */
 export function configOf(options: StreamOptions, base: StreamConfig = STREAM_CONFIG_DEFAULT): StreamConfig {
-  checkOptionNames(options, NAMES, 'a stream');
+  checkOptionNames(options, NAMES, 'stream');
   const compression = options.compression ?? base.compression;
   const cleanup = options.cleanup ?? base.cleanup;
   if (compression !== 'lz4' && compression !== 'none') throw invalid("option compression must be 'lz4' or 'none'");
@@ -26,7 +26,7 @@ export function configOf(options: StreamOptions, base: StreamConfig = STREAM_CON
 }
 
 function retentionOf(retention: Retention): Retention {
-  checkOptionNames(retention, RETENTION_NAMES, 'a stream', 'retention.');
+  checkOptionNames(retention, RETENTION_NAMES, 'stream', 'retention.');
   const maxBytes = limit('retention.maxBytes', retention.maxBytes);
   const maxAge = limit('retention.maxAge', retention.maxAge);
   return { ...(maxBytes === undefined ? {} : { maxBytes }), ...(maxAge === undefined ? {} : { maxAge }) };

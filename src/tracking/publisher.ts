@@ -380,5 +380,5 @@ function risingAbove(highest: number): (id: number) => boolean {
 
 function checkPublishingId(publishingId: unknown): asserts publishingId is number {
   if (Number.isSafeInteger(publishingId) && (publishingId as number) >= 0) return;
-  throw invalid(`publishing id must be an integer from 0 to ${Number.MAX_SAFE_INTEGER}, not ${shown(publishingId)}`);
+  throw invalid(`publishingId must be an integer from 0 to ${Number.MAX_SAFE_INTEGER}, not ${shown(publishingId)}`);
 }

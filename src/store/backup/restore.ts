@@ -221,7 +221,7 @@ function findMark(fileSystem: FileSystem, paths: StorePaths): Uint8Array | undef
   if (stranger !== undefined) {
     throw new MillraceError(
       'ERR_MILLRACE_DIRECTORY_UNUSABLE',
-      `${paths.root} is not empty (${stranger}): restore into an empty directory`,
+      `${paths.root} is not empty (it contains ${stranger}): restore into an empty directory`,
       { details: { directory: paths.root } },
     );
   }

@@ -158,7 +158,7 @@ function directoryGiven({ dir, objects, coordinator }: OpenOptions): string | un
   if (dir === undefined && objects !== undefined && coordinator !== undefined) return undefined;
   if (!isDirectoryPath(dir)) {
     throw invalid(
-      'option dir must be a directory path, not a URL; it is optional only with both `objects` and `coordinator`',
+      'option dir must be a non-empty directory path and not a URL, unless you pass both `objects` and `coordinator`',
     );
   }
   return dir;
