@@ -10,6 +10,10 @@ export interface Platform {
   readonly syncsDirectories: boolean;
   /** Whether an open file cannot be replaced, and keeps its name after deletion until it is closed. */
   readonly pinsOpenFiles: boolean;
+  /** Whether a local server listens on a named pipe, which is no file, instead of a Unix socket. */
+  readonly hasNamedPipes: boolean;
+  /** Longer paths of Unix sockets are silently truncated. */
+  readonly socketAddressBytesMax: number;
 }
 
 interface OpenFlags {
@@ -27,6 +31,8 @@ export function platformOf(name: NodeJS.Platform, flags: OpenFlags): Platform {
     dataSyncFlag: name === 'linux' ? flags.O_DSYNC : undefined,
     syncsDirectories: name !== 'win32',
     pinsOpenFiles: name === 'win32',
+    hasNamedPipes: name === 'win32',
+    socketAddressBytesMax: name === 'linux' ? 107 : 103,
   };
 }
 

@@ -3,12 +3,11 @@ import { mkdirSync, renameSync, rmSync, symlinkSync, unlinkSync } from 'node:fs'
 import { connect, createServer } from 'node:net';
 import { basename, dirname, join, sep } from 'node:path';
 import { identityAt } from '../../base/fence.ts';
+import type { Platform } from '../../base/platform.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { systemRandom } from '../../base/random.ts';
 
-/** Longer paths are silently truncated. */
-const ADDRESS_BYTES_MAX: number = process.platform === 'linux' ? 107 : 103;
 /** Milliseconds between attempts at the guard of a socket, and how many: it is held for a few milliseconds. */
 const GUARD_PAUSE = 10;
 const GUARD_ATTEMPTS = 200;
@@ -26,7 +25,7 @@ function releaseAll(): void {
 }
 
 /** `undefined` when the name is taken. */
-export function listen(path: string): Promise<Release | undefined> {
+export function listen(path: string, platform: Platform): Promise<Release | undefined> {
   return new Promise((resolve, reject) => {
     const server = createServer((socket) => socket.destroy()).unref();
     server.on('error', (error) => {
@@ -34,18 +33,18 @@ export function listen(path: string): Promise<Release | undefined> {
       else reject(error);
     });
     // Without `exclusive`, cluster workers share one socket of their primary. Other users need write access to probe.
-    server.listen({ path, exclusive: true, writableAll: process.platform !== 'win32' }, () => {
+    server.listen({ path, exclusive: true, writableAll: !platform.hasNamedPipes }, () => {
       resolve(() => server.close());
     });
   });
 }
 
 /** Puts a socket at `path` unless a live one or a directory is there. The caller holds the guard. */
-export async function takeSocket(path: string): Promise<Release | undefined> {
-  if (await isAnswered(path)) return undefined;
+export async function takeSocket(path: string, platform: Platform): Promise<Release | undefined> {
+  if (await isAnswered(path, platform)) return undefined;
   // Closing a socket unlinks the name it was bound to, which must not be another store's lock by then.
   const bound = join(`${path}.guard`, 's');
-  const close = await withAddress(bound, listen);
+  const close = await withAddress(bound, platform, (address) => listen(address, platform));
   if (close === undefined) return undefined;
   try {
     renameSync(bound, path);
@@ -97,7 +96,7 @@ export async function withGuard<Result>(path: string, work: () => Promise<Result
 }
 
 /** Whether somebody listens. Rejects where that cannot be told, as without permission. */
-export async function isAnswered(path: string): Promise<boolean> {
+export async function isAnswered(path: string, platform: Platform): Promise<boolean> {
   if (!identityAt(path).startsWith('inode')) return false;
   const probe = (address: string): Promise<boolean> =>
     new Promise((resolve, reject) => {
@@ -112,12 +111,16 @@ export async function isAnswered(path: string): Promise<boolean> {
         else reject(error);
       });
     });
-  return withAddress(path, probe);
+  return withAddress(path, platform, probe);
 }
 
 /** Reaches a path that is too long for a socket address through a short-lived link. */
-async function withAddress<Result>(path: string, use: (address: string) => Promise<Result>): Promise<Result> {
-  if (Buffer.byteLength(path) <= ADDRESS_BYTES_MAX) return use(path);
+async function withAddress<Result>(
+  path: string,
+  platform: Platform,
+  use: (address: string) => Promise<Result>,
+): Promise<Result> {
+  if (Buffer.byteLength(path) <= platform.socketAddressBytesMax) return use(path);
   const link = join(SHARED_TEMPORARY, `millrace-${Buffer.from(systemRandom.bytes(8)).toString('hex')}`);
   symlinkSync(dirname(path), link);
   try {

@@ -23,6 +23,7 @@ import {
 } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { Fence, FENCE_INTERVAL, FENCE_LEASE, HOLDER_FILE, identityAt } from '../../base/fence.ts';
+import { type Platform, systemPlatform } from '../../base/platform.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { ADVICE } from '../../errors/advice.ts';
@@ -47,7 +48,7 @@ export const LOCK_GUARD = 'LOCK.socket.guard';
 const SOCKET_PATH_BYTES_MAX = 100;
 const FLOCK_DESCRIPTOR = 3;
 /** Searched after `PATH`, so that all processes of a machine choose the same method. */
-const FLOCK_DIRECTORIES: readonly string[] = process.platform === 'win32' ? [] : ['/usr/bin', '/bin'];
+const FLOCK_DIRECTORIES: readonly string[] = ['/usr/bin', '/bin'];
 
 export interface StoreLock {
   /** @internal Absent on a simulated disk. */
@@ -61,8 +62,8 @@ export interface FencedLock extends StoreLock {
 }
 
 /** Takes the lock or throws `ERR_MILLRACE_LOCKED`. */
-export async function lockStore(directory: string): Promise<FencedLock> {
-  return (await lockByFlock(directory)) ?? lockBySocket(directory);
+export async function lockStore(directory: string, platform: Platform = systemPlatform): Promise<FencedLock> {
+  return (await lockByFlock(directory, platform)) ?? lockBySocket(directory, platform);
 }
 
 function refuse(directory: string): never {
@@ -72,9 +73,13 @@ function refuse(directory: string): never {
 }
 
 /** `undefined` where there is no `flock` program. */
-export async function lockByFlock(directory: string): Promise<FencedLock | undefined> {
+export async function lockByFlock(
+  directory: string,
+  platform: Platform = systemPlatform,
+): Promise<FencedLock | undefined> {
   const path = join(directory, LOCK_FILE);
-  const env = { ...process.env, PATH: [process.env['PATH'], ...FLOCK_DIRECTORIES].filter(Boolean).join(delimiter) };
+  const searched = platform.hasNamedPipes ? [] : FLOCK_DIRECTORIES;
+  const env = { ...process.env, PATH: [process.env['PATH'], ...searched].filter(Boolean).join(delimiter) };
   for (;;) {
     const descriptor = openLockFile(path);
     const { status, error } = spawnSync('flock', ['-n', String(FLOCK_DESCRIPTOR)], {
@@ -83,7 +88,7 @@ export async function lockByFlock(directory: string): Promise<FencedLock | undef
     });
     // Whoever gives up a failed birth removes the file: a lock on a file that is gone keeps nobody out.
     if (status === 0 && isFileAt(path, descriptor)) {
-      return hold(directory, descriptor, claimMarker);
+      return hold(directory, descriptor, claimMarker, platform);
     }
     closeSync(descriptor);
     // The program may well exist: the fallback would hide this writer from one of the first release.
@@ -93,8 +98,8 @@ export async function lockByFlock(directory: string): Promise<FencedLock | undef
   }
 }
 
-export async function lockBySocket(directory: string): Promise<FencedLock> {
-  return hold(directory, openLockFile(join(directory, LOCK_FILE)), claimSocket);
+export async function lockBySocket(directory: string, platform: Platform = systemPlatform): Promise<FencedLock> {
+  return hold(directory, openLockFile(join(directory, LOCK_FILE)), claimSocket, platform);
 }
 
 /** A link is not followed: whoever can plant one would have a file made, or kept locked, elsewhere. */
@@ -112,10 +117,10 @@ function isFileAt(path: string, descriptor: number): boolean {
 }
 
 /** Takes the name that both methods share, or throws. Adds what it acquires to `releases`. */
-type Claim = (directory: string, releases: Release[]) => Promise<void>;
+type Claim = (directory: string, platform: Platform, releases: Release[]) => Promise<void>;
 
 /** Completes a lock whose file is open, and polls its fence until it is released. */
-async function hold(directory: string, descriptor: number, claim: Claim): Promise<FencedLock> {
+async function hold(directory: string, descriptor: number, claim: Claim, platform: Platform): Promise<FencedLock> {
   const [file, shared] = [join(directory, LOCK_FILE), join(directory, LOCK_SOCKET)];
   const identity = identityAt(file);
   const hadMarker = isMarker(shared);
@@ -124,7 +129,7 @@ async function hold(directory: string, descriptor: number, claim: Claim): Promis
     for (const release of releases.splice(0).reverse()) release();
   };
   try {
-    await (process.platform === 'win32' ? claimPipe : claim)(directory, releases);
+    await (platform.hasNamedPipes ? claimPipe : claim)(directory, platform, releases);
     if (!isFileAt(file, descriptor)) refuse(directory);
   } catch (error) {
     releaseAll();
@@ -162,13 +167,13 @@ function isMarker(path: string): boolean {
   return identityAt(path) === 'directory';
 }
 
-async function claimMarker(directory: string): Promise<void> {
+async function claimMarker(directory: string, platform: Platform): Promise<void> {
   const path = join(directory, LOCK_SOCKET);
   const outside = outsideSocket(directory);
-  if (outside !== undefined && (await isAnswered(outside))) refuse(directory);
+  if (outside !== undefined && (await isAnswered(outside, platform))) refuse(directory);
   if (makeMarker(path)) return;
   const replaced = await withGuard(path, async () => {
-    if (await isAnswered(path)) return false;
+    if (await isAnswered(path, platform)) return false;
     rmSync(path, { force: true });
     return makeMarker(path);
   });
@@ -188,22 +193,24 @@ function makeMarker(path: string): boolean {
   return true;
 }
 
-async function claimSocket(directory: string, releases: Release[]): Promise<void> {
+async function claimSocket(directory: string, platform: Platform, releases: Release[]): Promise<void> {
   const path = join(directory, LOCK_SOCKET);
   if (isVisiblyFlocked(join(directory, LOCK_FILE))) refuse(directory);
   const sent = isMarker(path) ? await ping(path) : undefined;
   const release = await withGuard(path, async () => {
     // Its holder is dead, or frozen and fenced by this removal.
     if (sent !== undefined && existsSync(sent)) rmSync(path, { recursive: true, force: true });
-    return takeSocket(path);
+    return takeSocket(path, platform);
   });
   releases.push(release ?? refuse(directory));
   const outside = outsideSocket(directory);
-  if (outside !== undefined) releases.push((await withGuard(outside, () => takeSocket(outside))) ?? refuse(directory));
+  if (outside === undefined) return;
+  releases.push((await withGuard(outside, () => takeSocket(outside, platform))) ?? refuse(directory));
 }
 
-async function claimPipe(directory: string, releases: Release[]): Promise<void> {
-  releases.push((await listen(`\\\\.\\pipe\\millrace-${digest(realpathSync(directory))}`)) ?? refuse(directory));
+async function claimPipe(directory: string, platform: Platform, releases: Release[]): Promise<void> {
+  const pipe = `\\\\.\\pipe\\millrace-${digest(realpathSync(directory))}`;
+  releases.push((await listen(pipe, platform)) ?? refuse(directory));
 }
 
 /** Where the first release listens instead when the path is long. */

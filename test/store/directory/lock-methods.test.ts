@@ -9,13 +9,15 @@ import {
   rmdirSync,
   rmSync,
   statSync,
+  symlinkSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { platformOf, systemPlatform } from '../../../src/base/platform.ts';
 import { listen } from '../../../src/store/directory/lock-socket.ts';
-import { lockByFlock, lockBySocket, outsideSocket } from '../../../src/store/directory/lock.ts';
+import { lockByFlock, lockBySocket, lockStore, outsideSocket } from '../../../src/store/directory/lock.ts';
 import { until } from '../../support/child-processes.ts';
 import { StoreProcess } from '../../support/store-process.ts';
 import { SMALL_WAL, StoreFolder } from '../../support/test-store.ts';
@@ -41,7 +43,7 @@ for (const name of ['short', 'long'.repeat(30)]) {
   test(`the locks of the first release are respected, under a name of ${name.length} bytes`, async (t) => {
     const dir = join(new StoreFolder(t).parent, name);
     mkdirSync(dir);
-    const close = await listen(outsideSocket(dir) ?? join(dir, 'LOCK.socket'));
+    const close = await listen(outsideSocket(dir) ?? join(dir, 'LOCK.socket'), systemPlatform);
     for (const lock of [lockByFlock, lockBySocket]) await assert.rejects(lock(dir), LOCKED);
     close?.();
     const bare = await lockByFlock(dir);
@@ -103,9 +105,43 @@ for (const lock of [lockByFlock, lockBySocket]) {
   });
 }
 
-test('cluster workers do not share a socket', (t) => {
-  const args = [join(import.meta.dirname, 'lock-cluster.js'), join(new StoreFolder(t).parent, 'socket')];
-  assert.equal(execFileSync(process.execPath, args, { encoding: 'utf8' }), '1');
+for (const name of ['linux', 'win32']) {
+  test(`${name}: cluster workers do not share a lock`, (t) => {
+    const { parent } = new StoreFolder(t);
+    const args = [join(import.meta.dirname, 'lock-cluster.js'), name];
+    assert.equal(execFileSync(process.execPath, args, { encoding: 'utf8', cwd: parent }), '1');
+  });
+}
+
+test('win32: the lock is a pipe named after the real path, and leaves only its file in the store', async (t) => {
+  const { dir, parent } = new StoreFolder(t);
+  const windows = platformOf('win32', {});
+  const [alias, other] = [join(parent, 'alias'), join(parent, 'other')];
+  for (const path of [dir, other]) mkdirSync(path);
+  symlinkSync(dir, alias);
+  // To Linux the name of a pipe is that of a socket in the working directory.
+  const [cwd, searched] = [process.cwd(), process.env['PATH']];
+  const pipes = (): string[] => readdirSync(parent).filter((name) => name.startsWith('\\\\.\\pipe\\millrace-'));
+  process.chdir(parent);
+  process.env['PATH'] = parent;
+  try {
+    const locks = [await lockStore(dir, windows), await lockStore(other, windows)];
+    assert.equal(pipes().length, 2);
+    assert.deepEqual(readdirSync(dir), ['LOCK']);
+    for (const path of [dir, alias]) await assert.rejects(lockStore(path, windows), LOCKED);
+    for (const lock of locks) {
+      lock.fence.check();
+      await lock.release();
+    }
+    assert.deepEqual(pipes(), []);
+    const again = await lockStore(alias, windows);
+    rmSync(join(dir, 'LOCK'));
+    assert.throws(() => again.fence.check(), { code: 'ERR_MILLRACE_WRITE_FAILED' });
+    await again.release();
+  } finally {
+    process.chdir(cwd);
+    process.env['PATH'] = searched;
+  }
 });
 
 /** Runs `program` with `lockStore`, `dir`, and `leave(count)`, which takes all descriptors but so many. */
