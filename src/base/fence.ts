@@ -69,11 +69,13 @@ export class Fence {
     this.#watched.set(path, identityAt(path));
   }
 
-  /** Watches a file that another thread writes, and holds it open until `close`. */
-  pin(path: string): void {
+  /**
+   * Holds a file open until `close`. Returns the data of a fence that also fails without that file; this one does not.
+   */
+  pin(path: string): FenceData {
     // For writing: overlayfs may renumber a file when it is first opened so.
     this.#pinned.push(openSync(path, constants.O_RDWR | (constants.O_NOFOLLOW ?? 0)));
-    this.watch(path);
+    return { ...this.data, lock: [...this.data.lock, [path, identityAt(path)]] };
   }
 
   /** Work that outlives the lock, such as a slow deletion, changes nothing from now on. */

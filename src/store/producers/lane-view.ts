@@ -92,6 +92,12 @@ export class LaneView {
     this.look();
   }
 
+  /** Ends the filling behind its last durable block. The WAL worker has ended: nothing more becomes durable. */
+  endDurable(): void {
+    this.look();
+    if (this.isFilling) this.#nextFilling();
+  }
+
   #takeBlock(): void {
     const at = slotBase(this.#geometry, this.#slotSequence) + this.#position;
     const payloadBytes = payloadBytesAt(this.#view, at);

@@ -132,6 +132,11 @@ export class Producers {
     await Promise.all(this.#hosts().map((host) => host.seal(last)));
   }
 
+  /** Gives the flush what producers have had acknowledged, without asking them. The WAL worker has ended. */
+  endDurable(): void {
+    for (const host of this.#hosts()) host.view.endDurable();
+  }
+
   /** Nothing more becomes durable. */
   fail(error: MillraceError): void {
     this.#closed ??= error;

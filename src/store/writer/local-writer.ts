@@ -3,7 +3,7 @@
  * into segments.
  */
 import { availableParallelism } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { LaneAssignment } from '../../wal/writer.ts';
 import { memoryBehind } from '../../base/page-memory.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
@@ -27,7 +27,9 @@ import { type IdleLane, Producers, type ProducersHost } from '../producers/produ
 import type { StoreWriter, UnflushedMemory } from './store-writer.ts';
 import { LogTrackers } from '../../tracking/log-trackers.ts';
 import type { WalRunner } from '../threads/wal-runner.ts';
-import type { Fence } from '../../base/fence.ts';
+import { Fence, type FenceData } from '../../base/fence.ts';
+import { fencedFileSystem } from '../../base/fenced-file-system.ts';
+import type { FileSystem } from '../../base/file-system.ts';
 import { slotFileName } from '../../wal/slot-files.ts';
 import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
 
@@ -67,6 +69,10 @@ export class LocalWriter implements StoreWriter {
   readonly #wal: WalRunner;
   readonly #age: FillingAge;
   readonly #held: HeldFillings;
+  /** For marks and new lanes, which this thread writes next to the slot files: it notices a swapped log by itself. */
+  readonly #walFileSystem: FileSystem;
+  /** Set once a WAL file is gone while the rest of the store is in place: the ring may hold the only copy. */
+  #logLoss: MillraceError | undefined;
   #closing = false;
   /** End of the last filling that was sealed here, as a log position. */
   #sealedEnd = 0;
@@ -75,7 +81,7 @@ export class LocalWriter implements StoreWriter {
   constructor(options: LocalWriterOptions) {
     this.#options = options;
     const { environment, settings, recovered, geometry, ring, storeId } = options;
-    const { clock, timers } = environment;
+    const { clock, timers, fileSystem } = environment;
     this.#wal = environment.makeWal();
     this.#held = new HeldFillings(geometry.slots, environment.heldStreamsMin ?? HELD_STREAMS_MIN);
     this.#age = new FillingAge(this.#filling(), settings.wal.flushInterval, timers);
@@ -120,7 +126,9 @@ export class LocalWriter implements StoreWriter {
       },
     );
     for (const { header, slotSequence, at } of recovered.frames) this.lane.recover(header, slotSequence, at);
-    this.#startWal();
+    const logFence = options.fence?.pin(join(options.walDirectory, slotFileName(LANE, 0)));
+    this.#walFileSystem = logFence ? fencedFileSystem(fileSystem, new Fence(logFence)) : fileSystem;
+    this.#startWal(logFence);
     for (const slot of recovered.fillings) {
       this.flush.add({ lane: LANE, ring, geometry }, [slot], Promise.resolve(), options.cuts.get(slot.slotSequence));
     }
@@ -128,20 +136,27 @@ export class LocalWriter implements StoreWriter {
     this.trackers = new LogTrackers(options.coordinator, this.producers, environment, settings.tracking);
   }
 
-  #startWal(): void {
+  #startWal(logFence: FenceData | undefined): void {
     const { walDirectory, fence } = this.#options;
-    const failed = (error: MillraceError): void => {
-      this.fail(error);
-    };
-    fence?.onLost(failed);
-    // This thread writes marks and new lanes next to the slot files, so it must notice a swapped log by itself.
-    fence?.pin(join(walDirectory, slotFileName(LANE, 0)));
-    this.#wal.start(walDirectory, [assignmentOf(this.#options)], {
+    fence?.onLost((error) => this.fail(error));
+    this.#wal.start(walDirectory, [assignmentOf(this.#options, logFence)], {
       ready: (mode) => {
         this.#mode = mode;
       },
-      failed,
+      failed: (error) => {
+        const { reason, file } = error.details;
+        if (reason === 'fenced' && dirname(String(file)) === walDirectory) this.#flushWithoutLog(error);
+        this.fail(error);
+      },
     });
+  }
+
+  /** The own filling goes whole, appends under way included: its tracking snapshots are as of its end. */
+  #flushWithoutLog(loss: MillraceError): void {
+    if (this.lane.failure !== undefined) return;
+    this.#logLoss = loss;
+    this.producers.endDurable();
+    this.#endFilling();
   }
 
   /** How writes become durable; `starting` until the WAL worker has probed its files. */
@@ -194,7 +209,7 @@ export class LocalWriter implements StoreWriter {
 
   /**
    * Flushes, then stops the WAL worker. Where the object store cannot be reached, what the WAL holds stays there, and
-   * the next opening flushes it.
+   * the next opening flushes it. Rejects when a WAL file is gone and what the ring holds cannot be flushed.
    */
   async close(): Promise<void> {
     this.#closing = true;
@@ -208,6 +223,10 @@ export class LocalWriter implements StoreWriter {
       this.lane.fail(closed);
       this.producers.fail(closed);
       if (failure === undefined) await this.#markClean();
+      if (this.#logLoss !== undefined) {
+        this.flush.hurry();
+        await this.flush.drain();
+      }
     }
   }
 
@@ -264,9 +283,9 @@ export class LocalWriter implements StoreWriter {
   }
 
   #markLane(lane: number, start: LaneStart, flushed: LaneStart): void {
-    const { environment, walDirectory, storeId } = this.#options;
+    const { walDirectory, storeId } = this.#options;
     if (flushed.blockSequence !== start.blockSequence - 1) return;
-    const place = { fileSystem: environment.fileSystem, directory: walDirectory, storeId, lane };
+    const place = { fileSystem: this.#walFileSystem, directory: walDirectory, storeId, lane };
     try {
       writeCleanMark(place, { start, flushed });
     } catch {
@@ -275,8 +294,8 @@ export class LocalWriter implements StoreWriter {
   }
 
   #producersHost(): ProducersHost {
-    const { environment, settings, storeId, followers, geometry } = this.#options;
-    const { fileSystem } = environment;
+    const { settings, storeId, followers, geometry } = this.#options;
+    const fileSystem = this.#walFileSystem;
     const { maxQueuedBytes, flushInterval } = settings.wal;
     return {
       own: () => this.lane,
@@ -337,15 +356,21 @@ export class LocalWriter implements StoreWriter {
     if (fillings.length === 0) return;
     const { ring, geometry } = this.#options;
     // All lanes commit in one order: those of producers do not wait for a burst of this one.
-    const ready = this.producers.isEmpty
+    const durable = this.producers.isEmpty
       ? this.lane.whenFlushable(this.#sealedEnd)
       : this.lane.whenDurable(this.#sealedEnd);
+    const ready = durable.catch((error: unknown) => {
+      if (error !== this.#logLoss) throw error;
+    });
     this.flush.add({ lane: LANE, ring, geometry }, fillings, ready, snapshots);
   }
 }
 
 /** What the WAL worker is told of the lane. */
-function assignmentOf({ ring, geometry, recovered, nextOffsets, fence }: LocalWriterOptions): LaneAssignment {
+function assignmentOf(
+  { ring, geometry, recovered, nextOffsets }: LocalWriterOptions,
+  fence: FenceData | undefined,
+): LaneAssignment {
   return {
     lane: LANE,
     ring,
@@ -353,6 +378,6 @@ function assignmentOf({ ring, geometry, recovered, nextOffsets, fence }: LocalWr
     geometry,
     start: recovered.start,
     nextOffsets,
-    fence: fence?.data,
+    fence,
   };
 }

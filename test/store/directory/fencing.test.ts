@@ -1,9 +1,10 @@
 /** A writer that loses its directory, lock or log stops, and leaves alone whatever took their place. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { cpSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { isMillraceError } from '../../../src/index.ts';
+import { attachProducer, isMillraceError, MillraceError } from '../../../src/index.ts';
 import { describeDirectory } from '../../../src/object/directory-component.ts';
 import { openDescriptor } from '../../../src/object/open-descriptor.ts';
 import { LaneWords } from '../../../src/ring/lane-words.ts';
@@ -13,7 +14,7 @@ import { FencedObjectStore } from '../../../src/store/directory/fenced-objects.t
 import { lockStore } from '../../../src/store/directory/lock.ts';
 import { openIn } from '../../../src/store/open/open.ts';
 import { until } from '../../support/child-processes.ts';
-import { SMALL_WAL, StoreFolder } from '../../support/test-store.ts';
+import { numbered, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
 function fenced(error: unknown): boolean {
   return isMillraceError(error, 'ERR_MILLRACE_WRITE_FAILED') && error.details['reason'] === 'fenced';
@@ -74,6 +75,67 @@ for (const name of ['.', 'wal', 'manifest']) {
     assert.equal(await (await (await folder.open()).stream('a')).append('next'), 2);
   });
 }
+
+test('without a WAL file, what every lane has acknowledged is flushed before close', async (t) => {
+  const folder = new StoreFolder(t);
+  const store = await folder.open({ wal: { ...SMALL_WAL, flushInterval: 3_600_000 } });
+  const producer = await attachProducer(await store.producer());
+  const [own, held] = [await store.stream('own'), await producer.stream('held')];
+  for (const stream of [own, held]) await stream.appendMany(numbered(5));
+  await own.storeOffset('reader', 3, { durable: true });
+  const failures: unknown[] = [];
+  let flushed = 0;
+  store.on('failed', (error) => failures.push(error)).on('flush', ({ records }) => (flushed += records));
+  for (const lane of [0, 1]) remove(folder.path('wal', `lane-00${lane}-slot-000.wal`));
+  await until('the flush', async () => flushed === 10);
+  assert.deepEqual(failures.map(fenced), [true]);
+  await assert.rejects(own.append('late'), fenced);
+  await store.close();
+  const again = await folder.open({ salvage: true });
+  for (const name of ['own', 'held']) assert.deepEqual(await texts((await again.stream(name)).read()), numbered(5));
+  assert.equal(await (await again.stream('own')).queryOffset('reader'), 3);
+});
+
+for (const ending of ['close', 'appends'] as const) {
+  test(`the log of another store, met by ${ending}, stays as it is, and no acknowledged record is lost`, async (t) => {
+    const [folder, other] = [new StoreFolder(t), new StoreFolder(t)];
+    await (await other.open()).close();
+    const store = await folder.open();
+    const stream = await store.stream('a');
+    await stream.append('acknowledged');
+    renameSync(folder.path('wal'), join(folder.parent, 'wal'));
+    renameSync(other.path('wal'), folder.path('wal'));
+    const before = listing(folder.path('wal'));
+    // The lease is over by then, and more than the ring takes has no WAL to go to.
+    await (await lockStore(other.dir)).release();
+    const late = ending === 'close' ? [] : numbered(400, 'x'.repeat(1_000));
+    const refused = Promise.all(late.map((value) => assert.rejects(stream.append(value), fenced)));
+    await store.close().catch((error: unknown) => assert.ok(fenced(error), String(error)));
+    await refused;
+    assert.deepEqual(listing(folder.path('wal')), before);
+    const flushed = await texts((await (await folder.open({ readOnly: true })).stream('a')).read());
+    assert.deepEqual(flushed, ['acknowledged', ...late.slice(0, flushed.length - 1)]);
+    remove(folder.path('wal'));
+    renameSync(join(folder.parent, 'wal'), folder.path('wal'));
+    assert.equal(await (await (await folder.open()).stream('a')).append('next'), flushed.length);
+  });
+}
+
+test('close rejects when neither the log nor a segment has the acknowledged records', async (t) => {
+  const folder = new StoreFolder(t);
+  const outage = new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'the object store is down');
+  const environment: StoreEnvironment = {
+    ...systemEnvironment,
+    makePool: (size) => Object.assign(systemEnvironment.makePool(size), { flush: () => Promise.reject(outage) }),
+  };
+  const store = await openIn(environment, { dir: folder.dir, wal: SMALL_WAL });
+  await (await store.stream('a')).append('x');
+  const failed = once(store, 'failed');
+  remove(folder.path('wal', 'lane-000-slot-000.wal'));
+  const release = environment.timers.hold();
+  await failed.finally(release);
+  await assert.rejects(store.close(), outage);
+});
 
 test('nothing is acknowledged once a successor has the lock', async (t) => {
   const folder = new StoreFolder(t);
