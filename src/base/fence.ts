@@ -2,10 +2,11 @@
  * Stops a writer that has lost its directory. A descriptor follows its file when that is moved or deleted, and a path
  * leads to whatever took its place, so no write fails by itself. Each thread that writes has its own fence.
  */
-import { closeSync, constants, lstatSync, openSync, readdirSync, unlinkSync, utimesSync } from 'node:fs';
+import { closeSync, constants, lstatSync, openSync, readdirSync, statSync, unlinkSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { systemClock } from './clock.ts';
+import { type Platform, systemPlatform } from './platform.ts';
 
 /**
  * Milliseconds for which a check of the lock is trusted. A new holder waits this long before it reads anything, so it
@@ -24,6 +25,8 @@ export interface FenceData {
   readonly lock: readonly (readonly [string, string])[];
   /** Directory in which contenders create files, and the holder deletes them to show that it is alive. */
   readonly pings?: string | undefined;
+  /** Path of the directory with the objects, and its `folderAt`. */
+  readonly objects?: readonly [string, string] | undefined;
 }
 
 /**
@@ -39,18 +42,34 @@ export function identityAt(path: string): string {
   }
 }
 
+/** Which directory a path or a link leads to, or why none. It must be held open, for the reasons of `identityAt`. */
+function folderAt(path: string): string {
+  try {
+    const { dev, ino } = statSync(path, { bigint: true });
+    return `inode ${dev}:${ino}`;
+  } catch (error) {
+    return String((error as NodeJS.ErrnoException).code);
+  }
+}
+
 /** Checks throw `ERR_MILLRACE_WRITE_FAILED`. After the first failure all do, even if the files come back. */
 export class Fence {
   readonly data: FenceData;
   #onLost: ((error: MillraceError) => void) | undefined;
   readonly #watched = new Map<string, string>();
   readonly #pinned: number[] = [];
+  readonly #platform: Platform;
+  #objects: FenceData['objects'];
+  #objectsDescriptor: number | undefined;
+  #objectsMayVanish = false;
   #failure: MillraceError | undefined;
   #checkedAt = -Infinity;
   #polledAt = -Infinity;
 
-  constructor(data: FenceData) {
+  constructor(data: FenceData, platform: Platform = systemPlatform) {
     this.data = data;
+    this.#platform = platform;
+    this.#objects = data.objects;
   }
 
   /** Whether the files of the lock are in place right now. */
@@ -78,10 +97,30 @@ export class Fence {
     return { ...this.data, lock: [...this.data.lock, [path, identityAt(path)]] };
   }
 
+  /**
+   * Watches the directory that is at `path` now, in place of an earlier one. With `isEmpty`, or if there is none, it
+   * may be missing, but not replaced. Returns the data of a fence that needs it in place.
+   */
+  pinObjects(path: string, isEmpty: boolean): FenceData {
+    this.#unpinObjects();
+    this.#objects = [path, folderAt(path)];
+    const isMissing = this.#objects[1] === 'ENOENT';
+    this.#objectsMayVanish = isEmpty || isMissing;
+    // Windows reuses no file id this soon, and a handle would keep the name of a pruned directory taken.
+    if (!isMissing && !this.#platform.pinsOpenFiles) this.#objectsDescriptor = openSync(path, 'r');
+    return { ...this.data, objects: this.#objects };
+  }
+
+  #unpinObjects(): void {
+    if (this.#objectsDescriptor !== undefined) closeSync(this.#objectsDescriptor);
+    this.#objectsDescriptor = undefined;
+  }
+
   /** Work that outlives the lock, such as a slow deletion, changes nothing from now on. */
   close(): void {
     this.#failure ??= new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed');
     for (const descriptor of this.#pinned.splice(0)) closeSync(descriptor);
+    this.#unpinObjects();
   }
 
   unwatch(path: string): void {
@@ -92,6 +131,8 @@ export class Fence {
   check(): void {
     this.#compare(this.data.lock);
     this.#compare(this.#watched);
+    if (this.#objects === undefined || (this.#objectsMayVanish && folderAt(this.#objects[0]) === 'ENOENT')) return;
+    this.#compare([this.#objects], folderAt);
   }
 
   /** For the commit path: only reads the clock while the lease lasts. */
@@ -120,10 +161,10 @@ export class Fence {
     }
   }
 
-  #compare(expected: Iterable<readonly [string, string]>): void {
+  #compare(expected: Iterable<readonly [string, string]>, identify: (path: string) => string = identityAt): void {
     if (this.#failure !== undefined) throw this.#failure;
     for (const [file, identity] of expected) {
-      const found = identityAt(file);
+      const found = identify(file);
       if (found === identity) continue;
       const { directory } = this.data;
       this.#failure = new MillraceError(

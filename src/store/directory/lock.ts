@@ -136,14 +136,17 @@ async function hold(directory: string, descriptor: number, claim: Claim, platfor
     throw error;
   }
   const marker = isMarker(shared) ? shared : undefined;
-  const fence = new Fence({
-    directory,
-    lock: [
-      [file, identity],
-      [shared, identityAt(shared)],
-    ],
-    pings: marker,
-  });
+  const fence = new Fence(
+    {
+      directory,
+      lock: [
+        [file, identity],
+        [shared, identityAt(shared)],
+      ],
+      pings: marker,
+    },
+    platform,
+  );
   fence.poll();
   releases.push(
     () => fence.close(),

@@ -8,7 +8,7 @@ import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import type { Fence } from '../../base/fence.ts';
-import { fencedDescriptor, FencedObjectStore } from '../directory/fenced-objects.ts';
+import { FencedObjectStore } from '../directory/fenced-objects.ts';
 
 export interface OpenedObjects {
   readonly objects: ObjectStore;
@@ -30,7 +30,7 @@ export async function openObjects(
   if (component !== undefined) {
     const remote = new FencedObjectStore(await component.open(), fence);
     const objects = new CachingObjectStore(remote, { maxBytes: cacheBytes });
-    const descriptor = fencedDescriptor(component.descriptor, fence);
+    const { descriptor } = component;
     // Blocks never evict chunks, so a full chunk cache would otherwise disable the block cache for good.
     return { objects, cache: objects.counters, descriptor, chunkCacheBytes: cacheBytes * 0.75 };
   }
@@ -38,6 +38,6 @@ export async function openObjects(
   const directory = new DirectoryObjectStore({ root: paths.objects, fileSystem, random, clock });
   // What a crash left of objects in the making; only a lone writer may judge that.
   if (!settings.readOnly && settings.coordinator === undefined) await directory.removeUnfinished(Infinity);
-  const descriptor = fencedDescriptor(describeDirectoryStore({ root: paths.objects }), fence);
+  const descriptor = describeDirectoryStore({ root: paths.objects });
   return { objects: new MeteredObjectStore(directory), cache: undefined, descriptor, chunkCacheBytes: cacheBytes };
 }

@@ -14,6 +14,7 @@ import { prepareDirectory } from '../directory/birth.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { Store } from '../store.ts';
 import { makeCompactionAgent } from './compaction-agent.ts';
+import { fencedPool } from './fenced-pool.ts';
 import {
   type StoreDirectory,
   type UseDirectory,
@@ -70,16 +71,13 @@ function assemble(
     opened.push(() => coordinator.close());
     const { storeId } = local ?? coordinator;
     const paths = local?.paths ?? sharedPaths(environment, settings);
-    const { objects, cache, descriptor, chunkCacheBytes } = await openObjects(
-      environment,
-      settings,
-      paths,
-      local?.lock?.fence,
-    );
+    const fence = local?.lock?.fence;
+    const { objects, cache, descriptor, chunkCacheBytes } = await openObjects(environment, settings, paths, fence);
     opened.push(() => objects.close());
-    const pool = settings.readOnly ? undefined : makePool(environment, settings);
-    const closePool = async (): Promise<void> => pool?.close();
+    const workers = settings.readOnly ? undefined : makePool(environment, settings);
+    const closePool = async (): Promise<void> => workers?.close();
     opened.push(closePool);
+    const pool = workers && (await fencedPool(workers, { fileSystem, coordinator, objects: descriptor, fence }));
     const announcer = new Announcer(storeId);
     const followers = new Followers();
     const jobs = pool && { environment, settings, storeId, announcer, coordinator, pool, objects: descriptor };

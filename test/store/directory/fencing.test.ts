@@ -1,12 +1,13 @@
 /** A writer that loses its directory, lock or log stops, and leaves alone whatever took their place. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { attachProducer, isMillraceError, MillraceError } from '../../../src/index.ts';
+import { attachProducer, isMillraceError, MillraceError, type Store } from '../../../src/index.ts';
 import { describeDirectory } from '../../../src/object/directory-component.ts';
 import { openDescriptor } from '../../../src/object/open-descriptor.ts';
+import type { ObjectStoreDescriptor } from '../../../src/object/object-store.ts';
 import { LaneWords } from '../../../src/ring/lane-words.ts';
 import { withTarget } from '../../../src/store/backup/backup-target.ts';
 import { type StoreEnvironment, systemEnvironment } from '../../../src/store/config/environment.ts';
@@ -44,6 +45,8 @@ for (const [name, change, wal] of [
   ['LOCK.socket', remove, SMALL_WAL],
   ['wal/lane-000-slot-001.wal', replace, SMALL_WAL],
   ['manifest', replace, SMALL_WAL],
+  ['objects', replace, SMALL_WAL],
+  ['objects', remove, false],
 ] as const) {
   test(`${change.name} ${name}: an idle writer ${wal ? 'with' : 'without'} a WAL fails`, async (t) => {
     const folder = new StoreFolder(t);
@@ -59,7 +62,7 @@ for (const [name, change, wal] of [
   });
 }
 
-for (const name of ['.', 'wal', 'manifest']) {
+for (const name of ['.', 'wal', 'manifest', 'objects']) {
   test(`a writer that has not noticed yet changes nothing in what replaced ${name}`, async (t) => {
     const folder = new StoreFolder(t);
     const store = await folder.open({ compaction: { deleteGrace: 0 } });
@@ -135,6 +138,76 @@ test('close rejects when neither the log nor a segment has the acknowledged reco
   const release = environment.timers.hold();
   await failed.finally(release);
   await assert.rejects(store.close(), outage);
+});
+
+for (const wal of [SMALL_WAL, false] as const) {
+  for (const place of ['inside', 'outside', 'linked']) {
+    const kind = `${place} objects ${wal ? 'with' : 'without'} a WAL`;
+    const openWith = async (folder: StoreFolder): Promise<[Store, string]> => {
+      if (place === 'inside') return [await folder.open({ wal }), folder.path('objects')];
+      const root = join(folder.parent, 'objects');
+      if (place === 'outside') return [await folder.open({ wal, objects: root }), root];
+      mkdirSync(root);
+      await (await folder.open({ wal })).close();
+      rmdirSync(folder.path('objects'));
+      symlinkSync(root, folder.path('objects'));
+      return [await folder.open({ wal }), root];
+    };
+    const write = async (store: Store): Promise<void> => {
+      await (await store.stream('a')).append('x');
+      await store.flush();
+    };
+
+    test(`${kind}: nothing is written among those of another store`, async (t) => {
+      for (const isEmpty of [true, false]) {
+        const [[store, root], [other, foreign]] = [
+          await openWith(new StoreFolder(t)),
+          await openWith(new StoreFolder(t)),
+        ];
+        await write(other);
+        await other.close();
+        if (!isEmpty) await write(store);
+        remove(root);
+        renameSync(foreign, root);
+        const before = listing(root);
+        await assert.rejects(write(store), fenced);
+        await store.close().catch((error: unknown) => assert.ok(fenced(error), String(error)));
+        assert.deepEqual(listing(root), before);
+      }
+    });
+
+    if (place === 'linked') continue;
+    test(`${kind}: their directory may be pruned while it is empty, and is fenced once it is used`, async (t) => {
+      const [store, root] = await openWith(new StoreFolder(t));
+      rmdirSync(root);
+      await write(store);
+      assert.deepEqual(await texts((await store.stream('a')).read()), ['x']);
+      remove(root);
+      await assert.rejects(write(store), fenced);
+    });
+  }
+}
+
+test('a pool worker checks the directory of the objects by itself', async (t) => {
+  const folder = new StoreFolder(t);
+  const given: ObjectStoreDescriptor[] = [];
+  const makePool: StoreEnvironment['makePool'] = (size) => {
+    const pool = systemEnvironment.makePool(size);
+    const flush = pool.flush.bind(pool);
+    pool.flush = (job, brief) => {
+      given.push(job.objects);
+      return flush(job, brief);
+    };
+    return pool;
+  };
+  const store = await openIn({ ...systemEnvironment, makePool }, { dir: folder.dir, wal: false });
+  await (await store.stream('a')).append('x');
+  const objects = await openDescriptor(structuredClone(given[0]!));
+  const writer = await objects.create('new');
+  replace(folder.path('objects'));
+  await assert.rejects(writer.commit(), fenced);
+  await writer.abort();
+  await store.close().catch((error: unknown) => assert.ok(fenced(error), String(error)));
 });
 
 test('nothing is acknowledged once a successor has the lock', async (t) => {

@@ -277,8 +277,7 @@ suite('producers in other threads', () => {
     const producer = await attachProducer(await store.producer(SMALL));
     const stream = await producer.stream('a');
     await stream.append('has nowhere to go');
-    rmSync(join(path, 'objects'), { recursive: true, force: true });
-    writeFileSync(join(path, 'objects'), 'in the way');
+    writeFileSync(join(path, 'objects', 'segments'), 'in the way');
     await assert.rejects(stream.release(), { code: 'ERR_MILLRACE_DIRECTORY_UNUSABLE' });
     await assert.rejects(producer.stream('b'), { code: 'ERR_MILLRACE_DIRECTORY_UNUSABLE' });
     await assert.rejects(producer.close(), { code: 'ERR_MILLRACE_DIRECTORY_UNUSABLE' });

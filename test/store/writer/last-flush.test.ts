@@ -1,6 +1,6 @@
 /** What opening and closing a store flush: little by the thread that does it, and more by a worker. */
 import assert from 'node:assert/strict';
-import { cpSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
@@ -75,12 +75,10 @@ test('when the last flush cannot write, closing says so, and the next opening ha
   const folder = new StoreFolder(t);
   const store = await folder.open();
   await (await store.stream('a')).appendMany(numbered(10));
-  renameSync(folder.path('objects'), folder.path('elsewhere'));
-  writeFileSync(folder.path('objects'), 'not a folder');
+  writeFileSync(folder.path('objects', 'segments'), 'not a folder');
   await assert.rejects(store.close(), coded('ERR_MILLRACE_DIRECTORY_UNUSABLE', 'objects'));
 
-  rmSync(folder.path('objects'));
-  renameSync(folder.path('elsewhere'), folder.path('objects'));
+  rmSync(folder.path('objects', 'segments'));
   const again = await folder.open();
   assert.deepEqual(await texts((await again.stream('a')).read()), numbered(10));
 });
