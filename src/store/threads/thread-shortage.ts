@@ -3,6 +3,7 @@ import { createRequire } from 'node:module';
 import type { Piscina } from 'piscina';
 import { closeIdleFiles, hasDescriptors, isShortage, shortageError } from '../../base/descriptors.ts';
 import { queueMicrotask } from '../../base/event-loop.ts';
+import { Turns } from '../../base/turns.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 
 /** The event loop of a thread, and a few files. */
@@ -61,17 +62,15 @@ export async function endUnlessLoaded(error: unknown): Promise<never> {
 
 /** Runs jobs one at a time during a shortage: threads that start together take each other's descriptors. */
 export class JobTurns {
-  /** The end of the last job in line; `undefined` without a shortage. */
-  #last: Promise<unknown> | undefined;
+  /** `undefined` without a shortage. */
+  #turns: Turns | undefined;
 
   async run<T>(job: () => Promise<T>): Promise<T> {
-    if (this.#last !== undefined && hasDescriptors(AMPLE_DESCRIPTORS)) this.#last = undefined;
-    const running = this.#last?.then(job) ?? job();
-    this.#last &&= running.catch(() => undefined);
+    if (this.#turns !== undefined && hasDescriptors(AMPLE_DESCRIPTORS)) this.#turns = undefined;
     try {
-      return await running;
+      return await (this.#turns?.take(job) ?? job());
     } catch (error) {
-      if (isShortage(error)) this.#last ??= Promise.resolve();
+      if (isShortage(error)) this.#turns ??= new Turns();
       throw error;
     }
   }
