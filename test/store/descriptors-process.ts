@@ -90,6 +90,20 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     for (const descriptor of held.splice(0)) closeSync(descriptor);
     assert.deepEqual(await two(), [1, 2]);
   },
+  threadless: async () => {
+    await append();
+    store.on('flushFailed', (error) => {
+      throw error;
+    });
+    const stream = await store.stream('b');
+    const values = numbered(30, VALUE.repeat(8));
+    for (const free of [2, 4, 8, 14]) {
+      leave(free);
+      const from = await stream.appendMany(values);
+      await store.flush();
+      assert.deepEqual(await texts(stream.read({ from })), values);
+    }
+  },
   few: async () => {
     const names = numbered(70, 's');
     for (const name of names) {

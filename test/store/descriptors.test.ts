@@ -29,6 +29,7 @@ for (const [scenario, behaviour] of Object.entries({
   none: 'the first append, flushes, reads, compaction and close wait for descriptors',
   producer: 'a new producer waits for descriptors, and the log goes on',
   crowd: 'jobs take turns from a shortage until descriptors are ample',
+  threadless: 'with too few descriptors for a pool worker, the calling thread flushes',
   few: 'many more segments than descriptors are read at once, and merged',
 })) {
   test(behaviour, { skip }, async (t) => {

@@ -1,4 +1,7 @@
-/** A flush in the thread of the application, which opens or closes the store. */
+/**
+ * A flush in the thread of the application, which opens or closes the store, or has too few descriptors for a worker.
+ * Not loaded on demand: that takes descriptors too, and an import that lacked one fails for good.
+ */
 import { loadChecksum } from '../../codec/checksum.ts';
 import { type FlushedSegment, type FlushJob, runFlushJob } from '../../flush/flush-job.ts';
 import { MeteredObjectStore } from '../../object/metered-object-store.ts';

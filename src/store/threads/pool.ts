@@ -6,10 +6,12 @@ import type { FlushedSegment, FlushJob } from '../../flush/flush-job.ts';
 import { type PackedSegment, unpackSegment } from '../../flush/segment-message.ts';
 import type { JobAnswer, JobRunner } from '../../flush/job-runner.ts';
 import { MIB } from '../../limits/limits.ts';
+import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
 import { RequestCounts, type RequestTally } from '../../object/request-tally.ts';
 import { FIRST_BLOCK_POSITION } from '../../ring/geometry.ts';
 import type { CopiedSegment } from '../../segment/copy.ts';
+import { flushHere } from './flush-here.ts';
 import { jobFailure, JobTurns, requireDescriptors } from './thread-shortage.ts';
 import { WorkerGroup } from './worker-group.ts';
 
@@ -48,11 +50,13 @@ export class WorkerPool implements JobRunner, CompactionRunner {
   async flush(job: FlushJob, brief: boolean): Promise<FlushedSegment> {
     const flushedHere = this.#flushedHere + logBytes(job);
     if (brief && !this.#flushes.hasThreads && flushedHere <= FLUSHED_HERE_BYTES_MAX) {
-      requireDescriptors();
       this.#flushedHere = flushedHere;
       return this.#flushHere(job);
     }
-    return unpackSegment(await this.#turns.run(() => this.#run<PackedSegment>(this.#flushes, job, 'flush')));
+    return this.#turns.run(async () => {
+      if (!this.#flushes.hasThreads && !this.#turns.canStartThread) return this.#flushHere(job);
+      return unpackSegment(await this.#run<PackedSegment>(this.#flushes, job, 'flush'));
+    });
   }
 
   rewrite(job: RewriteJob): Promise<RewriteResult> {
@@ -64,12 +68,12 @@ export class WorkerPool implements JobRunner, CompactionRunner {
   }
 
   async #flushHere(job: FlushJob): Promise<FlushedSegment> {
-    // An import that lacked a descriptor fails for good; a new thread has modules of its own.
-    const here = await import('./flush-here.ts').catch(() => undefined);
-    if (here === undefined) return this.flush(job, false);
-    return here.flushHere(job, (requests) => {
-      this.#count('flush', requests);
-    });
+    requireDescriptors(isUserCode(job.objects) ? undefined : 1);
+    try {
+      return await flushHere(job, (requests) => this.#count('flush', requests));
+    } catch (error) {
+      throw jobFailure(error);
+    }
   }
 
   async #run<T>(pool: WorkerGroup, job: FlushJob | RewriteJob, purpose: string): Promise<T> {
@@ -98,13 +102,17 @@ export class CopyPool implements CopyRunner {
   }
 }
 
+function isUserCode({ module }: ObjectStoreDescriptor): boolean {
+  return module !== DIRECTORY_MODULE && module !== S3_MODULE;
+}
+
 function logBytes({ slots }: FlushJob): number {
   return slots.reduce((bytes, { endPosition }) => bytes + endPosition - FIRST_BLOCK_POSITION, 0);
 }
 
 async function answerOf<T>(pool: WorkerGroup, job: FlushJob | RewriteJob | CopyJob): Promise<JobAnswer<T>> {
   const stores = job.type === 'copy' ? [job.from, job.to] : [job.objects];
-  const loadsUserCode = stores.some(({ module }) => module !== DIRECTORY_MODULE && module !== S3_MODULE);
+  const loadsUserCode = stores.some(isUserCode);
   try {
     return (await pool.run(job, loadsUserCode)) as JobAnswer<T>;
   } catch (cause) {

@@ -10,6 +10,8 @@ import { isMillraceError } from '../../errors/millrace-error.ts';
 const START_DESCRIPTORS = 8;
 /** With fewer left, a thread that reads several modules at once may have had none. */
 const LOAD_DESCRIPTORS = 16;
+/** So many let a thread start, load its code and work. */
+const THREAD_DESCRIPTORS = 24;
 /** With so many free, a shortage is over. */
 const AMPLE_DESCRIPTORS = 64;
 /** So often an installed package may fail to load before its installation counts as broken. */
@@ -17,8 +19,8 @@ const MISSES_MAX = 20;
 let misses = 0;
 
 /** Called before code is loaded on demand, because Node remembers a failed import for the life of the thread. */
-export function requireDescriptors(): void {
-  if (!hasDescriptors(START_DESCRIPTORS)) throw shortageError('a pool worker cannot start');
+export function requireDescriptors(count: number = START_DESCRIPTORS): void {
+  if (!hasDescriptors(count)) throw shortageError('a pool job cannot start');
 }
 
 /** Node reports a package.json that it could not open as a missing module, or as a syntax error. */
@@ -64,6 +66,11 @@ export async function endUnlessLoaded(error: unknown): Promise<never> {
 export class JobTurns {
   /** `undefined` without a shortage. */
   #turns: Turns | undefined;
+
+  /** Whether a new thread is likely to get its descriptors. */
+  get canStartThread(): boolean {
+    return this.#turns === undefined && hasDescriptors(THREAD_DESCRIPTORS);
+  }
 
   async run<T>(job: () => Promise<T>): Promise<T> {
     if (this.#turns !== undefined && hasDescriptors(AMPLE_DESCRIPTORS)) this.#turns = undefined;
