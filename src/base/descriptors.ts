@@ -5,10 +5,13 @@
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { devNull } from 'node:os';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { isSystemError } from './system-error.ts';
 import { systemTimers, type Timers } from './timers.ts';
 
 /** Milliseconds that a caller waits for a descriptor before it gets an error. */
 export const SHORTAGE_PATIENCE = 10_000;
+/** What the event loop of a thread or of `spawnSync` takes. With fewer, libuv fails and leaks one of them. */
+export const LOOP_DESCRIPTORS = 4;
 const PAUSE_MAX = 100;
 const CAUSES_MAX = 8;
 /** A cause that crossed a thread is text. Anchored, so that no path in another error's message can match. */
@@ -38,8 +41,8 @@ export function closeIdleFiles(): void {
 export function isShortage(error: unknown): boolean {
   let link = error;
   for (let depth = 0; depth < CAUSES_MAX && link !== undefined && link !== null; depth += 1) {
-    if (SHORTAGE_TEXT.test(String(link)) || (isMillraceError(link) && link.details['descriptors'] === true))
-      return true;
+    if (isSystemError(link, 'EMFILE', 'ENFILE') || SHORTAGE_TEXT.test(String(link))) return true;
+    if (isMillraceError(link) && link.details['descriptors'] === true) return true;
     link = (link as { cause?: unknown }).cause;
   }
   return false;

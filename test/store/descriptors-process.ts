@@ -4,8 +4,13 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { devNull } from 'node:os';
-import { addFileCache, shortageError } from '../../src/base/descriptors.ts';
+import { addFileCache, hasDescriptors, shortageError } from '../../src/base/descriptors.ts';
 import { attachProducer, open } from '../../src/index.ts';
+import { systemTimers, type Timers } from '../../src/base/timers.ts';
+import { type StoreEnvironment, systemEnvironment } from '../../src/store/config/environment.ts';
+import { openIn } from '../../src/store/open/open.ts';
+import { PatientWal } from '../../src/store/threads/patient-wal.ts';
+import { WalThread } from '../../src/store/threads/wal-thread.ts';
 import { numbered, SMALL_WAL, texts } from '../support/test-store.ts';
 import { JobTurns } from '../../src/store/threads/thread-shortage.ts';
 
@@ -103,6 +108,29 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
       await store.flush();
       assert.deepEqual(await texts(stream.read({ from })), values);
     }
+  },
+  opening: async () => {
+    await append();
+    await store.close();
+    // Each pause of the opening, or of its WAL worker, frees one more: it meets the shortage at every step.
+    const sleep: Timers['sleep'] = async (milliseconds, signal) =>
+      signal === undefined ? closeSync(held.pop()!) : systemTimers.sleep(milliseconds, signal);
+    const timers = { ...systemTimers, sleep };
+    const environment: StoreEnvironment = {
+      ...systemEnvironment,
+      clock: { ...systemEnvironment.clock, monotonic: () => 0 },
+      timers,
+      makeWal: () => new PatientWal((bell) => new WalThread(bell), timers),
+    };
+    leave(0);
+    const again = await openIn(environment, { dir, wal: SMALL_WAL });
+    assert.notEqual(again.stats().wal?.mode, 'starting');
+    assert.ok(hasDescriptors(1));
+    const stream = await again.stream('a');
+    await stream.append(VALUE);
+    await again.flush();
+    assert.deepEqual(await texts(stream.read()), [VALUE, VALUE]);
+    await again.close();
   },
   few: async () => {
     const names = numbered(70, 's');

@@ -30,6 +30,7 @@ for (const [scenario, behaviour] of Object.entries({
   producer: 'a new producer waits for descriptors, and the log goes on',
   crowd: 'jobs take turns from a shortage until descriptors are ample',
   threadless: 'with too few descriptors for a pool worker, the calling thread flushes',
+  opening: 'open waits out a shortage, and then gives a store that works',
   few: 'many more segments than descriptors are read at once, and merged',
 })) {
   test(behaviour, { skip }, async (t) => {
@@ -62,7 +63,7 @@ test('a manifest rotation survives a shortage at any step, and commits nothing b
   }
 });
 
-test('close ends under a permanent shortage, and the log keeps the records', async () => {
+test('close and open end under a permanent shortage, and the log keeps the records', async () => {
   const disk = new SimulatedDisk();
   const environment = new SimulatedEnvironment({ fileSystem: disk });
   const options = { dir: '/store', wal: SMALL_WAL };
@@ -70,7 +71,8 @@ test('close ends under a permanent shortage, and the log keeps the records', asy
   await (await store.stream('a')).append('x');
   disk.onCall = ({ operation }) => (OPENING.includes(operation) ? { error: 'EMFILE' } : undefined);
   await settle(environment.time, store.close());
-  await assert.rejects(openIn(environment, options), /EMFILE/);
+  const refusal = coded('ERR_MILLRACE_UNAVAILABLE', '/store', 'ulimit -n');
+  await settle(environment.time, assert.rejects(openIn(environment, options), refusal));
   disk.onCall = () => undefined;
   const again = await openIn(environment, options);
   assert.deepEqual(await texts((await again.stream('a')).read()), ['x']);

@@ -1,6 +1,7 @@
 /** From a path to a directory that holds a store: made, checked, and cleared of an unfinished birth. */
 import { dirname, join, resolve, sep } from 'node:path';
 import { isError } from '../../base/any-error.ts';
+import { isShortage, shortageError } from '../../base/descriptors.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
@@ -152,6 +153,7 @@ function clearFolder(fileSystem: FileSystem, folder: string): void {
 /** Turns a system error of the store's directory into a coded one; others pass. */
 export function openFailure(root: string, error: unknown): unknown {
   if (error instanceof MillraceError || !isAnySystemError(error)) return error;
+  if (isShortage(error)) return shortageError(root, error);
   if (isSystemError(error, 'ENOSPC', 'EDQUOT')) {
     const message = `${root}: the disk is full: free disk space, then open the store again`;
     return new MillraceError('ERR_MILLRACE_DISK_FULL', message, { details: { directory: root }, cause: error });
@@ -169,7 +171,6 @@ function remedyOf(error: NodeJS.ErrnoException): string {
   // A parent that cannot be made, as under /proc: nothing of a store was ever there to be restored.
   if (isSystemError(error, 'ENOENT') && error.syscall === 'mkdir') return 'check the path';
   if (isSystemError(error, 'ENOENT')) return 'a part of the store is missing, restore it from a backup';
-  if (isSystemError(error, 'EMFILE', 'ENFILE')) return 'too many files are open, raise the limit';
   return 'check the path and the disk';
 }
 

@@ -22,6 +22,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
 import { Fence, FENCE_INTERVAL, FENCE_LEASE, HOLDER_FILE, identityAt } from '../../base/fence.ts';
 import { type Platform, systemPlatform } from '../../base/platform.ts';
 import { isSystemError } from '../../base/system-error.ts';
@@ -81,6 +82,7 @@ export async function lockByFlock(
   const searched = platform.hasNamedPipes ? [] : FLOCK_DIRECTORIES;
   const env = { ...process.env, PATH: [process.env['PATH'], ...searched].filter(Boolean).join(delimiter) };
   for (;;) {
+    if (!hasDescriptors(1 + LOOP_DESCRIPTORS)) throw shortageError(`${directory} cannot be locked`);
     const descriptor = openLockFile(path);
     const { status, error } = spawnSync('flock', ['-n', String(FLOCK_DESCRIPTOR)], {
       stdio: ['ignore', 'ignore', 'ignore', descriptor],

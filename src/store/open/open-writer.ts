@@ -12,6 +12,7 @@ import type { StoreParts } from '../parts.ts';
 import { NO_LANES, recoverLanes, withLanes } from '../recovery/lane-recovery.ts';
 import { codecsOf, openLog } from '../recovery/open-log.ts';
 import { type RecoveredStream, recoveredStreams } from '../recovery/recovered-streams.ts';
+import { hasThreadDescriptors } from '../threads/thread-shortage.ts';
 import { DisklessWriter } from '../writer/diskless-writer.ts';
 import { LocalWriter } from '../writer/local-writer.ts';
 import { refuseMisplaced } from './misplaced-objects.ts';
@@ -57,6 +58,7 @@ async function openLocalWriter(
   await finishRecovery(jobs, local, objects);
   const compression = await codecsOf(coordinator);
   const streams = recoveredStreams(ring, recovered.frames);
+  const isShort = !hasThreadDescriptors(geometry.slots);
   const writer = new LocalWriter({
     ...jobs,
     walDirectory: paths.wal,
@@ -76,6 +78,8 @@ async function openLocalWriter(
   void local.broken.then((error) => {
     if (isMillraceError(error)) writer.fail(error);
   });
+  // A store whose WAL worker never starts could only be closed again.
+  if (isShort) await writer.whenStarted();
   return { writer, compression, recovery: withLanes(report, lanes.reports), recovered: streams };
 }
 

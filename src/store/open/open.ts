@@ -1,7 +1,9 @@
 /** Assembles every kind of store, in the order that recovery needs: directory, coordinator, objects, pool, writer. */
 import { resolve } from 'node:path';
 import { assert, required } from '../../base/assert.ts';
+import { backoff } from '../../base/backoff.ts';
 import { Announcer } from '../../base/channels.ts';
+import { closeIdleFiles, isShortage, SHORTAGE_PATIENCE, shortageError } from '../../base/descriptors.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
 import { Followers } from '../../read/followers.ts';
@@ -27,12 +29,16 @@ import { openWriter } from './open-writer.ts';
 
 /** Without a WAL, appends wait for uploads: a thread runs several at once to hide a remote store's latency. */
 const UPLOADS_PER_THREAD = 4;
+/** Milliseconds before an opening that lacked descriptors is repeated, doubling up to the maximum. */
+const RETRY_FIRST = 10;
+const RETRY_MAX = 500;
 
 /**
  * Opens the store in a directory, or makes one there.
  * `ERR_MILLRACE_LOCKED`: another process writes to it. `ERR_MILLRACE_WAL_CORRUPT`, `ERR_MILLRACE_MANIFEST_CORRUPT`:
  * acknowledged data is damaged. `ERR_MILLRACE_DIRECTORY_UNUSABLE`, `ERR_MILLRACE_DISK_FULL`: the directory cannot hold
- * a store. `ERR_MILLRACE_FORMAT_TOO_NEW`: a newer millrace wrote it.
+ * a store. `ERR_MILLRACE_FORMAT_TOO_NEW`: a newer millrace wrote it. `ERR_MILLRACE_UNAVAILABLE`: file descriptors were
+ * short for 10 s.
  */
 export function open(options: string | OpenOptions): Promise<Store> {
   return openIn(systemEnvironment, options);
@@ -40,12 +46,27 @@ export function open(options: string | OpenOptions): Promise<Store> {
 
 /** As `open`, on the system that the environment is: a simulated one, for tests. */
 export async function openIn(environment: StoreEnvironment, options: string | OpenOptions): Promise<Store> {
-  const store = await openStore(environment, options);
+  const store = await openPatiently(environment, settingsOf(options));
   return store.ready();
 }
 
-async function openStore(environment: StoreEnvironment, options: string | OpenOptions): Promise<Store> {
-  const settings = settingsOf(options);
+async function openPatiently(environment: StoreEnvironment, settings: Settings): Promise<Store> {
+  const { clock, timers } = environment;
+  // By the clock, unlike `withDescriptor`: an attempt may itself wait for descriptors.
+  const deadline = clock.monotonic() + SHORTAGE_PATIENCE;
+  for (let attempt = 0; ; attempt += 1) {
+    try {
+      return await openStore(environment, settings);
+    } catch (error) {
+      if (!isShortage(error)) throw error;
+      if (clock.monotonic() >= deadline) throw shortageError(`${settings.dir ?? 'the store'} cannot be opened`, error);
+    }
+    closeIdleFiles();
+    await timers.sleep(backoff(attempt, RETRY_FIRST, RETRY_MAX));
+  }
+}
+
+async function openStore(environment: StoreEnvironment, settings: Settings): Promise<Store> {
   await loadChecksum();
   const { dir, coordinator, readOnly, diskless } = settings;
   if (coordinator !== undefined) return assemble(environment, settings, undefined);

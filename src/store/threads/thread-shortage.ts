@@ -23,6 +23,11 @@ export function requireDescriptors(count: number = START_DESCRIPTORS): void {
   if (!hasDescriptors(count)) throw shortageError('a pool job cannot start');
 }
 
+/** Whether a new thread would find its descriptors, and `more` besides. */
+export function hasThreadDescriptors(more = 0): boolean {
+  return hasDescriptors(THREAD_DESCRIPTORS + more);
+}
+
 /** Node reports a package.json that it could not open as a missing module, or as a syntax error. */
 export function lackedDescriptors(error: unknown): boolean {
   if (isShortage(error)) return true;
@@ -69,7 +74,7 @@ export class JobTurns {
 
   /** Whether a new thread is likely to get its descriptors. */
   get canStartThread(): boolean {
-    return this.#turns === undefined && hasDescriptors(THREAD_DESCRIPTORS);
+    return this.#turns === undefined && hasThreadDescriptors();
   }
 
   async run<T>(job: () => Promise<T>): Promise<T> {

@@ -1,6 +1,8 @@
 /** The WAL worker as the store sees it: started, watched, stopped. */
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
+import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
+import { queueMicrotask } from '../../base/event-loop.ts';
 import { MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import { asOutOfMemory } from '../../errors/out-of-memory.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
@@ -32,6 +34,10 @@ export class WalThread implements WalRunner {
   start(directory: string, lanes: readonly LaneAssignment[], observer: WalObserver): void {
     this.#observer = observer;
     this.#starting = lanes.length;
+    if (!hasDescriptors(LOOP_DESCRIPTORS)) {
+      queueMicrotask(() => this.#fail(shortageError('the WAL worker cannot start')));
+      return;
+    }
     const workerData: WalWorkerData = { directory, doorbell: this.bell, lanes };
     const file = fileURLToPath(workerFiles.wal);
     const worker = new Worker(file, { workerData, name: 'millrace-wal', ...workerOptions() });

@@ -27,8 +27,10 @@ import { type IdleLane, Producers, type ProducersHost } from '../producers/produ
 import type { StoreWriter, UnflushedMemory } from './store-writer.ts';
 import { LogTrackers } from '../../tracking/log-trackers.ts';
 import type { WalRunner } from '../threads/wal-runner.ts';
+import { hasDescriptors, shortageError } from '../../base/descriptors.ts';
 import { Fence, type FenceData } from '../../base/fence.ts';
 import { fencedFileSystem } from '../../base/fenced-file-system.ts';
+import { Signal } from '../../base/signal.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { slotFileName } from '../../wal/slot-files.ts';
 import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
@@ -73,6 +75,7 @@ export class LocalWriter implements StoreWriter {
   readonly #walFileSystem: FileSystem;
   /** Set once a WAL file is gone while the rest of the store is in place: the ring may hold the only copy. */
   #logLoss: MillraceError | undefined;
+  readonly #started = new Signal();
   #closing = false;
   /** End of the last filling that was sealed here, as a log position. */
   #sealedEnd = 0;
@@ -142,11 +145,13 @@ export class LocalWriter implements StoreWriter {
     this.#wal.start(walDirectory, [assignmentOf(this.#options, logFence)], {
       ready: (mode) => {
         this.#mode = mode;
+        this.#started.notify();
       },
       failed: (error) => {
         const { reason, file } = error.details;
         if (reason === 'fenced' && dirname(String(file)) === walDirectory) this.#flushWithoutLog(error);
         this.fail(error);
+        this.#started.notify();
       },
     });
   }
@@ -157,6 +162,19 @@ export class LocalWriter implements StoreWriter {
     this.#logLoss = loss;
     this.producers.endDurable();
     this.#endFilling();
+  }
+
+  /** Resolves when the WAL worker has its files open. If it cannot, or no flush could, closes and rejects. */
+  async whenStarted(): Promise<void> {
+    const release = this.#options.environment.timers.hold();
+    if (this.#mode === 'starting' && this.lane.failure === undefined) await this.#started.wait();
+    release();
+    if (!hasDescriptors(1)) this.fail(shortageError('no segment can be written'));
+    const { failure } = this.lane;
+    if (failure === undefined) return;
+    this.flush.hurry();
+    await Promise.allSettled([this.close(), this.flush.drain()]);
+    throw failure;
   }
 
   /** How writes become durable; `starting` until the WAL worker has probed its files. */

@@ -167,6 +167,13 @@ test('a writer without descriptors to run flock does not fall back to the socket
   assert.match(withFewDescriptors(new StoreFolder(t).parent, program), /^(EMFILE|flock)$/);
 });
 
+test('an attempt without descriptors to run flock leaks none', (t) => {
+  const program = `leave(3);
+    await lockStore(dir).catch(() => undefined);
+    for (let count = 0; count < 3; count += 1) fs.openSync('/dev/null');`;
+  withFewDescriptors(new StoreFolder(t).parent, program);
+});
+
 test('a holder without descriptors shows that it is alive, and a contender sees that', async (t) => {
   const { parent } = new StoreFolder(t);
   const holder = join(parent, 'LOCK.socket', 'holder');
