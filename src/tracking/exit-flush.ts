@@ -2,25 +2,19 @@
 import type { Timers } from '../base/timers.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 
-/** A `beforeExit` listener that keeps moving offsets back and forth must not keep the process alive for ever. */
-const FLUSHES_MAX = 10;
-
-interface LateOffset {
-  readonly offset: number | undefined;
-  readonly highest: number;
-}
+/** Listeners and unreferenced timers that store other offsets every time must not keep the process alive for ever. */
+const FLUSHES_MAX = 100;
 
 export class ExitFlush {
   readonly #timers: Timers;
   readonly #flush: () => Promise<void>;
-  /** Since a consumer last advanced. */
   #flushes = 0;
   #cancel: (() => void) | undefined;
   /**
    * Offsets stored since the first flush. Each flush causes another `beforeExit`, so a listener of the program that
    * stores the same offset every time would otherwise never let it end.
    */
-  #late: Map<string, LateOffset> | undefined;
+  #late: Map<string, number | undefined> | undefined;
 
   constructor(timers: Timers, flush: () => Promise<void>) {
     this.#timers = timers;
@@ -31,11 +25,8 @@ export class ExitFlush {
   stored(streamId: number, reference: string, offset: number | undefined): void {
     if (this.#late !== undefined) {
       const key = `${streamId} ${reference}`;
-      const before = this.#late.get(key);
-      if (before !== undefined && before.offset === offset) return;
-      const highest = Math.max(before?.highest ?? -1, offset ?? -1);
-      if (before !== undefined && highest > before.highest) this.#flushes = 0;
-      this.#late.set(key, { offset, highest });
+      if (this.#late.has(key) && this.#late.get(key) === offset) return;
+      this.#late.set(key, offset);
     }
     this.#cancel ??= this.#timers.beforeExit?.(() => void this.#run());
   }

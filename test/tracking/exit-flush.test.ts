@@ -68,3 +68,12 @@ test('a listener that keeps working at beforeExit has its last offset written', 
   assert.equal(warnings, '');
   assert.equal(await (await (await folder.open()).stream('s')).queryOffset('billing'), 19);
 });
+
+test('a consumer that advances at every beforeExit does not keep the process alive', (t) => {
+  const warnings = runProgram(`
+    const stream = await (await open(${JSON.stringify({ dir: new StoreFolder(t).dir, wal: SMALL_WAL })})).stream('s');
+    await stream.appendMany(Array(1_000).fill('a'));
+    let offset = 0;
+    process.on('beforeExit', () => stream.storeOffset('billing', Math.min(999, offset++)));`);
+  assert.match(warnings, /keep changing: call close/);
+});
