@@ -19,7 +19,7 @@ test('a misspelt append option is refused, so that no key is lost in silence', (
       () => {
         checkAppendOptions(wrong as never);
       },
-      isInvalid(/options of an append are an object/),
+      isInvalid(/append options must be an object/),
     );
   }
   checkAppendOptions({ key: 'k', timestamp: 5 });
