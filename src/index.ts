@@ -24,7 +24,7 @@ export type { HeldRange, VerifyOptions, VerifyProblem, VerifyReport } from './st
 export type { ConsumerOffset } from './tracking/consumers.ts';
 export type { Stream } from './stream/stream.ts';
 export type { StreamInfo } from './read/stream-info.ts';
-export type { Published, PublishedInput, Publisher } from './tracking/publisher.ts';
+export type { LastIdOptions, Published, PublishedInput, Publisher } from './tracking/publisher.ts';
 export type { StreamOptions } from './stream/stream-options.ts';
 export type { AppendControl } from './stream/append-control.ts';
 export type { JsonInput, JsonRecord, JsonStream } from './stream/json-stream.ts';

@@ -44,7 +44,7 @@ export async function deleteConsumer(exchange: Exchange): Promise<void> {
 export async function getPublisher(exchange: Exchange): Promise<void> {
   const reference = exchange.parameter('publisher');
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
-  const lastPublishingId = (await stream.publisher(reference).lastPublishingId()) ?? null;
+  const lastPublishingId = (await stream.publisher(reference).lastPublishingId({ durable: true })) ?? null;
   exchange.json({ reference, lastPublishingId });
 }
 

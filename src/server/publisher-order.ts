@@ -48,7 +48,7 @@ export class PublisherOrder {
     return {
       wait: async (publisher) => {
         for (let before = preceding(active, firstId); before !== undefined; before = preceding(active, firstId)) {
-          if (firstId <= ((await publisher.lastSentId()) ?? -1) + 1) break;
+          if (firstId <= ((await publisher.lastPublishingId()) ?? -1) + 1) break;
           await before.ended;
         }
         // A retry replaces the requests before it, which may have stalled: later ones wait for the retry instead.

@@ -1,7 +1,7 @@
 /** A publisher: appends each record once, however often it is sent. */
 import { setImmediate } from '../base/event-loop.ts';
 import type { Timers } from '../base/timers.ts';
-import { invalid, shown } from '../errors/argument-checks.ts';
+import { flag, invalid, shown } from '../errors/argument-checks.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
@@ -23,6 +23,7 @@ import { type IdRange, refusalsOf, type RefusedIds } from '../append/refused-ids
 import type { PublisherReferences } from './stream-references.ts';
 
 const APPEND_OPTIONS: ReadonlySet<string> = new Set(['key', 'timestamp']);
+const LAST_ID_OPTIONS: ReadonlySet<string> = new Set(['durable']);
 /** About what the promises and closures of a waiting call take. */
 const CALL_BYTES = 512;
 
@@ -41,6 +42,12 @@ export type PublishedInput = {
   /** The value; `null` is a tombstone. */
   readonly value: RecordValue;
 } & AppendOptions;
+
+/** Options of `Publisher.lastPublishingId`. */
+export interface LastIdOptions {
+  /** Wait until the id is durable, for a sender in another process that resumes after it. Default `false`. */
+  readonly durable?: boolean;
+}
 
 /** What a publisher works on; asked for at each call, so that a closed store answers with its own error. */
 export interface PublisherHost {
@@ -124,21 +131,18 @@ export class Publisher {
   }
 
   /**
-   * The highest id published so far, once its record is durable; `undefined` when there is none. Rejects if a failed
-   * write left that unknown.
+   * The highest id published so far, appends in flight included; `undefined` when there is none. With `durable` it
+   * resolves once that id is durable, and rejects if a failed write left that unknown.
    */
-  async lastPublishingId(): Promise<number | undefined> {
+  async lastPublishingId(options: LastIdOptions = {}): Promise<number | undefined> {
+    checkOptionNames(options, LAST_ID_OPTIONS, 'lastPublishingId');
+    if (!flag('durable', options.durable)) return this.#inTurn(() => this.#lastId());
     for (;;) {
       const [id, claim] = await this.#inTurn(() => [this.#lastId(), this.#claim] as const);
       await claim?.offset.catch(() => undefined);
       if (this.#failure !== undefined) throw this.#failure;
       if (claim?.isDurable !== false) return id;
     }
-  }
-
-  /** @internal The highest id handed to the lane, durable or not. */
-  async lastSentId(): Promise<number | undefined> {
-    return this.#inTurn(() => this.#lastId());
   }
 
   /**

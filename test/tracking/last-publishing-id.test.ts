@@ -22,11 +22,11 @@ async function start() {
   return { wal, publisher };
 }
 
-test('the last id is reported only when its record is durable', async () => {
+test('with durable, the last id is reported only when its record is durable', async () => {
   const { wal, publisher } = await start();
   const appended = publisher.append(7, 'a');
   const reported: (number | undefined)[] = [];
-  const last = publisher.lastPublishingId().then((id) => reported.push(id));
+  const last = publisher.lastPublishingId({ durable: true }).then((id) => reported.push(id));
   await wal.turn();
   assert.deepEqual(reported, []);
   await wal.write();
@@ -34,11 +34,19 @@ test('the last id is reported only when its record is durable', async () => {
   assert.deepEqual(reported, [7]);
 });
 
-test('an id whose write failed is never reported', async () => {
+test('with durable, an id whose write failed is never reported', async () => {
   const { wal, publisher } = await start();
   const failure = new MillraceError('ERR_MILLRACE_WRITE_FAILED', 'the disk failed');
-  const calls = [publisher.append(7, 'a'), publisher.lastPublishingId()];
+  const calls = [publisher.append(7, 'a'), publisher.lastPublishingId({ durable: true })];
   wal.lane.fail(failure);
   await Promise.all(calls.map((call) => assert.rejects(call, failure)));
-  await assert.rejects(publisher.lastPublishingId(), failure);
+  await assert.rejects(publisher.lastPublishingId({ durable: true }), failure);
+});
+
+test('by default the last id counts appends in flight, so that a caller can number its records by it', async () => {
+  const { wal, publisher } = await start();
+  const appended = publisher.append(7, 'a');
+  assert.equal(await publisher.lastPublishingId(), 7);
+  await wal.write();
+  await appended;
 });
