@@ -146,15 +146,18 @@ export class FrameAppender {
 
   /**
    * Moves up to `most` staged records into one frame, and the cursor past them. Returns how many; 0, with nothing
-   * changed, when the ring is full.
+   * changed, when the ring is full. `timestamps`, from `index` on, replace `now` where they are set.
    */
   appendStaged(
     stream: WritableStreamState,
     cursor: StagingCursor,
     most: number,
-    timestamp: number,
+    now: number,
     publisher?: PublisherTag,
+    timestamps?: readonly (number | undefined)[],
+    index = 0,
   ): number {
+    const timestamp = timestamps?.[index] ?? now;
     const { chunk, at: from } = cursor;
     const { words } = chunk.memory;
     const needed = recordBytes(0, contentBytes(words, from)) + FRAME_PADDING;
@@ -169,8 +172,9 @@ export class FrameAppender {
     for (; count < most && to < chunk.end; count += 1) {
       const content = contentBytes(words, to);
       const next = to + recordBytes(0, content);
-      if (next - from + FRAME_PADDING > room) break;
-      words[(to >>> 2) + 2] = timestamp - this.#timestamp;
+      const delta = (timestamps?.[index + count] ?? now) - this.#timestamp;
+      if (next - from + FRAME_PADDING > room || delta > DELTA_MAX || delta < -DELTA_MAX) break;
+      words[(to >>> 2) + 2] = delta;
       userBytes += content;
       to = next;
     }

@@ -32,6 +32,21 @@ export interface GroupSize {
   readonly userBytes: number;
 }
 
+/** Divides records into stretches that are close in time. Timestamps start at most one frame in each. */
+export class TimeStretches {
+  breaks = 0;
+  #earliest = Infinity;
+  #latest = -Infinity;
+
+  add(timestamp: number): void {
+    if (timestamp < this.#earliest) this.#earliest = timestamp;
+    if (timestamp > this.#latest) this.#latest = timestamp;
+    if (this.#latest - this.#earliest <= TIMESTAMP_SPREAD_MAX) return;
+    this.breaks += 1;
+    this.#earliest = this.#latest = timestamp;
+  }
+}
+
 /** Throws when a record cannot be taken. */
 export function measureGroup(
   records: readonly RecordInput[],
@@ -40,10 +55,7 @@ export function measureGroup(
 ): GroupSize {
   let bytes = 0;
   let userBytes = 0;
-  // Timestamps start at most one frame in each stretch of records that are close in time.
-  let stretches = 0;
-  let earliest = -Infinity;
-  let latest = Infinity;
+  const stretches = new TimeStretches();
   for (let index = 0; index < records.length; index += 1) {
     const record = records[index] as RecordInput;
     const isBare = isBareValue(record);
@@ -53,18 +65,11 @@ export function measureGroup(
     const room = roomOf(value);
     bytes += recordBytes(keyLength, room);
     userBytes += keyLength + room;
-    let timestamp = context.now;
-    if (!isBare && record.timestamp !== undefined) {
-      checkTimestamp(record.timestamp);
-      timestamp = record.timestamp;
-    }
-    if (timestamp < earliest) earliest = timestamp;
-    if (timestamp > latest) latest = timestamp;
-    if (latest - earliest <= TIMESTAMP_SPREAD_MAX) continue;
-    stretches += 1;
-    earliest = latest = timestamp;
+    const timestamp = isBare ? undefined : record.timestamp;
+    if (timestamp !== undefined) checkTimestamp(timestamp);
+    stretches.add(timestamp ?? context.now);
   }
-  return { bytes: withFrames(bytes, Math.max(0, stretches - 1), context), userBytes };
+  return { bytes: withFrames(bytes, stretches.breaks, context), userBytes };
 }
 
 /** The `bytes` of `measureGroup`, for values that lie together. */
@@ -80,7 +85,7 @@ export function measurePacked({ bytes, ranges }: PackedValues, context: GroupCon
 }
 
 /** `extraFrames`: those that do not begin because one before is full. */
-function withFrames(bytes: number, extraFrames: number, context: GroupContext): number {
+export function withFrames(bytes: number, extraFrames: number, context: GroupContext): number {
   // Any two neighbouring frames fill more than one target, so this is twice what full frames would need, and more.
   const frames = 2 + Math.ceil((4 * bytes) / FRAME_BYTES_TARGET) + extraFrames;
   return bytes + frames * (FRAME_HEADER_BYTES + context.extensionBytes + FRAME_ALIGNMENT);

@@ -24,8 +24,7 @@ import {
   recordBytes,
 } from '../record/frame-format.ts';
 import type { FrameHeader } from '../record/frame-reader.ts';
-import type { PackedValues } from '../record/packed-values.ts';
-import type { RecordInput, RecordValue } from '../record/record-input.ts';
+import type { RecordValue } from '../record/record-input.ts';
 import { checkRecord, checkTimestamp, valueRoom } from '../record/record-input.ts';
 import { publisherExtensionBytes } from '../record/tracking-format.ts';
 import { AppendLatency } from './append-latency.ts';
@@ -39,7 +38,8 @@ import {
 import { FrameAppender, type WritableStreamState } from './frame-appender.ts';
 import { type Settle, type Turn, TurnQueue, type Waiting, WaitingTurn } from './turn-queue.ts';
 import { beyondEnd, queueFull } from './lane-errors.ts';
-import { groupOf, type GroupRoom, type PlaceableGroup, type PublishedBatch, type RecordGroup } from './record-group.ts';
+import type { GroupInput, GroupRoom, PlaceableGroup, PublishedBatch, RecordGroup } from './record-group.ts';
+import { groupOf } from './record-group.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
 import { StagingArena } from './staging-arena.ts';
 
@@ -224,7 +224,7 @@ export class Lane {
    */
   appendMany(
     stream: WritableStreamState,
-    records: readonly RecordInput[] | PackedValues,
+    records: GroupInput,
     published?: PublishedBatch,
     splits?: GroupSplit[],
   ): Promise<number> {

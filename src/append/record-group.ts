@@ -6,6 +6,7 @@ import {
   isBareValue,
   keyBytes,
   type RecordInput,
+  type RecordValue,
   TEXT_BYTES_PER_UNIT,
   valueRoom,
 } from '../record/record-input.ts';
@@ -107,54 +108,56 @@ class ListGroup implements RecordGroup {
     return index;
   }
 
-  held(arena: StagingArena, index: number): PlaceableGroup {
-    return new StagedGroup(arena, this.#records, index, this.#published);
+  held(arena: StagingArena, from: number): PlaceableGroup {
+    const group = new StagedGroup(arena, this.length, this.#published);
+    for (let index = from; index < this.length; index += 1) {
+      const record = this.#records[index] as RecordInput;
+      if (isBareValue(record)) group.stage(index, null, record, undefined);
+      else group.stage(index, keyBytes(record.key), record.value, record.timestamp);
+    }
+    return group;
   }
 }
 
 /** Whether a group is within `factor` times the limits of an atomic one. */
-function isWithin({ bytes, userBytes }: GroupSize, blockBytes: number, factor: number): boolean {
+export function isWithin({ bytes, userBytes }: GroupSize, blockBytes: number, factor: number): boolean {
   return bytes <= factor * blockBytes && userBytes <= factor * ATOMIC_USER_BYTES_MAX;
 }
 
-/** Records in the staging arena: frame by frame, unless each has its own timestamp or publishing id. */
-class StagedGroup implements PlaceableGroup, StagingCursor {
+/** Records in a staging arena: frame by frame, unless each has its own publishing id. */
+export class StagedGroup implements PlaceableGroup, StagingCursor {
   readonly length: number;
   chunk: StagingChunk;
   at: number;
-  readonly #arena: StagingArena;
-  readonly #published: PublishedBatch | undefined;
   /** By index; absent when no record sets one. */
-  readonly #timestamps: (number | undefined)[] | undefined;
+  timestamps: (number | undefined)[] | undefined;
+  readonly arena: StagingArena;
+  readonly #published: PublishedBatch | undefined;
 
-  constructor(arena: StagingArena, records: readonly RecordInput[], from: number, published?: PublishedBatch) {
-    this.length = records.length;
+  /** Of the records that are staged next. */
+  constructor(arena: StagingArena, length: number, published?: PublishedBatch) {
+    this.length = length;
     this.chunk = arena.tail;
     this.at = arena.tail.end;
-    this.#arena = arena;
+    this.arena = arena;
     this.#published = published;
-    for (let index = from; index < records.length; index += 1) {
-      const record = records[index] as RecordInput;
-      if (isBareValue(record)) {
-        arena.stage(null, record);
-        continue;
-      }
-      arena.stage(keyBytes(record.key), record.value);
-      if (record.timestamp !== undefined)
-        (this.#timestamps ??= new Array<number>(records.length))[index] = record.timestamp;
-    }
+  }
+
+  /** Returns the bytes of the record's key and value. */
+  stage(index: number, key: Uint8Array | null, value: RecordValue, timestamp: number | undefined): number {
+    if (timestamp !== undefined) (this.timestamps ??= new Array<number>(this.length))[index] = timestamp;
+    return this.arena.stage(key, value);
   }
 
   place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {
     const published = this.#published;
-    const timestamps = this.#timestamps;
     let left = slice;
     while (index < this.length && left > 0) {
-      const most = published === undefined && timestamps === undefined ? this.length - index : 1;
+      const most = published === undefined ? this.length - index : 1;
       if (published !== undefined) published.tag.publishingId = published.publishingIds[index] as number;
-      this.#arena.seek(this);
+      this.arena.seek(this);
       const from = this.at;
-      const count = appender.appendStaged(stream, this, most, timestamps?.[index] ?? now, published?.tag);
+      const count = appender.appendStaged(stream, this, most, now, published?.tag, this.timestamps, index);
       if (count === 0) break;
       published?.placed(published.tag.publishingId, stream.nextOffset - 1);
       left -= this.at - from;
@@ -199,9 +202,9 @@ class PackedGroup implements RecordGroup {
   }
 }
 
-export function groupOf(
-  records: readonly RecordInput[] | PackedValues,
-  published: PublishedBatch | undefined,
-): RecordGroup {
-  return records instanceof PackedValues ? new PackedGroup(records) : new ListGroup(records, published);
+export type GroupInput = readonly RecordInput[] | PackedValues | RecordGroup;
+
+export function groupOf(records: GroupInput, published: PublishedBatch | undefined): RecordGroup {
+  if (records instanceof PackedValues) return new PackedGroup(records);
+  return 'measure' in records ? records : new ListGroup(records, published);
 }

@@ -31,14 +31,27 @@ export class StagingArena {
   /** Held weakly: reused under sustained backpressure, collected after it. */
   readonly #spare: WeakRef<FrameMemory>[] = [];
 
-  stage(key: Uint8Array | null, value: RecordValue): void {
-    const bytes = recordBytes(key === null ? 0 : key.length, valueRoom(value));
-    if (this.tail.end + bytes > this.tail.memory.bytes.length) this.#extend(this.#allocate(bytes));
-    const { tail } = this;
+  /** Returns the bytes of the record's key and value. */
+  stage(key: Uint8Array | null, value: RecordValue): number {
+    const keyLength = key === null ? 0 : key.length;
+    const tail = this.#reserve(recordBytes(keyLength, valueRoom(value)));
+    const at = tail.end;
     tail.end =
       typeof value === 'string'
-        ? writeTextRecord(tail.memory, tail.end, key, value, 0)
-        : writeRecord(tail.memory, tail.end, key, value, 0);
+        ? writeTextRecord(tail.memory, at, key, value, 0)
+        : writeRecord(tail.memory, at, key, value, 0);
+    return keyLength + (value === null ? 0 : (tail.memory.words[at >>> 2] as number));
+  }
+
+  /** Moves the records of another arena here, from its cursor on. */
+  take(source: StagingArena, cursor: StagingCursor): void {
+    while (cursor.at < cursor.chunk.end || cursor.chunk.next !== undefined) {
+      source.seek(cursor);
+      const { chunk, at } = cursor;
+      const tail = this.#reserve(chunk.end - at);
+      tail.end += chunk.memory.bytes.copy(tail.memory.bytes, tail.end, at, chunk.end);
+      cursor.at = chunk.end;
+    }
   }
 
   /** Moves a cursor from the end of a chunk to its next record, and frees that chunk. */
@@ -56,9 +69,11 @@ export class StagingArena {
     this.tail = { memory: NO_MEMORY, end: 0, next: undefined };
   }
 
-  #extend(memory: FrameMemory): void {
-    this.tail.next = { memory, end: 0, next: undefined };
-    this.tail = this.tail.next;
+  /** The tail, with room for `bytes`. */
+  #reserve(bytes: number): StagingChunk {
+    if (this.tail.end + bytes <= this.tail.memory.bytes.length) return this.tail;
+    this.tail.next = { memory: this.#allocate(bytes), end: 0, next: undefined };
+    return (this.tail = this.tail.next);
   }
 
   #allocate(bytes: number): FrameMemory {

@@ -5,6 +5,7 @@
 import { isProxy } from 'node:util/types';
 import { invalid } from '../errors/argument-checks.ts';
 import {
+  type AppendOptions,
   checkRecordList,
   checkRecordObject,
   isBareValue,
@@ -54,11 +55,19 @@ export function snapshotRecord(record: RecordInput): RecordInput {
 }
 
 function snapshotOther(record: RecordInput): RecordInput {
-  if (isBareValue(record)) return snapshotValue(record);
-  if (typeof record === 'object' && !('value' in record) && actsAsBytes(record)) return copyOddBytes(record);
+  if (isValue(record)) return snapshotValue(record);
   checkRecordObject(record);
-  const key = keyBytes(snapshotField(record, 'key', record.key));
+  const key = snapshotKeyField(record);
   return plainRecord(snapshotField(record, 'value', record.value), key, record.timestamp);
+}
+
+/** As `isBareValue`, and also true of a proxy of bytes. */
+export function isValue(record: RecordInput): record is RecordValue {
+  return isBareValue(record) || (typeof record === 'object' && !('value' in record) && actsAsBytes(record));
+}
+
+export function snapshotKeyField(record: AppendOptions): Uint8Array | null {
+  return keyBytes(snapshotField(record, 'key', record.key));
 }
 
 /** Reads the length and each element once. `read` makes the snapshot of one element. */

@@ -11,11 +11,12 @@ import type { PackedValues } from '../record/packed-values.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
 import { findRecord } from '../record/record-find.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
-import { snapshotKey, snapshotRecord, snapshotRecords, snapshotValue } from '../record/record-snapshot.ts';
+import { snapshotKey, snapshotValue } from '../record/record-snapshot.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import { BatchIterator } from '../read/batch-iterator.ts';
 import { type ConsumerOffset, consumerOffsets, storedOffsets } from '../tracking/consumers.ts';
 import type { StreamContext } from './context.ts';
+import { withCallerRecords } from '../append/caller-records.ts';
 import type { GroupSplit } from '../append/durability.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
@@ -129,7 +130,7 @@ export class Stream {
         checkOptionNames(options, APPEND_MANY_OPTIONS, 'appendMany');
         return unlessAborted(options.signal, () => this.appendMany(records));
       }
-      return this.appendOrThrow(snapshotRecords(records, snapshotRecord));
+      return withCallerRecords(records, (group) => this.#lane().appendMany(this.#state, group));
     } catch (error) {
       return Promise.reject(error);
     }

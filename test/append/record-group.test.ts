@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import fc from 'fast-check';
+import { withCallerRecords } from '../../src/append/caller-records.ts';
+import type { GroupInput } from '../../src/append/record-group.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import type { RecordInput } from '../../src/record/record-input.ts';
@@ -10,8 +12,12 @@ before(loadChecksum);
 
 const DAY = 86_400_000;
 
-/** Appends the group until one has to wait for room. */
 async function assertAtomic(slotBytes: number, records: readonly RecordInput[]): Promise<void> {
+  for (const isCopied of [false, true]) await fillRing(slotBytes, records, isCopied);
+}
+
+/** Appends the group until one has to wait for room. */
+async function fillRing(slotBytes: number, records: readonly RecordInput[], isCopied: boolean): Promise<void> {
   const wal = await SteppedWal.open({ geometry: { slots: 2, slotBytes } });
   const stream = wal.stream(1);
   const { producer } = wal.lane;
@@ -22,7 +28,8 @@ async function assertAtomic(slotBytes: number, records: readonly RecordInput[]):
     return closeBlock();
   };
   const appends = [];
-  while (wal.lane.queuedBytes === 0) appends.push(wal.lane.appendMany(stream, records));
+  const append = (group: GroupInput) => wal.lane.appendMany(stream, group);
+  while (wal.lane.queuedBytes === 0) appends.push(isCopied ? withCallerRecords(records, append) : append(records));
   await wal.flush();
   await wal.write();
   assert.equal((await Promise.all(appends)).at(-1), (appends.length - 1) * records.length);
@@ -71,5 +78,5 @@ test('a group of up to 1 MiB shares one block, whatever its sizes, keys and time
     }
     await assertAtomic(8 * MIB, records);
   });
-  await fc.assert(property, { numRuns: 12, endOnFailure: true });
+  await fc.assert(property, { numRuns: 8, endOnFailure: true });
 });

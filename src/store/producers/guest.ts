@@ -7,7 +7,8 @@ import { systemClock } from '../../base/clock.ts';
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import { type AppendOptions, checkAppendOptions } from '../../record/record-input.ts';
 import type { RecordInput, RecordValue } from '../../record/record-input.ts';
-import { snapshotKey, snapshotRecord, snapshotRecords, snapshotValue } from '../../record/record-snapshot.ts';
+import { withCallerRecords } from '../../append/caller-records.ts';
+import { snapshotKey, snapshotValue } from '../../record/record-snapshot.ts';
 import { Doorbell } from '../../ring/doorbell.ts';
 import { FillingAge } from '../../append/filling-age.ts';
 import type { WritableStreamState } from '../../append/frame-appender.ts';
@@ -279,8 +280,7 @@ export class ProducerStream {
   /** As `Stream.appendMany`: resolves with the first offset once all are durable. */
   appendMany(records: readonly RecordInput[]): Promise<number> {
     try {
-      const snapshots = snapshotRecords(records, snapshotRecord);
-      return this.#lane().appendMany(this.state, snapshots);
+      return withCallerRecords(records, (group) => this.#lane().appendMany(this.state, group));
     } catch (error) {
       return Promise.reject(error);
     }
