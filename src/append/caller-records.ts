@@ -11,7 +11,6 @@ import {
   checkTimestamp,
   isPlainBytes,
   type RecordInput,
-  recordTooLarge,
   type RecordValue,
 } from '../record/record-input.ts';
 import { isValue, snapshotKeyField, snapshotValue } from '../record/record-snapshot.ts';
@@ -30,7 +29,11 @@ import { StagingArena } from './staging-arena.ts';
 let scratch: StagingArena | undefined;
 
 /** Calls `append` with the records, which are valid until it returns. Throws when one of them cannot be taken. */
-export function withCallerRecords<T>(records: readonly RecordInput[], append: (group: GroupInput) => T): T {
+export function withCallerRecords<T>(
+  records: readonly RecordInput[],
+  maxRecordBytes: number,
+  append: (group: GroupInput) => T,
+): T {
   checkRecordList(records);
   const { length } = records;
   const isComputed = isProxy(records);
@@ -39,7 +42,7 @@ export function withCallerRecords<T>(records: readonly RecordInput[], append: (g
     const record = records[index] as RecordInput;
     read[index] = record;
     if (isComputed || !(typeof record === 'string' || isPlainBytes(record))) {
-      return withCopies(records, read, index + 1, append);
+      return withCopies(records, read, index + 1, maxRecordBytes, append);
     }
   }
   return append(read);
@@ -50,12 +53,13 @@ function withCopies<T>(
   records: readonly RecordInput[],
   read: readonly RecordInput[],
   readCount: number,
+  maxRecordBytes: number,
   append: (group: GroupInput) => T,
 ): T {
   const arena = scratch ?? new StagingArena();
   scratch = undefined;
   try {
-    const group = new CopiedGroup(arena, read.length);
+    const group = new CopiedGroup(arena, read.length, maxRecordBytes);
     for (let index = 0; index < group.length; index += 1) {
       group.add(index, (index < readCount ? read[index] : records[index]) as RecordInput);
     }
@@ -66,16 +70,15 @@ function withCopies<T>(
   }
 }
 
-function checked(given: RecordValue): RecordValue {
-  const value = snapshotValue(given);
-  checkRecord(value, 0, Infinity);
-  return value;
-}
-
 class CopiedGroup extends StagedGroup implements RecordGroup {
+  readonly #maxRecordBytes: number;
   #bytes = 0;
   #userBytes = 0;
-  #largest = 0;
+
+  constructor(arena: StagingArena, length: number, maxRecordBytes: number) {
+    super(arena, length);
+    this.#maxRecordBytes = maxRecordBytes;
+  }
 
   add(index: number, record: RecordInput): void {
     if (isValue(record)) {
@@ -91,15 +94,16 @@ class CopiedGroup extends StagedGroup implements RecordGroup {
   }
 
   #copy(index: number, key: Uint8Array | null, given: RecordValue, timestamp: number | undefined): void {
-    const value = isPlainBytes(given) && (given as Uint8Array).length > 0 ? given : checked(given);
+    const keyLength = key === null ? 0 : key.length;
+    const length = isPlainBytes(given) ? (given as Uint8Array).length : 0;
+    const value = length > 0 ? given : snapshotValue(given);
+    if (length === 0 || keyLength + length > this.#maxRecordBytes) checkRecord(value, keyLength, this.#maxRecordBytes);
     const userBytes = this.stage(index, key, value, timestamp);
     this.#bytes += recordBytes(0, userBytes);
     this.#userBytes += userBytes;
-    if (userBytes > this.#largest) this.#largest = userBytes;
   }
 
   measure(context: GroupContext, blockBytes: number): GroupRoom {
-    if (this.#largest > context.maxRecordBytes) throw recordTooLarge(this.#largest, context.maxRecordBytes);
     const { timestamps = [] } = this;
     const stretches = new TimeStretches();
     for (let index = 0; index < timestamps.length; index += 1) stretches.add(timestamps[index] ?? context.now);

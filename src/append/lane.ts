@@ -11,11 +11,10 @@ import { capture, capturedReject, capturedResolve } from '../base/promise-ends.t
 import type { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
 import type { LatencyHistogram } from '../metrics/latency-histogram.ts';
-import { type Followed, Memtable } from '../memtable/memtable.ts';
+import { Memtable } from '../memtable/memtable.ts';
 import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
-import type { Doorbell } from '../ring/doorbell.ts';
-import { blockPayloadMax, logPosition, type RingGeometry, slotBase } from '../ring/geometry.ts';
-import { type LaneIdentity, type LaneStart, RingProducer, type SealedSlot } from '../ring/producer.ts';
+import { blockPayloadMax, logPosition, slotBase } from '../ring/geometry.ts';
+import { RingProducer, type SealedSlot } from '../ring/producer.ts';
 import {
   FRAME_ALIGNMENT,
   FRAME_HEADER_BYTES,
@@ -28,50 +27,15 @@ import type { RecordValue } from '../record/record-input.ts';
 import { checkRecord, checkTimestamp, valueRoom } from '../record/record-input.ts';
 import { publisherExtensionBytes } from '../record/tracking-format.ts';
 import { AppendLatency } from './append-latency.ts';
-import {
-  type Durability,
-  type DurabilityObserver,
-  type GroupSplit,
-  type WaitDurable,
-  WalDurability,
-} from './durability.ts';
+import { type Durability, type GroupSplit, WalDurability } from './durability.ts';
 import { FrameAppender, type WritableStreamState } from './frame-appender.ts';
 import { type Settle, type Turn, TurnQueue, type Waiting, WaitingTurn } from './turn-queue.ts';
+import type { LaneObserver, LaneOptions } from './lane-options.ts';
 import { beyondEnd, queueFull } from './lane-errors.ts';
 import type { GroupInput, GroupRoom, PlaceableGroup, PublishedBatch, RecordGroup } from './record-group.ts';
 import { groupOf } from './record-group.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
 import { StagingArena } from './staging-arena.ts';
-
-export interface LaneOptions {
-  readonly ring: SharedArrayBuffer;
-  readonly geometry: RingGeometry;
-  readonly identity: LaneIdentity;
-  readonly start: LaneStart;
-  /** Fillings up to this one are free. */
-  readonly released: number;
-  readonly doorbell: Pick<Doorbell, 'ring'>;
-  readonly clock: Clock;
-  readonly maxRecordBytes: number;
-  /** Bytes of appends that may wait for a full ring. */
-  readonly maxQueuedBytes: number;
-  /** How the WAL worker's word is waited for. Default: in shared memory. */
-  readonly waitDurable?: WaitDurable | undefined;
-  /** Streams that readers follow. Default none. */
-  readonly followed?: Followed;
-  /** How appends become durable. Default: when the WAL worker says so. */
-  readonly durability?: (observer: DurabilityObserver) => Durability;
-}
-
-/** What a lane tells its owner. */
-export interface LaneObserver {
-  /** A filling ended; it is to be flushed. */
-  sealed(slot: SealedSlot): void;
-  /** More of the log is durable: followers may go on. */
-  durable(): void;
-  /** Whether any append waits: the process must not end meanwhile. */
-  pending(waiting: boolean): void;
-}
 
 /** Tracking frames that enter the log together, in one turn. */
 export interface TrackingSource {
@@ -90,6 +54,7 @@ export class Lane {
   readonly memtable: Memtable;
   readonly producer: RingProducer;
   readonly clock: Clock;
+  readonly maxRecordBytes: number;
   readonly #options: LaneOptions;
   readonly #observer: LaneObserver;
   readonly #appender: FrameAppender;
@@ -111,6 +76,7 @@ export class Lane {
   constructor(options: LaneOptions, observer: LaneObserver) {
     this.#options = options;
     this.clock = options.clock;
+    this.maxRecordBytes = options.maxRecordBytes;
     this.#observer = observer;
     this.#latency = new AppendLatency(options.clock, this.#settleDurable);
     this.memtable = new Memtable(options.ring, options.geometry, options.followed);
@@ -198,7 +164,7 @@ export class Lane {
     timestamp: number | undefined,
   ): Promise<number> {
     if (this.#failure !== undefined) throw this.#failure;
-    checkRecord(value, key === null ? 0 : key.length, this.#options.maxRecordBytes);
+    checkRecord(value, key === null ? 0 : key.length, this.maxRecordBytes);
     if (timestamp !== undefined) checkTimestamp(timestamp);
     if (!this.#closeScheduled) this.#scheduleClose();
     const room = valueRoom(value);
@@ -355,7 +321,7 @@ export class Lane {
 
   #measure(group: RecordGroup, published: PublishedBatch | undefined): GroupRoom {
     const extensionBytes = published === undefined ? 0 : publisherExtensionBytes(published.tag.reference.length);
-    const context = { maxRecordBytes: this.#options.maxRecordBytes, now: this.#now, extensionBytes };
+    const context = { maxRecordBytes: this.maxRecordBytes, now: this.#now, extensionBytes };
     return group.measure(context, blockPayloadMax(this.#options.geometry, BLOCK_HEADER_BYTES));
   }
 

@@ -130,7 +130,9 @@ export class Stream {
         checkOptionNames(options, APPEND_MANY_OPTIONS, 'appendMany');
         return unlessAborted(options.signal, () => this.appendMany(records));
       }
-      return withCallerRecords(records, (group) => this.#lane().appendMany(this.#state, group));
+      return withCallerRecords(records, this.#lane().maxRecordBytes, (group) =>
+        this.#lane().appendMany(this.#state, group),
+      );
     } catch (error) {
       return Promise.reject(error);
     }

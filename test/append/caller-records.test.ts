@@ -61,9 +61,9 @@ test("a buffer is copied before a later record's getter can overwrite it", async
   assert.deepEqual([await texts(stream.read()), await texts(log.read())], [['kept', 'kept', 'lazy'], ['log!']]);
 });
 
-test('a list with one record that is too large stores nothing', async (t) => {
+test('a list is rejected at its first record that is too large, and stores nothing', async (t) => {
   const stream = await (await openStore(t, { maxRecordBytes: 10 })).stream('s');
-  const records = [{ value: 'a' }, { key: 'k', value: 'é'.repeat(5) }];
+  const records = [{ value: 'a' }, { key: 'k', value: 'é'.repeat(5) }, { value: Buffer.alloc(99) }];
   await assert.rejects(stream.appendMany(records), coded('ERR_MILLRACE_RECORD_TOO_LARGE', '11 bytes'));
   assert.equal(await stream.appendMany([{ value: 'é'.repeat(5) }]), 0);
 });

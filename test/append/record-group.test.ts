@@ -29,7 +29,8 @@ async function fillRing(slotBytes: number, records: readonly RecordInput[], isCo
   };
   const appends = [];
   const append = (group: GroupInput) => wal.lane.appendMany(stream, group);
-  while (wal.lane.queuedBytes === 0) appends.push(isCopied ? withCallerRecords(records, append) : append(records));
+  while (wal.lane.queuedBytes === 0)
+    appends.push(isCopied ? withCallerRecords(records, wal.lane.maxRecordBytes, append) : append(records));
   await wal.flush();
   await wal.write();
   assert.equal((await Promise.all(appends)).at(-1), (appends.length - 1) * records.length);

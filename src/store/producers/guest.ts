@@ -280,7 +280,9 @@ export class ProducerStream {
   /** As `Stream.appendMany`: resolves with the first offset once all are durable. */
   appendMany(records: readonly RecordInput[]): Promise<number> {
     try {
-      return withCallerRecords(records, (group) => this.#lane().appendMany(this.state, group));
+      return withCallerRecords(records, this.#lane().maxRecordBytes, (group) =>
+        this.#lane().appendMany(this.state, group),
+      );
     } catch (error) {
       return Promise.reject(error);
     }

@@ -1,0 +1,37 @@
+/** What a lane is built from, and what it reports to its owner. */
+import type { Clock } from '../base/clock.ts';
+import type { Followed } from '../memtable/memtable.ts';
+import type { Doorbell } from '../ring/doorbell.ts';
+import type { RingGeometry } from '../ring/geometry.ts';
+import type { LaneIdentity, LaneStart, SealedSlot } from '../ring/producer.ts';
+import type { Durability, DurabilityObserver, WaitDurable } from './durability.ts';
+
+export interface LaneOptions {
+  readonly ring: SharedArrayBuffer;
+  readonly geometry: RingGeometry;
+  readonly identity: LaneIdentity;
+  readonly start: LaneStart;
+  /** Fillings up to this one are free. */
+  readonly released: number;
+  readonly doorbell: Pick<Doorbell, 'ring'>;
+  readonly clock: Clock;
+  readonly maxRecordBytes: number;
+  /** Bytes of appends that may wait for a full ring. */
+  readonly maxQueuedBytes: number;
+  /** How the WAL worker's word is waited for. Default: in shared memory. */
+  readonly waitDurable?: WaitDurable | undefined;
+  /** Streams that readers follow. Default none. */
+  readonly followed?: Followed;
+  /** How appends become durable. Default: when the WAL worker says so. */
+  readonly durability?: (observer: DurabilityObserver) => Durability;
+}
+
+/** What a lane tells its owner. */
+export interface LaneObserver {
+  /** A filling ended; it is to be flushed. */
+  sealed(slot: SealedSlot): void;
+  /** More of the log is durable: followers may go on. */
+  durable(): void;
+  /** Whether any append waits: the process must not end meanwhile. */
+  pending(waiting: boolean): void;
+}
