@@ -43,6 +43,7 @@ export class FleetView {
       bytes,
       generation,
       committedAt,
+      lastTimestamp: object.lastTimestamp,
       claimed,
       rewriteBy,
       liveRuns,

@@ -87,9 +87,10 @@ export class ViewLoader {
 }
 
 function withFacts(object: ObjectDescription, facts: RunFacts, supersededBytes: number): ObjectFacts {
-  const { key, bytes, generation, committedAt, rewriteBy, liveRuns, liveBytes } = object;
+  const { key, bytes, generation, committedAt, lastTimestamp, rewriteBy, liveRuns, liveBytes } = object;
   const claimed = object.jobId !== undefined;
-  return { key, bytes, generation, committedAt, claimed, rewriteBy, liveRuns, liveBytes, supersededBytes, ...facts };
+  const times = { committedAt, lastTimestamp, rewriteBy };
+  return { key, bytes, generation, claimed, liveRuns, liveBytes, supersededBytes, ...times, ...facts };
 }
 
 /** Sums runs up by class and, for keyed streams, by stream. */

@@ -23,6 +23,8 @@ export interface ObjectFacts {
   readonly bytes: number;
   readonly generation: number;
   readonly committedAt: number;
+  /** Largest timestamp of its records. */
+  readonly lastTimestamp: number;
   /** Another job has it. */
   readonly claimed: boolean;
   /** Coordinator time by which a deletion deadline wants its dead bytes gone. */
