@@ -6,7 +6,7 @@ import { required } from '../../src/base/assert.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { layOut } from '../../src/compaction/layout-planner.ts';
 import { planJobs } from '../../src/compaction/plan.ts';
-import { CLEANER_INTERVAL } from '../../src/compaction/plan-rewrite.ts';
+import { CLEANER_INTERVAL } from '../../src/compaction/deadlines.ts';
 import type { CompactionSettings } from '../../src/compaction/settings.ts';
 import { commitJob } from '../../src/coordinator/commands/commit-job.ts';
 import { commitObject } from '../../src/coordinator/commands/commit-object.ts';

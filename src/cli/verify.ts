@@ -39,6 +39,7 @@ async function verify(place: Place, json: boolean): Promise<void> {
   const report = await verifySegments(place);
   const log: LogInspection = place.dir === undefined ? NO_LOG : await inspectLog(place.dir, 'everything');
   const problems = [...report.problems, ...log.problems];
+  const { overdueBytes = 0 } = report;
   if (problems.length > 0) process.exitCode = EXIT.failed;
   if (json) {
     const { objects, bytes: size, chunks, records } = report;
@@ -50,12 +51,16 @@ async function verify(place: Place, json: boolean): Promise<void> {
       chunks,
       records,
       unflushedRecords,
+      overdueBytes,
       problems,
     });
     return;
   }
   for (const problem of problems)
     await print(`damaged: ${problem.where}: ${forShell(problem.problem)}${held(problem)}\n`);
+  if (overdueBytes > 0) {
+    await print(`overdue: ${bytes(overdueBytes)} of segments past a deletion deadline; run millrace compact\n`);
+  }
   await print(`${problems.length === 0 ? 'intact' : counted(problems.length, 'problem')}: ${summary(report, log)}\n`);
 }
 

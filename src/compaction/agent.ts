@@ -8,9 +8,13 @@ import { checkSignal, flag, invalid, shown } from '../errors/argument-checks.ts'
 import { isMillraceError, MillraceError, packError, unpackError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { JobPlan } from '../coordinator/job.ts';
+import { MIB } from '../limits/limits.ts';
+import type { FooterReader } from './dead-records.ts';
 import { countJob, type CompactionCounters, newCounters } from './counters.ts';
 import { type JobEnvironment, type JobReport, runPlan } from './job-run.ts';
 import { planJobs } from './plan.ts';
+import { planShare } from './plan-share.ts';
+import type { PlanRequest } from './plan-groups.ts';
 import { RestingInputs } from './resting-inputs.ts';
 import { surveyOf } from './survey.ts';
 import { ViewLoader } from './view-loader.ts';
@@ -21,6 +25,8 @@ import { backoff } from '../base/backoff.ts';
 export interface CompactionAgentOptions extends Omit<JobEnvironment, 'signal'> {
   /** Default nobody hears of the jobs. */
   readonly announcer?: Announcer;
+  /** Default dead bytes are estimated from offsets alone. */
+  readonly readFooter?: FooterReader;
 }
 
 const REQUEST_OPTIONS: ReadonlySet<string> = new Set(['stream', 'force', 'signal']);
@@ -59,6 +65,11 @@ const FRUITLESS_PAUSE = 200;
 /** Pauses between rounds grow up to this while the coordinator cannot be reached. */
 const PAUSE_MAX = 300_000;
 
+/** So many newly dead bytes in committed objects start a round before its time. */
+const WAKING_BYTES: number = 32 * MIB;
+/** What `catchUp` reads at most. */
+const SHARE_BYTES: number = 256 * MIB;
+
 interface Round {
   readonly planned: number;
   readonly reports: readonly JobReport[];
@@ -73,12 +84,18 @@ export class CompactionAgent {
   readonly #stopping: AbortController = new AbortController();
   #background: Promise<void> | undefined;
   #paused = false;
+  /** Ends the wait for the next background round. */
+  #waking: AbortController = new AbortController();
+  /** The least dead bytes that `nudge` has seen since it last started a round. */
+  #deadBytes = 0;
+  /** The last round for the whole store was not cut short. */
+  #isCaughtUp = false;
   /** Rounds follow each other: two at once would plan the same jobs. */
   readonly #turns = new Turns();
 
   constructor(options: CompactionAgentOptions) {
     this.#options = options;
-    this.#views = new ViewLoader(options.coordinator, options.settings);
+    this.#views = new ViewLoader(options.coordinator, options.settings, options.readFooter);
     this.#resting = new RestingInputs(options.clock);
   }
 
@@ -90,8 +107,36 @@ export class CompactionAgent {
   /** Gives running jobs up and waits until nothing of them is left. Calls of `compact` reject. Final. */
   async stop(): Promise<void> {
     this.#stopping.abort();
+    this.#waking.abort();
     await this.#background;
     await this.#turns.settled();
+  }
+
+  /** Records have died: starts a background round now if they are many, for fast ingest outruns the interval. */
+  async nudge(): Promise<void> {
+    const { committedBytes, liveBytes } = await this.#options.coordinator.stats();
+    const deadBytes = committedBytes - liveBytes;
+    const isMuch = deadBytes >= this.#deadBytes + WAKING_BYTES;
+    if (isMuch || deadBytes < this.#deadBytes) this.#deadBytes = deadBytes;
+    if (isMuch) this.#waking.abort();
+  }
+
+  /** Whether the background was to run, but the process has been too short for a whole round. */
+  get isBehind(): boolean {
+    return this.#background !== undefined && !this.#paused && !this.#isCaughtUp;
+  }
+
+  /** After `stop`: does a bounded share of what is due, most urgent first. Failed jobs are counted, not thrown. */
+  async catchUp(signal: AbortSignal): Promise<void> {
+    const { coordinator, settings } = this.#options;
+    if (await coordinator.compactionPaused()) return;
+    let requestedAt: number | undefined;
+    for (let budget = SHARE_BYTES; !signal.aborted;) {
+      const view = this.#resting.without(await this.#views.load());
+      const { plans, bytes } = planShare({ view, settings, requestedAt: (requestedAt ??= view.now) }, budget);
+      if ((await this.#runAll(plans, signal)).reports.length === 0) return;
+      budget -= bytes;
+    }
   }
 
   /** Starts no more jobs in the background of this process; running ones go on, and so does `compact`. */
@@ -116,10 +161,11 @@ export class CompactionAgent {
     checkSignal(request.signal);
     const streamId = await this.#streamIdOf(request.stream);
     const summary = { jobs: 0, inputs: 0, outputs: 0, readBytes: 0, writtenBytes: 0, recordsDropped: 0 };
+    const { now: requestedAt } = await this.#options.coordinator.stats();
     for (let fruitless = 0; ;) {
       this.#throwIfStopped();
       throwIfAborted(request.signal);
-      const round = await this.#turns.take(() => this.#round(force, streamId, false));
+      const round = await this.#turns.take(() => this.#round({ force, streamId, requestedAt }));
       addRound(summary, round);
       if (round.planned === 0) return summary;
       // Jobs that were given up say that they were aborted.
@@ -146,12 +192,13 @@ export class CompactionAgent {
     const { signal } = this.#stopping;
     let failures = 0;
     while (!signal.aborted) {
-      await sleep(backoff(failures, settings.interval, Math.max(PAUSE_MAX, settings.interval)), signal);
+      await sleep(backoff(failures, settings.interval, Math.max(PAUSE_MAX, settings.interval)), this.#waking.signal);
+      this.#waking = new AbortController();
       if (signal.aborted || this.#paused) continue;
       try {
         this.counters.paused = await this.#options.coordinator.compactionPaused();
         if (this.counters.paused) continue;
-        await this.#turns.take(() => this.#round(false, undefined, true));
+        await this.#turns.take(() => this.#round({}));
         failures = 0;
       } catch (error) {
         this.#countFailure(error);
@@ -160,12 +207,19 @@ export class CompactionAgent {
     }
   }
 
-  /** Plans once and runs the plans. `rested`: leave out inputs that have failed lately. */
-  async #round(force: boolean, streamId: number | undefined, rested: boolean): Promise<Round> {
-    const loaded = await this.#views.load(force);
+  /** Plans once and runs the plans. In the background, inputs that have failed lately are left out. */
+  async #round(request: Omit<PlanRequest, 'view' | 'settings'>): Promise<Round> {
+    const { signal } = this.#stopping;
+    const isRequested = request.requestedAt !== undefined;
+    const loaded = await this.#views.load(request.force, isRequested);
     this.counters.survey = surveyOf(loaded);
-    const view = rested ? this.#resting.without(loaded) : loaded;
-    const plans = planJobs({ view, settings: this.#options.settings, force, streamId });
+    const view = isRequested ? loaded : this.#resting.without(loaded);
+    const round = await this.#runAll(planJobs({ ...request, view, settings: this.#options.settings }), signal);
+    if (request.streamId === undefined) this.#isCaughtUp = !signal.aborted;
+    return round;
+  }
+
+  async #runAll(plans: readonly JobPlan[], signal: AbortSignal): Promise<Round> {
     const reports: JobReport[] = [];
     const errors: MillraceError[] = [];
     const queue = plans[Symbol.iterator]();
@@ -173,9 +227,9 @@ export class CompactionAgent {
     await Promise.all(
       Array.from({ length: lanes }, async () => {
         for (const plan of queue) {
-          if (this.#stopping.signal.aborted) return;
+          if (signal.aborted) return;
           try {
-            const report = await this.#run(plan);
+            const report = await this.#run(plan, signal);
             if (report !== undefined) reports.push(report);
           } catch (error) {
             errors.push(codedError(error));
@@ -187,19 +241,19 @@ export class CompactionAgent {
     return { planned: plans.length, reports, errors };
   }
 
-  async #run(plan: JobPlan): Promise<JobReport | undefined> {
+  async #run(plan: JobPlan, signal: AbortSignal): Promise<JobReport | undefined> {
     this.counters.running += 1;
     const startedAt = this.#options.clock.monotonic();
     try {
       const hints = { ...plan.hints, joinRuns: !this.#resting.hadConflict(plan) };
-      const report = await runPlan({ ...plan, hints }, { ...this.#options, signal: this.#stopping.signal });
+      const report = await runPlan({ ...plan, hints }, { ...this.#options, signal });
       if (report === undefined) return undefined;
       this.#resting.succeeded(plan);
       countJob(this.counters, report);
       this.#tell(report, startedAt);
       return report;
     } catch (error) {
-      if (!this.#stopping.signal.aborted) {
+      if (!signal.aborted) {
         this.#resting.failed(plan, error);
         this.#countFailure(error);
       }

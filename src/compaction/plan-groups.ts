@@ -13,6 +13,8 @@ export interface PlanRequest {
   readonly force?: boolean;
   /** Only objects that hold this stream. */
   readonly streamId?: number | undefined;
+  /** Coordinator time of the call of `compact` that this plans for: what it has written itself is not chased. */
+  readonly requestedAt?: number | undefined;
 }
 
 /** What a planner works with. */

@@ -4,6 +4,7 @@
  * written since is the stream's dirty part, and a job is due when that is large enough against the whole.
  */
 import type { JobPlan } from '../coordinator/job.ts';
+import { deadlineStart, hasWaited, replacedBy } from './deadlines.ts';
 import { JOB_RUNS_MAX, planOf, type PlanContext } from './plan-groups.ts';
 import { COMPACTED_GENERATION } from './stream-class.ts';
 import type { KeyedPart, ObjectFacts } from './view.ts';
@@ -31,6 +32,26 @@ export function planKeyCompaction(context: PlanContext): JobPlan[] {
   }
   candidates.sort((left, right) => right.dirtyBytes - left.dirtyBytes);
   return combine(candidates);
+}
+
+/** Streams with a deletion deadline, in which a record may have replaced a value that is due to go. */
+export function planKeyDeadlines(context: PlanContext): JobPlan[] {
+  const { available, settings, view } = context;
+  const usable = new Set(available);
+  const candidates: Candidate[] = [];
+  for (const parts of partsByStream(context).values()) {
+    const isDue = (part: Part): boolean => view.now >= deadlineStart(replacedBy(part.object, part), settings);
+    if (!parts.some(isDue)) continue;
+    const prefix = prefixOf(parts, usable);
+    const objects = prefix.map(({ object }) => object);
+    const hasJustRun = objects.some(isCompacted) && !objects.some(({ committedAt }) => hasWaited(committedAt, context));
+    if (prefix.some(isDue) && !hasJustRun) candidates.push({ objects, dirtyBytes: 0 });
+  }
+  return combine(candidates);
+}
+
+function isCompacted({ generation }: ObjectFacts): boolean {
+  return generation >= COMPACTED_GENERATION;
 }
 
 /** Objects of appends are merged first, which leaves keyed streams among themselves. */
@@ -64,7 +85,7 @@ function candidateOf(
   let bytes = 0;
   for (const part of prefix) {
     bytes += part.bytes;
-    if (part.object.generation < COMPACTED_GENERATION) dirtyBytes += part.bytes;
+    if (!isCompacted(part.object)) dirtyBytes += part.bytes;
   }
   if (dirtyBytes === 0 || (!force && dirtyBytes < bytes * settings.dirtyRatio)) return undefined;
   return { objects: prefix.map(({ object }) => object), dirtyBytes };

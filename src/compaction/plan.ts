@@ -3,13 +3,21 @@
  */
 import type { JobPlan } from '../coordinator/job.ts';
 import type { Planner, PlanRequest } from './plan-groups.ts';
-import { planKeyCompaction } from './plan-keys.ts';
+import { planKeyCompaction, planKeyDeadlines } from './plan-keys.ts';
 import { planMerges } from './plan-merge.ts';
 import { planAged, planDeadlines, planDirty, planTracking } from './plan-rewrite.ts';
 import { holdsStream, type ObjectFacts } from './view.ts';
 
 /** In the order of urgency: deadlines are promises, keys and merges shrink what the others would copy. */
-const PLANNERS: readonly Planner[] = [planDeadlines, planMerges, planKeyCompaction, planDirty, planTracking, planAged];
+const PLANNERS: readonly Planner[] = [
+  planKeyDeadlines,
+  planDeadlines,
+  planMerges,
+  planKeyCompaction,
+  planDirty,
+  planTracking,
+  planAged,
+];
 
 /** Every job that is due. */
 export function planJobs(request: PlanRequest): JobPlan[] {

@@ -31,7 +31,7 @@ export class RestingInputs {
     const now = this.#clock.monotonic();
     const isResting = (key: string): boolean => (this.#rests.peek(key)?.until ?? 0) > now;
     return {
-      now: view.now,
+      ...view,
       objects: view.objects.map((object) => (isResting(object.key) ? { ...object, claimed: true } : object)),
     };
   }

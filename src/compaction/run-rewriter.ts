@@ -69,6 +69,11 @@ export class RunRewriter {
       await this.#addTracking(writer, run, CHUNK_TYPE.trackingSnapshot, tracking, run.firstOffset);
     }
     chunker.begin(run.firstOffset, run.compression);
+    // Trimmed offsets get an empty chunk of their own, so that the chunk index shows that nothing dead is left.
+    if (run.firstOffset < run.visibleFrom && run.visibleFrom < run.nextOffset) {
+      chunker.cover(run.visibleFrom);
+      this.#counters.chunksWritten += await chunker.write();
+    }
     for (const parent of run.parents) {
       await this.#copyParent(output, run, parent, selection);
       this.#reader.done(parent);

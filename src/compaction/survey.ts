@@ -1,5 +1,6 @@
 /** What an agent saw of the store's objects when it last looked for work: sizes, ages and dirt, for whoever watches. */
 import { MIB } from '../limits/limits.ts';
+import { deadlineOf } from './deadlines.ts';
 import { COMPACTED_GENERATION } from './stream-class.ts';
 import { type CompactionView, dirtyRatioOf, type ObjectFacts } from './view.ts';
 
@@ -46,16 +47,17 @@ export function surveyOf({ now, objects }: CompactionView): Survey {
   let deadlines = 0;
   let deadlineOverdue = 0;
   for (const object of objects) {
-    const { generation, bytes, cleanBytes, committedAt, rewriteBy } = object;
+    const { generation, bytes, cleanBytes, committedAt } = object;
     const survey = (generations[nameOf(generation)] ??= { objects: 0, bytes: 0 });
     survey.objects += 1;
     survey.bytes += bytes;
     deadBytes += Math.max(0, bytes - cleanBytes);
     supersededBytes += object.supersededBytes;
     if (generation === 0) mergeLag = Math.max(mergeLag, now - committedAt);
-    if (rewriteBy === undefined) continue;
+    const deadline = deadlineOf(object);
+    if (deadline === Infinity) continue;
     deadlines += 1;
-    deadlineOverdue = Math.max(deadlineOverdue, now - rewriteBy);
+    deadlineOverdue = Math.max(deadlineOverdue, now - deadline);
   }
   return {
     at: now,

@@ -4,45 +4,112 @@
  */
 import type { Coordinator, FoundRun, ObjectDescription } from '../coordinator/coordinator.ts';
 import type { StreamConfig } from '../record/stream-config.ts';
+import { type DeadPart, DeadRecords, type FooterReader } from './dead-records.ts';
 import type { CompactionSettings } from './settings.ts';
 import { classOf } from './stream-class.ts';
 import { neededTracking, runName } from './tracking-runs.ts';
 import { cleanBytesOf, type CompactionView, type KeyedPart, type ObjectFacts } from './view.ts';
 
 /** What an object's runs say, as long as none of them dies and no config changes. */
-type RunFacts = Pick<ObjectFacts, 'cleanBytes' | 'className' | 'keyedParts' | 'streamIds'>;
+export interface RunFacts extends Pick<ObjectFacts, 'cleanBytes' | 'className' | 'keyedParts' | 'streamIds'> {
+  readonly chunks: number;
+}
 
 interface Known {
   readonly liveRuns: number;
   readonly facts: RunFacts;
 }
 
+/** Footers that one background poll reads to find records that died before their stream had a deadline. */
+const AUDITS_MAX = 256;
+
 export class ViewLoader {
   readonly #coordinator: Coordinator;
   readonly #settings: CompactionSettings;
+  readonly #dead: DeadRecords;
   #known: Map<string, Known> = new Map();
   #configs: Map<number, StreamConfig> = new Map();
+  /** By object: the shortest deadline among its dead runs when it was audited, or `Infinity`. */
+  #audited: Map<string, number> = new Map();
 
-  constructor(coordinator: Coordinator, settings: CompactionSettings) {
+  /** Without `readFooter`, dead bytes are estimated from offsets alone. */
+  constructor(coordinator: Coordinator, settings: CompactionSettings, readFooter?: FooterReader) {
     this.#coordinator = coordinator;
     this.#settings = settings;
+    this.#dead = new DeadRecords(coordinator, readFooter);
   }
 
-  async load(force = false): Promise<CompactionView> {
+  /** `thorough`: read as many footers as it takes. */
+  async load(force = false, thorough = false): Promise<CompactionView> {
     const { now } = await this.#coordinator.stats();
     const objects = await this.#coordinator.listObjects({ state: 'committed' });
     await this.#loadConfigs();
+    const shortestDeadline = this.#shortestDeadline(this.#configs.keys());
+    const deadParts = await this.#dead.inLiveRuns(this.#configs.keys());
+    await this.#audit(objects, shortestDeadline === Infinity ? 0 : thorough ? Infinity : AUDITS_MAX);
     const known = new Map<string, Known>();
     const loaded: ObjectFacts[] = [];
     const needed = new Map<number, ReadonlySet<string>>();
     for (const object of objects) {
       const { liveRuns, facts } = await this.#factsOf(object);
       known.set(object.key, { liveRuns, facts });
-      loaded.push(withFacts(object, facts, await this.#supersededBytes(object, needed, force)));
+      const superseded = await this.#supersededBytes(object, needed, force);
+      loaded.push(this.#describe(object, facts, deadParts.get(object.key) ?? [], superseded));
     }
     this.#known = known;
     loaded.sort((left, right) => left.committedAt - right.committedAt);
-    return { now, objects: loaded };
+    return { now, objects: loaded, shortestDeadline };
+  }
+
+  #describe(object: ObjectDescription, facts: RunFacts, dead: readonly DeadPart[], superseded: number): ObjectFacts {
+    const { key, bytes, generation, committedAt, lastTimestamp, liveRuns, liveBytes } = object;
+    const { chunks, className, keyedParts, streamIds } = facts;
+    const deadBytes = dead.reduce((sum, part) => sum + part.bytes, 0);
+    const deadline = Math.min(
+      this.#shortestDeadline(dead.map(({ streamId }) => streamId)),
+      this.#audited.get(key) ?? Infinity,
+    );
+    return {
+      key,
+      bytes,
+      generation,
+      committedAt,
+      lastTimestamp,
+      liveRuns,
+      liveBytes,
+      className,
+      keyedParts,
+      streamIds,
+      claimed: object.jobId !== undefined,
+      // A death that the coordinator has not dated was no earlier than the commit.
+      rewriteBy: object.rewriteBy ?? (deadline === Infinity ? undefined : committedAt + deadline),
+      cleanBytes: deadBytes === 0 ? facts.cleanBytes : cleanBytesOf(liveBytes - deadBytes, liveRuns, chunks),
+      supersededBytes: superseded,
+    };
+  }
+
+  #shortestDeadline(streamIds: Iterable<number>): number {
+    let shortest = Infinity;
+    for (const streamId of streamIds) {
+      shortest = Math.min(shortest, this.#configs.get(streamId)?.deletionDeadline ?? Infinity);
+    }
+    return shortest;
+  }
+
+  /** Once for each object is enough: what dies under a deadline is dated by the coordinator. */
+  async #audit(objects: readonly ObjectDescription[], footersMax: number): Promise<void> {
+    const audited = new Map<string, number>();
+    let footers = 0;
+    for (const object of objects) {
+      let deadline = this.#audited.get(object.key);
+      if (deadline === undefined && object.rewriteBy === undefined && footers < footersMax) {
+        footers += 1;
+        const streamIds = await this.#dead.streamsOfDeadRuns(object);
+        deadline = streamIds && this.#shortestDeadline(streamIds);
+      }
+      if (deadline !== undefined) audited.set(object.key, deadline);
+    }
+    this.#audited = audited;
   }
 
   /** Forgets what depends on a config that has changed. New streams change nothing. */
@@ -51,7 +118,9 @@ export class ViewLoader {
     for (const { streamId, config } of await this.#coordinator.streams()) {
       configs.set(streamId, config);
       const before = this.#configs.get(streamId);
-      if (before !== undefined && JSON.stringify(before) !== JSON.stringify(config)) this.#known.clear();
+      if (before === undefined || JSON.stringify(before) === JSON.stringify(config)) continue;
+      this.#known.clear();
+      if (before.deletionDeadline !== config.deletionDeadline) this.#audited.clear();
     }
     this.#configs = configs;
   }
@@ -86,13 +155,6 @@ export class ViewLoader {
   }
 }
 
-function withFacts(object: ObjectDescription, facts: RunFacts, supersededBytes: number): ObjectFacts {
-  const { key, bytes, generation, committedAt, lastTimestamp, rewriteBy, liveRuns, liveBytes } = object;
-  const claimed = object.jobId !== undefined;
-  const times = { committedAt, lastTimestamp, rewriteBy };
-  return { key, bytes, generation, claimed, liveRuns, liveBytes, supersededBytes, ...times, ...facts };
-}
-
 /** Sums runs up by class and, for keyed streams, by stream. */
 export function runFacts(
   runs: readonly FoundRun[],
@@ -112,25 +174,31 @@ export function runFacts(
     if (config === undefined) continue;
     const className = classOf(config, run.lastTimestamp, expiryBucket);
     classes.set(className, (classes.get(className) ?? 0) + run.byteLength);
-    if (config.cleanup === 'compact') keyed.set(run.streamId, joined(keyed.get(run.streamId), run));
+    if (config.cleanup === 'compact') keyed.set(run.streamId, joined(keyed.get(run.streamId), run, config));
   }
   const [largest] = [...classes].sort(([, left], [, right]) => right - left);
   return {
     cleanBytes: cleanBytesOf(runBytes, runs.length, chunks),
+    chunks,
     className: largest?.[0] ?? '',
     keyedParts: [...keyed.values()],
     streamIds: Uint32Array.from(streamIds),
   };
 }
 
-function joined(part: KeyedPart | undefined, run: FoundRun): KeyedPart {
+function joined(part: KeyedPart | undefined, run: FoundRun, { deletionDeadline }: StreamConfig): KeyedPart {
   const { streamId, firstOffset, endOffset, byteLength, records } = run;
-  if (part === undefined) return { streamId, firstOffset, endOffset, bytes: byteLength, records };
+  const firstTimestamp = records === 0 ? Infinity : run.firstTimestamp;
+  if (part === undefined) {
+    return { streamId, firstOffset, endOffset, bytes: byteLength, records, firstTimestamp, deletionDeadline };
+  }
   return {
     streamId,
     firstOffset: Math.min(part.firstOffset, firstOffset),
     endOffset: Math.max(part.endOffset, endOffset),
     bytes: part.bytes + byteLength,
     records: part.records + records,
+    firstTimestamp: Math.min(part.firstTimestamp, firstTimestamp),
+    deletionDeadline,
   };
 }

@@ -16,6 +16,10 @@ export interface KeyedPart {
   readonly endOffset: number;
   readonly bytes: number;
   readonly records: number;
+  /** Smallest timestamp of its records; `Infinity` without any. */
+  readonly firstTimestamp: number;
+  /** Of its stream. */
+  readonly deletionDeadline: number | undefined;
 }
 
 export interface ObjectFacts {
@@ -31,7 +35,7 @@ export interface ObjectFacts {
   readonly rewriteBy: number | undefined;
   readonly liveRuns: number;
   readonly liveBytes: number;
-  /** What it would take with nothing but its live runs: exactly its size as long as all of them live. */
+  /** What it would take with nothing but its live records: exactly its size as long as all of them live. */
   readonly cleanBytes: number;
   /** The class that holds most of its live bytes. */
   readonly className: string;
@@ -47,6 +51,8 @@ export interface CompactionView {
   readonly now: number;
   /** By ascending time of commit. */
   readonly objects: readonly ObjectFacts[];
+  /** The shortest `deletionDeadline` of any stream. */
+  readonly shortestDeadline?: number;
 }
 
 /** The size of an object that holds these runs and nothing else. */
@@ -56,7 +62,7 @@ export function cleanBytesOf(runBytes: number, runs: number, chunks: number): nu
 }
 
 /** Share of an object that a rewrite would free. */
-export function dirtyRatioOf(object: ObjectFacts): number {
+export function dirtyRatioOf(object: Pick<ObjectFacts, 'bytes' | 'cleanBytes'>): number {
   return Math.max(0, 1 - object.cleanBytes / object.bytes);
 }
 

@@ -5,16 +5,16 @@
  * What holds for every method:
  * - A resolved promise of a changing method means that the change is durable. Reads never show less than that, and
  *   never more.
- * - All time is the coordinator's own, clamped so that it never goes back. Callers pass durations, never times.
+ * - All time is the coordinator's own, and goes back only by `correctClock`. Callers pass durations, never times.
  * - A rejected call changed nothing, except after `ERR_MILLRACE_WRITE_FAILED` and `ERR_MILLRACE_UNAVAILABLE`, where
  *   the outcome is open: ask again, since every change can be repeated with the same answer.
  * - A stream that does not exist, or no longer, is `ERR_MILLRACE_STREAM_NOT_FOUND` unless said otherwise.
  */
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan } from './job.ts';
-import type { CommitRun, FoundRun, PublisherMark } from './runs.ts';
+import type { CommitRun, CutRun, FoundRun, PublisherMark } from './runs.ts';
 
-export type { CommitRun, FoundRun, PublisherClaim, PublisherMark, RunReference } from './runs.ts';
+export type { CommitRun, CutRun, FoundRun, PublisherClaim, PublisherMark, RunReference } from './runs.ts';
 
 /** Every timing rule that the coordinator itself applies; milliseconds of its own clock. */
 export interface CoordinatorTimes {
@@ -31,6 +31,9 @@ export const COORDINATOR_TIMES_DEFAULT: CoordinatorTimes = {
   deleteGrace: 60_000,
   tombstoneRetention: 24 * 3_600_000,
 };
+
+/** A coordinator whose time is ahead of its wall clock by at most this waits for the clock. */
+export const CLOCK_LEAD_MAX = 60_000;
 
 /** Object keys made by one call. */
 export interface Reservation {
@@ -343,6 +346,11 @@ export interface Coordinator {
   listObjects(filter: ObjectFilter): Promise<ObjectDescription[]>;
   /** The live runs of an object, in byte order; empty for an unknown key. */
   objectRuns(key: string): Promise<FoundRun[]>;
+  /**
+   * The live runs with records that a log start or a truncation cuts, in any order. Optional: without it, compaction
+   * asks for each stream's runs.
+   */
+  cutRuns?(): Promise<CutRun[]>;
   /** Takes all inputs of a plan, or none: `undefined` when one is not committed or belongs to another live job. */
   claimJob(worker: string, plan: JobPlan, leaseMs: number): Promise<Job | undefined>;
   /** Extends the lease from now. False: the job is lost, stop working on it. */
@@ -367,6 +375,11 @@ export interface Coordinator {
   classifyKeys(keys: readonly string[]): Promise<KeyClass[]>;
   /** Ends reservations and leases whose time has passed, and forgets old tombstones. */
   expire(): Promise<Expired>;
+  /**
+   * Sets the coordinator's time back to its wall clock if it is over a minute ahead. Times still to come keep their
+   * distance, and past ones stay in the past. Optional: without it, age-based rules wait for the clock to catch up.
+   */
+  correctClock?(): Promise<void>;
 
   /**
    * Whether no background compaction is to start in any process of the store. Kept until it is changed, and not

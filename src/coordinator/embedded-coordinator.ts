@@ -22,6 +22,7 @@ import {
   type Coordinator,
   type CoordinatorStats,
   type CoordinatorTimes,
+  type CutRun,
   type Expired,
   type FindLimits,
   type FlushedSlot,
@@ -47,6 +48,7 @@ import { imageOf, type StateImage } from './manifest/image.ts';
 import { NONCE_BYTES } from './object-key.ts';
 import {
   classifyKey,
+  cutRuns,
   listJobs,
   listObjects,
   objectsToDelete,
@@ -207,6 +209,10 @@ export class EmbeddedCoordinator implements Coordinator {
     return this.#ledger.read((state) => runsOfObject(state, state.findObject(key)));
   }
 
+  cutRuns(): Promise<CutRun[]> {
+    return this.#ledger.read(cutRuns);
+  }
+
   claimJob(worker: string, plan: JobPlan, leaseMs: number): Promise<Job | undefined> {
     return this.#ledger.change((state) => claimJob(state, worker, plan, leaseMs, this.#token()));
   }
@@ -241,6 +247,10 @@ export class EmbeddedCoordinator implements Coordinator {
 
   expire(): Promise<Expired> {
     return this.#ledger.change((state: State) => expire(state, this.#times));
+  }
+
+  correctClock(): Promise<void> {
+    return this.#ledger.correctClock();
   }
 
   async compactionPaused(): Promise<boolean> {

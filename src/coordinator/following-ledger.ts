@@ -32,6 +32,10 @@ export class FollowingLedger implements Ledger {
     );
   }
 
+  correctClock(): Promise<void> {
+    return this.change();
+  }
+
   async read<Answer>(query: Query<Answer>): Promise<Answer> {
     this.#refuseClosed();
     const { state } = this.#loaded;

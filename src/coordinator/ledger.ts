@@ -12,5 +12,7 @@ export interface Ledger {
   read<Answer>(query: Query<Answer>): Promise<Answer>;
   /** Catches up with what others wrote before the call. */
   refresh(): Promise<void>;
+  /** As the coordinator's. */
+  correctClock(): Promise<void>;
   close(): Promise<void>;
 }

@@ -37,6 +37,12 @@ export interface FoundRun extends KeptRun, RunCoordinate {
   readonly endOffset: number;
 }
 
+/** A live run of which only the offsets from `logStart` up to `endOffset` can be read. */
+export interface CutRun extends FoundRun {
+  /** Of its stream. */
+  readonly logStart: number;
+}
+
 /** Names one run of the whole store. */
 export interface RunReference {
   readonly objectKey: string;

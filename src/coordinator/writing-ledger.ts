@@ -7,9 +7,10 @@
  */
 import { isError } from '../base/any-error.ts';
 import type { Clock } from '../base/clock.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { writeFailure } from '../errors/write-failure.ts';
-import type { Command, Decision } from './commands/decision.ts';
+import { type Command, decide, type Decision } from './commands/decision.ts';
+import { CLOCK_LEAD_MAX } from './coordinator.ts';
 import type { Ledger, Query } from './ledger.ts';
 import { writeCloseMark } from './manifest/close-mark.ts';
 import type { LogWriter } from './manifest/log-writer.ts';
@@ -17,6 +18,7 @@ import { loadManifest, openManifest, removeOthers, swapGeneration, type Generati
 import type { ManifestPlace } from './manifest/place.ts';
 import { advanceTime, apply } from './state/apply.ts';
 import type { StateEvent } from './state/event.ts';
+import { setTimeBack } from './state/set-time-back.ts';
 import type { State } from './state/state.ts';
 import { isShortage, shortageError, withDescriptor } from '../base/descriptors.ts';
 import { isRefusal } from './manifest/failures.ts';
@@ -56,6 +58,8 @@ export class WritingLedger implements Ledger {
   #ahead = false;
   /** CURRENT names the log, but not durably yet: a power loss would lose what is committed to it. */
   #swapUnsynced = false;
+  /** The next snapshot is to set the time back. */
+  #correctsClock = false;
   #draining: Promise<void> | undefined;
   /** Why nothing is accepted any more. */
   #failure: Error | undefined;
@@ -78,7 +82,7 @@ export class WritingLedger implements Ledger {
     return new Promise<Answer>((resolve, reject) => {
       if (this.#failure !== undefined) throw this.#failure;
       this.#refuseClosed();
-      const decide = (): (() => void) => {
+      const judge = (): (() => void) => {
         let decision: Decision<Answer>;
         try {
           decision = command(this.#state);
@@ -89,7 +93,7 @@ export class WritingLedger implements Ledger {
         this.#record(decision.events);
         return () => resolve(decision.answer);
       };
-      this.#queue.push({ decide, reject });
+      this.#queue.push({ decide: judge, reject });
       // Started from a microtask, so that all commands of a tick share the first sync.
       this.#draining ??= Promise.resolve().then(() => this.#drain());
     });
@@ -113,6 +117,15 @@ export class WritingLedger implements Ledger {
 
   async refresh(): Promise<void> {
     this.#refuseClosed();
+  }
+
+  /** Time never goes back within a log, so the corrected state starts a new one. */
+  async correctClock(): Promise<void> {
+    if (this.#state.now - this.#options.clock.now() <= CLOCK_LEAD_MAX) return;
+    this.#correctsClock = true;
+    // The log is replaced after the first batch, and before the second.
+    await this.change(() => decide(undefined));
+    await this.change(() => decide(undefined));
   }
 
   close(): Promise<void> {
@@ -245,7 +258,10 @@ export class WritingLedger implements Ledger {
   /** Once the log outweighs the snapshot, a new snapshot is cheaper to open than the log is to replay. */
   async #replaceLog(): Promise<void> {
     const { log, snapshotBytes } = this.#generation;
-    if (log.durableBytes <= Math.max(this.#options.logBytesMin, snapshotBytes)) return;
+    const isLong = log.durableBytes > Math.max(this.#options.logBytesMin, snapshotBytes);
+    if (!isLong && !this.#correctsClock) return;
+    const undo = this.#correctsClock ? setTimeBack(this.#state, Math.floor(this.#options.clock.now())) : undefined;
+    this.#correctsClock = false;
     try {
       // What a refused attempt has left is in the way. Without descriptors this fails at once, and no commit waits.
       removeOthers(this.#options, this.#fileNumber);
@@ -258,7 +274,11 @@ export class WritingLedger implements Ledger {
       removeOthers(this.#options, this.#fileNumber);
     } catch (error) {
       // The log that CURRENT names stays in use, and a later commit goes on from here.
+      const isSwapped = this.#generation.log !== log;
+      if (!isSwapped) undo?.();
       if (isRefusal(error)) return;
+      // A correction can wait for room, and must not block the trim that makes it.
+      if (!isSwapped && !isLong && isMillraceError(error, 'ERR_MILLRACE_DISK_FULL')) return;
       // All of the state is durable in the old files or the new ones: only what comes next has no place to go.
       this.#refuseAll(writeFailure(this.#options.directory, error));
       for (const waiting of this.#queue) waiting.reject(this.#failure);

@@ -13,6 +13,7 @@ import { copyRecord, findRecord } from '../record/record-find.ts';
 import { BatchMemory } from '../record/record-index.ts';
 import { chunkBody, chunkBodyForNow, type StoredChunk } from '../segment/chunk-reader.ts';
 import { streamChunks } from '../segment/chunk-stream.ts';
+import type { SegmentFooter } from '../segment/footer.ts';
 import { SEGMENT_HEADER_BYTES } from '../segment/format.ts';
 import { parseSegmentHeader } from '../segment/header.ts';
 import { SegmentReader } from '../segment/reader.ts';
@@ -154,6 +155,10 @@ export class SegmentAccess {
       records += batch.length;
     this.#counted = { name, records };
     return records;
+  }
+
+  async footer(objectKey: string): Promise<SegmentFooter> {
+    return (await this.#reader(objectKey)).footer;
   }
 
   /** The one chunk of a run that carries tracking: a snapshot is its first, anything else lies in or on its last. */

@@ -2,7 +2,7 @@
 import { EventEmitter } from 'node:events';
 import { inspect } from 'node:util';
 import { SteadyTime } from '../base/clock.ts';
-import { assert } from '../base/assert.ts';
+import { assert, required } from '../base/assert.ts';
 import type { Announcer } from '../base/channels.ts';
 import type { BackupOptions, BackupReport } from '../backup/backup.ts';
 import type { CompactRequest, CompactSummary } from '../compaction/agent.ts';
@@ -28,12 +28,14 @@ import { OpenStreams } from './open-streams.ts';
 import type { StoreParts } from './parts.ts';
 import { metricsOf } from './stats/metric-table.ts';
 import { type OrphanOptions, type OrphanReport, removeOrphans } from './maintenance/orphans.ts';
+import { overdueBytes } from './maintenance/overdue.ts';
 import { Refreshing } from './maintenance/refreshing.ts';
 import { statsOf } from './collect-stats.ts';
 import type { StoreStats } from './stats/stats.ts';
 import { emitLater, emitMessages, type StoreEvents } from './store-events.ts';
 import { streamContext } from './stream-context.ts';
 import { Trimming } from './maintenance/trimming.ts';
+import { Upkeep } from './maintenance/upkeep.ts';
 import { type VerifyOptions, verifyStore, type VerifyReport } from './maintenance/verify.ts';
 import type { ProducerHandle, ProducerOptions } from './producers/handle.ts';
 import type { StoreWriter } from './writer/store-writer.ts';
@@ -53,6 +55,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   /** Absent in a read-only store, like the janitor. */
   readonly #trimming: Trimming | undefined;
   readonly #janitor: Janitor | undefined;
+  readonly #upkeep: Upkeep | undefined;
   /** What was found when orphans were last looked for. */
   #orphans: OrphanReport | undefined;
   readonly #steadyTime: SteadyTime;
@@ -96,8 +99,9 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     }
     if (this.#trimming !== undefined) {
       this.#janitor = new Janitor(parts.coordinator, parts.objects, this.#trimming, this.#steadyTime);
-      this.#janitor.start(parts.timers);
-      if (parts.settings.compactInBackground) parts.compaction?.start();
+      const compaction = required(parts.compaction, 'a writable store compacts');
+      this.#upkeep = new Upkeep({ ...parts, trimming: this.#trimming, janitor: this.#janitor, compaction });
+      this.#upkeep.start(parts.settings.compactInBackground);
     }
   }
 
@@ -165,11 +169,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   async compact(request: CompactRequest = {}): Promise<CompactSummary> {
     this.#check();
     this.#writer();
-    const { compaction } = this.#parts;
-    assert(compaction !== undefined && this.#janitor !== undefined, 'a writable store compacts');
-    await this.#janitor.round();
-    const summary = await compaction.compact(request);
-    await this.#janitor.round();
+    const summary = await required(this.#upkeep, 'a writable store compacts').compact(request);
     await this.#gauge.refresh();
     return summary;
   }
@@ -251,13 +251,15 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     }
   }
 
-  /** Checks every invariant, and every byte of every segment against its checksums. */
+  /** Checks every invariant, and every byte of every segment against its checksums, and counts overdue bytes. */
   async verify(options: VerifyOptions | VerifyOptions['progress'] = {}): Promise<VerifyReport> {
     this.#check();
     const given = typeof options === 'function' ? { progress: options } : options;
     checkOptionNames(given, VERIFY_OPTIONS, 'verify');
     checkProgress(given);
-    return verifyStore(this.#parts.coordinator, this.#parts.objects, this.#parts.storeId, given);
+    const { coordinator, objects, storeId, settings } = this.#parts;
+    const report = await verifyStore(coordinator, objects, storeId, given);
+    return { ...report, overdueBytes: await overdueBytes(this.#parts, settings.compaction) };
   }
 
   /**
@@ -285,7 +287,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    * Flushes, releases everything, and lets another process in. Appends still waiting are made durable first. With a
    * WAL, an object store that cannot be reached holds nothing up: what the WAL holds is flushed by the next opening,
    * and appends that found no room in it are refused with `ERR_MILLRACE_UNAVAILABLE`. Without one, closing waits for
-   * it.
+   * it. A process too short for background compaction does what is due for up to five seconds.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -309,7 +311,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     const closing = closeAll([
       // First: the others may be waiting for the flush.
       async () => writer?.close(),
-      async () => this.#parts.compaction?.stop(),
+      async () => this.#upkeep?.stopCompaction(isMillraceError(writer?.lane.failure, 'ERR_MILLRACE_CLOSED')),
       async () => this.#janitor?.stop(isSound),
       closePool,
       () => coordinator.close(),
@@ -348,6 +350,7 @@ function trimmingOf(parts: StoreParts, writer: StoreWriter, removals: Removals):
     flush: () => writer.flushAll(),
     trimmed: async (streamId, firstOffset, moved) => {
       if (moved) removals.happened();
+      if (moved && !shared) parts.compaction?.nudge().catch(() => undefined);
       await writer.trackers.trimmed(streamId, firstOffset);
       if (moved && announcer.isHeard('trim')) await tellTrim(announcer, coordinator, streamId, firstOffset);
     },

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
 import { planJobs } from '../../src/compaction/plan.ts';
-import { deadlineStart } from '../../src/compaction/plan-rewrite.ts';
+import { deadlineStart } from '../../src/compaction/deadlines.ts';
 import { KEYED_INPUTS_MAX } from '../../src/compaction/plan-keys.ts';
 import { JOB_RUNS_MAX } from '../../src/compaction/plan-groups.ts';
 import { compactionSettings } from '../../src/compaction/settings.ts';

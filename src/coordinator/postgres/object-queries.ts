@@ -2,6 +2,7 @@
 import type {
   CoordinatorStats,
   CoordinatorTimes,
+  CutRun,
   FoundRun,
   KeyClass,
   ObjectDescription,
@@ -67,6 +68,17 @@ export async function runsOfObject(database: Database, key: string): Promise<Fou
   if (numbers.length === 0) return [];
   const rows = await database.read((session) => session.rows<KeyedRun>(text, [numbers, key]));
   return rows.map(toFoundRun);
+}
+
+export async function cutRuns(database: Database): Promise<CutRun[]> {
+  const { streams, runs, objects } = database.tables;
+  const text = `
+    SELECT run.*, key, stream.first_offset AS log_start FROM ${streams} AS stream
+    JOIN ${runs} AS run USING (stream_id) JOIN ${objects} ON number = object_number
+    WHERE (stream.first_offset > 0 OR stream.epoch > 0) AND run.records > 0
+      AND (run.first_offset < stream.first_offset OR end_offset < run.next_offset)`;
+  const rows = await database.read((session) => session.rows<KeyedRun & { readonly log_start: number }>(text));
+  return rows.map((row) => ({ ...toFoundRun(row), logStart: row.log_start }));
 }
 
 export async function listJobs(database: Database): Promise<JobDescription[]> {

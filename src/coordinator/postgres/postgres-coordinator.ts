@@ -12,6 +12,7 @@ import {
   type Coordinator,
   type CoordinatorStats,
   type CoordinatorTimes,
+  type CutRun,
   type Expired,
   type FindLimits,
   type FlushedSlot,
@@ -31,11 +32,20 @@ import {
 } from '../coordinator.ts';
 import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan } from '../job.ts';
 import { openConnections } from './connections.ts';
+import { correctClock } from './correct-clock.ts';
 import { Database } from './database.ts';
 import { claim, finish, giveUp, renew } from './job-changes.ts';
 import { prepareSchema } from './migrate.ts';
 import { abort, advance, commit, confirm, expireAll, reserve } from './object-changes.ts';
-import { classifyKeys, countAll, listJobs, listObjects, objectsToDelete, runsOfObject } from './object-queries.ts';
+import {
+  classifyKeys,
+  countAll,
+  cutRuns,
+  listJobs,
+  listObjects,
+  objectsToDelete,
+  runsOfObject,
+} from './object-queries.ts';
 import { checkPostgresOptions, type PostgresOptions, type PostgresSettings } from './options.ts';
 import { keepOffsets, publisherMark, trackedOffsets } from './references.ts';
 import { keepRetention } from './retention.ts';
@@ -186,6 +196,10 @@ export class PostgresCoordinator implements Coordinator {
     return runsOfObject(this.#database, key);
   }
 
+  cutRuns(): Promise<CutRun[]> {
+    return cutRuns(this.#database);
+  }
+
   claimJob(worker: string, plan: JobPlan, leaseMs: number): Promise<Job | undefined> {
     return claim(this.#database, worker, plan, leaseMs, this.#random);
   }
@@ -220,6 +234,10 @@ export class PostgresCoordinator implements Coordinator {
 
   expire(): Promise<Expired> {
     return expireAll(this.#database, this.#times);
+  }
+
+  correctClock(): Promise<void> {
+    return correctClock(this.#database);
   }
 
   compactionPaused(): Promise<boolean> {

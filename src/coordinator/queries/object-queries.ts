@@ -2,6 +2,7 @@
 import type {
   CoordinatorStats,
   CoordinatorTimes,
+  CutRun,
   FoundRun,
   KeyClass,
   ObjectDescription,
@@ -63,6 +64,22 @@ export function runsOfObject(state: State, object: ObjectRow | undefined): Found
     found.push(foundRun(state, row, key));
   }
   return found.sort((left, right) => left.byteOffset - right.byteOffset);
+}
+
+export function cutRuns(state: State): CutRun[] {
+  const { runs } = state;
+  const found: CutRun[] = [];
+  for (const { runs: list, firstOffset: logStart, epoch } of state.streams.values()) {
+    for (let index = 0; index < list.length; index += 1) {
+      const row = list.at(index);
+      const isTrimmed = runs.get(row, RUN.firstOffset) < logStart;
+      // Only a truncation cuts a run behind the log start, and it raises the epoch.
+      if (!isTrimmed && epoch === 0) break;
+      const isCut = isTrimmed || runs.get(row, RUN.endOffset) < runs.get(row, RUN.nextOffset);
+      if (isCut && runs.get(row, RUN.records) > 0) found.push(Object.assign(foundRun(state, row), { logStart }));
+    }
+  }
+  return found;
 }
 
 export function listJobs(state: State): JobDescription[] {

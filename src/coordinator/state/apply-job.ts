@@ -104,8 +104,11 @@ function mayHoldDeadBytes(state: State, object: ObjectRow, { runs }: JobCommitte
   if (object.liveRuns < runs.length) return true;
   for (const row of rowsOf(state, object)) {
     if (state.runs.get(row, RUN.endOffset) < state.runs.get(row, RUN.nextOffset)) return true;
-    const { firstOffset } = state.stream(state.runs.get(row, RUN.streamId));
-    if (state.runs.get(row, RUN.firstOffset) < firstOffset && state.runs.get(row, RUN.records) > 0) return true;
+    const stream = state.stream(state.runs.get(row, RUN.streamId));
+    if (state.runs.get(row, RUN.firstOffset) >= stream.firstOffset) continue;
+    // A run behind a held one covers trimmed offsets without holding their records.
+    const room = stream.runs.at(0) === row ? 0 : Math.max(0, state.runs.get(row, RUN.endOffset) - stream.firstOffset);
+    if (state.runs.get(row, RUN.records) > room) return true;
   }
   return false;
 }

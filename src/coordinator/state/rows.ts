@@ -125,7 +125,7 @@ export interface JobRow {
   readonly token: string;
   readonly kind: JobKind;
   readonly worker: string;
-  readonly claimedAt: number;
+  claimedAt: number;
   leaseUntil: number;
   /** Object numbers, in the order of the plan. */
   readonly inputs: readonly number[];
@@ -135,5 +135,5 @@ export interface JobRow {
 export interface FinishedJob {
   readonly jobId: number;
   readonly token: string;
-  readonly finishedAt: number;
+  finishedAt: number;
 }

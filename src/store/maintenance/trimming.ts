@@ -8,6 +8,7 @@ import { type Coordinator, ONE_RUN } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import type { Retention } from '../../record/stream-config.ts';
 import { ClockTrust } from './clock-trust.ts';
+import { excessEnd, type RetainedFrom } from './retained.ts';
 
 export interface TrimmingHost {
   readonly coordinator: Coordinator;
@@ -51,13 +52,49 @@ export class Trimming {
     });
   }
 
+  /** Moves the log start to a flushed offset that was chosen earlier. False when a truncation came in between. */
+  trimUnlessTruncated(streamId: number, { offset, epoch }: RetainedFrom): Promise<boolean> {
+    const { coordinator, hasTruncations } = this.#host;
+    return this.#turns.take(async () => {
+      if (hasTruncations(streamId) || (await coordinator.findRuns(streamId, 0, ONE_RUN)).epoch !== epoch) return false;
+      await this.#trimFlushed(streamId, offset);
+      return true;
+    });
+  }
+
+  async #trimFlushed(streamId: number, offset: number): Promise<void> {
+    const { firstOffset } = await this.#host.coordinator.trim(streamId, offset);
+    await this.#host.trimmed(streamId, firstOffset, true);
+  }
+
   /** Lets go what the streams' retention no longer keeps. */
   enforce(): Promise<void> {
     this.#requested ??= this.#turns.take(async () => {
       this.#requested = undefined;
-      for (const target of await this.#targets()) await this.#enforce(target);
+      await this.#host.coordinator.correctClock?.();
+      await this.#enforceAll();
     });
     return this.#requested;
+  }
+
+  async #enforceAll(): Promise<void> {
+    const { coordinator, hasTruncations } = this.#host;
+    const bound = (await coordinator.streams()).filter(({ config }) => isBound(config.retention));
+    if (bound.length === 0) return;
+    const byAge = await this.#canJudgeAge();
+    if (byAge && !hasTruncations()) return this.#enforce(undefined);
+    for (const { streamId, config } of bound) {
+      const { maxAge, maxBytes } = config.retention;
+      if (hasTruncations(streamId)) continue;
+      if (byAge || maxAge === undefined) await this.#enforce(streamId);
+      else if (maxBytes !== undefined) await unlessGone(this.#enforceSize(streamId, maxBytes), undefined);
+    }
+  }
+
+  /** The coordinator would judge the stream's age as well. */
+  async #enforceSize(streamId: number, maxBytes: number): Promise<void> {
+    const end = await excessEnd(this.#host.coordinator, streamId, maxBytes);
+    if (end > 0) await this.#trimFlushed(streamId, end);
   }
 
   async #enforce(target: number | undefined): Promise<void> {
@@ -70,22 +107,9 @@ export class Trimming {
     }
   }
 
-  /** Streams whose retention can be judged now; `undefined` stands for all of them. */
-  async #targets(): Promise<readonly (number | undefined)[]> {
-    const { coordinator, hasTruncations } = this.#host;
-    const streams = await coordinator.streams();
-    const bound = streams.filter(({ config }) => isBound(config.retention));
-    if (bound.length === 0) return [];
-    const byAge = await this.#canJudgeAge();
-    if (byAge && !hasTruncations()) return [undefined];
-    return bound
-      .filter(({ streamId, config }) => (byAge || config.retention.maxAge === undefined) && !hasTruncations(streamId))
-      .map(({ streamId }) => streamId);
-  }
-
   /**
-   * Not after a jump of the clock, and not while it is behind the coordinator's time, which never goes back: new
-   * records would look as old as the clock went back.
+   * Not after a jump of the clock, and not while it is behind the coordinator's time: new records would look as old as
+   * the clock went back.
    */
   async #canJudgeAge(): Promise<boolean> {
     const { coordinator, clock } = this.#host;

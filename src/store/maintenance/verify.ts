@@ -35,6 +35,11 @@ export interface VerifyReport {
   readonly chunks: number;
   /** User records in them. */
   readonly records: number;
+  /**
+   * Size of the segments that may still hold records past their `deletionDeadline`; `compact` removes them. They are
+   * not among the `problems`. Absent for a backup.
+   */
+  readonly overdueBytes?: number;
   /** What is wrong; empty when the store is intact. */
   readonly problems: readonly VerifyProblem[];
 }

@@ -1,9 +1,10 @@
 /** The compaction agent of a store that is open for writing. */
 import { hostname } from 'node:os';
 import { CompactionAgent } from '../../compaction/agent.ts';
+import type { SegmentAccess } from '../../read/segment-access.ts';
 import type { JobContext } from '../config/job-context.ts';
 
-export function makeCompactionAgent(parts: JobContext): CompactionAgent {
+export function makeCompactionAgent(parts: JobContext, segments: SegmentAccess): CompactionAgent {
   const { environment, settings, storeId, announcer, coordinator, pool, objects } = parts;
   return new CompactionAgent({
     coordinator,
@@ -11,6 +12,7 @@ export function makeCompactionAgent(parts: JobContext): CompactionAgent {
     objects,
     storeId,
     announcer,
+    readFooter: (objectKey) => segments.footer(objectKey),
     clock: environment.clock,
     sleep: (milliseconds, signal) => environment.timers.sleep(milliseconds, signal),
     settings: settings.compaction,

@@ -107,6 +107,7 @@ function assemble(
         ? { writer: undefined, compression: new Map(), recovery: undefined, recovered: new Map() }
         : await openWriter(jobs, local, objects, followers);
     const log = local?.hasWal === true ? { fileSystem, directory: local.paths.wal } : undefined;
+    const segments = new SegmentAccess(objects, storeId, chunkCacheBytes);
     return new Store({
       ...writing,
       settings,
@@ -114,7 +115,7 @@ function assemble(
       announcer,
       coordinator,
       objects,
-      segments: new SegmentAccess(objects, storeId, chunkCacheBytes),
+      segments,
       usage: { timings, cache, pool: pool?.requests ?? {} },
       backupSource: local && backupSourceOf(local.coordinator, descriptor, clock, log),
       clock,
@@ -123,7 +124,7 @@ function assemble(
       shared: local === undefined,
       lock: local?.lock,
       closePool,
-      compaction: jobs && makeCompactionAgent(jobs),
+      compaction: jobs && makeCompactionAgent(jobs, segments),
     });
   });
 }

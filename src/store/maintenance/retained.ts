@@ -1,0 +1,84 @@
+/** Where a stream's log would start if its retention were applied here, and not by the coordinator. */
+import { type Coordinator, type FoundRun, ONE_RUN } from '../../coordinator/coordinator.ts';
+import type { SegmentAccess } from '../../read/segment-access.ts';
+
+/** A record stamped further ahead than this has no usable age. */
+const FUTURE_MAX = 24 * 3_600_000;
+const MORE_RUNS = { maxRuns: 64, maxBytes: Number.MAX_SAFE_INTEGER };
+const READ_BYTES = 128 * 1024;
+
+export interface RecordSource {
+  readonly coordinator: Coordinator;
+  readonly segments: SegmentAccess;
+}
+
+/** The records of a stream in front of `offset` may go, as long as it is at `epoch`. */
+export interface RetainedFrom {
+  readonly offset: number;
+  readonly epoch: number;
+  /** The first of the objects that hold them. */
+  readonly objectKey: string;
+}
+
+/**
+ * The leading records that are stamped before `cutoff`; `undefined` without any. Those from the far future do not hold
+ * up the others: they go with the first expired record behind them.
+ */
+export async function expiredPrefix(
+  { coordinator, segments }: RecordSource,
+  streamId: number,
+  cutoff: number,
+  now: number,
+): Promise<RetainedFrom | undefined> {
+  const horizon = now + FUTURE_MAX;
+  let found: RetainedFrom | undefined;
+  for await (const { run, from, epoch } of runsOf(coordinator, streamId)) {
+    if (run.records === 0 || run.firstTimestamp > horizon) continue;
+    if (run.firstTimestamp >= cutoff) return found;
+    const expire = (offset: number): void => {
+      if (offset > from) found = { offset, epoch, objectKey: found?.objectKey ?? run.objectKey };
+    };
+    const younger = run.lastTimestamp < cutoff ? undefined : await segments.findTimestamp(run, cutoff);
+    const start = Math.max(from, Math.min(younger ?? Infinity, run.endOffset));
+    expire(start);
+    if (start === run.endOffset) continue;
+    for await (const batch of segments.scan(run, start, { readBytes: READ_BYTES })) {
+      for (let index = 0; index < batch.length; index += 1) {
+        const timestamp = batch.timestamp(index);
+        if (timestamp < cutoff) expire(batch.offset(index) + 1);
+        else if (timestamp <= horizon) return found;
+      }
+    }
+  }
+  return found;
+}
+
+/** The end of the leading runs without which the stream still holds `maxBytes`; 0 without any. */
+export async function excessEnd(coordinator: Coordinator, streamId: number, maxBytes: number): Promise<number> {
+  const { userBytes, nextOffset } = await coordinator.streamTotals(streamId);
+  let rest = userBytes;
+  let end = 0;
+  for await (const { run } of runsOf(coordinator, streamId)) {
+    rest -= run.userBytes;
+    if (rest < maxBytes || run.endOffset >= nextOffset) break;
+    end = run.endOffset;
+  }
+  return end;
+}
+
+/** From the log start on, each with its first readable offset. Ends early when the stream changes in between. */
+async function* runsOf(
+  coordinator: Coordinator,
+  streamId: number,
+): AsyncGenerator<{ run: FoundRun; from: number; epoch: number }> {
+  let found = await coordinator.findRuns(streamId, 0, ONE_RUN);
+  const { firstOffset, epoch } = found;
+  let from = firstOffset;
+  while (found.runs.length > 0 && found.epoch === epoch && found.firstOffset === firstOffset) {
+    for (const run of found.runs) {
+      yield { run, from, epoch };
+      from = run.endOffset;
+    }
+    found = await coordinator.findRuns(streamId, from, MORE_RUNS);
+  }
+}

@@ -1,0 +1,87 @@
+/** Runs retention, compaction and garbage collection in their order: on timers, on request, and at close. */
+import type { Clock } from '../../base/clock.ts';
+import type { Timers } from '../../base/timers.ts';
+import type { CompactionAgent, CompactRequest, CompactSummary } from '../../compaction/agent.ts';
+import { Expiry } from './expiry.ts';
+import type { Janitor } from './janitor.ts';
+import type { RecordSource } from './retained.ts';
+import type { Trimming } from './trimming.ts';
+
+const EXPIRY_INTERVAL = 10_000;
+/** How long closing works on what is due, and how long it then waits for the jobs to give up. */
+const CATCH_UP_TIME = 5_000;
+const GIVE_UP_TIME = 1_000;
+
+export interface UpkeepParts extends RecordSource {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly trimming: Trimming;
+  readonly janitor: Janitor;
+  readonly compaction: CompactionAgent;
+}
+
+export class Upkeep {
+  readonly #parts: UpkeepParts;
+  readonly #expiry: Expiry;
+  #stopTimer: (() => void) | undefined;
+  #expiring: Promise<void> | undefined;
+
+  constructor(parts: UpkeepParts) {
+    this.#parts = parts;
+    this.#expiry = new Expiry(parts, parts.trimming, parts.clock);
+  }
+
+  start(compactInBackground: boolean): void {
+    const { janitor, compaction, timers } = this.#parts;
+    janitor.start(timers);
+    this.#stopTimer = timers.every(EXPIRY_INTERVAL, () => {
+      // A round that fails is tried again at the next tick.
+      this.#expiring ??= this.#expiry
+        .round(false)
+        .catch(() => undefined)
+        .finally(() => {
+          this.#expiring = undefined;
+        });
+    });
+    if (compactInBackground) compaction.start();
+  }
+
+  /** Does all that is due. */
+  async compact(request: CompactRequest): Promise<CompactSummary> {
+    const { janitor, compaction } = this.#parts;
+    await janitor.round();
+    await this.#expiry.round(true);
+    const summary = await compaction.compact(request);
+    await janitor.round();
+    return summary;
+  }
+
+  /**
+   * Ends compaction. With `catchUp`, a process that was too short for a background round first does a bounded share of
+   * what is due: where all are short, nothing would ever be erased or merged.
+   */
+  async stopCompaction(catchUp: boolean): Promise<void> {
+    const { compaction, timers } = this.#parts;
+    this.#stopTimer?.();
+    await compaction.stop();
+    if (!catchUp || !compaction.isBehind) return;
+    const ended = new AbortController();
+    const late = new AbortController();
+    const release = timers.hold();
+    const limit = async (): Promise<void> => {
+      await timers.sleep(CATCH_UP_TIME, ended.signal);
+      late.abort();
+      await timers.sleep(GIVE_UP_TIME, ended.signal);
+    };
+    // What fails here is for the next process, and no reason to fail closing.
+    await Promise.race([this.#catchUp(late.signal).catch(() => undefined), limit()]);
+    ended.abort();
+    release();
+  }
+
+  async #catchUp(signal: AbortSignal): Promise<void> {
+    await this.#parts.trimming.enforce();
+    await this.#expiry.round(false);
+    await this.#parts.compaction.catchUp(signal);
+  }
+}
