@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import type { CompactionRunner } from '../../src/compaction/rewrite-job.ts';
 import { compactionSettings } from '../../src/compaction/settings.ts';
-import { CLEANER_INTERVAL } from '../../src/compaction/plan-rewrite.ts';
+import { CLEANER_INTERVAL } from '../../src/compaction/deadlines.ts';
 import { coded } from '../support/test-store.ts';
 import { DAY, keyed, HOUR, MINUTE, plain, World } from './world.ts';
 

@@ -6,6 +6,7 @@ import { planJobs } from '../../src/compaction/plan.ts';
 import { deadlineStart } from '../../src/compaction/deadlines.ts';
 import { KEYED_INPUTS_MAX } from '../../src/compaction/plan-keys.ts';
 import { JOB_RUNS_MAX } from '../../src/compaction/plan-groups.ts';
+import { planShare } from '../../src/compaction/plan-share.ts';
 import { compactionSettings } from '../../src/compaction/settings.ts';
 import { COMPACTED_GENERATION } from '../../src/compaction/stream-class.ts';
 import type { KeyedPart, ObjectFacts } from '../../src/compaction/view.ts';
@@ -129,10 +130,24 @@ suite('dead bytes', () => {
     assert.equal(plan([object(DAY, { ...dead, cleanBytes: 63 * MIB })], { force: true }).length, 1);
   });
 
-  test('wait for the merge that is to come', () => {
+  test('wait for the merge that is to come, unless they are half of the store', () => {
     const dirty = object(20 * MINUTE, { cleanBytes: KIB });
-    assert.deepEqual(plan([dirty]), []);
-    assert.equal(plan([{ ...dirty, committedAt: START - 31 * MINUTE }]).length, 1);
+    const clean = object(DAY, { generation: 1 });
+    assert.deepEqual(plan([dirty, clean]), []);
+    assert.equal(plan([{ ...dirty, committedAt: START - 31 * MINUTE }, clean]).length, 1);
+    assert.equal(plan([dirty]).length, 1);
+  });
+
+  test('that appear in the outputs of a forced compaction do not keep it going', () => {
+    const view = viewOf([object(0, { generation: 1, cleanBytes: 7 * MIB })]);
+    assert.deepEqual(planJobs({ view, settings, force: true, requestedAt: START - 1 }), []);
+  });
+
+  test('are removed by a short-lived process in jobs that fit its budget, the urgent ones first', () => {
+    const dirty = { generation: 3, bytes: GIB, cleanBytes: 100 * MIB, liveBytes: 100 * MIB };
+    const urgent = object(HOUR, { ...dirty, rewriteBy: START });
+    const { plans, bytes } = planShare({ view: viewOf([...many(8, DAY, dirty), urgent]), settings }, 150 * MIB);
+    assert.deepEqual([plans.map(({ inputKeys }) => inputKeys), bytes], [[[urgent.key]], 100 * MIB]);
   });
 });
 

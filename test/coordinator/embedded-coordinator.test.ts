@@ -1,8 +1,14 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ManualClock } from '../../src/base/clock.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { coordinatorContract } from '../../src/testing/coordinator-contract.ts';
 import { type OpenCoordinator, type OpenedCoordinator } from '../../src/testing/coordinator/bench.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
+import { makeStream } from '../../src/testing/coordinator/samples.ts';
+import { openOver } from './fixture.ts';
+import { optionalCalls } from './optional-calls.ts';
 
 const STORE_ID = new Uint8Array(16).fill(7);
 
@@ -33,3 +39,22 @@ function openWith(logBytesMin: number): OpenCoordinator {
 
 coordinatorContract('embedded', openWith(4 * 1024 * 1024));
 coordinatorContract('embedded, a snapshot after every batch', openWith(1));
+optionalCalls(openWith(4 * 1024 * 1024));
+
+for (const error of ['ENOSPC', 'EMFILE']) {
+  test(`a correction of the clock that meets ${error} changes nothing, and commits go on`, async () => {
+    const disk = new SimulatedDisk({ directories: ['/store'] });
+    const clock = new ManualClock(9_000_000);
+    const coordinator = await openOver(disk, { clock });
+    await makeStream(coordinator, 'before');
+    clock.jump(1_000_000);
+    disk.onCall = ({ operation }) => (operation === 'create' ? { error } : undefined);
+    await coordinator.correctClock();
+    await makeStream(coordinator, 'after');
+    const reopened = await openOver(disk.copy(), { clock });
+    assert.deepEqual([(await reopened.stats()).now, (await reopened.streams()).length], [9_000_000, 2]);
+    disk.onCall = undefined;
+    await coordinator.correctClock();
+    assert.equal((await coordinator.stats()).now, 1_000_000);
+  });
+}

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { coordinatorContract } from '../../../src/testing/coordinator-contract.ts';
 import { openForContract } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
+import { optionalCalls } from '../optional-calls.ts';
 
 /** A step of a history takes a hundred times longer here than in memory. */
 const HISTORIES = 6;
@@ -35,5 +36,6 @@ if ('missing' in postgres) {
     });
     after(() => server.stop());
     coordinatorContract('PostgreSQL', (clock, times) => openForContract(server, clock, times));
+    optionalCalls((clock, times) => openForContract(server, clock, times));
   });
 }

@@ -1,0 +1,49 @@
+/** Dead records inside live runs: found with any coordinator, and gone after one rewrite. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { DeadRecords } from '../../src/compaction/dead-records.ts';
+import { runPlan } from '../../src/compaction/job-run.ts';
+import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
+import { SegmentAccess } from '../../src/read/segment-access.ts';
+import { HOUR, plain, STORE_ID, World } from './world.ts';
+
+/** A run that is held for its tracking, then one that the log start cuts, then one that a truncation cuts. */
+async function cutStream() {
+  const world = await World.open();
+  const streamId = await world.stream('s', { deletionDeadline: HOUR, compression: 'none' });
+  const part = { streamId, records: plain(30, 'x', 100), compression: 'none' } as const;
+  const tracking = [{ type: TRACKING_ENTRY.offset, reference: 'r', offset: 29 }];
+  const keys = [await world.append({ ...part, tracking }), await world.append(part), await world.append(part)];
+  await world.coordinator.trim(streamId, 50);
+  await world.coordinator.truncateStream({ streamId, nextOffset: 80, epoch: 1 });
+  const segments = new SegmentAccess(world.memory, STORE_ID, 0);
+  const deadBytes = async (coordinator = world.coordinator) => {
+    const parts = await new DeadRecords(coordinator, (key) => segments.footer(key)).inLiveRuns([streamId]);
+    return [...parts.values()].flat().map(({ bytes }) => bytes);
+  };
+  return { world, streamId, keys, deadBytes };
+}
+
+test('held, trimmed and truncated runs count, also with a coordinator that cannot list them', async () => {
+  const { world, deadBytes } = await cutStream();
+  const found = await deadBytes();
+  assert.deepEqual(
+    found.map((bytes) => Math.round((3 * bytes) / (found[0] ?? 0))),
+    [3, 2, 1],
+  );
+  const older = new Proxy(world.coordinator, {
+    get: (target, name) => (name === 'cutRuns' ? undefined : (target[name as 'streams'] as () => unknown).bind(target)),
+  });
+  assert.deepEqual(await deadBytes(older), found);
+});
+
+test('a run that covers trimmed offsets behind a held one is clean after one rewrite', async () => {
+  const { world, streamId, keys, deadBytes } = await cutStream();
+  for (const key of keys) await runPlan({ kind: 'rewrite', inputKeys: [key], hints: {} }, world.jobEnvironment());
+  assert.deepEqual(await deadBytes(), []);
+  assert.deepEqual(
+    (await world.coordinator.listObjects({})).map(({ rewriteBy }) => rewriteBy),
+    [undefined, undefined, undefined],
+  );
+  assert.equal((await world.read(streamId)).length, 30);
+});

@@ -1,0 +1,168 @@
+/** Dead records go when they are due, whatever part of a run they are, and then compaction rests. */
+import assert from 'node:assert/strict';
+import { suite, test } from 'node:test';
+import type { Store } from '../../../src/index.ts';
+import { noise, SimulatedHost } from '../../support/simulated-host.ts';
+import { collect } from '../../support/test-store.ts';
+
+const MINUTE = 60_000;
+const HOUR = 60 * MINUTE;
+const DAY = 24 * HOUR;
+const STRICT = { deletionDeadline: HOUR, compression: 'none' } as const;
+
+const storedBytes = async (store: Store) => (await store.objects()).reduce((sum, { bytes }) => sum + bytes, 0);
+const noises = (count: number, bytes: number) => Array.from({ length: count }, () => noise(bytes));
+
+suite('space', () => {
+  for (const cut of ['trim', 'truncate'] as const) {
+    test(`that a ${cut} frees within runs is reclaimed, however few of their offsets it takes`, async (t) => {
+      const store = await new SimulatedHost(t).open();
+      const stream = await store.stream('s');
+      const parts = [noises(4, 100_000), noises(1_000, 8)];
+      for (const part of cut === 'trim' ? parts : parts.reverse()) await stream.appendMany(part);
+      await store.flush();
+      await (cut === 'trim' ? stream.trim(4) : stream.truncate({ after: 999 }));
+      await store.flush();
+      assert.equal((await store.compact()).jobs, 1);
+      assert.ok((await storedBytes(store)) < 40_000);
+      assert.equal((await collect(stream.read())).length, 1_000);
+      assert.equal((await store.compact({ force: true })).jobs, 0);
+    });
+  }
+
+  test('is bounded by maxBytes beside maxAge while the clock is not trusted', async (t) => {
+    const host = new SimulatedHost(t);
+    const store = await host.open();
+    const stream = await store.stream('s', { retention: { maxAge: HOUR, maxBytes: 2_000 } });
+    for (let round = 0; round < 5; round += 1) {
+      await stream.append(noise(1_000));
+      host.time.jump(host.time.now() + DAY);
+      await store.flush();
+    }
+    await store.compact();
+    assert.equal((await stream.info()).firstOffset, 3);
+  });
+});
+
+suite('a deletion deadline', () => {
+  test('erases a value that its key has replaced, in the background and not before it is due', async (t) => {
+    const host = new SimulatedHost(t);
+    const store = await host.open();
+    const table = await store.stream('table', { ...STRICT, cleanup: 'compact' });
+    await table.appendMany(noises(200, 100).map((value, index) => ({ key: `k${index}`, value })));
+    await table.append('SECRET', { key: 'secret' });
+    await store.flush();
+    await store.compact({ force: true });
+    await table.append('public', { key: 'secret' });
+    await store.flush();
+    await host.pass(HOUR / 2);
+    assert.ok(host.holds('SECRET'));
+    await host.pass(HOUR / 2, 15);
+    assert.ok(!host.holds('SECRET'));
+  });
+
+  test('erases an expired record from a merged run that expires weeks later', async (t) => {
+    const host = new SimulatedHost(t);
+    const store = await host.open();
+    const stream = await store.stream('s', { ...STRICT, retention: { maxAge: 20 * DAY } });
+    await stream.append('SECRET', { timestamp: host.time.now() - 20 * DAY + HOUR });
+    await store.flush();
+    await stream.append('fresh');
+    await store.flush();
+    await store.compact({ force: true });
+    await host.pass(2 * HOUR, 60);
+    assert.ok(!host.holds('SECRET'));
+    assert.equal((await stream.info()).firstOffset, 1);
+  });
+
+  for (const [what, before] of [
+    ['a part of a run', 1],
+    ['a whole run', 2],
+  ] as const) {
+    test(`that is set later erases ${what} trimmed before`, async (t) => {
+      const host = new SimulatedHost(t);
+      const store = await host.open();
+      const stream = await store.stream('s', { compression: 'none' });
+      await stream.appendMany(['SECRET', 'second']);
+      await (await store.stream('bulk')).append(noise(100_000));
+      await store.flush();
+      await stream.trim(before);
+      await host.pass(2 * HOUR);
+      assert.ok(host.holds('SECRET'));
+      await stream.configure({ deletionDeadline: HOUR });
+      await host.pass(10 * MINUTE);
+      assert.ok(!host.holds('SECRET'));
+    });
+  }
+
+  test('that has passed in a closed store is reported by verify, and met by the next short process', async (t) => {
+    const host = new SimulatedHost(t);
+    const store = await host.open();
+    const trimmed = await store.stream('trimmed', STRICT);
+    await trimmed.appendMany(['TRIMMED', noise(50_000)]);
+    await store.flush();
+    await (await store.stream('aged', { ...STRICT, retention: { maxAge: HOUR } })).append('EXPIRED');
+    await trimmed.trim(1);
+    await store.close();
+    const overdue = async () => (await (await host.open({ readOnly: true })).verify()).overdueBytes;
+    const size = await storedBytes(await host.open({ readOnly: true }));
+    assert.equal(await overdue(), 0);
+    host.time.passAtOnce(3 * HOUR);
+    assert.equal(await overdue(), size);
+    await (await host.open({ compaction: { deleteGrace: 0 } })).close();
+    assert.deepEqual([host.holds('TRIMMED'), host.holds('EXPIRED'), await overdue()], [false, false, 0]);
+  });
+});
+
+suite('closing', () => {
+  for (const how of ['switched off', 'paused here', 'paused everywhere'] as const) {
+    test(`runs no job where compaction is ${how}`, async (t) => {
+      const host = new SimulatedHost(t);
+      const store = await host.open(how === 'switched off' ? { compaction: false } : {});
+      if (how === 'paused here') store.pauseCompaction();
+      if (how === 'paused everywhere') await store.setCompactionPaused(true);
+      const stream = await store.stream('s');
+      await stream.appendMany(noises(100, 1_000));
+      await store.flush();
+      await stream.trim(99);
+      await store.close();
+      assert.ok((await storedBytes(await host.open({ readOnly: true }))) > 100_000);
+    });
+  }
+});
+
+suite('wrong time', () => {
+  test('in one timestamp holds up no expiry, and takes no fresh record with it', async (t) => {
+    const host = new SimulatedHost(t);
+    const store = await host.open();
+    const stream = await store.stream('s', { retention: { maxAge: DAY } });
+    await stream.append('microseconds', { timestamp: host.time.now() * 1_000 });
+    await stream.append('old');
+    await stream.append('a little ahead', { timestamp: host.time.now() + DAY });
+    await stream.append('old, behind a younger one');
+    await store.flush();
+    await store.compact();
+    assert.equal((await stream.info()).firstOffset, 0);
+    await host.pass(DAY + HOUR, 1);
+    await store.compact();
+    assert.equal((await stream.info()).firstOffset, 2);
+  });
+
+  test('of a clock that was years ahead leaves retention, merges and garbage collection working', async (t) => {
+    const host = new SimulatedHost(t);
+    const start = host.time.now();
+    host.time.jump(start + 2_000 * DAY);
+    const wrong = await host.open();
+    await (await wrong.stream('other')).append('early');
+    await wrong.close();
+    host.time.jump(start);
+    const store = await host.open();
+    await (await store.stream('s', { retention: { maxAge: HOUR }, compression: 'none' })).append('EXPIRING');
+    await store.flush();
+    await host.pass(50 * MINUTE);
+    assert.ok(host.holds('EXPIRING'));
+    assert.ok((await store.objects()).every(({ generation }) => generation === 1));
+    await host.pass(HOUR);
+    assert.ok(!host.holds('EXPIRING'));
+  });
+});
