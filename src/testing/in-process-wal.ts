@@ -6,6 +6,7 @@ import { MillraceError, unpackError } from '../errors/millrace-error.ts';
 import { allocateDoorbell } from '../ring/doorbell.ts';
 import type { WalObserver, WalRunner } from '../store/threads/wal-runner.ts';
 import type { WaitDurable } from '../append/durability.ts';
+import type { LaneErasure } from '../wal/eraser.ts';
 import type { WalReply } from '../wal/messages.ts';
 import { WalService } from '../wal/wal-loop.ts';
 import type { LaneAssignment } from '../wal/writer.ts';
@@ -26,6 +27,10 @@ export class InProcessWal implements WalRunner {
   readonly #stepped = new Signal();
   #service: WalService | undefined;
   #scheduled = false;
+  /** Until its lanes are added, the service would take them for fully flushed. */
+  #started = false;
+  #onErased: ((error: MillraceError | undefined) => void) | undefined;
+  #failure: MillraceError | undefined;
 
   constructor(fileSystem: FileSystem, clock: Clock, schedule: Schedule) {
     this.#fileSystem = fileSystem;
@@ -38,13 +43,14 @@ export class InProcessWal implements WalRunner {
 
   start(directory: string, lanes: readonly LaneAssignment[], observer: WalObserver): void {
     const send = (reply: WalReply): void => {
-      receive(reply, observer);
+      this.#receive(reply, observer);
     };
     const service = new WalService(this.#fileSystem, directory, send, this.#clock);
     this.#service = service;
     // As from another thread: whoever starts it goes on first.
     this.#schedule(() => {
       for (const lane of lanes) service.add(lane);
+      this.#started = true;
       this.#rung();
     });
   }
@@ -52,6 +58,17 @@ export class InProcessWal implements WalRunner {
   addLane(): Promise<void> {
     const message = 'producer threads are not supported in a store that runs without threads';
     return Promise.reject(new MillraceError('ERR_MILLRACE_UNSUPPORTED', message));
+  }
+
+  async erase(lanes: readonly LaneErasure[]): Promise<void> {
+    while (!this.#started) await this.#stepped.wait();
+    if (this.#failure !== undefined) throw this.#failure;
+    this.#service?.erase(lanes);
+    this.#rung();
+    const error = await new Promise<MillraceError | undefined>((resolve) => {
+      this.#onErased = resolve;
+    });
+    if (error !== undefined) throw error;
   }
 
   keepAlive(): void {
@@ -77,9 +94,13 @@ export class InProcessWal implements WalRunner {
       this.#stepped.notify();
     });
   }
-}
 
-function receive(reply: WalReply, observer: WalObserver): void {
-  if (reply.type === 'ready') observer.ready(reply.mode);
-  else if (reply.type === 'failed') observer.failed(unpackError(reply.error));
+  #receive(reply: WalReply, observer: WalObserver): void {
+    if (reply.type === 'ready') observer.ready(reply.mode);
+    if (reply.type === 'erased') this.#onErased?.(reply.error && unpackError(reply.error));
+    if (reply.type !== 'failed') return;
+    this.#failure = unpackError(reply.error);
+    this.#onErased?.(this.#failure);
+    observer.failed(this.#failure);
+  }
 }

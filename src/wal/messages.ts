@@ -1,5 +1,6 @@
 /** Every message to and from the WAL worker. Types only: importing this runs nothing. */
 import type { ErrorData } from '../errors/millrace-error.ts';
+import type { LaneErasure } from './eraser.ts';
 import type { LaneAssignment } from './writer.ts';
 
 /** What the WAL worker is started with. */
@@ -13,6 +14,8 @@ export interface WalWorkerData {
 export type WalRequest =
   /** Serve one more lane. */
   | { readonly type: 'add-lane'; readonly lane: LaneAssignment }
+  /** Erase what is flushed. One at a time. */
+  | { readonly type: 'erase'; readonly lanes: readonly LaneErasure[] }
   /** Write what is closed, then end. */
   | { readonly type: 'stop' };
 
@@ -22,6 +25,8 @@ export type WalReply =
   | { readonly type: 'ready'; readonly mode: 'direct' | 'buffered' }
   /** No descriptors for the lane of an `add-lane`, which may be sent again. The other lanes go on. */
   | { readonly type: 'refused'; readonly error: ErrorData }
+  /** An `erase` has ended: durably, or with an `error` for lack of descriptors, after which it may be sent again. */
+  | { readonly type: 'erased'; readonly error?: ErrorData }
   /** A write, a sync or the accounting failed: nothing more becomes durable. */
   | { readonly type: 'failed'; readonly error: ErrorData }
   /** Everything closed before `stop` is durable, and the files are closed. */

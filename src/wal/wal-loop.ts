@@ -2,13 +2,15 @@
  * The life of the WAL worker: write what is closed, else sleep until the doorbell rings. It blocks on purpose: a commit
  * through the thread pool of libuv costs 70-120 us more than a blocking call.
  */
+import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
-import { isShortage } from '../base/descriptors.ts';
+import { isShortage, shortageError } from '../base/descriptors.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { NodeFileSystem } from '../base/node-file-system.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import { packError } from '../errors/millrace-error.ts';
 import { Doorbell } from '../ring/doorbell.ts';
+import type { LaneErasure } from './eraser.ts';
 import type { WalReply, WalRequest, WalWorkerData } from './messages.ts';
 import { type LaneAssignment, WalWriter } from './writer.ts';
 import { Fence } from '../base/fence.ts';
@@ -29,6 +31,7 @@ export interface WalPort {
 export class WalService {
   readonly #writer: WalWriter;
   readonly #send: (reply: WalReply) => void;
+  #erasure: Iterator<void, void> | undefined;
   #ended = false;
 
   constructor(fileSystem: FileSystem, directory: string, send: (reply: WalReply) => void, clock?: Clock) {
@@ -53,13 +56,20 @@ export class WalService {
     });
   }
 
-  /** Writes what is closed, once. Returns whether there was anything. */
+  /** Begins an erasure, which `step` carries out. */
+  erase(lanes: readonly LaneErasure[]): void {
+    assert(this.#erasure === undefined, 'one erasure runs at a time');
+    this.#erasure = this.#writer.erase(lanes);
+  }
+
+  /** Writes what is closed, once, and takes a step of an erasure. Returns whether there may be more to do. */
   step(): boolean {
     let bytes = 0;
     this.#attempt(() => {
       bytes = this.#writer.step();
+      if (this.#erasure !== undefined) this.#stepErasure(this.#erasure);
     });
-    return bytes > 0;
+    return bytes > 0 || (this.#erasure !== undefined && !this.#ended);
   }
 
   /** Fails if the lock or a slot file is gone. Called when idle too, as the main thread may be too busy to poll. */
@@ -75,6 +85,19 @@ export class WalService {
       this.#ended = true;
       this.#send({ type: 'stopped' });
     });
+  }
+
+  #stepErasure(erasure: Iterator<void, void>): void {
+    let reply: WalReply = { type: 'erased' };
+    try {
+      if (erasure.next().done !== true) return;
+    } catch (cause) {
+      if (!isShortage(cause)) throw cause;
+      const error = shortageError('the WAL cannot be erased', cause);
+      reply = { type: 'erased', error: packError(error, 'ERR_MILLRACE_UNAVAILABLE') };
+    }
+    this.#erasure = undefined;
+    this.#send(reply);
   }
 
   #attempt(work: () => void): void {
@@ -118,6 +141,7 @@ export async function runWal(
     if (request === undefined) {
       if (!wrote && !service.ended) doorbell.sleep(seen, SLEEP_MAX);
     } else if (request.type === 'add-lane') service.add(request.lane, true);
+    else if (request.type === 'erase') service.erase(request.lanes);
     else service.stop();
   }
 }

@@ -15,9 +15,12 @@ import { LaneWords, NOT_ENDED } from '../ring/lane-words.ts';
 import type { LaneStart } from '../ring/producer.ts';
 import { StreamAccount } from './account.ts';
 import { CommitTime } from './commit-time.ts';
+import { type LaneErasure, SlotEraser, type WrittenLane } from './eraser.ts';
 import { openForWriting, slotFileName, type SlotWriteHandle } from './slot-files.ts';
 import type { FenceData } from '../base/fence.ts';
 import { isShortage } from '../base/descriptors.ts';
+
+const QUAD_BYTES: number = Float64Array.BYTES_PER_ELEMENT;
 
 /** What the writer needs to serve a lane: plain data that survives `postMessage`. */
 export interface LaneAssignment {
@@ -43,28 +46,36 @@ export interface WalTarget {
 }
 
 /** One lane: a cursor over its blocks, and its files. */
-class LaneWriter {
+class LaneWriter implements WrittenLane {
   readonly #assignment: LaneAssignment;
   readonly #target: WalTarget;
   readonly #words: LaneWords;
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
+  /** Shared memory is filled element by element: wide ones are faster. */
+  readonly #quads: Float64Array;
   readonly #checksum: RangeChecksum;
   readonly #account: StreamAccount;
+  readonly #eraser: SlotEraser;
   readonly #files: SlotWriteHandle[] = [];
+  /** By slot index: the filling last written since the lane was added, and where it ends. */
+  readonly #writtenSequences: number[] = [];
+  readonly #writtenEnds: number[] = [];
   #slotSequence: number;
   /** Next block's position in its slot. */
   #position: number = FIRST_BLOCK_POSITION;
   #nextBlock: number;
 
-  constructor(assignment: LaneAssignment, target: WalTarget, account: StreamAccount) {
+  constructor(assignment: LaneAssignment, target: WalTarget, account: StreamAccount, eraser: SlotEraser) {
     this.#assignment = assignment;
     this.#target = target;
     this.#words = new LaneWords(assignment.ring);
     this.#bytes = new Uint8Array(assignment.ring);
     this.#view = new DataView(assignment.ring);
+    this.#quads = new Float64Array(assignment.ring);
     this.#checksum = checksumOfRanges(this.#bytes, assignment.memory);
     this.#account = account;
+    this.#eraser = eraser;
     this.#slotSequence = assignment.start.slotSequence;
     this.#nextBlock = assignment.start.blockSequence;
   }
@@ -83,6 +94,28 @@ class LaneWriter {
         throw writeFailure(path, error);
       }
     }
+  }
+
+  get lane(): number {
+    return this.#assignment.lane;
+  }
+
+  handleOf(slotIndex: number): SlotWriteHandle {
+    const handle = this.#files[slotIndex];
+    assert(handle !== undefined, 'slot files are open');
+    return handle;
+  }
+
+  neededEnd(slotIndex: number, flushed: LaneStart): number {
+    const written = this.#writtenSequences[slotIndex];
+    if (written !== undefined) {
+      return written > flushed.slotSequence ? (this.#writtenEnds[slotIndex] as number) : FIRST_BLOCK_POSITION;
+    }
+    const { geometry, start } = this.#assignment;
+    if (flushed.blockSequence >= start.blockSequence - 1) return FIRST_BLOCK_POSITION;
+    // Recovered fillings await their flush: their files stay as recovery has judged them.
+    const recovered = slotIndex + Math.floor((start.slotSequence - 1 - slotIndex) / geometry.slots) * geometry.slots;
+    return recovered > flushed.slotSequence ? geometry.slotBytes : FIRST_BLOCK_POSITION;
   }
 
   /** How writes become durable here. */
@@ -153,14 +186,18 @@ class LaneWriter {
   #prepare(at: number, payloadBytes: number, writeStart: number, position: number): void {
     const payload = at + BLOCK_HEADER_BYTES;
     this.#account.accept(this.#view, payload, payload + payloadBytes);
+    // The ring still holds older fillings, whose records must not return to the file as padding.
+    this.#quads.fill(0, (payload + payloadBytes) / QUAD_BYTES, (at + blockBytes(payloadBytes)) / QUAD_BYTES);
     const seed = blockSeed(this.#slotSequence, position);
     sealBlock(this.#view, at, writeStart, (from, to) => this.#checksum(from, to, seed));
   }
 
   #write(base: number, position: number, length: number): void {
-    const handle = this.#files[slotIndexOf(this.#assignment.geometry, this.#slotSequence)];
-    assert(handle !== undefined, 'slot files are open');
-    const { file, mode } = handle;
+    const slotIndex = slotIndexOf(this.#assignment.geometry, this.#slotSequence);
+    const { file, mode } = this.handleOf(slotIndex);
+    this.#writtenSequences[slotIndex] = this.#slotSequence;
+    this.#writtenEnds[slotIndex] = position + length;
+    this.#eraser.wrote(file.path, position + length);
     try {
       const written = file.writeSync(this.#bytes, base + position, length, position);
       if (written !== length) throw shortWrite(file.path, written, length, position);
@@ -176,6 +213,7 @@ export class WalWriter {
   readonly #target: WalTarget;
   readonly #lanes: LaneWriter[] = [];
   readonly #commitTime = new CommitTime();
+  readonly #eraser: SlotEraser;
   /** One for all lanes: a stream may move from lane to lane, and goes on where it ended. */
   #account: StreamAccount | undefined;
   /** What a step threw: every later step throws the same, and no file is touched again. */
@@ -183,11 +221,13 @@ export class WalWriter {
 
   constructor(target: WalTarget) {
     this.#target = target;
+    const writerOf = (lane: number): LaneWriter | undefined => this.#lanes.find((writer) => writer.lane === lane);
+    this.#eraser = new SlotEraser(target.fileSystem, target.directory, writerOf);
   }
 
   addLane(assignment: LaneAssignment): LaneWriter {
     this.#account ??= new StreamAccount(assignment.nextOffsets);
-    const lane = new LaneWriter(assignment, this.#target, this.#account);
+    const lane = new LaneWriter(assignment, this.#target, this.#account, this.#eraser);
     this.#lanes.push(lane);
     try {
       lane.open();
@@ -212,6 +252,11 @@ export class WalWriter {
       throw error;
     }
     return bytes;
+  }
+
+  /** The steps that erase the lanes, to be taken between those of `step`. Lanes with unflushed blocks were added. */
+  erase(lanes: readonly LaneErasure[]): Iterator<void, void> {
+    return this.#eraser.erase(lanes);
   }
 
   /** A block waits for the commits of all lanes, which come one after the other. */

@@ -13,6 +13,7 @@ import { Signal } from '../../base/signal.ts';
 import type { Timers } from '../../base/timers.ts';
 import { type MillraceError, packError, unpackError } from '../../errors/millrace-error.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
+import type { LaneErasure } from '../../wal/eraser.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
 import { lackedDescriptors } from './thread-shortage.ts';
 import type { WalObserver, WalRunner } from './wal-runner.ts';
@@ -65,6 +66,11 @@ export class PatientWal implements WalRunner {
     } catch (error) {
       throw isShortage(error) ? shortageError('the files of a producer cannot be opened', error) : error;
     }
+  }
+
+  async erase(lanes: readonly LaneErasure[]): Promise<void> {
+    await this.#whenStarted();
+    await this.#runner.erase?.(lanes);
   }
 
   keepAlive(waiting: boolean): void {

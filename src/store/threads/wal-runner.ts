@@ -2,6 +2,7 @@
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { Doorbell } from '../../ring/doorbell.ts';
 import type { WaitDurable } from '../../append/durability.ts';
+import type { LaneErasure } from '../../wal/eraser.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
 
 export interface WalObserver {
@@ -21,6 +22,8 @@ export interface WalRunner {
   start(directory: string, lanes: readonly LaneAssignment[], observer: WalObserver): void;
   /** Serves one more lane, whose files are there. */
   addLane(lane: LaneAssignment): Promise<void>;
+  /** Durably erases what is flushed of the lanes, served or not. One call at a time. Default: nothing is erased. */
+  erase?(lanes: readonly LaneErasure[]): Promise<void>;
   /** Keeps the process alive while an append waits, and lets it end otherwise. */
   keepAlive(waiting: boolean): void;
   /** Everything closed so far is durable when this resolves. */

@@ -7,10 +7,16 @@ import { MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import { asOutOfMemory } from '../../errors/out-of-memory.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import { workerOptions } from '../../thread/worker-options.ts';
+import type { LaneErasure } from '../../wal/eraser.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
 import type { WalReply, WalRequest, WalWorkerData } from '../../wal/messages.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import type { WalObserver, WalRunner } from './wal-runner.ts';
+
+interface Waiting {
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
 
 export class WalThread implements WalRunner {
   readonly bell: SharedArrayBuffer;
@@ -24,7 +30,8 @@ export class WalThread implements WalRunner {
   #onEnd: (() => void) | undefined;
   /** Lanes of the start that are not open yet: their replies come first. */
   #starting = 0;
-  readonly #adding: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = [];
+  readonly #adding: Waiting[] = [];
+  readonly #erasing: Waiting[] = [];
 
   constructor(bell: SharedArrayBuffer = allocateDoorbell()) {
     this.bell = bell;
@@ -62,19 +69,28 @@ export class WalThread implements WalRunner {
 
   #keepAlive(): void {
     if (this.#ended) return;
-    if (this.#waiting || this.#adding.length > 0 || this.#onEnd !== undefined) this.#worker?.ref();
+    const isAsked = this.#adding.length + this.#erasing.length > 0;
+    if (this.#waiting || isAsked || this.#onEnd !== undefined) this.#worker?.ref();
     else this.#worker?.unref();
   }
 
   addLane(lane: LaneAssignment): Promise<void> {
+    return this.#ask({ type: 'add-lane', lane }, this.#adding);
+  }
+
+  erase(lanes: readonly LaneErasure[]): Promise<void> {
+    return this.#ask({ type: 'erase', lanes }, this.#erasing);
+  }
+
+  #ask(request: WalRequest, waiting: Waiting[]): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#ended) {
         reject(this.#failure ?? stopped());
         return;
       }
-      this.#adding.push({ resolve, reject });
+      waiting.push({ resolve, reject });
       this.#keepAlive();
-      this.#send({ type: 'add-lane', lane });
+      this.#send(request);
     });
   }
 
@@ -104,6 +120,11 @@ export class WalThread implements WalRunner {
       this.#adding.shift()?.reject(unpackError(reply.error));
       this.#keepAlive();
     }
+    if (reply.type === 'erased') {
+      if (reply.error === undefined) this.#erasing.shift()?.resolve();
+      else this.#erasing.shift()?.reject(unpackError(reply.error));
+      this.#keepAlive();
+    }
     if (reply.type === 'failed') this.#fail(unpackError(reply.error));
     if (reply.type === 'stopped') this.#ended = true;
   }
@@ -112,7 +133,7 @@ export class WalThread implements WalRunner {
     if (this.#ended) return;
     this.#ended = true;
     this.#failure = error;
-    for (const { reject } of this.#adding.splice(0)) reject(error);
+    for (const { reject } of [...this.#adding.splice(0), ...this.#erasing.splice(0)]) reject(error);
     this.#observer?.failed(error);
   }
 }

@@ -1,0 +1,152 @@
+/**
+ * Overwrites what recovery no longer needs of the slot files with zeros. It runs in steps between the WAL writer's
+ * commits, on the same thread, so the two never write at once. See `docs/formats/wal.md`.
+ */
+import { join } from 'node:path';
+import { PAGE_BYTES, viewOf } from '../base/bytes.ts';
+import type { FileHandle, FileSystem } from '../base/file-system.ts';
+import { allocatePages } from '../base/page-memory.ts';
+import { writeWholeSync } from '../base/whole-file.ts';
+import { xxh64 } from '../codec/checksum.ts';
+import { writeFailure } from '../errors/write-failure.ts';
+import { MIB } from '../limits/limits.ts';
+import { blockSeed, sealBlock, writeBlockHeader } from '../ring/block-format.ts';
+import { FIRST_BLOCK_POSITION, type RingGeometry, slotIndexOf } from '../ring/geometry.ts';
+import type { LaneIdentity, LaneStart } from '../ring/producer.ts';
+import { slotFileName, type SlotWriteHandle } from './slot-files.ts';
+
+/** A commit waits for at most one step. */
+const STEP_BYTES: number = MIB;
+
+/** A lane to erase: plain data that survives `postMessage`. */
+export interface LaneErasure extends LaneIdentity {
+  readonly geometry: RingGeometry;
+  /** The last filling whose flush is committed; -1 and -1 when there is none. */
+  readonly flushed: LaneStart;
+}
+
+/** A lane that the WAL writer serves. Any other lane is fully flushed. */
+export interface WrittenLane {
+  handleOf(slotIndex: number): SlotWriteHandle;
+  /** Position in the slot file up to which recovery needs it. */
+  neededEnd(slotIndex: number, flushed: LaneStart): number;
+}
+
+interface Buffers {
+  readonly zeros: Uint8Array;
+  readonly found: Uint8Array;
+  readonly page: Uint8Array;
+}
+
+/** Shared by all stores of a thread: no step leaves anything in them for the next. */
+let buffers: Buffers | undefined;
+
+export class SlotEraser {
+  readonly #fileSystem: FileSystem;
+  readonly #directory: string;
+  readonly #writerOf: (lane: number) => WrittenLane | undefined;
+  /** By path, the position from which a file is all zeros. Unknown until its first erasure. */
+  readonly #zeroFrom = new Map<string, number>();
+
+  constructor(fileSystem: FileSystem, directory: string, writerOf: (lane: number) => WrittenLane | undefined) {
+    this.#fileSystem = fileSystem;
+    this.#directory = directory;
+    this.#writerOf = writerOf;
+  }
+
+  /** The file was written up to `end`. */
+  wrote(path: string, end: number): void {
+    if (end > (this.#zeroFrom.get(path) ?? Infinity)) this.#zeroFrom.set(path, end);
+  }
+
+  /** Each step is durable when it yields. Throws a coded error. */
+  *erase(lanes: readonly LaneErasure[]): Generator<void, void> {
+    for (const lane of lanes) {
+      const { geometry, flushed } = lane;
+      const witnessIndex = flushed.slotSequence < 0 ? undefined : slotIndexOf(geometry, flushed.slotSequence);
+      if (witnessIndex !== undefined && this.#neededEnd(lane, witnessIndex) === FIRST_BLOCK_POSITION) {
+        this.#overwrite(lane, witnessIndex, FIRST_BLOCK_POSITION, witnessOf(lane));
+        this.wrote(this.#pathOf(lane, witnessIndex), FIRST_BLOCK_POSITION + PAGE_BYTES);
+        yield;
+      }
+      for (let index = 0; index < geometry.slots; index += 1) {
+        yield* this.#eraseSlot(lane, index, FIRST_BLOCK_POSITION + (index === witnessIndex ? PAGE_BYTES : 0));
+      }
+    }
+  }
+
+  /** Goes from the end of the file towards the writer, so what that overwrites meanwhile is not written twice. */
+  *#eraseSlot(lane: LaneErasure, slotIndex: number, least: number): Generator<void, void> {
+    const path = this.#pathOf(lane, slotIndex);
+    for (;;) {
+      const to = this.#zeroFrom.get(path) ?? lane.geometry.slotBytes;
+      const from = Math.max(to - STEP_BYTES, least, this.#neededEnd(lane, slotIndex));
+      if (from >= to) return;
+      this.#overwrite(lane, slotIndex, from, buffersOf().zeros.subarray(0, to - from));
+      this.#zeroFrom.set(path, from);
+      yield;
+    }
+  }
+
+  #neededEnd({ lane, flushed }: LaneErasure, slotIndex: number): number {
+    return this.#writerOf(lane)?.neededEnd(slotIndex, flushed) ?? FIRST_BLOCK_POSITION;
+  }
+
+  #pathOf({ lane }: LaneErasure, slotIndex: number): string {
+    return join(this.#directory, slotFileName(lane, slotIndex));
+  }
+
+  #overwrite(lane: LaneErasure, slotIndex: number, position: number, content: Uint8Array): void {
+    const path = this.#pathOf(lane, slotIndex);
+    const served = this.#writerOf(lane.lane)?.handleOf(slotIndex);
+    try {
+      // An idle lane may be served by the next step: closing a second handle then would end the fence's watch.
+      const file = served?.file ?? this.#fileSystem.openSync(path, { access: 'write' });
+      try {
+        if (holds(file, position, content)) return;
+        writeWholeSync(file, content, position);
+        if (served?.mode !== 'direct') file.syncSync();
+      } finally {
+        if (served === undefined) file.closeSync();
+      }
+    } catch (error) {
+      throw writeFailure(path, error);
+    }
+  }
+}
+
+/**
+ * A page with an empty block that follows the last flushed one. Recovery ignores it, unless the manifest is older than
+ * that flush: then it finds the log beginning too late, as it would have from the erased blocks.
+ */
+function witnessOf({ lane, storeId, flushed }: LaneErasure): Uint8Array {
+  const { page } = buffersOf();
+  const view = viewOf(page);
+  const { slotSequence } = flushed;
+  const position = FIRST_BLOCK_POSITION;
+  const blockSequence = flushed.blockSequence + 1;
+  writeBlockHeader(view, 0, { lane, storeId, slotSequence, blockSequence, position, payloadBytes: 0 });
+  sealBlock(view, 0, position, (from, to) => xxh64(page.subarray(from, to), blockSeed(slotSequence, position)));
+  return page;
+}
+
+function holds(file: FileHandle, position: number, content: Uint8Array): boolean {
+  const found = buffersOf().found.subarray(0, content.length);
+  try {
+    return file.readSync(found, 0, found.length, position) === found.length && Buffer.compare(found, content) === 0;
+  } catch {
+    // Nothing here is needed, and a write may repair a bad sector.
+    return false;
+  }
+}
+
+function buffersOf(): Buffers {
+  if (buffers !== undefined) return buffers;
+  const memory = allocatePages(2 * STEP_BYTES + PAGE_BYTES);
+  buffers = {
+    zeros: memory.subarray(0, STEP_BYTES),
+    found: memory.subarray(STEP_BYTES, 2 * STEP_BYTES),
+    page: memory.subarray(2 * STEP_BYTES),
+  };
+  return buffers;
+}
