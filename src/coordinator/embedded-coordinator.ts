@@ -271,6 +271,14 @@ export class EmbeddedCoordinator implements Coordinator {
     return this.#ledger.read((state) => imageOf(state, { storeId, number, position }));
   }
 
+  /** Signs of deletion deadlines that no stream has any more. */
+  deletionTraces(): Promise<{ readonly hasDeletedStreams: boolean; readonly hasDeadlineObjects: boolean }> {
+    return this.#ledger.read((state) => ({
+      hasDeletedStreams: state.streams.size < state.nextStreamId - 1,
+      hasDeadlineObjects: [...state.objects.values()].some(({ rewriteBy }) => rewriteBy !== undefined),
+    }));
+  }
+
   stats(): Promise<CoordinatorStats> {
     return this.#ledger.read(statsOf);
   }

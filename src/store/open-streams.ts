@@ -112,6 +112,7 @@ export class OpenStreams {
   async #make(description: StreamDescription): Promise<OpenStream> {
     const { coordinator, writer, compression, recovered } = this.#parts;
     const { streamId, config } = description;
+    writer?.erasure?.noteDeadline(config.deletionDeadline);
     if (config.compression !== 'lz4') compression.set(streamId, config.compression);
     const { nextOffset, epoch } = await coordinator.findRuns(streamId, 0, ONE_RUN);
     const found = recovered.get(streamId);

@@ -168,7 +168,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    */
   async compact(request: CompactRequest = {}): Promise<CompactSummary> {
     this.#check();
-    this.#writer();
+    await this.#writer().erasure?.catchUp();
     const summary = await required(this.#upkeep, 'a writable store compacts').compact(request);
     await this.#gauge.refresh();
     return summary;

@@ -80,6 +80,7 @@ export function streamContext(
     whileUntrimmed: (work) => guards.trimming().exclusively(work),
     offsetStored: (streamId, reference, offset) => exitFlush.stored(streamId, reference, offset),
     configured: ({ streamId, config }) => {
+      writer?.erasure?.noteDeadline(config.deletionDeadline);
       if (config.compression === 'lz4') compression.delete(streamId);
       else compression.set(streamId, config.compression);
     },

@@ -1,4 +1,5 @@
 /** Recovers a writable store and starts its writer. */
+import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
 import type { Followers } from '../../read/followers.ts';
@@ -15,6 +16,7 @@ import { type RecoveredStream, recoveredStreams } from '../recovery/recovered-st
 import { hasThreadDescriptors } from '../threads/thread-shortage.ts';
 import { DisklessWriter } from '../writer/diskless-writer.ts';
 import { LocalWriter } from '../writer/local-writer.ts';
+import type { ErasureStart } from '../writer/wal-erasure.ts';
 import { refuseMisplaced } from './misplaced-objects.ts';
 import type { StoreDirectory } from './open-directory.ts';
 import type { OpenedManifest } from './open-manifest.ts';
@@ -51,7 +53,7 @@ async function openLocalWriter(
   const base = { ...jobs, paths, coordinator, segments: new SegmentAccess(objects, storeId, 0) };
   // Producers' lanes come first: the store's own lane is validated against the streams as they leave them.
   const lanes = isNew ? NO_LANES : await recoverLanes(base);
-  const { geometry, ring, recovered, watermarks, report, replaced } = await openLog(base, !isNew);
+  const { geometry, ring, recovered, watermarks, report, replaced, wasClean } = await openLog(base, !isNew);
   const { records, blocks, damages } = report;
   jobs.announcer.tell('recovery', () => ({ records, blocks, damages: damages.length }));
   // Only now: a store with a corrupt WAL stays as it is.
@@ -73,6 +75,7 @@ async function openLocalWriter(
     nextOffsets: nextOffsetTable(watermarks, streams),
     compression: () => compression,
     followers,
+    erasure: await erasureStart(coordinator, wasClean && lanes.wereClean),
   });
   // Appends would otherwise notice a failed manifest only at the next flush.
   void local.broken.then((error) => {
@@ -81,6 +84,18 @@ async function openLocalWriter(
   // A store whose WAL worker never starts could only be closed again.
   if (isShort) await writer.whenStarted();
   return { writer, compression, recovery: withLanes(report, lanes.reports), recovered: streams };
+}
+
+/** A deleted stream leaves no record of its deadline, and a crash may have come before the erasure of its records. */
+async function erasureStart(coordinator: EmbeddedCoordinator, wasClean: boolean): Promise<ErasureStart> {
+  const streams = await coordinator.streams();
+  const deadline = streams.reduce((least, { config }) => Math.min(least, config.deletionDeadline ?? least), Infinity);
+  const { hasDeletedStreams, hasDeadlineObjects } = await coordinator.deletionTraces();
+  return {
+    deadline: deadline === Infinity ? undefined : deadline,
+    isOwed: hasDeadlineObjects || (hasDeletedStreams && !wasClean),
+    flushed: await coordinator.flushedSlots(),
+  };
 }
 
 /** The identity file is written last: a store exists once it has one. */

@@ -139,6 +139,11 @@ export class ProducerHost {
     await this.#ending;
   }
 
+  /** Asks the producer to end its filling, without waiting for a thread that may be busy. */
+  sealSoon(): void {
+    if (this.#ending === undefined && this.view.isFilling) this.#calls.tell({ type: 'seal' });
+  }
+
   /** Writes tracking of a stream that the producer has; rejects with `ERR_MILLRACE_CLOSED` when it is gone. */
   async track(streamId: number, source: TrackingSource): Promise<Uint8Array[] | undefined> {
     const contents: Uint8Array[] = [];

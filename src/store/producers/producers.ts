@@ -132,6 +132,11 @@ export class Producers {
     await Promise.all(this.#hosts().map((host) => host.seal(last)));
   }
 
+  /** As `seal`, without waiting. */
+  sealSoon(): void {
+    for (const host of this.#hosts()) host.sealSoon();
+  }
+
   /** Gives the flush what producers have had acknowledged, without asking them. The WAL worker has ended. */
   endDurable(): void {
     for (const host of this.#hosts()) host.view.endDurable();
@@ -141,6 +146,11 @@ export class Producers {
   fail(error: MillraceError): void {
     this.#closed ??= error;
     for (const host of this.#hosts()) host.fail(error);
+  }
+
+  /** All lanes that have files, in use or not. */
+  lanes(): Pick<IdleLane, 'lane' | 'geometry'>[] {
+    return [...[...this.#lanes.values()].map(({ lane }) => lane), ...this.#idle.values()];
   }
 
   /** Lanes whose whole log is in segments. */

@@ -15,15 +15,18 @@ import type { IdleLane } from '../producers/producers.ts';
 export interface RecoveredLanes {
   readonly idle: readonly IdleLane[];
   readonly reports: readonly RecoveryReport[];
+  /** Every lane had a shutdown marker. */
+  readonly wereClean: boolean;
 }
 
-export const NO_LANES: RecoveredLanes = { idle: [], reports: [] };
+export const NO_LANES: RecoveredLanes = { idle: [], reports: [], wereClean: true };
 
 export async function recoverLanes(base: OpenedBase): Promise<RecoveredLanes> {
   const { paths, settings } = base;
   const { fileSystem } = base.environment;
   const idle: IdleLane[] = [];
   const reports: RecoveryReport[] = [];
+  let wereClean = true;
   for (const [lane, slots] of lanesOf(fileSystem, paths.wal)) {
     const geometry = existingGeometry(fileSystem, paths.wal, lane) ?? chooseGeometry(settings, undefined);
     if (slots.length < geometry.slots) await finishBirth(base, lane, geometry);
@@ -31,8 +34,9 @@ export async function recoverLanes(base: OpenedBase): Promise<RecoveredLanes> {
     if (log.recovered.fillings.length > 0) await flushRecovered(base, lane, log);
     idle.push({ lane, geometry, start: log.recovered.start });
     reports.push(log.report);
+    wereClean &&= log.wasClean;
   }
-  return { idle, reports };
+  return { idle, reports, wereClean };
 }
 
 /** The report of the store's own lane, with what was found in others. */

@@ -33,6 +33,8 @@ export interface OpenedLog {
   readonly report: RecoveryReport;
   /** The files were made anew: those of all lanes, all of which are in segments. */
   readonly replaced: boolean;
+  /** The lane had a shutdown marker. */
+  readonly wasClean: boolean;
   /** High watermark of every stream. */
   readonly watermarks: ReadonlyMap<number, number>;
 }
@@ -76,7 +78,8 @@ export async function recoverLog(base: OpenedBase, lane: number, geometry: RingG
   });
   await rebuildSlotFiles(fileSystem, paths.wal, lane, geometry, ring, recovered.unusableFiles);
   const watermarks = new Map([...stored].map(([streamId, { nextOffset }]) => [streamId, nextOffset]));
-  return { geometry, ring, recovered, report: recovered.report, replaced: false, watermarks };
+  const wasClean = clean !== undefined;
+  return { geometry, ring, recovered, report: recovered.report, replaced: false, wasClean, watermarks };
 }
 
 /** Moves everything that was recovered into segments, before the store takes its first append. */

@@ -34,6 +34,7 @@ import { Signal } from '../../base/signal.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { slotFileName } from '../../wal/slot-files.ts';
 import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
+import { type ErasureHost, type ErasureStart, WalErasure } from './wal-erasure.ts';
 
 export interface LocalWriterOptions extends JobContext {
   readonly walDirectory: string;
@@ -51,6 +52,7 @@ export interface LocalWriterOptions extends JobContext {
   readonly nextOffsets: Float64Array;
   readonly compression: () => ReadonlyMap<number, Compression>;
   readonly followers: Followers;
+  readonly erasure: ErasureStart;
 }
 
 const LANE = 0;
@@ -64,6 +66,7 @@ export class LocalWriter implements StoreWriter {
   readonly flush: FlushScheduler;
   readonly trackers: LogTrackers;
   readonly producers: Producers;
+  readonly erasure: WalErasure;
   readonly assignsOffsets = true;
   /** Called when a filling is committed. The store sets it. */
   onCommitted: () => void = () => undefined;
@@ -93,6 +96,7 @@ export class LocalWriter implements StoreWriter {
       // Whether a producer in another thread waits is not known here.
       isPressed: (lane) => lane !== LANE || this.lane.isPressed,
       committed: (slot, _segment, _answer, { lane }) => {
+        this.erasure.committed(lane, slot);
         if (lane === LANE) this.lane.release(slot.slotSequence);
         else this.producers.released(lane, slot);
         this.onCommitted();
@@ -137,6 +141,7 @@ export class LocalWriter implements StoreWriter {
     }
     this.producers = new Producers(this.#producersHost(), options.idleLanes);
     this.trackers = new LogTrackers(options.coordinator, this.producers, environment, settings.tracking);
+    this.erasure = new WalErasure(this.#erasureHost(), options.erasure);
   }
 
   #startWal(logFence: FenceData | undefined): void {
@@ -235,16 +240,21 @@ export class LocalWriter implements StoreWriter {
       if (this.lane.failure === undefined) await this.#flushLast();
     } finally {
       this.#age.stop();
-      await this.#wal.stop();
-      const { failure } = this.lane;
-      const closed = new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed');
-      this.lane.fail(closed);
-      this.producers.fail(closed);
-      if (failure === undefined) await this.#markClean();
-      if (this.#logLoss !== undefined) {
-        this.flush.hurry();
-        await this.flush.drain();
-      }
+      await this.erasure.close().finally(() => this.#stop());
+    }
+  }
+
+  async #stop(): Promise<void> {
+    await this.#wal.stop();
+    const { failure } = this.lane;
+    const closed = new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed');
+    this.lane.fail(closed);
+    this.producers.fail(closed);
+    // Without the marks, the next opening takes over an erasure that is still due.
+    if (failure === undefined && !this.erasure.isDue) await this.#markClean();
+    if (this.#logLoss !== undefined) {
+      this.flush.hurry();
+      await this.flush.drain();
     }
   }
 
@@ -341,6 +351,25 @@ export class LocalWriter implements StoreWriter {
         publisher: (...named) => this.trackers.publisher(...named),
       },
       followers,
+    };
+  }
+
+  #erasureHost(): ErasureHost {
+    const { environment, settings, storeId, geometry } = this.#options;
+    return {
+      wal: this.#wal,
+      timers: environment.timers,
+      storeId,
+      flushInterval: settings.wal.flushInterval,
+      lanes: () => [{ lane: LANE, geometry }, ...this.producers.lanes()],
+      failure: () => this.lane.failure,
+      seal: () => {
+        if (this.lane.failure !== undefined) return;
+        this.#endFilling();
+        this.producers.sealSoon();
+      },
+      flushAll: () => this.flushAll(),
+      drain: () => this.flush.drain(),
     };
   }
 

@@ -4,6 +4,7 @@ import type { Memtable } from '../../memtable/memtable.ts';
 import type { Lane } from '../../append/lane.ts';
 import type { Producers } from '../producers/producers.ts';
 import type { Trackers } from '../../tracking/trackers.ts';
+import type { WalErasure } from './wal-erasure.ts';
 
 /** Frames that are in no segment, and how far they are durable. */
 export interface UnflushedMemory {
@@ -21,6 +22,8 @@ export interface StoreWriter {
   memoryOf(streamId: number): UnflushedMemory;
   /** Lanes of other threads; `undefined` without a WAL. */
   readonly producers: Producers | undefined;
+  /** Absent without a WAL. */
+  readonly erasure?: Pick<WalErasure, 'noteDeadline' | 'catchUp'>;
   /**
    * Appends get their offsets here and are read from memory once they are durable. Otherwise the coordinator assigns
    * them at the commit, and records are read from objects alone.
