@@ -12,6 +12,7 @@ import { KIB, MIB } from '../limits/limits.ts';
 import type { WriterMemory } from '../object/object-store.ts';
 import { type InputPlan, liveRanges, planWindows, type ByteRange, type WindowsPlan } from './input-windows.ts';
 import { KEY_INDEXES, keyIndexBytes, type KeyIndexLimits } from './key-index.ts';
+import { keySpillBytes } from './key-spill.ts';
 import type { LayoutOutput, LayoutOutputs, LayoutRun } from './layout.ts';
 import { inputsAtOnce, openAtOnce } from './schedule.ts';
 import { cleanBytesOf } from './view.ts';
@@ -344,7 +345,9 @@ function keyBytesOf(outputs: readonly LayoutOutput[], index: KeyIndexLimits): nu
       records.set(streamId, sum);
     }
   }
-  return records.size === 0 ? 0 : keyIndexBytes(index) + Math.ceil(Math.max(...records.values()) / 8);
+  if (records.size === 0) return 0;
+  const most = Math.max(...records.values());
+  return keyIndexBytes(index) + keySpillBytes(index, most) + Math.ceil(most / 8);
 }
 
 function readBy<Input extends CommittedInput>(

@@ -22,6 +22,8 @@ export interface JobEnvironment {
   readonly settings: CompactionSettings;
   /** Who claims, for people that look at the jobs of a store. */
   readonly worker: string;
+  /** Where keys go that do not fit in memory. Default the system's temporary directory. */
+  readonly spillDirectory?: string | undefined;
   /** Gives the job up. */
   readonly signal: AbortSignal;
 }
@@ -117,7 +119,7 @@ class JobRun {
   }
 
   async #rewrite(layout: PackedLayout): Promise<RewriteResult> {
-    const { coordinator, runner, objects, storeId, settings } = this.#environment;
+    const { coordinator, runner, objects, storeId, settings, spillDirectory } = this.#environment;
     const { now } = await coordinator.stats();
     if (layout.outputs.length > 0) {
       this.#keys = (await coordinator.reserveObjects(layout.outputs.length)).keys;
@@ -135,6 +137,7 @@ class JobRun {
       tombstonesBefore: now - settings.tombstoneRetention,
       bytesPerSecond: settings.bytesPerSecond / settings.maxConcurrentJobs,
       memoryBytes: settings.jobBytes,
+      spillDirectory,
       cancel: this.#cancel,
     };
     this.#throwIfLost();

@@ -1,7 +1,7 @@
 /**
  * The latest record of each key, in a fixed amount of memory. It holds the keys of a range of hashes; when it is full
- * it gives up the upper half of that range, and another pass over the records takes it up there. Keys are compared byte
- * by byte: two keys with one hash stay two keys. Only a long key is represented by its SHA-256 instead of itself.
+ * it gives up the upper half of that range, to a spill or to another pass over the records. Keys are compared byte by
+ * byte: two keys with one hash stay two keys. Only a long key is represented by its SHA-256 instead of itself.
  */
 import { createHash } from 'node:crypto';
 import { assert } from '../base/assert.ts';
@@ -14,7 +14,7 @@ export interface KeyIndexLimits {
   readonly bytes: number;
 }
 
-/** As large as memory allows: a smaller index takes more passes. */
+/** As large as memory allows: a smaller index spills more. */
 export const KEY_INDEXES: readonly [KeyIndexLimits, KeyIndexLimits] = [
   { keys: 2 ** 18, bytes: 8 * 1024 * 1024 },
   { keys: 2 ** 16, bytes: 2 * 1024 * 1024 },
@@ -27,15 +27,21 @@ export function keyIndexBytes({ keys, bytes }: KeyIndexLimits): number {
 }
 
 /** Longer keys are held as digests: 32 bytes instead of up to 64 KiB. */
-const VERBATIM_BYTES_MAX = 64;
+export const VERBATIM_BYTES_MAX = 64;
 /** One past the largest 32-bit hash. */
 export const HASHES_END: number = 2 ** 32;
 const EMPTY = 0;
 
 export type KeyHash = (key: Uint8Array) => number;
 
+/** Takes what the index gives up: of each key the records in their order, from the latest that the index held. */
+export interface KeySink {
+  /** `held` is the key or its digest, valid during the call; `keyBytes` is the length of the key itself. */
+  add(hash: number, held: Uint8Array, keyBytes: number, ordinal: number): void;
+}
+
 export class KeyIndex {
-  readonly #limits: KeyIndexLimits;
+  readonly limits: KeyIndexLimits;
   readonly #hash: KeyHash;
   /** Entry number plus one, by hash; twice as many as entries. */
   readonly #slots: Uint32Array;
@@ -49,11 +55,12 @@ export class KeyIndex {
   #filled = 0;
   #from = 0;
   #to: number = HASHES_END;
+  #overflow: KeySink | undefined;
 
   /** `hash` yields unsigned 32-bit integers. */
   constructor(hash: KeyHash, limits: KeyIndexLimits = KEY_INDEXES[0]) {
     assert(Number.isInteger(Math.log2(limits.keys)), 'slots are found by masking');
-    this.#limits = limits;
+    this.limits = limits;
     this.#hash = hash;
     this.#slots = new Uint32Array(limits.keys * 2);
     this.#hashes = new Uint32Array(limits.keys);
@@ -63,10 +70,11 @@ export class KeyIndex {
     this.#arena = new Uint8Array(limits.bytes);
   }
 
-  /** Starts a pass over the keys whose hashes lie at or above `from`. */
-  begin(from: number): void {
+  /** Starts a pass over the keys whose hashes lie in [`from`, `to`). */
+  begin(from: number, to: number, overflow?: KeySink): void {
     this.#from = from;
-    this.#to = HASHES_END;
+    this.#to = to;
+    this.#overflow = overflow;
     this.#clear();
   }
 
@@ -81,21 +89,25 @@ export class KeyIndex {
    */
   put(key: Uint8Array, ordinal: number): number | undefined {
     const hash = this.#hash(key);
+    if (hash < this.#from || (hash >= this.#to && this.#overflow === undefined)) return -1;
+    return this.putHeld(hash, key.length <= VERBATIM_BYTES_MAX ? key : digestOf(key), key.length, ordinal);
+  }
+
+  /** As `put`, for a key as a `KeySink` got it. */
+  putHeld(hash: number, held: Uint8Array, keyBytes: number, ordinal: number): number | undefined {
+    if (hash >= this.#to) this.#overflow?.add(hash, held, keyBytes, ordinal);
     if (hash < this.#from || hash >= this.#to) return -1;
-    const held = key.length <= VERBATIM_BYTES_MAX ? key : digestOf(key);
-    let slot = this.#find(hash, held, key.length);
+    const slot = this.#find(hash, held, keyBytes);
     const entry = (this.#slots[slot] as number) - 1;
     if (entry >= 0) {
       const before = this.#ordinals[entry] as number;
       this.#ordinals[entry] = ordinal;
       return before;
     }
-    while (this.#entries === this.#limits.keys || this.#filled + held.length > this.#limits.bytes) {
-      if (!this.#halve()) return undefined;
-      if (hash >= this.#to) return -1;
-      slot = this.#find(hash, held, key.length);
+    if (this.#entries === this.limits.keys || this.#filled + held.length > this.limits.bytes) {
+      return this.#halve() ? this.putHeld(hash, held, keyBytes, ordinal) : undefined;
     }
-    this.#add(slot, hash, held, key.length, ordinal);
+    this.#add(slot, hash, held, keyBytes, ordinal);
     return -1;
   }
 
@@ -132,22 +144,25 @@ export class KeyIndex {
     this.#to = this.#from + Math.ceil((this.#to - this.#from) / 2);
     const entries = this.#entries;
     this.#clear();
-    for (let entry = 0; entry < entries; entry += 1) {
-      const hash = this.#hashes[entry] as number;
-      if (hash < this.#to) this.#move(entry, hash);
-    }
+    for (let entry = 0; entry < entries; entry += 1) this.#move(entry);
     return true;
   }
 
   /** Entries move to the front in their order: none is overwritten before it has moved. */
-  #move(entry: number, hash: number): void {
+  #move(entry: number): void {
+    const hash = this.#hashes[entry] as number;
+    const ordinal = this.#ordinals[entry] as number;
     const at = this.#keyAt[entry] as number;
     const keyBytes = this.#keyBytes[entry] as number;
     const held = this.#arena.subarray(at, at + heldBytes(keyBytes));
+    if (hash >= this.#to) {
+      this.#overflow?.add(hash, held, keyBytes, ordinal);
+      return;
+    }
     const mask = this.#slots.length - 1;
     let slot = hash & mask;
     while (this.#slots[slot] !== EMPTY) slot = (slot + 1) & mask;
-    this.#add(slot, hash, held, keyBytes, this.#ordinals[entry] as number);
+    this.#add(slot, hash, held, keyBytes, ordinal);
   }
 
   #clear(): void {
@@ -169,7 +184,8 @@ export class KeyIndex {
   }
 }
 
-function heldBytes(keyBytes: number): number {
+/** Of the key or its digest. */
+export function heldBytes(keyBytes: number): number {
   return keyBytes <= VERBATIM_BYTES_MAX ? keyBytes : 32;
 }
 

@@ -5,8 +5,7 @@ import { FRAME_KIND } from '../record/frame-format.ts';
 import { walkRecords } from '../record/record-walk.ts';
 import { CHUNK_TYPE } from '../segment/chunk-format.ts';
 import { chunkBody, type StoredChunk } from '../segment/chunk-reader.ts';
-import type { KeyIndex } from './key-index.ts';
-import { type KeyedRecord, selectLatest } from './key-selection.ts';
+import { type KeyedRecord, type KeySelectionOptions, selectLatest } from './key-selection.ts';
 import type { LayoutParent, LayoutRun } from './layout.ts';
 import type { ParentReader } from './parent-reader.ts';
 import { corruptIn, framesOf, type Selection } from './run-rewriter.ts';
@@ -14,6 +13,7 @@ import { runName } from './tracking-runs.ts';
 
 /** A parent with the records of it that can be read. */
 interface VisibleParent {
+  readonly run: LayoutRun;
   readonly parent: LayoutParent;
   readonly ordinal: number;
   readonly from: number;
@@ -22,14 +22,23 @@ interface VisibleParent {
 
 type MutableRecord = { -readonly [Field in keyof KeyedRecord]: KeyedRecord[Field] };
 
+export interface StreamSelectionOptions extends Pick<KeySelectionOptions, 'index' | 'spill' | 'tombstonesBefore'> {
+  /** Tombstones with a later timestamp are not reported. */
+  readonly tombstonesUpTo: number;
+}
+
+export interface StreamSelection extends Selection {
+  /** Runs that keep a tombstone for a later job. */
+  readonly withTombstones: ReadonlySet<LayoutRun>;
+}
+
 /** `runs` are all runs of the stream in the job, in order. */
 export async function selectStream(
   reader: ParentReader,
   streamId: number,
   runs: readonly LayoutRun[],
-  index: KeyIndex,
-  tombstonesBefore: number,
-): Promise<Selection> {
+  options: StreamSelectionOptions,
+): Promise<StreamSelection> {
   const ordinals = new Map<string, number>();
   const parents: VisibleParent[] = [];
   let records = 0;
@@ -38,16 +47,25 @@ export async function selectStream(
     for (const parent of run.parents) {
       ordinals.set(runName(parent), records);
       const from = Math.max(run.visibleFrom, parent.firstOffset);
-      if (from < parent.endOffset) parents.push({ parent, ordinal: records, from, to: parent.endOffset });
+      if (from < parent.endOffset) parents.push({ run, parent, ordinal: records, from, to: parent.endOffset });
       records += parent.records;
     }
     if (run.keys === 'complete') completeUpTo = records;
   }
+  const withTombstones = new Set<LayoutRun>();
+  let walked: LayoutRun;
   const pass = async (visit: (record: KeyedRecord) => void): Promise<void> => {
-    for (const visible of parents) await walkParent(reader, streamId, visible, visit);
+    for (const visible of parents) {
+      walked = visible.run;
+      await walkParent(reader, streamId, visible, visit);
+    }
   };
-  const kept = await selectLatest(pass, { index, records, completeUpTo, tombstonesBefore });
-  return { kept, ordinalOf: (parent) => ordinals.get(runName(parent)) ?? 0 };
+  const onTombstoneKept = ({ timestamp }: KeyedRecord): void => {
+    if (timestamp <= options.tombstonesUpTo) withTombstones.add(walked);
+  };
+  const checkCancelled = (): void => reader.checkCancelled();
+  const kept = await selectLatest(pass, { ...options, records, completeUpTo, onTombstoneKept, checkCancelled });
+  return { kept, withTombstones, ordinalOf: (parent) => ordinals.get(runName(parent)) ?? 0 };
 }
 
 async function walkParent(

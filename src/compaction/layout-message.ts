@@ -9,6 +9,7 @@ import { type Mutable, numberAt, RUN_COLUMNS, unpackRun } from '../record/run-co
 import type { Compression } from '../record/stream-config.ts';
 import type { LayoutOutput, LayoutOutputs, LayoutParent, LayoutRun, PackedLayout, PackedOutput } from './layout.ts';
 import type { WrittenOutput } from './rewrite-job.ts';
+import { COMPACTED_GENERATION, jointGeneration } from './stream-class.ts';
 
 const COMPRESSIONS: readonly Compression[] = ['none', 'lz4'];
 const KEYS: readonly LayoutRun['keys'][] = ['all', 'latest', 'complete'];
@@ -130,8 +131,9 @@ function mapParents<T>({ runs }: PackedLayout, run: number, make: (at: number) =
 
 /** What the job wrote as output `number` of the layout, with the parents of its runs: as it is committed. */
 export function jobOutput(packed: PackedLayout, number: number, written: WrittenOutput): JobOutput {
-  const { generation, runs: count, firstRun } = required(packed.outputs[number], 'an output of the layout');
-  const { key, bytes, checksum, runs: numbers } = written;
+  const { generation: planned, runs: count, firstRun } = required(packed.outputs[number], 'an output of the layout');
+  const { key, bytes, checksum, runs: numbers, hasTombstones } = written;
+  const generation = hasTombstones ? jointGeneration(planned, COMPACTED_GENERATION) : planned;
   assert(numbers.length === count * RUN_COLUMNS, 'an output has the runs of its layout');
   const runs = Array.from({ length: count }, (_, index): JobRun => {
     const run = unpackRun(numbers, index * RUN_COLUMNS) as Mutable<JobRun>;

@@ -6,7 +6,14 @@ import type { Layout, LayoutParent, LayoutRun, PlacedParent, StreamParents } fro
 import { OutputAssigner } from './output-assigner.ts';
 import { KEYED_RECORDS_MAX } from './plan-keys.ts';
 import type { CompactionSettings } from './settings.ts';
-import { classOf, COMPACTED_GENERATION, compactedClass } from './stream-class.ts';
+import {
+  classOf,
+  COMPACTED_GENERATION,
+  compactedClass,
+  jointGeneration,
+  mergesOf,
+  TOMBSTONE_FREE_GENERATION,
+} from './stream-class.ts';
 import { runName } from './tracking-runs.ts';
 
 /** Parents that become one run. */
@@ -17,7 +24,8 @@ interface Group {
 
 /**
  * `needed`: by stream, the runs of the whole store with tracking that is still needed, in order. The hint
- * `joinRuns: false` keeps input runs apart, for streams that have runs between them which cover no offset.
+ * `joinRuns: false` keeps input runs apart, for streams that have runs between them which cover no offset. The hint
+ * `compacted: true` says that no older record of the inputs' keys exists.
  */
 export function layOut(
   job: Job,
@@ -39,7 +47,10 @@ export function layOut(
         continue;
       }
       (runs[output] ??= []).push(run);
-      generations[output] = Math.max(generations[output] ?? 0, ...parents.map((parent) => generationOf(job, parent)));
+      for (const parent of parents) {
+        const generation = generationOf(job, parent);
+        generations[output] = jointGeneration(generations[output] ?? generation, generation);
+      }
     }
   }
   // Outputs of which everything was dropped leave holes in the numbering.
@@ -67,7 +78,7 @@ function parentsByStream(job: Job, expiryBucket: number): StreamParents[] {
     for (const parent of parents) {
       const { run, generation } = parent;
       // The unbroken beginning: each run starts where the last one ended, the first one at the log start or below.
-      const complete = run.firstOffset <= beginning;
+      const complete = run.firstOffset <= beginning || job.hints['compacted'] === true;
       beginning = complete ? Math.max(beginning, run.endOffset) : -1;
       const compacted = generation >= COMPACTED_GENERATION || (keyed && complete);
       parent.className = compacted ? compactedClass(className) : className;
@@ -134,7 +145,10 @@ function layOutRun(
 }
 
 /** Generation 0 is for objects of appends alone. */
-function generationOf({ kind }: Job, { generation, keys }: PlacedParent): number {
-  if (keys === 'complete') return COMPACTED_GENERATION;
-  return kind === 'merge' ? generation + 1 : Math.max(1, generation);
+function generationOf({ kind, hints }: Job, { generation, keys }: PlacedParent): number {
+  // With the hint also for streams that no longer compact keys: their tombstones would make the output due again.
+  if (keys === 'complete' || hints['compacted'] === true) return TOMBSTONE_FREE_GENERATION;
+  // The count of merges must not carry into what a generation says about keys.
+  const counts = kind === 'merge' && mergesOf(generation + 1) > 0;
+  return counts ? generation + 1 : Math.max(1, generation);
 }

@@ -29,7 +29,7 @@ export interface LayoutRun {
   readonly snapshot: boolean;
   /**
    * `latest`: records that a later one of the job replaces are left out. `complete`: the run is also part of the
-   * stream's unbroken beginning in this job, so that old tombstones have nothing left to hide.
+   * stream's unbroken beginning in this job, or was in an earlier one, so that old tombstones have nothing to hide.
    */
   readonly keys: 'all' | 'latest' | 'complete';
   /** In the order of offsets. */
@@ -37,6 +37,7 @@ export interface LayoutRun {
 }
 
 export interface LayoutOutput {
+  /** Provided that key compaction leaves no tombstone in it. */
   readonly generation: number;
   /** By stream and offset. */
   readonly runs: readonly LayoutRun[];

@@ -107,7 +107,7 @@ export class ParentReader {
       for await (const chunk of streamChunks(source, range)) {
         seen.chunks += 1;
         seen.records += chunk.header.recordCount;
-        this.#checkCancelled();
+        this.checkCancelled();
         yield chunk;
       }
     } finally {
@@ -159,7 +159,7 @@ export class ParentReader {
     this.#account.reads += 1;
     for await (const piece of pieces) {
       await this.#pace.take(piece.length);
-      this.#checkCancelled();
+      this.checkCancelled();
       this.#account.readBytes += piece.length;
       yield piece;
     }
@@ -173,7 +173,7 @@ export class ParentReader {
 
   async #read(key: string, position: number, length: number, into?: Uint8Array): Promise<Uint8Array> {
     await this.#pace.take(length);
-    this.#checkCancelled();
+    this.checkCancelled();
     this.#account.readBytes += length;
     this.#account.reads += 1;
     const bytes = await this.#objects.read(key, position, length, undefined, into);
@@ -181,7 +181,7 @@ export class ParentReader {
     throw segmentCorrupt(key, position, `the object store returned ${bytes.length} of ${length} bytes`);
   }
 
-  #checkCancelled(): void {
+  checkCancelled(): void {
     if (Atomics.load(this.#cancelled, 0) === 0) return;
     throw new MillraceError('ERR_MILLRACE_ABORTED', 'the job was cancelled: its outputs are removed');
   }

@@ -7,7 +7,7 @@
 import type { JobPlan } from '../coordinator/job.ts';
 import { groupsOf, liveBytesOf, planOf, type PlanContext } from './plan-groups.ts';
 import { outputsFor } from './sizes.ts';
-import { COMPACTED_GENERATION } from './stream-class.ts';
+import { COMPACTED_GENERATION, mergesOf } from './stream-class.ts';
 import type { ObjectFacts } from './view.ts';
 
 /** A first merge ends with this many times the target. Simulated fleets cost least so. */
@@ -44,7 +44,7 @@ function planLaterGenerations({ settings, force }: PlanContext, small: readonly 
   const minInputs = force ? 2 : settings.minInputs;
   const tiers = new Map<string, ObjectFacts[]>();
   for (const object of small) {
-    const merges = object.generation % COMPACTED_GENERATION;
+    const merges = mergesOf(object.generation);
     const tiny = object.liveBytes < settings.targetBytes / TINY_DIVISOR;
     if (object.generation === 0 || (merges >= maxGenerations && !tiny)) continue;
     // With force, generations mix: one merge then does what several would.

@@ -31,6 +31,8 @@ export interface RewriteJob {
   readonly bytesPerSecond: number;
   /** What it may hold: `compaction.jobBytes`. */
   readonly memoryBytes: number;
+  /** Where keys go that do not fit in memory. Default the system's temporary directory. */
+  readonly spillDirectory?: string | undefined;
   /** Word 0 becomes 1 when the job is lost: the worker stops at its next chunk. */
   readonly cancel: SharedArrayBuffer;
 }
@@ -56,6 +58,8 @@ export interface WrittenOutput {
   readonly checksum: string;
   /** In the order of the layout and of their bytes, each `RUN_COLUMNS` numbers. */
   readonly runs: Float64Array;
+  /** Key compaction left a tombstone in it for a later job. */
+  readonly hasTombstones: boolean;
 }
 
 export interface RewriteResult {

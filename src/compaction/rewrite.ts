@@ -4,7 +4,9 @@
  * the job's size: of each input a window, or pieces of a stream, of each open output its buffers and what its writer
  * holds, and the keys of one stream; to which comes the largest single chunk. Runs in a pool worker.
  */
+import { tmpdir } from 'node:os';
 import type { Clock } from '../base/clock.ts';
+import type { FileSystem } from '../base/file-system.ts';
 import type { Random } from '../base/random.ts';
 import { required } from '../base/assert.ts';
 import { xxh64 } from '../codec/checksum.ts';
@@ -14,15 +16,17 @@ import { FrameChunker } from '../segment/frame-chunker.ts';
 import { SegmentWriter } from '../segment/writer.ts';
 import { BufferAccount } from './input-source.ts';
 import { KeyIndex, type KeyIndexLimits } from './key-index.ts';
-import { selectStream } from './key-pass.ts';
+import { selectStream, type StreamSelection } from './key-pass.ts';
+import { KeySpill } from './key-spill.ts';
 import { planJob, type Wave } from './job-memory.ts';
 import type { LayoutOutput, LayoutOutputs, LayoutRun } from './layout.ts';
 import { unpackLayout } from './layout-message.ts';
 import { Pace, type Sleep } from './pace.ts';
 import { ParentReader } from './parent-reader.ts';
 import type { RewriteCounters, RewriteInput, RewriteJob, RewriteResult, WrittenOutput } from './rewrite-job.ts';
-import { type OpenOutput, RunRewriter, type Selection } from './run-rewriter.ts';
+import { type OpenOutput, RunRewriter } from './run-rewriter.ts';
 import { scheduleRuns, type ScheduledRun } from './schedule.ts';
+import { TOMBSTONE_LEAD_MAX } from './stream-class.ts';
 import { foldTracking } from './tracking-fold.ts';
 
 /** What a job takes from the thread it runs in. */
@@ -30,7 +34,9 @@ export interface RewriteEnvironment {
   readonly clock: Clock;
   readonly random: Random;
   readonly sleep: Sleep;
-  /** For tests: less memory makes more passes. */
+  /** Takes the keys that do not fit in memory. Without it they take more passes. */
+  readonly fileSystem?: FileSystem;
+  /** For tests: less memory spills sooner. */
   readonly keyIndexLimits?: KeyIndexLimits;
   /** For tests: forces keys to share hashes. */
   readonly keyHash?: (key: Uint8Array) => number;
@@ -58,6 +64,7 @@ export async function runRewriteJob(
 interface OutputProgress extends OpenOutput {
   /** How many of its runs are written. */
   written: number;
+  hasTombstones: boolean;
 }
 
 class Rewrite {
@@ -133,18 +140,22 @@ class Rewrite {
       const progress = this.#open.get(output) ?? (await this.#openOutput(output));
       await this.#rewriter.write(progress, run, tracking, selection);
       progress.written += 1;
+      progress.hasTombstones ||= selection?.withTombstones.has(run) === true;
       if (progress.written === this.#layoutOf(output).runs.length) await this.#finish(output, progress);
     }
   }
 
-  async #select(streamId: number, runs: readonly LayoutRun[]): Promise<Selection | undefined> {
+  async #select(streamId: number, runs: readonly LayoutRun[]): Promise<StreamSelection | undefined> {
     if (runs.every(({ keys }) => keys === 'all')) return undefined;
-    const { random, keyIndexLimits, keyHash } = this.#environment;
+    const { random, fileSystem, keyIndexLimits, keyHash } = this.#environment;
+    const { spillDirectory: directory = tmpdir(), tombstonesBefore, createdAt } = this.#job;
     // A seed of its own: nobody can prepare keys that share hashes.
     const seed = BigInt(random.uint32());
     const hash = keyHash ?? ((key: Uint8Array): number => Number(xxh64(key, seed) & 0xffff_ffffn));
-    this.#keys ??= new KeyIndex(hash, keyIndexLimits ?? this.#wave?.keyIndex);
-    return selectStream(this.#reader, streamId, runs, this.#keys, this.#job.tombstonesBefore);
+    const index = (this.#keys ??= new KeyIndex(hash, keyIndexLimits ?? this.#wave?.keyIndex));
+    const spill = fileSystem && new KeySpill({ fileSystem, directory, random }, index.limits);
+    const tombstonesUpTo = createdAt + TOMBSTONE_LEAD_MAX;
+    return selectStream(this.#reader, streamId, runs, { index, spill, tombstonesBefore, tombstonesUpTo });
   }
 
   #layoutOf(output: number): LayoutOutput {
@@ -162,12 +173,12 @@ class Rewrite {
     const { writerBytes, outputBytes } = required(this.#wave, 'outputs are written in waves');
     const sink = await this.#objects.create(objectKey, writerBytes[place], outputBytes[place]);
     const writer = new SegmentWriter(sink, { storeId, objectKey, createdAt });
-    const progress = { writer, chunker: new FrameChunker(writer), written: 0 };
+    const progress = { writer, chunker: new FrameChunker(writer), written: 0, hasTombstones: false };
     this.#open.set(output, progress);
     return progress;
   }
 
-  async #finish(output: number, { writer }: OutputProgress): Promise<void> {
+  async #finish(output: number, { writer, hasTombstones }: OutputProgress): Promise<void> {
     const { bytes, checksum: footer, runs } = await writer.finish();
     this.#open.delete(output);
     const checksum = footer.toString(16).padStart(16, '0');
@@ -176,7 +187,7 @@ class Rewrite {
     for (const [index, run] of runs.entries()) {
       packRun(numbers, index * RUN_COLUMNS, run, planned[index]?.snapshot ?? false);
     }
-    this.#finished.push({ key: this.#keyOf(output), bytes, checksum, runs: numbers });
+    this.#finished.push({ key: this.#keyOf(output), bytes, checksum, runs: numbers, hasTombstones });
     this.#counters.writtenBytes += bytes;
   }
 }

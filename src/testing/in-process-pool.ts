@@ -35,8 +35,8 @@ export class InProcessPool implements JobPool {
 
   constructor(options: InProcessPoolOptions) {
     this.#options = options;
-    const { clock, random, timers } = options;
-    this.#environment = { clock, random, sleep: (milliseconds) => timers.sleep(milliseconds) };
+    const { clock, random, timers, fileSystem } = options;
+    this.#environment = { clock, random, fileSystem, sleep: (milliseconds) => timers.sleep(milliseconds) };
   }
 
   flush(job: FlushJob): Promise<FlushedSegment> {

@@ -14,6 +14,7 @@ export function object(age: number, facts: Partial<ObjectFacts> = {}): ObjectFac
     bytes,
     generation: 0,
     committedAt: START - age,
+    lastTimestamp: START - age,
     claimed: false,
     rewriteBy: undefined,
     liveRuns: 10,

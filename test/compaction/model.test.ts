@@ -171,7 +171,7 @@ class Model {
     }
     if (summary.jobs === 0) assert.deepEqual(await world.committedKeys(), committed);
     await world.check();
-    if (force) assert.equal((await world.agent().compact({ force })).jobs, 0, 'nothing is left to do');
+    if (force) assert.equal((await agent.compact({ force })).jobs, 0, 'nothing is left to do');
   }
 
   async #readAll(): Promise<SeenRecord[][]> {

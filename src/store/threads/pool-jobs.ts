@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { CopyJob } from '../../backup/copy-job.ts';
 import { systemClock } from '../../base/clock.ts';
 import { closeIdleFiles } from '../../base/descriptors.ts';
+import { NodeFileSystem } from '../../base/node-file-system.ts';
 import { systemRandom } from '../../base/random.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
 import type { RewriteEnvironment } from '../../compaction/rewrite.ts';
@@ -27,6 +28,7 @@ const told = new Map<string, RequestTally>();
 const environment: RewriteEnvironment = {
   clock: systemClock,
   random: systemRandom,
+  fileSystem: new NodeFileSystem(),
   sleep: (milliseconds) => sleep(milliseconds),
 };
 

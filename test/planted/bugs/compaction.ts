@@ -33,7 +33,7 @@ export const COMPACTION_BUGS: readonly PlantedBug[] = [
     name: 'key compaction drops the newest record',
     file: SELECTION,
     source: `else if (before >= 0) kept.drop(before);`,
-    replacement: `else if (before >= 0) kept.drop(record.ordinal);`,
+    replacement: `else if (before >= 0) kept.drop(ordinal);`,
     breaks: 'key compaction keeps the latest record of each key',
     caughtBy: test('compaction/rewrite', 'keeps the latest record of each key at its own offset'),
   },

@@ -1,0 +1,164 @@
+/** Tombstones expire in streams that nobody touches, no deleted key comes back, and compaction comes to rest. */
+import assert from 'node:assert/strict';
+import { suite, test } from 'node:test';
+import { SeededRandom } from '../../src/base/random.ts';
+import { runPlan } from '../../src/compaction/job-run.ts';
+import { planJobs } from '../../src/compaction/plan.ts';
+import { type CompactionOptions, compactionSettings } from '../../src/compaction/settings.ts';
+import { COMPACTED_GENERATION, TOMBSTONE_FREE_GENERATION } from '../../src/compaction/stream-class.ts';
+import { ViewLoader } from '../../src/compaction/view-loader.ts';
+import type { JobKind } from '../../src/coordinator/job.ts';
+import { object, viewOf } from './facts.ts';
+import { DAY, HOUR, keyed, START, World, type WrittenRecord } from './world.ts';
+
+const COMPACT = { cleanup: 'compact' } as const;
+const DELETED: readonly WrittenRecord[] = [
+  { key: 'gone', value: 'old' },
+  { key: 'stays', value: 'new' },
+  { key: 'gone', value: null },
+];
+const ROUNDS_MAX = 10;
+
+/** Lets time pass and counts the jobs until none is due. Unlike `compact`, it fails if that never happens. */
+async function jobsAfter(world: World, milliseconds: number, options: CompactionOptions = {}): Promise<number> {
+  world.clock.advance(milliseconds);
+  const settings = compactionSettings(options);
+  const before = world.jobs.length;
+  for (let round = 0; round < ROUNDS_MAX; round += 1) {
+    const plans = planJobs({ view: await new ViewLoader(world.coordinator, settings).load(), settings });
+    if (plans.length === 0) return world.jobs.length - before;
+    for (const plan of plans) await runPlan(plan, { ...world.jobEnvironment(), settings });
+  }
+  assert.fail('compaction does not come to rest');
+}
+
+async function run(world: World, kind: JobKind, inputKeys: readonly string[]): Promise<void> {
+  assert.ok(await runPlan({ kind, inputKeys, hints: {} }, world.jobEnvironment()));
+}
+
+async function tombstones(world: World, streamId: number): Promise<(string | null)[]> {
+  return (await world.read(streamId)).filter(({ value }) => value === null).map(({ key }) => key);
+}
+
+async function generations(world: World): Promise<number[]> {
+  return (await world.coordinator.listObjects({ state: 'committed' })).map(({ generation }) => generation);
+}
+
+suite('a tombstone in an idle stream', () => {
+  test('goes after its retention, in one job', async () => {
+    const world = await World.open();
+    const streamId = await world.stream('table', COMPACT);
+    await world.append({ streamId, records: DELETED });
+    assert.deepEqual([await jobsAfter(world, HOUR), await jobsAfter(world, DAY - HOUR)], [1, 0]);
+    assert.deepEqual(await tombstones(world, streamId), ['gone']);
+    assert.deepEqual([await jobsAfter(world, 1), await jobsAfter(world, 20 * DAY)], [1, 0]);
+    assert.deepEqual(
+      (await world.read(streamId)).map(({ key }) => key),
+      ['stays'],
+    );
+  });
+
+  test('goes from a small uncompacted part, together with the record that it hides', async () => {
+    const world = await World.open();
+    const streamId = await world.stream('table', COMPACT);
+    await world.append({ streamId, records: keyed(300, 300) });
+    assert.deepEqual([await jobsAfter(world, HOUR), await jobsAfter(world, 3 * DAY)], [1, 0]);
+    await world.append({ streamId, records: [{ key: 'key0', value: null }] });
+    assert.deepEqual([await jobsAfter(world, DAY), await jobsAfter(world, 1), await jobsAfter(world, DAY)], [0, 1, 0]);
+    assert.equal((await world.read(streamId)).length, 299);
+  });
+
+  test('costs a rewrite of its own object only', async () => {
+    const world = await World.open();
+    const options = { targetBytes: 65_536 };
+    const streamId = await world.stream('table', COMPACT);
+    await world.append({ streamId, records: keyed(100, 100, 'x'.repeat(1_000)), compression: 'none' });
+    const padding = { key: 'padding', value: 'x'.repeat(70_000) };
+    await world.append({ streamId, records: [padding, { key: 'key0', value: null }], compression: 'none' });
+    await jobsAfter(world, HOUR, options);
+    assert.deepEqual(await generations(world), [TOMBSTONE_FREE_GENERATION, COMPACTED_GENERATION]);
+    const [first] = await world.committedKeys();
+    assert.equal(await jobsAfter(world, DAY, options), 1);
+    assert.equal((await world.committedKeys())[0], first);
+    assert.equal((await world.read(streamId)).length, 100);
+  });
+
+  test('is not held up by timestamps far ahead, and those cause no jobs', async () => {
+    const world = await World.open();
+    const streamId = await world.stream('table', COMPACT);
+    await world.append({ streamId, records: [...DELETED, { key: 'late', value: null, timestamp: START + 15 * DAY }] });
+    await jobsAfter(world, HOUR);
+    assert.deepEqual([await jobsAfter(world, 2 * DAY + 1), await jobsAfter(world, 5 * DAY)], [1, 0]);
+    assert.deepEqual(await tombstones(world, streamId), ['late']);
+  });
+
+  test('stays, and causes no jobs, once its stream no longer compacts keys', async () => {
+    const world = await World.open();
+    const config = { ...COMPACT, deletionDeadline: 100 * DAY };
+    const [a, b] = [await world.stream('a', config), await world.stream('b', config)];
+    await world.append({ streamId: a, records: DELETED }, { streamId: b, records: DELETED });
+    await jobsAfter(world, HOUR);
+    await world.coordinator.configureStream(b, (before) => ({ ...before, cleanup: 'delete' }));
+    assert.deepEqual([await jobsAfter(world, DAY), await jobsAfter(world, 5 * DAY)], [1, 0]);
+    assert.deepEqual([await tombstones(world, a), await tombstones(world, b)], [[], ['gone']]);
+  });
+
+  test('is remembered through merges and rewrites', async () => {
+    const world = await World.open();
+    const [a, b] = [await world.stream('a', COMPACT), await world.stream('b', COMPACT)];
+    await run(world, 'keyCompaction', [await world.append({ streamId: a, records: DELETED })]);
+    await run(world, 'keyCompaction', [await world.append({ streamId: b, records: keyed(3, 3) })]);
+    for (const key of await world.committedKeys()) await run(world, 'rewrite', [key]);
+    assert.deepEqual(await generations(world), [COMPACTED_GENERATION, TOMBSTONE_FREE_GENERATION]);
+    assert.equal(await jobsAfter(world, 0, { minInputs: 2 }), 1);
+    assert.deepEqual(await generations(world), [COMPACTED_GENERATION + 1]);
+    await jobsAfter(world, 2 * DAY);
+    assert.deepEqual(await tombstones(world, a), []);
+  });
+
+  test('stays while uncompacted records lie in front of it', () => {
+    const part = { streamId: 1, bytes: 10, records: 10 };
+    const front = object(0, { claimed: true, keyedParts: [{ ...part, firstOffset: 0, endOffset: 10 }] });
+    const keyedParts = [{ ...part, firstOffset: 10, endOffset: 20 }];
+    const behind = object(3 * DAY, { generation: COMPACTED_GENERATION, keyedParts });
+    const settings = compactionSettings();
+    assert.equal(planJobs({ view: viewOf([behind]), settings }).length, 1);
+    assert.deepEqual(planJobs({ view: viewOf([front, behind]), settings }), []);
+  });
+});
+
+test('no number of merges makes an object pass for compacted', async () => {
+  const world = await World.open();
+  await world.append({ streamId: await world.stream('log'), records: DELETED });
+  for (let merge = 0; merge < COMPACTED_GENERATION; merge += 1) await run(world, 'merge', await world.committedKeys());
+  assert.deepEqual(await generations(world), [COMPACTED_GENERATION - 1]);
+});
+
+for (const tombstoneRetention of [0, HOUR, DAY]) {
+  test(`random histories rest with exactly the live keys at a retention of ${tombstoneRetention}`, async () => {
+    const world = await World.open();
+    const random = new SeededRandom(tombstoneRetention + 1);
+    const options = { tombstoneRetention, targetBytes: 65_536, minInputs: 2 };
+    const tables = new Map<number, Map<string, string>>();
+    for (const name of ['a', 'b', 'c']) tables.set(await world.stream(name, COMPACT), new Map());
+    for (let step = 0; step < 60; step += 1) {
+      const parts = [...tables].flatMap(([streamId, table]) => {
+        const records = Array.from({ length: random.below(3) * 3 }, (): WrittenRecord => {
+          const key = `key${random.below(30)}`;
+          const value = random.below(3) === 0 ? null : `${step}`.padEnd(4_000);
+          if (value === null) table.delete(key);
+          else table.set(key, value);
+          return { key, value, timestamp: world.clock.now() + (random.below(48) - 24) * HOUR };
+        });
+        return records.length === 0 ? [] : [{ streamId, records, compression: 'none' as const }];
+      });
+      if (parts.length > 0) await world.append(...parts);
+      await jobsAfter(world, random.below(12) * HOUR, options);
+    }
+    for (let day = 0; day < 5; day += 1) await jobsAfter(world, DAY, options);
+    assert.equal(await jobsAfter(world, 5 * DAY, options), 0);
+    for (const [streamId, table] of tables) {
+      assert.deepEqual(new Map((await world.read(streamId)).map(({ key, value }) => [key, value])), table);
+    }
+  });
+}
