@@ -1,4 +1,4 @@
-/** `npm run bench:objects`: what merging and the embedded coordinator are held to, beside what they reach. */
+/** `npm run bench:objects`: what compaction and the embedded coordinator are held to, beside what they reach. */
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { GIB, MIB } from '../../src/limits/limits.ts';
@@ -7,6 +7,7 @@ import { machineFacts, machineText } from '../../src/cli/machine.ts';
 import { makeDirectory, parseCount, parseSize, workingDirectory } from '../options.ts';
 import { runChild } from '../processes.ts';
 import { makeScratch } from '../scratch.ts';
+import { keyRows } from './keys.ts';
 import { bucketRows, directoryRows } from './merge.ts';
 import { measurePostgres } from './postgres.ts';
 import type { CoordinatorAnswer, CoordinatorJob } from './coordinator-child.ts';
@@ -14,13 +15,14 @@ import type { Row } from './row.ts';
 
 const HELP = `usage: npm run bench:objects -- [options]
 
-Measures merges in a directory and on S3, the embedded coordinator, and concurrent commits to a temporary PostgreSQL
-server. Each runs in its own process. Reports which targets are met.
+Measures merges in a directory and on S3, key compaction, the embedded coordinator, and concurrent commits to a
+temporary PostgreSQL server. Each runs in its own process. Reports which targets are met.
 
   --size <size>  user bytes to merge (default 1GB, quick 32MB)
+  --keys <n>     keys to compact, compared with a tenth as many (default 5,000,000, quick 20,000)
   --runs <n>     runs in the coordinator (default 1,000,000, quick 20,000)
-  --rounds <n>   merges of each kind in a directory; the median is reported (default 3, quick 1)
-  --only <names> comma-separated parts to run: merge, s3, coordinator, postgres (default all)
+  --rounds <n>   jobs of each kind in a directory; the median is reported (default 3, quick 1)
+  --only <names> comma-separated parts to run: merge, s3, keys, coordinator, postgres (default all)
   --dir <path>   working directory (default .data in the current directory, or the system's temporary directory);
                  an in-memory directory removes the disk as a bottleneck
   --quick        smoke test with tiny sizes; its figures are meaningless
@@ -31,7 +33,7 @@ const EXIT_USAGE = 2;
 const TIMEOUT = 15 * 60_000;
 const RUNS_PER_COMMIT = 10;
 const ROUNDS = 3;
-const PARTS = ['merge', 's3', 'coordinator', 'postgres'] as const;
+const PARTS = ['merge', 's3', 'keys', 'coordinator', 'postgres'] as const;
 const WRITERS = 8;
 const POSTGRES_COMMITS = 8_000;
 const POSTGRES_COMMITS_QUICK = 160;
@@ -40,6 +42,7 @@ type Part = (typeof PARTS)[number];
 
 interface Sizes {
   readonly bytes: number;
+  readonly keys: number;
   readonly commits: number;
   readonly rounds: number;
   readonly quick: boolean;
@@ -49,6 +52,7 @@ try {
   const { values } = parseArgs({
     options: {
       size: { type: 'string' },
+      keys: { type: 'string' },
       runs: { type: 'string' },
       rounds: { type: 'string' },
       only: { type: 'string' },
@@ -62,9 +66,10 @@ try {
   } else {
     const { quick } = values;
     const bytes = parseSize('size', values.size, quick ? 32 * MIB : GIB);
+    const keys = values.keys === undefined ? (quick ? 20_000 : 5_000_000) : parseCount('keys', values.keys);
     const runs = values.runs === undefined ? (quick ? 20_000 : 1_000_000) : parseCount('runs', values.runs);
     const rounds = values.rounds === undefined ? (quick ? 1 : ROUNDS) : parseCount('rounds', values.rounds);
-    const sizes = { bytes, commits: Math.ceil(runs / RUNS_PER_COMMIT), rounds, quick };
+    const sizes = { bytes, keys, commits: Math.ceil(runs / RUNS_PER_COMMIT), rounds, quick };
     const parts = partsOf(values.only);
     const dir = makeScratch(workingDirectory(values.dir), 'millrace-objects-');
     process.exitCode = report(dir, await measure(dir, parts, sizes));
@@ -84,10 +89,11 @@ function partsOf(only: string | undefined): readonly Part[] {
 }
 
 async function measure(dir: string, parts: readonly Part[], sizes: Sizes): Promise<Row[]> {
-  const { bytes, commits, rounds, quick } = sizes;
+  const { bytes, keys, commits, rounds, quick } = sizes;
   const rows: Record<Part, () => Promise<Row[]>> = {
     merge: () => directoryRows(join(dir, 'merge'), bytes, rounds, quick),
     s3: () => bucketRows(join(dir, 'bucket'), bytes),
+    keys: () => keyRows(join(dir, 'keys'), keys, rounds),
     coordinator: () => coordinatorRows(join(dir, 'coordinator'), commits),
     postgres: () => postgresRows(quick ? POSTGRES_COMMITS_QUICK : POSTGRES_COMMITS),
   };

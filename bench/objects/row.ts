@@ -4,7 +4,7 @@ import type { Unit } from '../workload.ts';
 export interface Row {
   readonly what: string;
   readonly value: number;
-  /** `times`: how many times fewer. */
+  /** `times`: a ratio. */
   readonly unit: Unit | 'times';
   readonly target?: { readonly bound: 'at least' | 'at most'; readonly limit: number };
 }
