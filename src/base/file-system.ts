@@ -46,6 +46,8 @@ export interface OpenMode {
   readonly direct?: boolean;
   /** Every write returns only when its data is durable, as if followed by `syncSync`. Throws as `direct` does. */
   readonly dataSync?: boolean;
+  /** Only its owner may open a file that this call creates. */
+  readonly ownerOnly?: boolean;
 }
 
 export interface FileStat {

@@ -38,7 +38,9 @@ const fdatasyncPromise = promisify(fdatasync);
 const readPromise = promisify(read);
 const writePromise = promisify(write);
 
-const NEW_FILE_MODE = 0o644;
+function permissionsOf({ ownerOnly }: OpenMode): number {
+  return ownerOnly === true ? 0o600 : 0o644;
+}
 
 function flagsOf(mode: OpenMode, platform: Platform): number {
   let flags = mode.access === 'read' ? constants.O_RDONLY : constants.O_RDWR;
@@ -128,7 +130,7 @@ export class NodeFileSystem implements FileSystem {
   openSync(path: string, mode: OpenMode): NodeFileHandle {
     const flags = flagsOf(mode, this.#platform);
     try {
-      const descriptor = withDescriptorSync(() => openSync(path, flags, NEW_FILE_MODE));
+      const descriptor = withDescriptorSync(() => openSync(path, flags, permissionsOf(mode)));
       return new NodeFileHandle(path, descriptor);
     } catch (error) {
       throw this.#openFailure(path, mode, error);
@@ -138,7 +140,7 @@ export class NodeFileSystem implements FileSystem {
   async open(path: string, mode: OpenMode): Promise<NodeFileHandle> {
     const flags = flagsOf(mode, this.#platform);
     try {
-      return new NodeFileHandle(path, await withDescriptor(() => openPromise(path, flags, NEW_FILE_MODE)));
+      return new NodeFileHandle(path, await withDescriptor(() => openPromise(path, flags, permissionsOf(mode))));
     } catch (error) {
       throw this.#openFailure(path, mode, error);
     }

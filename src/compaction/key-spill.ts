@@ -151,7 +151,7 @@ function checksumOf(bytes: Uint8Array, block: number): bigint {
 
 function createNameless({ fileSystem, directory, random }: SpillPlace): FileHandle {
   const path = join(directory, `millrace-keys-${Buffer.from(random.bytes(8)).toString('hex')}${TEMPORARY_SUFFIX}`);
-  const file = fileSystem.openSync(path, { access: 'create' });
+  const file = fileSystem.openSync(path, { access: 'create', ownerOnly: true });
   try {
     fileSystem.removeSync(path);
     // Else a power loss could bring the name back, with keys behind it.

@@ -6,6 +6,7 @@
 import type { JobPlan } from '../coordinator/job.ts';
 import { deadlineStart, hasWaited, replacedBy } from './deadlines.ts';
 import { JOB_RUNS_MAX, planOf, type PlanContext } from './plan-groups.ts';
+import { hasOutlastedTombstones } from './plan-tombstones.ts';
 import { COMPACTED_GENERATION } from './stream-class.ts';
 import type { KeyedPart, ObjectFacts } from './view.ts';
 
@@ -78,8 +79,9 @@ function partsByStream({ view, streamId }: PlanContext): Map<number, Part[]> {
 function candidateOf(
   parts: readonly Part[],
   usable: ReadonlySet<ObjectFacts>,
-  { force, settings }: PlanContext,
+  context: PlanContext,
 ): Candidate | undefined {
+  const { force, settings } = context;
   const prefix = prefixOf(parts, usable);
   let dirtyBytes = 0;
   let bytes = 0;
@@ -87,7 +89,8 @@ function candidateOf(
     bytes += part.bytes;
     if (!isCompacted(part.object)) dirtyBytes += part.bytes;
   }
-  if (dirtyBytes === 0 || (!force && dirtyBytes < bytes * settings.dirtyRatio)) return undefined;
+  const due = force || prefix.some(({ object }) => hasOutlastedTombstones(object, context));
+  if (dirtyBytes === 0 || (!due && dirtyBytes < bytes * settings.dirtyRatio)) return undefined;
   return { objects: prefix.map(({ object }) => object), dirtyBytes };
 }
 

@@ -6,6 +6,7 @@ import type { Planner, PlanRequest } from './plan-groups.ts';
 import { planKeyCompaction, planKeyDeadlines } from './plan-keys.ts';
 import { planMerges } from './plan-merge.ts';
 import { planAged, planDeadlines, planDirty, planTracking } from './plan-rewrite.ts';
+import { planTombstones } from './plan-tombstones.ts';
 import { holdsStream, type ObjectFacts } from './view.ts';
 
 /** In the order of urgency: deadlines are promises, keys and merges shrink what the others would copy. */
@@ -14,6 +15,7 @@ const PLANNERS: readonly Planner[] = [
   planDeadlines,
   planMerges,
   planKeyCompaction,
+  planTombstones,
   planDirty,
   planTracking,
   planAged,

@@ -1,5 +1,6 @@
 /** The compaction agent of a store that is open for writing. */
 import { hostname } from 'node:os';
+import { resolve } from 'node:path';
 import { CompactionAgent } from '../../compaction/agent.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
 import type { JobContext } from '../config/job-context.ts';
@@ -16,6 +17,7 @@ export function makeCompactionAgent(parts: JobContext, segments: SegmentAccess):
     clock: environment.clock,
     sleep: (milliseconds, signal) => environment.timers.sleep(milliseconds, signal),
     settings: settings.compaction,
+    spillDirectory: settings.dir === undefined ? undefined : resolve(settings.dir),
     worker: `${hostname()}:${process.pid}`,
   });
 }
