@@ -1,6 +1,6 @@
 /**
- * Finds dead records that the coordinator's totals do not show: those inside live runs, and those that died before
- * their stream had a deletion deadline. Segment footers tell, and each answer is kept until its run or object changes.
+ * Finds what the coordinator's totals do not show: the dead records inside live runs, and whose the dead runs were.
+ * Segment footers tell, and each answer is kept until its run or object changes.
  */
 import { type Coordinator, type CutRun, type ObjectDescription, ONE_RUN } from '../coordinator/coordinator.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
@@ -10,9 +10,17 @@ import { runName } from './tracking-runs.ts';
 
 export type FooterReader = (objectKey: string) => Promise<SegmentFooter>;
 
+/** A run that holds dead records. */
+export type DeadOf = Pick<CutRun, 'streamId' | 'firstTimestamp'>;
+
+interface DeadRuns {
+  /** Of the object, when they were found. */
+  readonly liveRuns: number;
+  readonly dead: DeadOf[];
+}
+
 /** A live run's dead records. */
-export interface DeadPart {
-  readonly streamId: number;
+export interface DeadPart extends DeadOf {
   /** Stored bytes, at least 1. */
   readonly bytes: number;
 }
@@ -24,6 +32,7 @@ export class DeadRecords {
   readonly #readFooter: FooterReader | undefined;
   /** By run and readable range. */
   #estimates: Map<string, number> = new Map();
+  #deadRuns: Map<string, DeadRuns> = new Map();
 
   constructor(coordinator: Coordinator, readFooter: FooterReader | undefined) {
     this.#coordinator = coordinator;
@@ -49,21 +58,36 @@ export class DeadRecords {
       } else estimates.set(name, bytes);
       if (bytes === 0) continue;
       const found = parts.get(run.objectKey) ?? [];
-      found.push({ streamId: run.streamId, bytes });
+      found.push({ streamId: run.streamId, firstTimestamp: run.firstTimestamp, bytes });
       parts.set(run.objectKey, found);
     }
     this.#estimates = estimates;
     return parts;
   }
 
-  /** The streams whose dead runs in the object hold records; `undefined` when its footer cannot be read now. */
-  async streamsOfDeadRuns({ key, liveRuns }: ObjectDescription): Promise<number[] | undefined> {
+  /** By object key, for those whose footer is known. Reads at most `footersMax` footers. */
+  async inDeadRuns(objects: readonly ObjectDescription[], footersMax: number): Promise<Map<string, DeadOf[]>> {
+    const known = new Map<string, DeadRuns>();
+    let footers = 0;
+    for (const object of objects) {
+      let found = this.#deadRuns.get(object.key);
+      if (found?.liveRuns !== object.liveRuns && footers < footersMax) {
+        footers += 1;
+        found = (await this.#readDeadRuns(object)) ?? found;
+      }
+      if (found !== undefined) known.set(object.key, found);
+    }
+    this.#deadRuns = known;
+    return new Map([...known].map(([key, { dead }]) => [key, dead]));
+  }
+
+  async #readDeadRuns({ key, liveRuns }: ObjectDescription): Promise<DeadRuns | undefined> {
     const footer = await this.#footer(key);
     if (footer === undefined) return undefined;
-    if (footer.runs === liveRuns) return [];
+    if (footer.runs === liveRuns) return { liveRuns, dead: [] };
     const live = new Set((await this.#coordinator.objectRuns(key)).map(({ byteOffset }) => byteOffset));
     const dead = [...footer.listRuns()].filter(({ byteOffset, records }) => records > 0 && !live.has(byteOffset));
-    return dead.map(({ streamId }) => streamId);
+    return { liveRuns, dead: dead.map(({ streamId, firstTimestamp }) => ({ streamId, firstTimestamp })) };
   }
 
   /** An unreadable object must not stop the planning for all others; a job on it reports the error. */
@@ -73,7 +97,7 @@ export class DeadRecords {
 }
 
 /** Exact for whole chunks, and by the share of offsets within one. Without a footer, the run counts as one chunk. */
-export function deadBytesOf(run: CutRun, footer: SegmentFooter | undefined): number {
+function deadBytesOf(run: CutRun, footer: SegmentFooter | undefined): number {
   const deadIn = (first: number, next: number, bytes: number): number => {
     const readable = Math.max(0, Math.min(next, run.endOffset) - Math.max(first, run.logStart));
     return next === first ? 0 : Math.ceil(((bytes - CHUNK_HEADER_BYTES) * (next - first - readable)) / (next - first));

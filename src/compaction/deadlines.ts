@@ -1,4 +1,7 @@
 /** When the dead bytes of an object are due to go, and when the job that removes them starts. Pure. */
+import type { ObjectDescription } from '../coordinator/coordinator.ts';
+import type { StreamConfig } from '../record/stream-config.ts';
+import type { DeadOf } from './dead-records.ts';
 import type { PlanRequest } from './plan-groups.ts';
 import type { CompactionSettings } from './settings.ts';
 import { COMPACTED_GENERATION } from './stream-class.ts';
@@ -10,6 +13,35 @@ export const CLEANER_INTERVAL = 120_000;
 /** When a rewrite starts so that the bytes are physically gone by `rewriteBy`. */
 export function deadlineStart(rewriteBy: number, settings: CompactionSettings): number {
   return rewriteBy - settings.deadlineMargin - settings.deleteGrace - CLEANER_INTERVAL;
+}
+
+export interface DeadlineRules {
+  readonly now: number;
+  readonly configs: ReadonlyMap<number, StreamConfig>;
+  readonly settings: CompactionSettings;
+}
+
+/**
+ * When the `dead` records of an object must be gone. The coordinator counts from their removal from the stream, but
+ * they may have expired or been replaced by key long before, or been removed before their stream had a deadline.
+ */
+export function rewriteByOf(
+  { rewriteBy, committedAt }: ObjectDescription,
+  dead: readonly DeadOf[],
+  { now, configs, settings }: DeadlineRules,
+): number | undefined {
+  const startingNow = now - deadlineStart(0, settings);
+  let due = rewriteBy ?? Infinity;
+  for (const { streamId, firstTimestamp } of dead) {
+    const config = configs.get(streamId);
+    // The rules of a deleted stream are unknown, so nothing is gained by waiting.
+    if (config === undefined && rewriteBy !== undefined) due = Math.min(due, startingNow);
+    if (config?.deletionDeadline === undefined) continue;
+    const life = config.cleanup === 'compact' ? 0 : (config.retention.maxAge ?? Infinity);
+    due = Math.min(due, firstTimestamp + life + config.deletionDeadline);
+    if (rewriteBy === undefined) due = Math.min(due, committedAt + config.deletionDeadline, startingNow);
+  }
+  return due === Infinity ? undefined : due;
 }
 
 /**

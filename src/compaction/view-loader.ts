@@ -5,13 +5,14 @@
 import type { Coordinator, FoundRun, ObjectDescription } from '../coordinator/coordinator.ts';
 import type { StreamConfig } from '../record/stream-config.ts';
 import { type DeadPart, DeadRecords, type FooterReader } from './dead-records.ts';
+import { rewriteByOf } from './deadlines.ts';
 import type { CompactionSettings } from './settings.ts';
 import { classOf } from './stream-class.ts';
 import { neededTracking, runName } from './tracking-runs.ts';
 import { cleanBytesOf, type CompactionView, type KeyedPart, type ObjectFacts } from './view.ts';
 
 /** What an object's runs say, as long as none of them dies and no config changes. */
-export interface RunFacts extends Pick<ObjectFacts, 'cleanBytes' | 'className' | 'keyedParts' | 'streamIds'> {
+interface RunFacts extends Pick<ObjectFacts, 'cleanBytes' | 'className' | 'keyedParts' | 'streamIds'> {
   readonly chunks: number;
 }
 
@@ -20,8 +21,8 @@ interface Known {
   readonly facts: RunFacts;
 }
 
-/** Footers that one background poll reads to find records that died before their stream had a deadline. */
-const AUDITS_MAX = 256;
+/** Footers that one background poll reads to date dead runs. */
+const FOOTERS_MAX = 256;
 
 export class ViewLoader {
   readonly #coordinator: Coordinator;
@@ -29,8 +30,6 @@ export class ViewLoader {
   readonly #dead: DeadRecords;
   #known: Map<string, Known> = new Map();
   #configs: Map<number, StreamConfig> = new Map();
-  /** By object: the shortest deadline among its dead runs when it was audited, or `Infinity`. */
-  #audited: Map<string, number> = new Map();
 
   /** Without `readFooter`, dead bytes are estimated from offsets alone. */
   constructor(coordinator: Coordinator, settings: CompactionSettings, readFooter?: FooterReader) {
@@ -44,9 +43,14 @@ export class ViewLoader {
     const { now } = await this.#coordinator.stats();
     const objects = await this.#coordinator.listObjects({ state: 'committed' });
     await this.#loadConfigs();
-    const shortestDeadline = this.#shortestDeadline(this.#configs.keys());
+    let shortestDeadline = Infinity;
+    for (const config of this.#configs.values()) {
+      shortestDeadline = Math.min(shortestDeadline, config.deletionDeadline ?? Infinity);
+    }
     const deadParts = await this.#dead.inLiveRuns(this.#configs.keys());
-    await this.#audit(objects, shortestDeadline === Infinity ? 0 : thorough ? Infinity : AUDITS_MAX);
+    const concerned = objects.filter(({ rewriteBy }) => rewriteBy !== undefined || shortestDeadline < Infinity);
+    const deadRuns = await this.#dead.inDeadRuns(concerned, thorough ? Infinity : FOOTERS_MAX);
+    const rules = { now, configs: this.#configs, settings: this.#settings };
     const known = new Map<string, Known>();
     const loaded: ObjectFacts[] = [];
     const needed = new Map<number, ReadonlySet<string>>();
@@ -54,62 +58,13 @@ export class ViewLoader {
       const { liveRuns, facts } = await this.#factsOf(object);
       known.set(object.key, { liveRuns, facts });
       const superseded = await this.#supersededBytes(object, needed, force);
-      loaded.push(this.#describe(object, facts, deadParts.get(object.key) ?? [], superseded));
+      const dead = deadParts.get(object.key) ?? [];
+      const rewriteBy = rewriteByOf(object, [...dead, ...(deadRuns.get(object.key) ?? [])], rules);
+      loaded.push(withFacts({ ...object, rewriteBy }, facts, dead, superseded));
     }
     this.#known = known;
     loaded.sort((left, right) => left.committedAt - right.committedAt);
     return { now, objects: loaded, shortestDeadline };
-  }
-
-  #describe(object: ObjectDescription, facts: RunFacts, dead: readonly DeadPart[], superseded: number): ObjectFacts {
-    const { key, bytes, generation, committedAt, lastTimestamp, liveRuns, liveBytes } = object;
-    const { chunks, className, keyedParts, streamIds } = facts;
-    const deadBytes = dead.reduce((sum, part) => sum + part.bytes, 0);
-    const deadline = Math.min(
-      this.#shortestDeadline(dead.map(({ streamId }) => streamId)),
-      this.#audited.get(key) ?? Infinity,
-    );
-    return {
-      key,
-      bytes,
-      generation,
-      committedAt,
-      lastTimestamp,
-      liveRuns,
-      liveBytes,
-      className,
-      keyedParts,
-      streamIds,
-      claimed: object.jobId !== undefined,
-      // A death that the coordinator has not dated was no earlier than the commit.
-      rewriteBy: object.rewriteBy ?? (deadline === Infinity ? undefined : committedAt + deadline),
-      cleanBytes: deadBytes === 0 ? facts.cleanBytes : cleanBytesOf(liveBytes - deadBytes, liveRuns, chunks),
-      supersededBytes: superseded,
-    };
-  }
-
-  #shortestDeadline(streamIds: Iterable<number>): number {
-    let shortest = Infinity;
-    for (const streamId of streamIds) {
-      shortest = Math.min(shortest, this.#configs.get(streamId)?.deletionDeadline ?? Infinity);
-    }
-    return shortest;
-  }
-
-  /** Once for each object is enough: what dies under a deadline is dated by the coordinator. */
-  async #audit(objects: readonly ObjectDescription[], footersMax: number): Promise<void> {
-    const audited = new Map<string, number>();
-    let footers = 0;
-    for (const object of objects) {
-      let deadline = this.#audited.get(object.key);
-      if (deadline === undefined && object.rewriteBy === undefined && footers < footersMax) {
-        footers += 1;
-        const streamIds = await this.#dead.streamsOfDeadRuns(object);
-        deadline = streamIds && this.#shortestDeadline(streamIds);
-      }
-      if (deadline !== undefined) audited.set(object.key, deadline);
-    }
-    this.#audited = audited;
   }
 
   /** Forgets what depends on a config that has changed. New streams change nothing. */
@@ -118,9 +73,7 @@ export class ViewLoader {
     for (const { streamId, config } of await this.#coordinator.streams()) {
       configs.set(streamId, config);
       const before = this.#configs.get(streamId);
-      if (before === undefined || JSON.stringify(before) === JSON.stringify(config)) continue;
-      this.#known.clear();
-      if (before.deletionDeadline !== config.deletionDeadline) this.#audited.clear();
+      if (before !== undefined && JSON.stringify(before) !== JSON.stringify(config)) this.#known.clear();
     }
     this.#configs = configs;
   }
@@ -153,6 +106,20 @@ export class ViewLoader {
     }
     return superseded;
   }
+}
+
+function withFacts(
+  object: ObjectDescription,
+  { chunks, cleanBytes, ...facts }: RunFacts,
+  dead: readonly DeadPart[],
+  supersededBytes: number,
+): ObjectFacts {
+  const { key, bytes, generation, committedAt, lastTimestamp, rewriteBy, liveRuns, liveBytes } = object;
+  const claimed = object.jobId !== undefined;
+  const deadBytes = dead.reduce((sum, part) => sum + part.bytes, 0);
+  const clean = deadBytes === 0 ? cleanBytes : cleanBytesOf(liveBytes - deadBytes, liveRuns, chunks);
+  const sizes = { bytes, liveRuns, liveBytes, supersededBytes, cleanBytes: clean };
+  return { key, generation, claimed, committedAt, lastTimestamp, rewriteBy, ...sizes, ...facts };
 }
 
 /** Sums runs up by class and, for keyed streams, by stream. */

@@ -21,7 +21,7 @@ export interface StreamConfig {
   readonly retention: Retention;
   /** `delete`: retention alone removes records. `compact`: each key keeps its latest record. Default `delete`. */
   readonly cleanup: Cleanup;
-  /** Milliseconds from logical deletion until the bytes are gone from every object. Off when absent. */
+  /** Milliseconds from logical deletion until the bytes are gone from every file. Off when absent. */
   readonly deletionDeadline?: number;
 }
 

@@ -146,13 +146,5 @@ function wantRewrite(state: State, stream: StreamRow, row: number): void {
   const { deletionDeadline } = stream.config;
   if (deletionDeadline === undefined) return;
   const object = state.object(state.runs.get(row, RUN.objectNumber));
-  const rewriteBy = Math.max(1, firstDeath(state, stream, row) + deletionDeadline);
-  object.rewriteBy = Math.min(object.rewriteBy ?? Infinity, rewriteBy);
-}
-
-/** Records may have expired, or been replaced by key, long before anything removes them from the stream. */
-function firstDeath(state: State, { config }: StreamRow, row: number): number {
-  if (state.runs.get(row, RUN.records) === 0) return state.now;
-  const life = config.cleanup === 'compact' ? 0 : (config.retention.maxAge ?? Infinity);
-  return Math.min(state.now, state.runs.get(row, RUN.firstTimestamp) + life);
+  object.rewriteBy = Math.min(object.rewriteBy ?? Infinity, state.now + deletionDeadline);
 }
