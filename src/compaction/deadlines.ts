@@ -23,7 +23,7 @@ export interface DeadlineRules {
 
 /**
  * When the `dead` records of an object must be gone. The coordinator counts from their removal from the stream, but
- * they may have expired or been replaced by key long before, or been removed before their stream had a deadline.
+ * they may have expired or been replaced by key long before, or their deadline been set or shortened since.
  */
 export function rewriteByOf(
   { rewriteBy, committedAt }: ObjectDescription,
@@ -39,7 +39,8 @@ export function rewriteByOf(
     if (config?.deletionDeadline === undefined) continue;
     const life = config.cleanup === 'compact' ? 0 : (config.retention.maxAge ?? Infinity);
     due = Math.min(due, firstTimestamp + life + config.deletionDeadline);
-    if (rewriteBy === undefined) due = Math.min(due, committedAt + config.deletionDeadline, startingNow);
+    const isDated = rewriteBy !== undefined && rewriteBy <= now + config.deletionDeadline;
+    if (!isDated) due = Math.min(due, committedAt + config.deletionDeadline, startingNow);
   }
   return due === Infinity ? undefined : due;
 }

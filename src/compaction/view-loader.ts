@@ -40,8 +40,8 @@ export class ViewLoader {
 
   /** `thorough`: read as many footers as it takes. */
   async load(force = false, thorough = false): Promise<CompactionView> {
-    const { now } = await this.#coordinator.stats();
     const objects = await this.#coordinator.listObjects({ state: 'committed' });
+    const { now } = await this.#coordinator.stats();
     await this.#loadConfigs();
     let shortestDeadline = Infinity;
     for (const config of this.#configs.values()) {

@@ -75,14 +75,15 @@ suite('a deletion deadline', () => {
     assert.equal((await stream.info()).firstOffset, 1);
   });
 
-  for (const [what, before] of [
-    ['a part of a run', 1],
-    ['a whole run', 2],
+  for (const [what, before, deletionDeadline] of [
+    ['a part of a run', 1, null],
+    ['a whole run', 2, null],
+    ['a run with a longer one', 2, 30 * DAY],
   ] as const) {
     test(`that is set later erases ${what} trimmed before`, async (t) => {
       const host = new SimulatedHost(t);
       const store = await host.open();
-      const stream = await store.stream('s', { compression: 'none' });
+      const stream = await store.stream('s', { compression: 'none', deletionDeadline });
       await stream.appendMany(['SECRET', 'second']);
       await (await store.stream('bulk')).append(noise(100_000));
       await store.flush();
