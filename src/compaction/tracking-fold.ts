@@ -15,11 +15,7 @@ const ENTRIES_MAX = 65_536;
  * Reads the parents that hold needed tracking. `undefined` when there is nothing to write; a snapshot is written even
  * when it is empty, for it keeps older tracking from coming back.
  */
-export async function foldTracking(
-  reader: ParentReader,
-  run: LayoutRun,
-  logStart: number,
-): Promise<Uint8Array | undefined> {
+export async function foldTracking(reader: ParentReader, run: LayoutRun): Promise<Uint8Array | undefined> {
   const state = new TrackingState();
   let entries: TrackingEntry[] = [];
   for (const parent of run.parents) {
@@ -36,10 +32,7 @@ export async function foldTracking(
       if (entries.length > ENTRIES_MAX) entries = coalesce(entries);
     }
   }
-  if (run.snapshot) {
-    state.evictBelow(logStart);
-    return encodeTracking(state.snapshot());
-  }
+  if (run.snapshot) return encodeTracking(state.snapshot());
   return entries.length === 0 ? undefined : encodeTracking(coalesce(entries));
 }
 

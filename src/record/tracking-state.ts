@@ -56,11 +56,6 @@ export class TrackingState {
     this.#publishers.delete(least as string);
   }
 
-  /** Consumers whose offset lies below the log start are stale: there is nothing for them to go on from. */
-  evictBelow(firstOffset: number): void {
-    for (const [reference, offset] of this.#offsets) if (offset < firstOffset) this.#offsets.delete(reference);
-  }
-
   /**
    * The stream was truncated and goes on at `nextOffset`: consumers beyond it go back to its end, and publishers whose
    * last record is cut are forgotten, for a mark must never outlive its record.

@@ -1,8 +1,9 @@
 /** How far the consumers of a stream are, and how far behind: offsets and the end of the stream are of one moment. */
 import { ONE_RUN, type TrackedOffsets } from '../coordinator/coordinator.ts';
+import { isEvictionMarker, isOvertaken } from '../record/tracking-eviction.ts';
 import type { InfoSource } from '../read/stream-info.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
-import type { StreamReferences } from './stream-references.ts';
+import type { ConsumerPosition, StreamReferences } from './stream-references.ts';
 import { readTracking } from './tracking-loader.ts';
 
 /** A consumer that has stored an offset. */
@@ -11,21 +12,39 @@ export interface ConsumerOffset {
   readonly reference: string;
   /** The last record that it is done with. */
   readonly offset: number;
-  /** Durable records behind the offset. */
+  /** Offsets from there to the newest durable record. */
   readonly lag: number;
 }
 
 type Source = Pick<InfoSource, 'coordinator' | 'segments' | 'durableNextOffset'>;
 
-/** By reference. `references` is absent in a read-only store. */
+/** `references` is absent in a read-only store. */
+export async function consumerPosition(
+  source: Source,
+  streamId: number,
+  references: StreamReferences | undefined,
+  reference: string,
+): Promise<ConsumerPosition> {
+  if (references !== undefined) return references.position(reference);
+  const { offsets, firstOffset } = await storedOffsets(source, streamId);
+  return { offset: offsets.get(reference), firstOffset };
+}
+
+/** The offset as users are told it: an overtaken one is kept for resuming alone, since no read can start behind it. */
+export function visibleOffset({ offset, firstOffset }: ConsumerPosition): number | undefined {
+  return offset === undefined || isOvertaken(offset, firstOffset) ? undefined : offset;
+}
+
+/** Those that are not overtaken, by reference. `references` is absent in a read-only store. */
 export async function consumerOffsets(
   source: Source,
   streamId: number,
   references: StreamReferences | undefined,
 ): Promise<ConsumerOffset[]> {
-  const { offsets, nextOffset } = await tracked(source, streamId, references);
+  const { offsets, firstOffset, nextOffset } = await tracked(source, streamId, references);
   return (
     [...offsets]
+      .filter(([reference, offset]) => !isOvertaken(offset, firstOffset) && !isEvictionMarker(reference))
       // An offset may be stored before its record is durable.
       .map(([reference, offset]) => ({ reference, offset, lag: Math.max(0, nextOffset - offset - 1) }))
       .sort((left, right) => (left.reference < right.reference ? -1 : 1))
@@ -43,12 +62,12 @@ async function tracked(
 }
 
 /** For a read-only store: what the log or the coordinator says. */
-export async function storedOffsets({ coordinator, segments }: Source, streamId: number): Promise<TrackedOffsets> {
+async function storedOffsets({ coordinator, segments }: Source, streamId: number): Promise<TrackedOffsets> {
   // Both are asked in one turn: between turns a read-only coordinator may take in what another process has committed.
   const [{ state, firstOffset }, { nextOffset }] = await withoutLosing(coordinator, () =>
     Promise.all([readTracking(coordinator, segments, streamId, []), coordinator.findRuns(streamId, 0, ONE_RUN)]),
   );
   // A store without a WAL has no tracking in its log, and one with a WAL has none with the coordinator.
-  if (state.offsets.size === 0) return coordinator.trackedOffsets(streamId);
+  if (state.offsets.size === 0) return coordinator.trackedOffsets(streamId, { belowStart: true });
   return { offsets: state.offsets, firstOffset, nextOffset };
 }

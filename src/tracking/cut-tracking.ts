@@ -71,7 +71,7 @@ async function load(
 
 /** The state at the end of each filling in which the stream is cut. */
 function replay(
-  { state, firstOffset }: LoadedTracking,
+  { state }: LoadedTracking,
   view: DataView,
   frames: readonly RecoveredFrame[],
 ): Map<number, TrackingSnapshot> {
@@ -80,7 +80,6 @@ function replay(
   for (const [index, { header, at, slotSequence }] of frames.entries()) {
     state.apply(trackingIn(view, at, header));
     if (!cuts.has(slotSequence) || frames[index + 1]?.slotSequence === slotSequence) continue;
-    state.evictBelow(firstOffset);
     const entries = encodeTracking(state.snapshot());
     snapshots.set(slotSequence, { entries, nextOffset: header.firstOffset + header.offsetSpan, epoch: header.epoch });
   }

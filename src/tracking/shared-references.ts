@@ -6,9 +6,10 @@
 import type { Clock } from '../base/clock.ts';
 import type { Coordinator, PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { isOvertaken } from '../record/tracking-eviction.ts';
 import type { TrackerStats } from './tracker.ts';
 import { TRACKING_MIN_INTERVAL } from './tracking-policy.ts';
-import type { StreamReferences } from './stream-references.ts';
+import type { ConsumerPosition, StreamReferences } from './stream-references.ts';
 import { Turns } from '../base/turns.ts';
 
 /** Refusals that nobody has asked for; the oldest is forgotten first. */
@@ -54,19 +55,20 @@ export class SharedReferences implements StreamReferences {
     this.#writtenAt = host.clock.monotonic() - host.maxInterval;
   }
 
-  async offset(reference: string): Promise<number | undefined> {
-    return (await this.tracked()).offsets.get(reference);
+  async position(reference: string): Promise<ConsumerPosition> {
+    const { offsets, firstOffset } = await this.tracked();
+    return { offset: offsets.get(reference), firstOffset };
   }
 
   async tracked(): Promise<TrackedOffsets> {
     // As it is now: what is stored while the coordinator answers may lie beyond the end that it tells.
     const unwritten = [...this.#underWay, ...this.#pending];
     const deltas = this.#deltas;
-    const stored = await this.#host.coordinator.trackedOffsets(this.#streamId);
+    const stored = await this.#host.coordinator.trackedOffsets(this.#streamId, { belowStart: true });
     // The listing may be older than a write that finished meanwhile.
     if (deltas === this.#deltas) this.#known = new Map(stored.offsets);
     this.trimmed(stored.firstOffset);
-    return { ...stored, offsets: applyOffsets(new Map(stored.offsets), unwritten, stored.firstOffset) };
+    return { ...stored, offsets: applyOffsets(new Map(stored.offsets), unwritten) };
   }
 
   async store(reference: string, offset: number | undefined, durable: boolean): Promise<void> {
@@ -176,18 +178,17 @@ export class SharedReferences implements StreamReferences {
     this.#pending.clear();
   }
 
-  /** The coordinator has dropped the consumers below `firstOffset`. */
+  /** The log starts at `firstOffset` now. */
   trimmed(firstOffset: number): void {
     this.#firstOffset = Math.max(this.#firstOffset, firstOffset);
-    for (const [reference, offset] of this.#known) if (offset < this.#firstOffset) this.#known.delete(reference);
+    for (const [reference, offset] of this.#known) {
+      if (isOvertaken(offset, this.#firstOffset)) this.#known.delete(reference);
+    }
   }
 
   stats(): TrackerStats {
-    let references = this.#known.size;
-    for (const [reference, offset] of new Map([...this.#underWay, ...this.#pending])) {
-      if (this.#known.has(reference)) references -= 1;
-      if (offset !== undefined && offset >= this.#firstOffset) references += 1;
-    }
+    const offsets = applyOffsets(new Map(this.#known), [...this.#underWay, ...this.#pending]);
+    const references = [...offsets.values()].filter((offset) => !isOvertaken(offset, this.#firstOffset)).length;
     const counts = { references, publishers: this.#publishers.size, deltas: this.#deltas };
     return { ...counts, interval: this.#interval, snapshots: 0, bytes: 0, share: 0 };
   }
@@ -218,7 +219,7 @@ export class SharedReferences implements StreamReferences {
   async #store(taken: ReadonlyMap<string, number | undefined>): Promise<void> {
     try {
       await this.#host.coordinator.storeOffsets(this.#streamId, taken);
-      applyOffsets(this.#known, taken, this.#firstOffset);
+      applyOffsets(this.#known, taken);
     } catch (error) {
       if (!isMillraceError(error)) throw error;
       if (error.code === 'ERR_MILLRACE_UNAVAILABLE') {
@@ -263,10 +264,9 @@ export class SharedReferences implements StreamReferences {
 function applyOffsets(
   offsets: Map<string, number>,
   changes: Iterable<[string, number | undefined]>,
-  firstOffset: number,
 ): Map<string, number> {
   for (const [reference, offset] of changes) {
-    if (offset === undefined || offset < firstOffset) offsets.delete(reference);
+    if (offset === undefined) offsets.delete(reference);
     else offsets.set(reference, offset);
   }
   return offsets;

@@ -1,11 +1,19 @@
 /** A stream's consumers and publishers on the writing side, wherever they are kept. */
 import type { PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
 
+export interface ConsumerPosition {
+  /** Its stored offset, overtaken or not; `undefined` when there is none. */
+  readonly offset: number | undefined;
+  /** The log start at that moment. */
+  readonly firstOffset: number;
+}
+
 export interface StreamReferences extends PublisherReferences {
-  /** The offset stored for a consumer, durable or not; `undefined` when there is none. */
-  offset(reference: string): number | undefined | Promise<number | undefined>;
+  /** Where a consumer is, durably or not. */
+  position(reference: string): ConsumerPosition | Promise<ConsumerPosition>;
   /**
-   * All consumers, and where the stream ended at that moment: by `durableEnd`, unless the coordinator assigns offsets.
+   * All consumers, overtaken or not, and where the stream ended at that moment: by `durableEnd`, unless the coordinator
+   * assigns offsets.
    */
   tracked(durableEnd: () => number): Promise<TrackedOffsets>;
   /** Stores an offset, or removes the reference; resolves at once, or when it is durable. */

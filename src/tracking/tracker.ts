@@ -4,10 +4,11 @@
  * what the log says up to its last frame, never more: a snapshot of it claims nothing that a crash could lose.
  */
 import { assert } from '../base/assert.ts';
-import type { Clock } from '../base/clock.ts';
+import { type Clock, SteadyTime } from '../base/clock.ts';
 import type { PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { REFERENCES_MAX, TRACKING_FRAME_BYTES_MAX } from '../limits/limits.ts';
+import { ageOvertaken, crowdedOut, dayOf, isOvertaken } from '../record/tracking-eviction.ts';
 import { encodeTracking, trackingBytes, type TrackingEntry } from '../record/tracking-format.ts';
 import { frameContent, trackingFrameBytes } from '../record/tracking-frames.ts';
 import type { TrackingState } from '../record/tracking-state.ts';
@@ -16,7 +17,7 @@ import type { TrackingSource } from '../append/lane.ts';
 import { PendingOffsets } from './pending-offsets.ts';
 import type { LoadedTracking } from './tracking-loader.ts';
 import { RecentBytes, TRACKING_MIN_INTERVAL, type TrackingSettings, waitBeforeDelta } from './tracking-policy.ts';
-import type { StreamReferences } from './stream-references.ts';
+import type { ConsumerPosition, StreamReferences } from './stream-references.ts';
 import { UnsnapshottedTracking } from './unsnapshotted-tracking.ts';
 
 /** The removal of a consumer that is not there says nothing. */
@@ -55,8 +56,11 @@ export class StreamTracker implements StreamReferences {
   #firstOffset: number;
   /** When the oldest of `#pending` was stored. */
   #pendingSince = 0;
-  /** Consumers of `state` and `#pending` together. */
-  #references: number;
+  /** Consumers of `state` and `#pending` together, by where their offset is. */
+  #references = { overtaken: 0, atLogStart: 0, inLog: 0 };
+  readonly #time: SteadyTime;
+  /** The day on which overtaken consumers were last aged; `undefined` if the log start has moved since. */
+  #agedOn: number | undefined;
   /** What waits for its turn in the log: resolves when it is durable. */
   #turn: Promise<void> | undefined;
   #cancelTimer: (() => void) | undefined;
@@ -80,12 +84,17 @@ export class StreamTracker implements StreamReferences {
     this.#lastDeltaAt = now - TRACKING_MIN_INTERVAL;
     this.#countedUserBytes = stream.userBytes;
     this.#countedTrackingBytes = stream.trackingBytes;
-    this.#references = state.offsets.size;
+    this.#time = new SteadyTime(host.clock);
+    this.#recount();
   }
 
   /** The stored offset, written or not; `undefined` when there is none. */
   offset(reference: string): number | undefined {
     return this.#pending.has(reference) ? this.#pending.get(reference) : this.state.offsets.get(reference);
+  }
+
+  position(reference: string): ConsumerPosition {
+    return { offset: this.offset(reference), firstOffset: this.#firstOffset };
   }
 
   /** All references and their offsets. */
@@ -102,17 +111,12 @@ export class StreamTracker implements StreamReferences {
     return { offsets: this.offsets(), firstOffset: this.#firstOffset, nextOffset: durableEnd() };
   }
 
-  /**
-   * Stores an offset, or removes the reference; resolves at once, or when it is durable. A consumer below the log start
-   * goes, as it would at the next trim.
-   */
-  async store(reference: string, given: number | undefined, durable: boolean): Promise<void> {
-    const offset = given !== undefined && given < this.#firstOffset ? undefined : given;
-    const known = this.offset(reference) !== undefined;
-    if (!known && offset !== undefined) this.#checkRoom();
-    if (this.#pending.size === 0) this.#pendingSince = this.#host.clock.monotonic();
-    this.#pending.set(reference, offset);
-    this.#references += Number(offset !== undefined) - Number(known);
+  /** Stores an offset, or removes the reference; resolves at once, or when it is durable. */
+  async store(reference: string, offset: number | undefined, durable: boolean): Promise<void> {
+    const isInLog = (at: number | undefined): boolean => at !== undefined && at >= this.#firstOffset;
+    if (isInLog(offset) && !isInLog(this.offset(reference))) this.#checkRoom();
+    this.#set(reference, offset);
+    this.#evict();
     if (durable) await this.flush();
     else this.#arm();
   }
@@ -141,16 +145,11 @@ export class StreamTracker implements StreamReferences {
     this.trimmed(firstOffset);
   }
 
-  /** The log starts at `firstOffset` now: consumers below it go. */
+  /** The log starts at `firstOffset` now. */
   trimmed(firstOffset: number): void {
     this.#firstOffset = firstOffset;
-    for (const [reference, offset] of this.#pending) {
-      if (offset === undefined || offset >= firstOffset) continue;
-      if (this.state.offsets.has(reference)) this.#pending.set(reference, undefined);
-      else this.#pending.delete(reference);
-    }
-    this.state.evictBelow(firstOffset);
-    this.#references = this.offsets().size;
+    this.#agedOn = undefined;
+    this.#recount();
   }
 
   /**
@@ -168,7 +167,8 @@ export class StreamTracker implements StreamReferences {
   touch(): void {
     if (this.#pending.size > 0) return;
     const [reference = NOBODY] = this.state.offsets.keys();
-    void this.store(reference, this.state.offsets.get(reference), false);
+    this.#set(reference, this.state.offsets.get(reference));
+    this.#arm();
   }
 
   /** Everything is known from the start. */
@@ -212,7 +212,7 @@ export class StreamTracker implements StreamReferences {
     return {
       interval: this.#interval,
       share: this.#recent.share(now),
-      references: this.#references,
+      references: this.#references.atLogStart + this.#references.inLog,
       publishers: this.state.publishers.size,
       deltas: this.#deltas,
       snapshots: this.#snapshots,
@@ -225,7 +225,41 @@ export class StreamTracker implements StreamReferences {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
     this.#pending.clear();
-    this.#references = this.state.offsets.size;
+    this.#recount();
+  }
+
+  #set(reference: string, offset: number | undefined): void {
+    if (this.#pending.size === 0) this.#pendingSince = this.#host.clock.monotonic();
+    this.#tally(this.offset(reference), -1);
+    this.#tally(offset, 1);
+    this.#pending.set(reference, offset);
+  }
+
+  #tally(offset: number | undefined, change: number): void {
+    if (offset === undefined) return;
+    if (offset >= this.#firstOffset) this.#references.inLog += change;
+    else if (isOvertaken(offset, this.#firstOffset)) this.#references.overtaken += change;
+    else this.#references.atLogStart += change;
+  }
+
+  #recount(): void {
+    this.#references = { overtaken: 0, atLogStart: 0, inLog: 0 };
+    for (const offset of this.offsets().values()) this.#tally(offset, 1);
+  }
+
+  /** Only storing adds references, so evicting along with it is enough, and an idle stream writes nothing. */
+  #evict(): void {
+    const { overtaken, atLogStart, inLog } = this.#references;
+    if (overtaken + atLogStart + inLog > REFERENCES_MAX) {
+      for (const reference of crowdedOut(this.offsets(), this.#firstOffset)) this.#set(reference, undefined);
+    }
+    if (overtaken === 0) return;
+    const today = dayOf(this.#time.now());
+    if (today === this.#agedOn) return;
+    this.#agedOn = today;
+    for (const [reference, offset] of ageOvertaken(this.offsets(), this.#firstOffset, today)) {
+      this.#set(reference, offset);
+    }
   }
 
   #arm(): void {
@@ -286,11 +320,12 @@ export class StreamTracker implements StreamReferences {
   }
 
   #checkRoom(): void {
-    if (this.#references < REFERENCES_MAX) return;
+    const count = this.#references.inLog;
+    if (count < REFERENCES_MAX) return;
     throw new MillraceError(
       'ERR_MILLRACE_TOO_MANY_REFERENCES',
-      `the stream already has the maximum of ${this.#references} references: delete some first`,
-      { details: { count: this.#references, limit: REFERENCES_MAX } },
+      `the stream already has the maximum of ${count} references: delete some first`,
+      { details: { count, limit: REFERENCES_MAX } },
     );
   }
 }

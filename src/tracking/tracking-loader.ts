@@ -21,7 +21,7 @@ export interface TrackingDebt {
 export interface LoadedTracking {
   readonly state: TrackingState;
   readonly debt: TrackingDebt;
-  /** Log start: consumers below it are dropped. */
+  /** Log start. */
   readonly firstOffset: number;
   /** Records below the log start are kept in objects for the tracking beside them alone, until the next snapshot. */
   readonly held: boolean;
@@ -62,7 +62,6 @@ export async function readTracking(
   // These may be in the segments by now: applied again, they say the same.
   state.apply(unflushed);
   const { firstOffset } = await coordinator.findRuns(streamId, 0, { maxRuns: 1, maxBytes: 1 });
-  state.evictBelow(firstOffset);
   return { state, debt, firstOffset, held: holdsBelow(runs, firstOffset) };
 }
 

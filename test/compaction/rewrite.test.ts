@@ -225,7 +225,7 @@ suite('tracking', () => {
     await world.append({ streamId: id, records: plain(4), tracking: [offsetOf('c', 8)] });
     await world.coordinator.trim(id, 5);
     const before = await world.tracking(id);
-    assert.deepEqual(before.offsets, { b: 7, c: 8 });
+    assert.deepEqual(before.offsets, { b: 7, low: 3, c: 8 });
     await world.agent().compact(force);
     const [merged, ...others] = await world.coordinator.findTrackingRuns(id);
     assert.equal(others.length, 0);

@@ -234,8 +234,6 @@ export class World {
         else state.apply(entries);
       }
     }
-    const { firstOffset } = await this.coordinator.findRuns(streamId, 0, { maxRuns: 1, maxBytes: 1 });
-    state.evictBelow(firstOffset);
     const publishers = [...state.publishers].map(([name, { publishingId }]): [string, number] => [name, publishingId]);
     return { offsets: Object.fromEntries(state.offsets), publishers: Object.fromEntries(publishers) };
   }

@@ -9,6 +9,7 @@ import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { makeStream } from '../../src/testing/coordinator/samples.ts';
 import { openOver } from './fixture.ts';
 import { optionalCalls } from './optional-calls.ts';
+import { overtakenContract } from '../support/overtaken-contract.ts';
 
 const STORE_ID = new Uint8Array(16).fill(7);
 
@@ -58,3 +59,5 @@ for (const error of ['ENOSPC', 'EMFILE']) {
     assert.equal((await coordinator.stats()).now, 1_000_000);
   });
 }
+overtakenContract('replayed from the log', openWith(64 * 1024 * 1024));
+overtakenContract('loaded from a snapshot', openWith(1));

@@ -203,7 +203,7 @@ function checkConsumers({ firstOffset, offsets }: SeenStream, history: StreamHis
     const { values, sure } = StreamHistory.possible(history.offsets.get(reference) ?? [], moment);
     const offset = offsets.get(reference);
     if (offset === undefined) {
-      const evicted = values.some((value) => value < firstOffset) || cuts.length > 0;
+      const evicted = values.some((value) => value + 1 < firstOffset) || cuts.length > 0;
       assert.ok(!sure || evicted, `${name}: ${reference} is gone, ${values.join(' or ')} was stored`);
       continue;
     }

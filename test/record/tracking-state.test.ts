@@ -90,17 +90,6 @@ test('a cut leaves no consumer and no publisher beyond the end, and all others a
   );
 });
 
-test('consumers below the log start are evicted, publishers are not', () => {
-  const state = stateOf([
-    { type: TRACKING_ENTRY.offset, reference: 'behind', offset: 9 },
-    { type: TRACKING_ENTRY.offset, reference: 'there', offset: 10 },
-    { type: TRACKING_ENTRY.publisher, reference: 'p', publishingId: 3, offset: 2 },
-  ]);
-  state.evictBelow(10);
-  assert.deepEqual([...state.offsets], [['there', 10]]);
-  assert.deepEqual([...state.publishers], [['p', { publishingId: 3, offset: 2 }]]);
-});
-
 test('with one publisher too many, the one that published least recently is forgotten', () => {
   const state = new TrackingState();
   for (let index = 0; index < PUBLISHERS_MAX; index += 1) state.published(`p${index}`, 1, index);

@@ -186,10 +186,10 @@ class History {
     this.#moveOffsets((offset) => Math.min(offset, nextOffset - 1));
   }
 
-  /** Consumers beyond a cut go back to the end. Those below the log start are evicted. */
+  /** Consumers beyond a cut go back to the end. Overtaken ones are not listed. */
   #moveOffsets(move: (offset: number) => number): void {
     const moved = (offset: number | undefined): number | undefined =>
-      offset === undefined || move(offset) < this.#first ? undefined : move(offset);
+      offset === undefined || move(offset) < Math.max(0, this.#first - 1) ? undefined : move(offset);
     for (const [reference, offset] of this.#offsets) this.#setOffset(reference, moved(offset));
     for (const [reference, offsets] of this.#possible) this.#possible.set(reference, offsets.map(moved));
   }

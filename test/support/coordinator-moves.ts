@@ -245,6 +245,7 @@ export class Moves {
     await this.#pair.ask('streamTotals', streamId);
     await this.#pair.ask('findTrackingRuns', streamId);
     await this.#pair.ask('trackedOffsets', streamId);
+    await this.#pair.ask('trackedOffsets', streamId, { belowStart: true });
     for (const reference of REFERENCES) await this.#pair.ask('publisherMark', streamId, reference);
     const middle = ((found?.firstOffset ?? 0) + (found?.nextOffset ?? 0)) >> 1;
     await this.#pair.ask('findRuns', streamId, middle, { maxRuns: 2, maxBytes: 60 });

@@ -56,7 +56,7 @@ test('an offset that was stored is told, also while it is on its way to the coor
   await references.store('a', 1, false);
   const writing = references.flush();
   await references.store('b', 2, false);
-  assert.deepEqual([await references.offset('a'), await references.offset('b')], [1, 2]);
+  assert.deepEqual([(await references.position('a')).offset, (await references.position('b')).offset], [1, 2]);
   // Written between the coordinator's look and its answer.
   subject.answered = new Promise((resolve) => (answered = resolve));
   const asked = references.tracked();

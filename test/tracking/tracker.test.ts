@@ -2,11 +2,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { REFERENCES_MAX, TRACKING_FRAME_BYTES_MAX, TRACKING_RUNS_MAX } from '../../src/limits/limits.ts';
+import {
+  OVERTAKEN_DAYS,
+  REFERENCES_MAX,
+  TRACKING_FRAME_BYTES_MAX,
+  TRACKING_RUNS_MAX,
+} from '../../src/limits/limits.ts';
 import { decodeTracking, TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
 import { TrackingState } from '../../src/record/tracking-state.ts';
 import { SimulatedTracker } from '../support/simulated-tracker.ts';
 import { coded } from '../support/test-store.ts';
+
+const DAY = 86_400_000;
 
 /** What a crash right now would leave: the log replayed. */
 function survivors({ log }: SimulatedTracker): Map<string, number> {
@@ -119,22 +126,32 @@ test('one reference too many is refused by name of the limit, and room comes bac
   assert.equal(tracker.offsets().size, REFERENCES_MAX);
 });
 
-test('references below the log start go, written or not', async () => {
+test('an overtaken consumer is evicted after a week, which a jump of the clock does not shorten', async () => {
   const simulation = new SimulatedTracker();
-  const { tracker } = simulation;
-  await tracker.store('low', 5, true);
-  await tracker.store('high', 50, true);
-  await tracker.store('back', 60, true);
-  await tracker.store('back', 6, false);
-  await tracker.store('unwritten', 7, false);
+  const { tracker, clock } = simulation;
+  await tracker.store('slow', 5, true);
+  await tracker.store('done', 9, false);
   tracker.trimmed(10);
-  assert.deepEqual([...tracker.offsets()], [['high', 50]]);
-  assert.equal(tracker.stats().references, 1);
-  await tracker.flush();
-  const replayed = new TrackingState();
-  for (const { entries } of simulation.log) replayed.apply(entries);
-  replayed.evictBelow(10);
-  assert.deepEqual([...replayed.offsets], [['high', 50]]);
+  await tracker.store('active', 10, true);
+  assert.equal(tracker.stats().references, 2);
+  simulation.advance(OVERTAKEN_DAYS * DAY);
+  clock.jump(clock.now() + 1_000 * DAY);
+  await tracker.store('active', 11, true);
+  assert.equal(survivors(simulation).get('slow'), 5);
+  simulation.advance(DAY);
+  await tracker.store('active', 12, true);
+  assert.deepEqual(Object.fromEntries(survivors(simulation)), { done: 9, active: 12 });
+});
+
+test('consumers below the log start make room for new ones, overtaken ones first', async () => {
+  const { tracker } = new SimulatedTracker();
+  await tracker.store('slow', 5, false);
+  for (let index = 1; index < REFERENCES_MAX; index += 1) await tracker.store(`done ${index}`, 9, false);
+  tracker.trimmed(10);
+  await tracker.store('first', 10, false);
+  assert.deepEqual([tracker.offsets().size, tracker.offset('slow')], [REFERENCES_MAX, undefined]);
+  await tracker.store('second', 11, false);
+  assert.deepEqual(Object.fromEntries(tracker.offsets()), { first: 10, second: 11 });
 });
 
 test('a snapshot is due once what came since the last one outweighs it', async () => {
@@ -173,6 +190,8 @@ test('a snapshot that sets trimmed records free is due at once, empty or not', a
   const { tracker } = new SimulatedTracker();
   await tracker.store('a', 3, true);
   assert.equal(tracker.takeSnapshot(), undefined);
+  await tracker.store('a', undefined, true);
+  tracker.takeSnapshot();
   tracker.trimmed(10);
   tracker.wantSnapshot();
   assert.equal(tracker.takeSnapshot()?.length, 0);

@@ -68,7 +68,7 @@ test('a snapshot replaces what came before it, removals included', async () => {
   assert.deepEqual(debt, { bytes: 0, runs: 0 });
 });
 
-test('what the WAL says comes last, and consumers below the log start are evicted', async () => {
+test('what the WAL says comes last, and consumers below the log start are kept', async () => {
   const stream = await FlushedStream.open();
   stream.log.append(['0', '1', '2', '3']);
   stream.log.track([offset('low', 1), offset('high', 3), offset('back', 3)]);
@@ -76,7 +76,9 @@ test('what the WAL says comes last, and consumers below the log start are evicte
   await stream.coordinator.trim(stream.streamId, 2);
   const { state } = await stream.load([offset('back', 0), offset('new', 3)]);
   assert.deepEqual([...state.offsets].sort(), [
+    ['back', 0],
     ['high', 3],
+    ['low', 1],
     ['new', 3],
   ]);
 });

@@ -1,7 +1,7 @@
 /** How far consumers have come, in stores whose logs carry no tracking. */
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { REFERENCES_MAX } from '../../limits/limits.ts';
-import type { ConsumerOffset } from '../state/event.ts';
+import { ageOvertaken, dayOf, isEvictionMarker } from '../../record/tracking-eviction.ts';
 import type { StreamRow } from '../state/rows.ts';
 import type { State } from '../state/state.ts';
 import { checkInteger, checkTrackingReference } from './checks.ts';
@@ -13,29 +13,36 @@ export function storeOffsets(
   offsets: ReadonlyMap<string, number | undefined>,
 ): Decision<void> {
   const stream = findStreamRow(state, streamId);
-  const held = trackedOffsets(stream);
-  const stored: ConsumerOffset[] = [];
-  const removed: string[] = [];
-  for (const [reference, offset] of offsets) {
+  const held = new Map(stream.consumers);
+  const changed = new Set<string>();
+  const change = (reference: string, offset: number | undefined): void => {
+    if (offset === undefined) held.delete(reference);
+    else held.set(reference, offset);
+    if (offset === stream.consumers.get(reference)) changed.delete(reference);
+    else changed.add(reference);
+  };
+  for (const [reference, given] of offsets) {
     checkTrackingReference(reference);
-    if (offset === undefined || offset < stream.firstOffset) {
-      if (held.delete(reference)) removed.push(reference);
-      continue;
-    }
-    checkInteger(offset, "a consumer's offset");
-    if (offset >= stream.nextOffset) throw beyondEnd(stream, reference, offset);
-    if (held.get(reference) === offset) continue;
-    held.set(reference, offset);
-    stored.push({ reference, offset });
+    const offset = given !== undefined && given < 0 ? undefined : given;
+    if (offset !== undefined) checkInteger(offset, "a consumer's offset");
+    if (offset !== undefined && offset >= stream.nextOffset) throw beyondEnd(stream, reference, offset);
+    change(reference, offset);
   }
-  if (held.size > REFERENCES_MAX) throw tooMany(streamId, held.size);
-  if (stored.length === 0 && removed.length === 0) return decide(undefined);
+  // Those below the log start make room when the event is applied.
+  const count = [...held.values()].filter((offset) => offset >= stream.firstOffset).length;
+  if (count > REFERENCES_MAX) throw tooMany(streamId, count);
+  for (const [reference, offset] of ageOvertaken(held, stream.firstOffset, dayOf(state.now))) change(reference, offset);
+  if (changed.size === 0) return decide(undefined);
+  const stored = [...held].filter(([name]) => changed.has(name)).map(([reference, offset]) => ({ reference, offset }));
+  const removed = [...changed].filter((reference) => !held.has(reference));
   return decide(undefined, { type: 'offsetsStored', streamId, stored, removed });
 }
 
-/** From the log start on: the others are dropped with the next change. */
-export function trackedOffsets({ consumers, firstOffset }: StreamRow): Map<string, number> {
-  return new Map([...consumers].filter(([, offset]) => offset >= firstOffset));
+/** From the log start on, unless those below it are asked for too. */
+export function trackedOffsets({ consumers, firstOffset }: StreamRow, belowStart: boolean): Map<string, number> {
+  return new Map(
+    [...consumers].filter(([reference, offset]) => (belowStart ? !isEvictionMarker(reference) : offset >= firstOffset)),
+  );
 }
 
 function beyondEnd({ streamId, nextOffset }: StreamRow, reference: string, offset: number): MillraceError {

@@ -1,4 +1,5 @@
 /** Consumers and publishers of stores without a WAL. */
+import { isEvictionMarker } from '../../record/tracking-eviction.ts';
 import { storeOffsets } from '../commands/offset-commands.ts';
 import type { PublisherMark, TrackedOffsets } from '../coordinator.ts';
 import { change } from './change.ts';
@@ -27,18 +28,25 @@ export function keepOffsets(
   );
 }
 
-export async function trackedOffsets(database: Database, streamId: number): Promise<TrackedOffsets> {
+export async function trackedOffsets(
+  database: Database,
+  streamId: number,
+  belowStart: boolean,
+): Promise<TrackedOffsets> {
   const { streams, consumer_offsets } = database.tables;
   const text = `SELECT first_offset, next_offset, reference, stored_offset FROM ${streams} AS stream
-    LEFT JOIN ${consumer_offsets} AS consumer ON consumer.stream_id = stream.stream_id AND stored_offset >= first_offset
+    LEFT JOIN ${consumer_offsets} AS consumer ON consumer.stream_id = stream.stream_id
+      AND ($2 OR stored_offset >= first_offset)
     WHERE stream.stream_id = $1`;
   const rows = await database.read((session) => {
-    return session.rows<ConsumerOfStream>(text, [storableId(streamId)]);
+    return session.rows<ConsumerOfStream>(text, [storableId(streamId), belowStart]);
   });
   const [first] = rows;
   if (first === undefined) throw notFound(streamId);
   const offsets = new Map<string, number>();
-  for (const row of rows) if (row.reference !== null) offsets.set(row.reference, row.stored_offset);
+  for (const row of rows) {
+    if (row.reference !== null && !isEvictionMarker(row.reference)) offsets.set(row.reference, row.stored_offset);
+  }
   return { offsets, firstOffset: first.first_offset, nextOffset: first.next_offset };
 }
 

@@ -1,15 +1,16 @@
 /** Changes to what a stream knows of its consumers and publishers. */
 import { assert } from '../../base/assert.ts';
 import { PUBLISHERS_MAX, REFERENCES_MAX } from '../../limits/limits.ts';
+import { crowdedOut } from '../../record/tracking-eviction.ts';
 import type { OffsetsStored, PublishersMarked } from './event.ts';
 import type { StreamRow } from './rows.ts';
 
-/** Consumers below the log start go with the next change of any: nobody is told of them meanwhile. */
+/** Consumers below the log start were not counted against the limit: they go when they are too many. */
 export function storeOffsets(stream: StreamRow, { stored, removed }: OffsetsStored): void {
   const { consumers } = stream;
   for (const reference of removed) consumers.delete(reference);
   for (const { reference, offset } of stored) consumers.set(reference, offset);
-  for (const [reference, offset] of consumers) if (offset < stream.firstOffset) consumers.delete(reference);
+  for (const reference of crowdedOut(consumers, stream.firstOffset)) consumers.delete(reference);
   assert(consumers.size <= REFERENCES_MAX, 'the number of consumers was judged before');
 }
 

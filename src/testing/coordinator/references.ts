@@ -126,7 +126,7 @@ export function references(bench: () => Bench, { test }: TestFunctions): void {
     assert.deepEqual(await offsetsOf(coordinator, streamId), new Map());
   });
 
-  test('consumers below the log start are gone', async () => {
+  test('consumers below the log start are not listed', async () => {
     const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 'read');
     await commitRuns(coordinator, [sampleRun(streamId, 0, 10)]);
@@ -154,6 +154,19 @@ export function references(bench: () => Bench, { test }: TestFunctions): void {
         ['third', 5],
       ]),
     );
+  });
+
+  test('what is kept of consumers below the log start, if anything, is what they stored', async () => {
+    const { coordinator } = bench();
+    const streamId = await makeStream(coordinator, 'read');
+    await commitRuns(coordinator, [sampleRun(streamId, 0, 10)]);
+    const stored = new Map(Object.entries({ slow: 1, done: 4, fast: 8 }));
+    await coordinator.storeOffsets(streamId, stored);
+    await coordinator.trim(streamId, 5);
+    await coordinator.storeOffsets(streamId, stored);
+    const { offsets } = await coordinator.trackedOffsets(streamId, { belowStart: true });
+    assert.equal(offsets.get('fast'), 8);
+    for (const [reference, offset] of offsets) assert.equal(offset, stored.get(reference));
   });
 
   test('a stream takes its consumers and publishers with it', async () => {

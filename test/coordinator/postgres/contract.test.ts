@@ -1,6 +1,7 @@
 import { after, before, describe, test } from 'node:test';
 import fc from 'fast-check';
 import { coordinatorContract } from '../../../src/testing/coordinator-contract.ts';
+import { overtakenContract } from '../../support/overtaken-contract.ts';
 import { openForContract } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 import { optionalCalls } from '../optional-calls.ts';
@@ -37,5 +38,6 @@ if ('missing' in postgres) {
     after(() => server.stop());
     coordinatorContract('PostgreSQL', (clock, times) => openForContract(server, clock, times));
     optionalCalls((clock, times) => openForContract(server, clock, times));
+    overtakenContract('PostgreSQL', (clock, times) => openForContract(server, clock, times));
   });
 }

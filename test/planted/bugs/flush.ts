@@ -59,7 +59,7 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
     breaks: 'a publisher that sends again after a crash leaves each record once',
     caughtBy: test(
       'tracking/tracking-loader',
-      'what the WAL says comes last, and consumers below the log start are evicted',
+      'what the WAL says comes last, and consumers below the log start are kept',
     ),
   },
   {

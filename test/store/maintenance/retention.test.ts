@@ -81,7 +81,7 @@ test('an idle stream ages to its end, and its bytes go whatever tracking lies be
   await store.compact();
   const { firstOffset: first, nextOffset, records } = await stream.info();
   assert.deepEqual([first, nextOffset, records], [21, 21, 0]);
-  assert.deepEqual(await stream.offsets(), []);
+  assert.deepEqual(await stream.offsets(), [{ reference: 'reader', offset: 20, lag: 0 }]);
   // Nobody writes any more: what it takes to set the records free, the store writes itself.
   await store.flush();
   assert.equal((await stream.info()).heldBytes, 0);
@@ -175,7 +175,7 @@ test('a stream of tracking alone neither stops retention nor loses its tracking'
   assert.equal(await empty.queryOffset('a'), 0);
 });
 
-test('references that retention overtakes go, and so does what lay beside them', async (t) => {
+test('references that retention overtakes are not listed, and what lay beside them goes', async (t) => {
   const store = await openStore(t);
   const stream = await store.stream('a', { retention: { maxBytes: 1_000 } });
   await fill(store, stream, 1);
@@ -190,6 +190,7 @@ test('references that retention overtakes go, and so does what lay beside them',
   );
   await fill(store, stream, 1);
   await store.compact();
+  await store.flush();
   assert.equal((await stream.info()).heldBytes, 0);
 });
 

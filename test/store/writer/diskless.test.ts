@@ -120,7 +120,7 @@ suite('a store without a WAL, alone in its directory', () => {
     ]);
     assert.equal(await again.deleteOffset('late', { durable: true }), true);
     await again.trim(2);
-    assert.deepEqual(await again.offsets(), []);
+    assert.deepEqual(await again.offsets(), [{ reference: 'reader', offset: 1, lag: 1 }]);
   });
 
   test('lets trimmed and compacted records go, though a publisher wrote them', async (t) => {

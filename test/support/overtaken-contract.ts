@@ -1,0 +1,66 @@
+/** What our coordinators keep below the log start. The published contract lets custom ones drop it. */
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import { ManualClock } from '../../src/base/clock.ts';
+import type { Coordinator } from '../../src/coordinator/coordinator.ts';
+import { OVERTAKEN_DAYS, REFERENCES_MAX } from '../../src/limits/limits.ts';
+import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
+import { commitRuns, makeStream, sampleRun } from '../../src/testing/coordinator/samples.ts';
+import { atEnd } from './at-end.ts';
+
+const DAY = 86_400_000;
+
+interface Subject {
+  readonly clock: ManualClock;
+  readonly streamId: number;
+  readonly coordinator: () => Coordinator;
+  readonly store: (offsets: Record<string, number>) => Promise<void>;
+  /** All offsets, after a reopening. */
+  readonly kept: () => Promise<Record<string, number>>;
+}
+
+async function subjectOf(t: TestContext, open: OpenCoordinator): Promise<Subject> {
+  const clock = new ManualClock(BENCH_START);
+  let opened = await open(clock, BENCH_TIMES);
+  atEnd(t, () => opened.dispose());
+  const streamId = await makeStream(opened.coordinator, 'read');
+  await commitRuns(opened.coordinator, [sampleRun(streamId, 0, 10)]);
+  return {
+    clock,
+    streamId,
+    coordinator: () => opened.coordinator,
+    store: (offsets) => opened.coordinator.storeOffsets(streamId, new Map(Object.entries(offsets))),
+    kept: async () => {
+      opened = await opened.reopen();
+      assert.deepEqual(await opened.coordinator.verify(), []);
+      return Object.fromEntries((await opened.coordinator.trackedOffsets(streamId, { belowStart: true })).offsets);
+    },
+  };
+}
+
+export function overtakenContract(name: string, open: OpenCoordinator): void {
+  test(`${name}: an overtaken consumer is kept for a week, a caught-up one for good`, async (t) => {
+    const { clock, streamId, coordinator, store, kept } = await subjectOf(t, open);
+    await store({ slow: 1, done: 4 });
+    await coordinator().trim(streamId, 5);
+    await store({ active: 5 });
+    clock.advance(OVERTAKEN_DAYS * DAY);
+    await store({ active: 6, late: 3 });
+    assert.deepEqual(await kept(), { slow: 1, late: 3, done: 4, active: 6 });
+    clock.advance(DAY);
+    await store({ active: 7 });
+    assert.deepEqual(await kept(), { late: 3, done: 4, active: 7 });
+  });
+
+  test(`${name}: consumers below the log start make room for new ones, overtaken ones first`, async (t) => {
+    const { streamId, coordinator, store, kept } = await subjectOf(t, open);
+    const many = Array.from({ length: REFERENCES_MAX - 1 }, (_, index) => [`done ${index}`, 4] as const);
+    await store({ slow: 1, ...Object.fromEntries(many) });
+    await coordinator().trim(streamId, 5);
+    await store({ first: 5 });
+    const offsets = await kept();
+    assert.deepEqual([Object.keys(offsets).length, 'slow' in offsets], [REFERENCES_MAX, false]);
+    await store({ second: 6 });
+    assert.deepEqual(await kept(), { first: 5, second: 6 });
+  });
+}
