@@ -38,6 +38,7 @@ export type {
   CompactionMessage,
   ErrorMessage,
   FlushMessage,
+  OvertakenMessage,
   RecoveryMessage,
   TrimMessage,
 } from './base/channels.ts';

@@ -70,6 +70,20 @@ export interface TrimMessage {
   readonly firstOffset: number;
 }
 
+/** `millrace:overtaken`: a consumer that reads by its reference passed over records that were removed. */
+export interface OvertakenMessage {
+  /** 32 hexadecimal digits. */
+  readonly storeId: string;
+  /** Name of the stream. */
+  readonly stream: string;
+  /** Name of the consumer. */
+  readonly reference: string;
+  /** The first offset that it missed. */
+  readonly from: number;
+  /** Where it goes on: one past the last offset that it missed. */
+  readonly to: number;
+}
+
 /** `millrace:error`: a store takes no appends any more, or an attempt of a job failed. */
 export interface ErrorMessage {
   /** 32 hexadecimal digits. */
@@ -87,6 +101,7 @@ export interface Messages {
   compaction: CompactionMessage;
   recovery: RecoveryMessage;
   trim: TrimMessage;
+  overtaken: OvertakenMessage;
   error: ErrorMessage;
 }
 
@@ -102,6 +117,7 @@ const channels: { readonly [Name in keyof Messages]: MessageChannel<Messages[Nam
   compaction: channel('millrace:compaction'),
   recovery: channel('millrace:recovery'),
   trim: channel('millrace:trim'),
+  overtaken: channel('millrace:overtaken'),
   error: channel('millrace:error'),
 };
 

@@ -32,7 +32,7 @@ export function offsetsCommand(): Command {
     .argument('<stream>', 'name of the stream', parseStreamName)
     .option(
       '--set <consumer=offset>',
-      "set one consumer's offset; an offset below the log start deletes it",
+      "set one consumer's offset; it is not listed if the next record was removed",
       parseStoredOffset,
     )
     .option('--delete <consumer>', "delete a consumer's stored offset", parseReference)

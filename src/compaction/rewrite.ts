@@ -136,7 +136,7 @@ class Rewrite {
       runs.map(({ run }) => run),
     );
     for (const { run, output } of runs) {
-      const tracking = await foldTracking(this.#reader, run, this.#job.logStarts.get(run.streamId) ?? 0);
+      const tracking = await foldTracking(this.#reader, run);
       const progress = this.#open.get(output) ?? (await this.#openOutput(output));
       await this.#rewriter.write(progress, run, tracking, selection);
       progress.written += 1;

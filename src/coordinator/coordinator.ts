@@ -83,7 +83,7 @@ export interface ObjectCommit {
 export interface TrackedOffsets {
   /** By reference. */
   readonly offsets: ReadonlyMap<string, number>;
-  /** Log start at that moment: consumers below it are dropped. */
+  /** Log start at that moment. */
   readonly firstOffset: number;
   /** High watermark at that moment. */
   readonly nextOffset: number;
@@ -316,12 +316,15 @@ export interface Coordinator {
 
   /**
    * Stores how far consumers have come, or forgets those with `undefined`; for stores without a WAL, whose logs carry
-   * no tracking. Offsets below the log start are dropped. `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`: at or above the high
-   * watermark. `ERR_MILLRACE_TOO_MANY_REFERENCES`.
+   * no tracking. Offsets below the log start do not count against the limit, and may be dropped.
+   * `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`: at or above the high watermark. `ERR_MILLRACE_TOO_MANY_REFERENCES`.
    */
   storeOffsets(streamId: number, offsets: ReadonlyMap<string, number | undefined>): Promise<void>;
-  /** What `storeOffsets` has stored, from the log start on. */
-  trackedOffsets(streamId: number): Promise<TrackedOffsets>;
+  /**
+   * What `storeOffsets` has stored, from the log start on. With `belowStart`, also what is kept below it: a coordinator
+   * that ignores this works, but its consumers lose their offset with its record and are not told of gaps.
+   */
+  trackedOffsets(streamId: number, options?: { readonly belowStart?: boolean }): Promise<TrackedOffsets>;
   /** The latest record that was committed for a publisher; `undefined` when there is none, or it was forgotten. */
   publisherMark(streamId: number, reference: string): Promise<PublisherMark | undefined>;
 

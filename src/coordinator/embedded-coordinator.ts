@@ -177,11 +177,11 @@ export class EmbeddedCoordinator implements Coordinator {
     return this.#ledger.change((state): Decision<void> => storeOffsets(state, streamId, offsets));
   }
 
-  trackedOffsets(streamId: number): Promise<TrackedOffsets> {
+  trackedOffsets(streamId: number, options?: { readonly belowStart?: boolean }): Promise<TrackedOffsets> {
     return this.#ledger.read((state) => {
       const stream = findStreamRow(state, streamId);
       const { firstOffset, nextOffset } = stream;
-      return { offsets: trackedOffsets(stream), firstOffset, nextOffset };
+      return { offsets: trackedOffsets(stream, options?.belowStart === true), firstOffset, nextOffset };
     });
   }
 

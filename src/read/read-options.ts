@@ -18,7 +18,7 @@ export type ReadFrom =
       /** Milliseconds since the epoch, or a date. */
       readonly timestamp: number | Date;
     }
-  /** Behind the offset stored for this reference; at the oldest record when there is none. */
+  /** Behind the offset stored for this reference; at the oldest record when there is none, or it was overtaken. */
   | {
       /** The name that the offset was stored under. */
       readonly reference: string;
@@ -39,7 +39,10 @@ export interface ReadOptions {
    * `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`; `skip` goes on at the oldest record that is left.
    */
   readonly onTrimmed?: 'error' | 'skip';
-  /** Told of the offsets that `skip` passed over: [from, to). */
+  /**
+   * Told of the offsets that were passed over, [from, to): by `skip`, and whatever `onTrimmed` says, by a consumer that
+   * resumes after it was overtaken.
+   */
   readonly skipped?: (from: number, to: number) => void;
 }
 

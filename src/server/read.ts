@@ -29,12 +29,16 @@ export async function readRange(exchange: Exchange): Promise<void> {
   const limit = exchange.queryNumber('limit', LIMIT_DEFAULT, 0, Number.MAX_SAFE_INTEGER);
   // Lines are text of their own: nothing of a batch outlives it.
   const options = { ...readOptionsOf(exchange, 'first'), limit, signal: exchange.gone, reuse: true };
-  const batches = stream.readBatches(options);
+  let gap: readonly [from: number, to: number] | undefined;
+  const skipped = (from: number, to: number): void => {
+    gap = [gap?.[0] ?? from, to];
+  };
+  const batches = stream.readBatches({ ...options, skipped });
   const preview = exchange.queryNumber('preview', 0, 0, PREVIEW_BYTES_MAX);
   const linesOf = preview === 0 ? jsonLinesOf : (batch: RecordBatch) => previewLinesOf(batch, preview);
   let next = await batches.next();
   try {
-    if (!exchange.begin(LINES_MEDIA_TYPE)) return;
+    if (!exchange.begin(LINES_MEDIA_TYPE, gap && { 'millrace-skipped': `from=${gap[0]}, to=${gap[1]}` })) return;
     while (next.done !== true) {
       for (const part of partsOf(next.value)) await exchange.write(linesOf(part));
       next = await batches.next();

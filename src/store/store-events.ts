@@ -6,6 +6,7 @@ import type {
   ErrorMessage,
   FlushMessage,
   Messages,
+  OvertakenMessage,
   TrimMessage,
 } from '../base/channels.ts';
 import { nextTick } from '../base/event-loop.ts';
@@ -21,6 +22,8 @@ export interface StoreEvents {
   compaction: [message: CompactionMessage];
   /** The log start of a stream moved, by retention or by hand. */
   trim: [message: TrimMessage];
+  /** A consumer that reads by its reference passed over records that retention or a trim had removed. */
+  overtaken: [message: OvertakenMessage];
   /**
    * A write failed: appends are refused until the store is opened again, reads go on. Once at most. The error is the
    * `MillraceError` that appends are refused with.
@@ -42,6 +45,7 @@ const EVENTS: { readonly [Name in keyof Messages]?: keyof StoreEvents } = {
   flush: 'flush',
   compaction: 'compaction',
   trim: 'trim',
+  overtaken: 'overtaken',
 };
 
 /** Those that tell of an error, by where it was. */

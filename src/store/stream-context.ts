@@ -19,7 +19,10 @@ export interface StoreGuards {
   trimming(): Trimming;
 }
 
-type Parts = Pick<StoreParts, 'coordinator' | 'writer' | 'followers' | 'compression' | 'recovered' | 'timers'>;
+type Parts = Pick<
+  StoreParts,
+  'coordinator' | 'writer' | 'followers' | 'compression' | 'recovered' | 'timers' | 'announcer'
+>;
 
 export function streamContext(
   parts: Parts,
@@ -38,6 +41,7 @@ export function streamContext(
     segments,
     removals,
     timers: parts.timers,
+    announcer: parts.announcer,
     follow: (streamId, follower) => {
       followers.add(streamId, follower);
       const held = writer?.memoryOf(streamId);

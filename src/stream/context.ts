@@ -1,4 +1,5 @@
 /** What a store lends its streams. */
+import type { Announcer } from '../base/channels.ts';
 import type { Timers } from '../base/timers.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import type { BatchSource } from '../read/batch-cursor.ts';
@@ -7,6 +8,7 @@ import type { InfoSource, StoredEnd } from '../read/stream-info.ts';
 
 export interface StreamContext extends BatchSource, InfoSource {
   readonly timers: Timers;
+  readonly announcer: Announcer;
   /** The writing side; throws a coded error when the store takes no appends. */
   writer(): Lane;
   /** As `writer`, for appends to a stream: throws also when another lane has it. */

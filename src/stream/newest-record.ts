@@ -12,7 +12,7 @@ import type { BatchReadOptions } from '../read/read-options.ts';
 /** So many times further back each look begins: the records of all looks together are few against those of the last. */
 const STEP = 8;
 
-/** Its offset, or that of `oldest` when there is none from there on. `next` is where the stream goes on. */
+/** Its offset; `undefined` when there is none from `oldest` on. `next` is where the stream goes on. */
 export async function newestRecord(
   source: BatchSource,
   target: CursorTarget,
@@ -20,10 +20,11 @@ export async function newestRecord(
   next: number,
   { signal }: BatchReadOptions,
   halt: Halt,
-): Promise<number> {
+): Promise<number | undefined> {
   const { offset: first } = oldest;
   const options = { reuse: true, ...(signal === undefined ? {} : { signal }) };
-  const newest = Math.max(first, next - 1);
+  const newest = next - 1;
+  if (newest < first) return undefined;
   const [run] = (await source.coordinator.findRuns(target.streamId, newest, ONE_RUN)).runs;
   // Records that are in no run yet are without gaps, as those of most runs.
   if (run === undefined || run.records === run.nextOffset - run.firstOffset) return newest;
@@ -35,6 +36,6 @@ export async function newestRecord(
       for (let index = 0; index < batch.length && batch.offset(index) < next; index += 1) found = batch.offset(index);
       if (batch.nextOffset >= next) break;
     }
-    if (found !== undefined || offset === first) return found ?? first;
+    if (found !== undefined || offset === first) return found;
   }
 }

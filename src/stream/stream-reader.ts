@@ -15,11 +15,9 @@ export interface ReadStream extends CursorTarget {
   readonly assigned: StoredEnd;
   /** Throws when it can no longer be read. */
   check(): void;
-  /** The offset stored for a consumer. */
-  readonly queryOffset: (reference: string) => Promise<number | undefined>;
+  /** The offset stored for a consumer, overtaken or not. */
+  readonly storedOffset: (reference: string) => Promise<number | undefined>;
 }
-
-type Place = Omit<CursorStart, 'exact'>;
 
 /** Yields the records that `options` ask for, in batches that are never empty. */
 export async function* readStream(
@@ -31,19 +29,49 @@ export async function* readStream(
   stream.check();
   const { from = 'first' } = options;
   const truncations = (): number => context.unflushed.truncations(stream.streamId, Infinity).count;
-  let place: Place | undefined;
+  let start: CursorStart | undefined;
   let before: number;
   // Where to start is put together of several answers: a truncation between two of them may have voided the first.
   do {
     before = truncations();
-    place = await placeOf(context, stream, from, options, halt).catch((error: unknown) => {
+    start = await placeOf(context, stream, from, options, halt).catch((error: unknown) => {
       if (isMillraceError(error, 'ERR_MILLRACE_STREAM_TRUNCATED')) return undefined;
       throw error;
     });
-  } while (place === undefined || truncations() !== before);
-  // Whoever named an offset wants that one; others want to start where the stream does by now.
-  const start = { ...place, exact: typeof from === 'number' };
-  yield* readBatchesFrom(context, stream, start, options, halt);
+  } while (start === undefined || truncations() !== before);
+  if (typeof from === 'object' && 'reference' in from)
+    yield* resume(context, stream, from.reference, start, options, halt);
+  else yield* readBatchesFrom(context, stream, start, options, halt);
+}
+
+/** Until its first record, a consumer skips what was removed whatever `onTrimmed` says. It is told of every gap. */
+async function* resume(
+  context: StreamContext,
+  stream: ReadStream,
+  reference: string,
+  start: CursorStart,
+  options: BatchReadOptions,
+  halt: Halt,
+): AsyncGenerator<RecordBatch> {
+  const { signal, limit, follow, reuse, onTrimmed } = options;
+  let hasBegun = false;
+  const resuming = {
+    signal,
+    limit,
+    follow,
+    reuse,
+    get onTrimmed() {
+      return hasBegun ? onTrimmed : 'skip';
+    },
+    skipped: (from: number, to: number) => {
+      context.announcer.tell('overtaken', () => ({ stream: stream.name, reference, from, to }));
+      options.skipped?.(from, to);
+    },
+  } as BatchReadOptions;
+  for await (const batch of readBatchesFrom(context, stream, start, resuming, halt)) {
+    hasBegun = true;
+    yield batch;
+  }
 }
 
 /**
@@ -56,36 +84,37 @@ async function placeOf(
   from: ReadFrom,
   options: ReadOptions,
   halt: Halt,
-): Promise<Place> {
-  const { streamId, name, assigned, queryOffset } = stream;
+): Promise<CursorStart> {
+  const { streamId, name, assigned, storedOffset } = stream;
   const { coordinator, unflushed, assignsOffsets } = context;
   const found = await coordinator.findRuns(streamId, 0, ONE_RUN);
   const next = context.durableNextOffset(streamId, found);
   // Whoever truncates knows more of it than segments do.
   const epoch = assignsOffsets ? Math.max(found.epoch, assigned.epoch) : found.epoch;
-  if (from === 'first') return { offset: found.firstOffset, epoch };
-  if (from === 'next') return { offset: next, epoch };
+  // Whoever named or stored an offset wants that one; others want to start where the stream does by now.
+  const oldest = { offset: found.firstOffset, epoch, exact: false };
+  if (from === 'first') return oldest;
+  if (from === 'next') return { ...oldest, offset: next };
   if (from === 'last') {
-    const oldest = { offset: found.firstOffset, epoch, exact: false };
-    return { offset: await newestRecord(context, stream, oldest, next, options, halt), epoch };
+    return { ...oldest, offset: (await newestRecord(context, stream, oldest, next, options, halt)) ?? oldest.offset };
   }
   if (typeof from === 'number') {
     checkOffset(from);
     const end = assignsOffsets ? Math.max(next, assigned.nextOffset) : next;
     if (from > end) throw outOfRange(name, from, end);
     if (from < found.firstOffset && options.onTrimmed !== 'skip') throw outOfRange(name, from, found.firstOffset);
-    return { offset: from, epoch };
+    return { offset: from, epoch, exact: true };
   }
   if ('reference' in from) {
-    const stored = await queryOffset(from.reference);
-    return { offset: stored === undefined ? found.firstOffset : Math.min(next, stored + 1), epoch };
+    const stored = await storedOffset(from.reference);
+    return stored === undefined ? oldest : { offset: Math.min(next, stored + 1), epoch, exact: true };
   }
   const timestamp = timestampOf(from.timestamp);
   const inMemory = unflushed.firstOffset(streamId);
   const inRuns = await offsetInRuns(context, streamId, timestamp);
   // Records that a truncation in the ring has voided may be the first that segments know of.
   const voidFrom = unflushed.voidFrom(streamId, found.epoch);
-  return { offset: Math.min(inRuns ?? inMemory ?? next, voidFrom), epoch, timestamp };
+  return { ...oldest, offset: Math.min(inRuns ?? inMemory ?? next, voidFrom), timestamp };
 }
 
 /** The coordinator knows the times of runs. One may be a merge of hours: its segment knows those of its chunks. */

@@ -14,7 +14,8 @@ import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordVa
 import { snapshotKey, snapshotValue } from '../record/record-snapshot.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import { BatchIterator } from '../read/batch-iterator.ts';
-import { type ConsumerOffset, consumerOffsets, storedOffsets } from '../tracking/consumers.ts';
+import { type ConsumerOffset, consumerOffsets, consumerPosition, visibleOffset } from '../tracking/consumers.ts';
+import { lagToNewestRecord } from './consumer-lag.ts';
 import type { StreamContext } from './context.ts';
 import { withCallerRecords } from '../append/caller-records.ts';
 import type { GroupSplit } from '../append/durability.ts';
@@ -37,7 +38,7 @@ import { checkReference } from '../tracking/reference.ts';
 import { type StoredEnd, streamInfo, type StreamInfo } from '../read/stream-info.ts';
 import { configOf, type StreamOptions } from './stream-options.ts';
 import { type ReadStream, readStream } from './stream-reader.ts';
-import type { StreamReferences } from '../tracking/stream-references.ts';
+import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
 import { Turns } from '../base/turns.ts';
 
 const STORE_OPTIONS: ReadonlySet<string> = new Set(['durable']);
@@ -167,7 +168,7 @@ export class Stream {
       check: () => {
         this.#check();
       },
-      queryOffset: (reference) => this.queryOffset(reference),
+      storedOffset: async (reference) => (await this.#position(reference)).offset,
     };
     return new BatchIterator((halt) => readStream(this.#context, stream, options, halt), options.limit ?? Infinity);
   }
@@ -248,7 +249,7 @@ export class Stream {
   /**
    * Stores how far a consumer has come: the offset of the last record it is done with. Stored offsets gather in memory
    * and become durable after `tracking.maxInterval` at the latest, or when the program ends by itself; with `durable`
-   * before the promise resolves. May go backwards; below the first record that is left, the consumer is forgotten.
+   * before the promise resolves. May go backwards; if the record behind it is gone, the consumer is overtaken.
    */
   async storeOffset(reference: string, offset: number, options: { readonly durable?: boolean } = {}): Promise<void> {
     checkOptionNames(options, STORE_OPTIONS, 'storeOffset');
@@ -262,30 +263,35 @@ export class Stream {
     await references.store(reference, offset, durable);
   }
 
-  /** The offset stored for a consumer; `undefined` when there is none. */
+  /** The offset stored for a consumer; `undefined` when there is none, or the record behind it was removed. */
   async queryOffset(reference: string): Promise<number | undefined> {
-    this.#check();
-    checkReference(reference);
-    if (this.#references !== undefined) return this.#references.offset(reference);
-    return (await storedOffsets(this.#context, this.#description.streamId)).offsets.get(reference);
+    return visibleOffset(await this.#position(reference));
   }
 
-  /** Forgets a consumer. Returns false when there is none of that name. */
+  #position(reference: string): Promise<ConsumerPosition> {
+    this.#check();
+    checkReference(reference);
+    return consumerPosition(this.#context, this.#description.streamId, this.#references, reference);
+  }
+
+  /** Forgets a consumer. Returns false when `queryOffset` knows none of that name. */
   async deleteOffset(reference: string, options: { readonly durable?: boolean } = {}): Promise<boolean> {
     checkOptionNames(options, STORE_OPTIONS, 'deleteOffset');
     const durable = flag('durable', options.durable);
     const references = this.#requireReferences();
     checkReference(reference);
-    if ((await references.offset(reference)) === undefined) return false;
+    const position = await references.position(reference);
+    if (position.offset === undefined) return false;
     this.#context.offsetStored(this.#state.streamId, reference, undefined);
     await references.store(reference, undefined, durable);
-    return true;
+    return visibleOffset(position) !== undefined;
   }
 
-  /** All consumers with their offsets and how far they are behind, by reference. */
+  /** All consumers but overtaken ones, with their offsets and how far they are behind, by reference. */
   async offsets(): Promise<ConsumerOffset[]> {
     this.#check();
-    return consumerOffsets(this.#context, this.#description.streamId, this.#references);
+    const consumers = await consumerOffsets(this.#context, this.#description.streamId, this.#references);
+    return lagToNewestRecord(this.#context, this.#description, consumers);
   }
 
   /** The publisher of that name: appends through it are taken once each. One object a reference and stream. */

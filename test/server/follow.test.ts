@@ -5,6 +5,7 @@ import type { ClientRequest, IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { suite, test } from 'node:test';
 import { until } from '../support/child-processes.ts';
+import { overtake } from '../support/consumer-gaps.ts';
 import { numbered } from '../support/test-store.ts';
 import { responseOf, served, type ServedStore } from './server-fixture.ts';
 import { collectGarbage } from '../support/garbage.ts';
@@ -97,6 +98,14 @@ suite('followers', () => {
     assert.equal((await client.get(FOLLOW, { 'last-event-id': '2' })).status, 416);
     assert.equal((await client.get(FOLLOW, { 'last-event-id': 'x' })).status, 400);
     assert.equal((await client.get('/v1/streams/none/follow')).status, 404);
+  });
+
+  test('are told of the gap when they resume as a consumer that was overtaken', async (t) => {
+    const client = await served(t);
+    await overtake(client.store);
+    const follower = await Follower.start(client, '?consumer=slow');
+    assert.equal(await follower.next(), 'event: skipped\ndata: {"from":5,"to":10}');
+    follower.request.destroy();
   });
 
   test('get signs of life while nothing happens, and a problem when their stream is deleted', async (t) => {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { suite, test } from 'node:test';
 import { ROUTES } from '../../src/server/routes.ts';
+import { overtake } from '../support/consumer-gaps.ts';
 import { numbered } from '../support/test-store.ts';
 import { answerOf, served } from './server-fixture.ts';
 
@@ -46,6 +47,14 @@ suite('ranges', () => {
     ] as const) {
       assert.equal((await client.get(`${RECORDS}?${query}`)).status, status, query);
     }
+  });
+
+  test('name the gap of a consumer that was overtaken', async (t) => {
+    const client = await served(t);
+    await overtake(client.store);
+    const slow = await client.get(`${RECORDS}?consumer=slow`);
+    assert.deepEqual([slow.status, slow.headers['millrace-skipped']], [200, 'from=5, to=10']);
+    assert.equal((await client.get(`${RECORDS}?consumer=done`)).headers['millrace-skipped'], undefined);
   });
 
   test('hold a thousand records unless more are asked for, whatever the batches are', async (t) => {

@@ -7,6 +7,7 @@ import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { open, type OpenOptions, type Store } from '../../src/index.ts';
 import { postgres as describePostgres, type PostgresOptions } from '../../src/postgres.ts';
 import { atEnd } from '../support/at-end.ts';
+import { checkOvertaken, overtake } from '../support/consumer-gaps.ts';
 import { newSchema } from '../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { checkStream, WriterProcess } from '../support/shared-world.ts';
@@ -235,6 +236,13 @@ if ('missing' in postgres) {
       await assert.rejects(stream.append('c'), coded('ERR_MILLRACE_REFUSED'));
       assert.equal((await collect(stream.read())).length, 1, 'reads go on');
       await store.close();
+    });
+
+    test('tells a consumer of a gap that another process has made', async (t) => {
+      const shared = new SharedStore(t, server);
+      await overtake(await shared.open());
+      await checkOvertaken(await shared.open());
+      await checkOvertaken(await shared.open({ readOnly: true }));
     });
 
     test('is read without being written', async (t) => {

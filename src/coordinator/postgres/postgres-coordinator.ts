@@ -168,8 +168,8 @@ export class PostgresCoordinator implements Coordinator {
     return keepOffsets(this.#database, streamId, offsets);
   }
 
-  trackedOffsets(streamId: number): Promise<TrackedOffsets> {
-    return trackedOffsets(this.#database, streamId);
+  trackedOffsets(streamId: number, options?: { readonly belowStart?: boolean }): Promise<TrackedOffsets> {
+    return trackedOffsets(this.#database, streamId, options?.belowStart === true);
   }
 
   publisherMark(streamId: number, reference: string): Promise<PublisherMark | undefined> {

@@ -33,7 +33,7 @@ export interface StreamRow {
   /** Live runs, held ones too, that begin with a snapshot; and those with tracking bytes. */
   snapshotRuns: number;
   trackingRuns: number;
-  /** Offsets of consumers by reference; those below the log start count as gone. */
+  /** Offsets of consumers by reference; also those below the log start, and eviction markers. */
   readonly consumers: Map<string, number>;
   /** By reference. */
   readonly publishers: Map<string, PublisherMark>;

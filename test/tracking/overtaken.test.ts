@@ -1,0 +1,138 @@
+/** Consumers whose records were removed: caught-up ones keep their offset, overtaken ones are told. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { suite, test } from 'node:test';
+import { open, type OpenOptions, type OvertakenMessage, type Store } from '../../src/index.ts';
+import { atEnd } from '../support/at-end.ts';
+import { checkOvertaken, overtake, resumed } from '../support/consumer-gaps.ts';
+import { coded, collect, flushesSettled, numbered, openStore, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
+
+const DAY = 86_400_000;
+const KINDS: Record<string, Partial<OpenOptions>> = {
+  'with a WAL': { wal: SMALL_WAL },
+  diskless: { wal: false, diskless: { interval: 10, slotBytes: 64 * 1024 } },
+};
+
+for (const [kind, options] of Object.entries(KINDS)) {
+  suite(kind, () => {
+    test('offsets below the log start last through a merge and a reopening, also read-only', async (t) => {
+      const folder = new StoreFolder(t);
+      const store = await folder.open({ ...options, compaction: false });
+      await overtake(store);
+      await checkOvertaken(store);
+      await store.close();
+      const merging = await folder.open(options);
+      await merging.compact({ force: true });
+      await merging.close();
+      await checkOvertaken(await folder.open(options));
+      const reader = await open({ dir: folder.dir, readOnly: true });
+      atEnd(t, () => reader.close());
+      await checkOvertaken(reader);
+    });
+
+    test('a consumer that has read everything keeps its offset when all expires, and stores it again', async (t) => {
+      const store = await openStore(t, options);
+      const stream = await store.stream('orders', { retention: { maxAge: DAY } });
+      await stream.appendMany(numbered(3).map((value) => ({ value, timestamp: Date.now() - 2 * DAY })));
+      await stream.storeOffset('billing', 2, { durable: true });
+      await store.flush();
+      await store.compact();
+      assert.equal((await stream.info()).firstOffset, 3);
+      await stream.storeOffset('audit', 2, { durable: true });
+      assert.deepEqual(await stream.offsets(), [
+        { reference: 'audit', offset: 2, lag: 0 },
+        { reference: 'billing', offset: 2, lag: 0 },
+      ]);
+    });
+
+    test('the store tells of a gap, until the consumer is deleted', async (t) => {
+      const store = await openStore(t, options);
+      await overtake(store);
+      const stream = await store.stream('orders');
+      const told = once(store, 'overtaken') as Promise<[OvertakenMessage]>;
+      await collect(stream.read({ from: { reference: 'slow' } }));
+      const [message] = await told;
+      assert.deepEqual(message, { storeId: message.storeId, stream: 'orders', reference: 'slow', from: 5, to: 10 });
+      assert.equal(await stream.deleteOffset('slow'), false);
+      assert.deepEqual(await resumed(stream, 'slow'), { at: 10, gaps: [] });
+    });
+
+    test('the week of an overtaken consumer runs across processes', async (t) => {
+      const folder = new StoreFolder(t);
+      let store: Store = await folder.open(options);
+      await overtake(store);
+      const start = Date.now();
+      for (const [days, gaps] of [
+        [6, [[5, 10]]],
+        [9, []],
+      ] as const) {
+        await store.close();
+        t.mock.method(Date, 'now', () => start + days * DAY);
+        store = await folder.open(options);
+        const stream = await store.stream('orders');
+        await stream.storeOffset('active', 14, { durable: true });
+        assert.deepEqual(await resumed(stream, 'slow'), { at: 10, gaps });
+        assert.equal(await stream.queryOffset('done'), 9);
+      }
+    });
+  });
+}
+
+test('offsets below the log start are recovered from the WAL, also behind a truncation', async (t) => {
+  const folder = new StoreFolder(t);
+  const store = await folder.open({ compaction: false });
+  await overtake(store);
+  const stream = await store.stream('orders');
+  await stream.append('cut');
+  await stream.truncate({ after: 14 });
+  await flushesSettled(store);
+  await checkOvertaken(await folder.openKilled());
+});
+
+test('a truncation to the log start leaves its consumers caught up', async (t) => {
+  const store = await openStore(t);
+  await overtake(store);
+  const stream = await store.stream('orders');
+  await stream.storeOffset('done', 14);
+  await stream.truncate({ after: 9 });
+  assert.deepEqual(await stream.offsets(), [{ reference: 'done', offset: 9, lag: 0 }]);
+  assert.deepEqual(await resumed(stream, 'slow'), { at: undefined, gaps: [[5, 10]] });
+});
+
+test('once a consumer has received a record, onTrimmed decides', async (t) => {
+  const store = await openStore(t);
+  await overtake(store);
+  const stream = await store.stream('orders');
+  const batches = stream.readBatches({ from: { reference: 'slow' } });
+  assert.equal((await batches.next()).value?.nextOffset, 15);
+  await stream.appendMany(numbered(5));
+  await stream.trim(18);
+  await assert.rejects(batches.next(), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
+});
+
+test('the last record and the lag are those of the records that exist', async (t) => {
+  const folder = new StoreFolder(t);
+  let store = await folder.open();
+  let stream = await store.stream('state', { cleanup: 'compact' });
+  await stream.appendMany(['a', 'b', 'c'].map((key) => ({ key, value: key })));
+  await stream.append(null, { key: 'c' });
+  await stream.storeOffset('behind', 0);
+  await stream.storeOffset('done', 1);
+  await store.close();
+  const later = Date.now() + 2 * DAY;
+  t.mock.method(Date, 'now', () => later);
+  store = await folder.open();
+  stream = await store.stream('state');
+  await store.compact({ force: true });
+  const seen = async (): Promise<number[][]> => [
+    (await collect(stream.read({ from: 'last' }))).map(({ offset }) => offset),
+    (await stream.offsets()).map(({ lag }) => lag),
+  ];
+  assert.deepEqual(await seen(), [[1], [1, 0]]);
+  await stream.append('d', { key: 'd' });
+  assert.deepEqual(await seen(), [[4], [4, 3]]);
+  await stream.truncate({ after: 2 });
+  assert.deepEqual(await seen(), [[1], [1, 0]]);
+  await stream.trim(2);
+  assert.deepEqual(await seen(), [[], [0]]);
+});
