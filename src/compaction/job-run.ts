@@ -101,7 +101,7 @@ class JobRun {
    */
   async #neededTracking(): Promise<Map<number, readonly FoundRun[]>> {
     const { coordinator } = this.#environment;
-    const logStarts = this.#logStarts();
+    const logStarts = new Map(this.#job.streams.map(({ stream, firstOffset }) => [stream.streamId, firstOffset]));
     const concerned = new Set<number>();
     for (const { runs } of this.#job.inputs) {
       for (const run of runs) {
@@ -112,10 +112,6 @@ class JobRun {
     const needed = new Map<number, readonly FoundRun[]>();
     for (const streamId of concerned) needed.set(streamId, await neededTracking(coordinator, streamId));
     return needed;
-  }
-
-  #logStarts(): Map<number, number> {
-    return new Map(this.#job.streams.map(({ stream, firstOffset }) => [stream.streamId, firstOffset]));
   }
 
   async #rewrite(layout: PackedLayout): Promise<RewriteResult> {
@@ -133,7 +129,6 @@ class JobRun {
       inputs: this.#job.inputs.map(({ key, bytes, checksum }) => ({ key, bytes, checksum })),
       layout,
       keys: this.#keys,
-      logStarts: this.#logStarts(),
       tombstonesBefore: now - settings.tombstoneRetention,
       bytesPerSecond: settings.bytesPerSecond / settings.maxConcurrentJobs,
       memoryBytes: settings.jobBytes,

@@ -23,8 +23,6 @@ export interface RewriteJob {
   readonly layout: PackedLayout;
   /** One for each output, in order. */
   readonly keys: readonly string[];
-  /** By stream, its log start: tracking of consumers below it goes. */
-  readonly logStarts: ReadonlyMap<number, number>;
   /** Tombstones with an earlier timestamp go where nothing is left for them to hide. */
   readonly tombstonesBefore: number;
   /** Input bytes per second. */
