@@ -116,7 +116,7 @@ export interface FindLimits {
 export const ONE_RUN: FindLimits = { maxRuns: 1, maxBytes: 1 };
 
 export interface FoundRuns {
-  /** Log start: nothing below it may be read. May lie inside the first run. */
+  /** Log start: nothing below it may be read. May lie inside the first run, or with a WAL above `nextOffset`. */
   readonly firstOffset: number;
   /** High watermark: one past the last committed offset. */
   readonly nextOffset: number;

@@ -15,7 +15,15 @@ import { claimJob, releaseJob, renewJob } from './commands/job-commands.ts';
 import { abortObject, advanceFlushed, confirmDeleted, expire, reserveObjects } from './commands/object-commands.ts';
 import { storeOffsets, trackedOffsets } from './commands/offset-commands.ts';
 import { enforceRetention } from './commands/retention.ts';
-import { configureStream, createStream, deleteStream, trimStream, truncateStream } from './commands/stream-commands.ts';
+import {
+  configureStream,
+  createStream,
+  deleteStream,
+  dropPendingTrims,
+  trimStream,
+  trimUnflushed,
+  truncateStream,
+} from './commands/stream-commands.ts';
 import {
   COORDINATOR_TIMES_DEFAULT,
   type CommitAnswer,
@@ -55,8 +63,16 @@ import {
   runsOfObject,
   statsOf,
 } from './queries/object-queries.ts';
-import { describeStream, findRuns, findTrackingRuns, listOffsets, streamTotals } from './queries/stream-queries.ts';
+import {
+  describeStream,
+  findRuns,
+  findTrackingRuns,
+  listOffsets,
+  pendingTrims,
+  streamTotals,
+} from './queries/stream-queries.ts';
 import { violations } from './state/invariants.ts';
+import type { PendingTrim } from './state/rows.ts';
 import type { State } from './state/state.ts';
 import { WritingLedger } from './writing-ledger.ts';
 import { withDescriptor } from '../base/descriptors.ts';
@@ -191,6 +207,24 @@ export class EmbeddedCoordinator implements Coordinator {
 
   trim(streamId: number, beforeOffset: number): Promise<Trimmed> {
     return this.#ledger.change((state) => trimStream(state, streamId, beforeOffset));
+  }
+
+  /**
+   * As `trim`, where the records below `beforeOffset` and the truncations up to `epoch` are durable in the WAL and may
+   * be in no object yet. Until they are, `findRuns` and `streamTotals` may give a log start above the high watermark.
+   */
+  trimUnflushed(streamId: number, beforeOffset: number, epoch: number): Promise<Trimmed> {
+    return this.#ledger.change((state) => trimUnflushed(state, streamId, beforeOffset, epoch));
+  }
+
+  /** By stream id, the latest trim that waits for a flush. */
+  pendingTrims(): Promise<Map<number, PendingTrim>> {
+    return this.#ledger.read(pendingTrims);
+  }
+
+  /** Ends all pending trims at their high watermarks: the WAL holds nothing more. */
+  dropPendingTrims(): Promise<void> {
+    return this.#ledger.change(dropPendingTrims);
   }
 
   enforceRetention(streamId?: number, limits: { readonly maxRuns?: number } = {}): Promise<RetentionResult> {

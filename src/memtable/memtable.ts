@@ -88,6 +88,19 @@ export class Memtable {
     this.#truncated.set(streamId, slotOf(position));
   }
 
+  /** The stream starts at `firstOffset`, which no frame that is added later lies below. */
+  trim(streamId: number, firstOffset: number): void {
+    const index = this.#streams.get(streamId);
+    if (index !== undefined) index.logStart = Math.max(index.logStart, firstOffset);
+  }
+
+  /** Log position of the last frame that begins at or below `offset`; `undefined` when none does. */
+  positionOf(streamId: number, offset: number): number | undefined {
+    const index = this.#streams.get(streamId);
+    const frame = index?.floor(offset) ?? -1;
+    return frame < 0 ? undefined : index?.position(frame);
+  }
+
   /** Whether the stream, or any, has a truncation that is in no segment yet. */
   hasTruncations(streamId?: number): boolean {
     return streamId === undefined ? this.#truncated.size > 0 : this.#truncated.has(streamId);
@@ -122,10 +135,10 @@ export class Memtable {
     this.#untold.delete(streamId);
   }
 
-  /** First offset that the memtable holds of the stream; `undefined` when it holds none. */
+  /** First offset of the stream that is read from the memtable; `undefined` when it holds no frame. */
   firstOffset(streamId: number): number | undefined {
     const index = this.#streams.get(streamId);
-    return index === undefined || index.length === 0 ? undefined : index.firstOffset(0);
+    return index === undefined || index.length === 0 ? undefined : Math.max(index.firstOffset(0), index.logStart);
   }
 
   /**
@@ -142,11 +155,11 @@ export class Memtable {
 
   /**
    * User records and bytes of the stream in frames before `durableEnd`, without those that segments hold: what lies
-   * below their end in an epoch that they know.
+   * below their end in an epoch that they know. The bytes of a frame that the log start cuts count whole.
    */
   totals(
     streamId: number,
-    stored: { readonly nextOffset: number; readonly epoch: number },
+    stored: { readonly firstOffset: number; readonly nextOffset: number; readonly epoch: number },
     durableEnd: number,
   ): { records: number; userBytes: number } {
     const index = this.#streams.get(streamId);
@@ -156,7 +169,9 @@ export class Memtable {
       const copy = this.#frame(index, frame);
       const header = readFrameHeader(copy.view, copy.at);
       if (header.epoch <= stored.epoch && header.firstOffset < stored.nextOffset) continue;
-      totals.records += header.recordCount;
+      const trimmed = Math.max(0, stored.firstOffset - header.firstOffset);
+      if (trimmed >= header.recordCount) continue;
+      totals.records += header.recordCount - trimmed;
       totals.userBytes += header.userBytes;
     }
     return totals;

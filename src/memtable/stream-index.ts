@@ -12,6 +12,8 @@ export class StreamIndex {
   readonly streamId: number;
   /** The last filling that a frame was added in. */
   latestSlot = -1;
+  /** Records below it are trimmed; their frames stay until they are flushed. */
+  logStart = 0;
   #firstOffsets: number[] = [];
   #positions: number[] = [];
   /** The frames present lie from here to `#end`. What lies around them in the arrays is old, and overwritten. */

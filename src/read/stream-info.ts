@@ -47,6 +47,11 @@ export interface StoredEnd {
   readonly epoch: number;
 }
 
+/** What the coordinator says of a stream. After a trim of unflushed records it starts beyond its end. */
+export interface StoredRange extends StoredEnd {
+  readonly firstOffset: number;
+}
+
 /** What is in the ring of a stream and in no segment that `StoredEnd` covers. */
 export interface UnflushedTotals {
   readonly records: number;
@@ -59,9 +64,9 @@ export interface InfoSource {
   readonly coordinator: Coordinator;
   readonly segments: SegmentAccess;
   /** One past the last durable offset, of a stream whose segments end at `stored`. */
-  durableNextOffset(streamId: number, stored: StoredEnd): number;
+  durableNextOffset(streamId: number, stored: StoredRange): number;
   /** Durable records and user bytes that are not counted in segments that end at `stored`. */
-  unflushedTotals(streamId: number, stored: StoredEnd): UnflushedTotals;
+  unflushedTotals(streamId: number, stored: StoredRange): UnflushedTotals;
 }
 
 /** `assigned`: where the stream goes on, durably or not. */
@@ -76,7 +81,7 @@ export async function streamInfo(
     const unflushed = source.unflushedTotals(streamId, totals);
     const durableOffset = source.durableNextOffset(streamId, totals);
     const { nextOffset, epoch } = assigned;
-    const excess = await excessOf(source, streamId, totals, unflushed.voidFrom);
+    const excess = await excessOf(source, streamId, totals, Math.max(unflushed.voidFrom, totals.firstOffset));
     if (excess === undefined) continue;
     return {
       name,
@@ -120,7 +125,7 @@ async function excessOf(
     for (const run of runs) {
       const from = Math.max(voidFrom, run.firstOffset);
       excess.records += isDense(run) ? run.endOffset - from : run.records - (await segments.countBelow(run, from));
-      if (from === run.firstOffset) excess.userBytes += run.userBytes;
+      if (from === Math.max(run.firstOffset, firstOffset)) excess.userBytes += run.userBytes;
       offset = run.endOffset;
     }
     if (runs.length === 0) return undefined;

@@ -12,6 +12,7 @@ import type { StreamContext } from '../stream/context.ts';
 import { Stream } from '../stream/stream.ts';
 import { configOf, type StreamOptions } from '../stream/stream-options.ts';
 import type { StoreParts } from './parts.ts';
+import { flushBeforeDeletion } from './wal-trims.ts';
 
 interface OpenStream {
   readonly streamId: number;
@@ -114,7 +115,8 @@ export class OpenStreams {
     const { streamId, config } = description;
     writer?.erasure?.noteDeadline(config.deletionDeadline);
     if (config.compression !== 'lz4') compression.set(streamId, config.compression);
-    const { nextOffset, epoch } = await coordinator.findRuns(streamId, 0, ONE_RUN);
+    const { firstOffset, nextOffset, epoch } = await coordinator.findRuns(streamId, 0, ONE_RUN);
+    writer?.lane.memtable.trim(streamId, firstOffset);
     const found = recovered.get(streamId);
     const state = {
       streamId,
@@ -137,6 +139,7 @@ export class OpenStreams {
     writer.laneFor(streamId);
     this.#streams.get(name)?.stream.markDeleted();
     this.#streams.delete(name);
+    await flushBeforeDeletion(writer, description);
     const deleted = await coordinator.deleteStream(streamId);
     writer.lane.memtable.dropStream(streamId);
     writer.trackers.close(streamId);

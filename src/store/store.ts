@@ -347,7 +347,6 @@ function trimmingOf(parts: StoreParts, writer: StoreWriter, removals: Removals):
     coordinator,
     clock,
     hasTruncations: (streamId) => writer.lane.memtable.hasTruncations(streamId),
-    flush: () => writer.flushAll(),
     trimmed: async (streamId, firstOffset, moved) => {
       if (moved) removals.happened();
       if (moved && !shared) parts.compaction?.nudge().catch(() => undefined);

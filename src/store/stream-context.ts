@@ -1,11 +1,14 @@
 /** What the streams of a store see of it. */
+import { required } from '../base/assert.ts';
 import { LoopShare } from '../base/loop-share.ts';
+import { unlessGone } from '../coordinator/unless-gone.ts';
 import type { Removals } from '../read/removals.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Truncations } from '../read/truncations.ts';
 import type { ExitFlush } from '../tracking/exit-flush.ts';
 import type { StoreParts } from './parts.ts';
+import { trimUnflushed } from './wal-trims.ts';
 import type { StoreWriter, UnflushedMemory } from './writer/store-writer.ts';
 import type { Trimming } from './maintenance/trimming.ts';
 
@@ -64,7 +67,8 @@ export function streamContext(
     durableNextOffset: (streamId, stored) => {
       const held = memory(streamId);
       const inMemory = held?.memtable.durableNextOffset(streamId, held.durableEnd);
-      return inMemory ?? Math.min(stored.nextOffset, truncations.voidFrom(streamId, stored.epoch));
+      const end = inMemory ?? Math.min(stored.nextOffset, truncations.voidFrom(streamId, stored.epoch));
+      return Math.max(end, stored.firstOffset);
     },
     truncated: (streamId, end) => {
       truncations.add(streamId, end);
@@ -80,14 +84,33 @@ export function streamContext(
       const totals = held?.memtable.totals(streamId, stored, held.durableEnd) ?? { records: 0, userBytes: 0 };
       return { ...totals, voidFrom: truncations.voidFrom(streamId, stored.epoch) };
     },
-    trim: (streamId, beforeOffset) => guards.trimming().trim(streamId, beforeOffset),
-    whileUntrimmed: (work) => guards.trimming().exclusively(work),
+    ...removalOf(parts, guards),
     offsetStored: (streamId, reference, offset) => exitFlush.stored(streamId, reference, offset),
     configured: ({ streamId, config }) => {
       writer?.erasure?.noteDeadline(config.deletionDeadline);
       if (config.compression === 'lz4') compression.delete(streamId);
       else compression.set(streamId, config.compression);
     },
+  };
+}
+
+function removalOf(
+  { coordinator, writer }: Parts,
+  guards: StoreGuards,
+): Pick<StreamContext, 'trim' | 'startDeadline' | 'whileUntrimmed'> {
+  return {
+    trim: (stream, beforeOffset, check) =>
+      guards.trimming().trim(stream.streamId, () => {
+        if (writer?.assignsOffsets !== true) return coordinator.trim(stream.streamId, beforeOffset);
+        check();
+        return trimUnflushed(coordinator, writer, stream, beforeOffset);
+      }),
+    startDeadline: async (stream) => {
+      // A trim of nothing stays pending, with its time, until the truncation is committed.
+      const trim = trimUnflushed(coordinator, required(writer, 'a truncated stream has a writer'), stream, 0);
+      await unlessGone(trim, undefined);
+    },
+    whileUntrimmed: (work) => guards.trimming().exclusively(work),
   };
 }
 

@@ -3,6 +3,7 @@ import type { Announcer } from '../base/channels.ts';
 import type { Timers } from '../base/timers.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import type { BatchSource } from '../read/batch-cursor.ts';
+import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
 import type { InfoSource, StoredEnd } from '../read/stream-info.ts';
 
@@ -20,8 +21,10 @@ export interface StreamContext extends BatchSource, InfoSource {
   readonly assignsOffsets: boolean;
   /** Takes in what another thread has made durable of a stream. */
   look(streamId: number): void;
-  /** Moves the log start up to `beforeOffset`, which has been appended. */
-  trim(streamId: number, beforeOffset: number): Promise<void>;
+  /** Moves the log start up to `beforeOffset`, which has been appended: `check` throws if it was truncated since. */
+  trim(stream: WritableStreamState, beforeOffset: number, check: () => void): Promise<void>;
+  /** Starts the deletion deadline of what a durable truncation has removed, whenever that is flushed. */
+  startDeadline(stream: WritableStreamState): Promise<void>;
   /** Runs `work` while no log start moves. */
   whileUntrimmed<T>(work: () => Promise<T>): Promise<T>;
   /** A consumer's offset was stored, or deleted. */

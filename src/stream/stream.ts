@@ -35,7 +35,7 @@ import { RecordIterator } from '../read/record-iterator.ts';
 import { RecordWritable } from './record-writable.ts';
 import { Publisher } from '../tracking/publisher.ts';
 import { checkReference } from '../tracking/reference.ts';
-import { type StoredEnd, streamInfo, type StreamInfo } from '../read/stream-info.ts';
+import { type StoredRange, streamInfo, type StreamInfo } from '../read/stream-info.ts';
 import { configOf, type StreamOptions } from './stream-options.ts';
 import { type ReadStream, readStream } from './stream-reader.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
@@ -203,7 +203,7 @@ export class Stream {
   /**
    * A flush between the two lookups moves a record from where it was looked for first to where it was looked for last.
    */
-  #flushedMeanwhile(offset: number, stored: StoredEnd): Promise<StreamRecord | undefined> | undefined {
+  #flushedMeanwhile(offset: number, stored: StoredRange): Promise<StreamRecord | undefined> | undefined {
     const durable = this.#context.durableNextOffset(this.#description.streamId, stored);
     return offset < durable ? this.get(offset) : undefined;
   }
@@ -214,7 +214,9 @@ export class Stream {
     this.#writer();
     const end = await this.#endBeyond(beforeOffset - 1);
     if (beforeOffset > end) throw outOfRange(this.name, beforeOffset, end);
-    await this.#context.trim(this.#description.streamId, beforeOffset);
+    await this.#context.trim(this.#state, beforeOffset, () => {
+      if (beforeOffset > this.#state.nextOffset) throw outOfRange(this.name, beforeOffset, this.#state.nextOffset);
+    });
   }
 
   /**
@@ -244,6 +246,7 @@ export class Stream {
       this.#references?.cut(nextOffset, firstOffset);
       for (const forgetClaims of forget) forgetClaims();
     });
+    if (this.config.deletionDeadline !== undefined) await this.#context.startDeadline(this.#state);
   }
 
   /**

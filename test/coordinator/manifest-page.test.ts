@@ -129,8 +129,8 @@ suite('the manifest page', () => {
   });
 
   for (const [header, codec, count] of [
-    ['| tag | row | fields |', snapshotRow, 10],
-    ['| tag | event | fields |', stateEvent, 17],
+    ['| tag | row | fields |', snapshotRow, 11],
+    ['| tag | event | fields |', stateEvent, 19],
   ] as const) {
     test(`every tag of the table ${header} is known, and no other`, () => {
       const tags = tableOf(header).map(([tag]) => Number(tag));

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { before, suite, test } from 'node:test';
 import { viewOf } from '../../src/base/bytes.ts';
 import { loadChecksum, xxh64 } from '../../src/codec/checksum.ts';
-import { BLOCK_FIELD, blockSeed } from '../../src/coordinator/manifest/format.ts';
+import { BLOCK_FIELD, BLOCK_VERSION_MAX, blockSeed } from '../../src/coordinator/manifest/format.ts';
 import { withCode } from '../../src/testing/object-store-contract.ts';
 import { PLAIN } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
@@ -33,7 +33,7 @@ suite('manifest refusals', () => {
     const name = path.slice(path.lastIndexOf('/') + 1);
     test(`a ${name} of a newer version is refused and left as it is`, async () => {
       const disk = await made();
-      reseal(disk, path, (view) => view.setUint16(BLOCK_FIELD.version, 2, true));
+      reseal(disk, path, (view) => view.setUint16(BLOCK_FIELD.version, BLOCK_VERSION_MAX + 1, true));
       const content = disk.contentOf(path).slice();
       for (const readOnly of [false, true]) {
         await assert.rejects(openOver(disk, { readOnly }), withCode('ERR_MILLRACE_FORMAT_TOO_NEW'));

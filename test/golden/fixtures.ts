@@ -5,33 +5,25 @@ import { join } from 'node:path';
 /** The checkout: two folders above `dist/test/golden`. */
 const FIXTURES: string = join(import.meta.dirname, '..', '..', '..', 'test', 'fixtures');
 
-/** The version of the formats that this millrace writes; all files of a store have the same. */
-export const WRITTEN_VERSION = 1;
-
-/** Versions of which there are golden stores. */
-export function goldenVersions(): number[] {
-  return readdirSync(FIXTURES).flatMap((name) => {
-    const version = /^v(\d+)$/.exec(name)?.[1];
-    return version === undefined ? [] : [Number(version)];
-  });
-}
+/** A store has the highest version among its files. Those that need no later one are still written in this. */
+const FIRST_VERSION = 1;
 
 /** Directory of a golden store: never opened itself, for opening writes. */
-export function goldenPath(name: string, version: number = WRITTEN_VERSION): string {
+export function goldenPath(name: string, version: number = FIRST_VERSION): string {
   return join(FIXTURES, `v${version}`, name);
 }
 
 /** Copies a golden store into `dir`. */
-export function copyGolden(name: string, dir: string, version: number = WRITTEN_VERSION): void {
+export function copyGolden(name: string, dir: string, version: number = FIRST_VERSION): void {
   cpSync(goldenPath(name, version), dir, { recursive: true });
 }
 
 /** Path of what the store held when it was made. */
-export function goldenContentPath(name: string, version: number = WRITTEN_VERSION): string {
+export function goldenContentPath(name: string, version: number = FIRST_VERSION): string {
   return `${goldenPath(name, version)}.json`;
 }
 
-export function goldenContent(name: string, version: number = WRITTEN_VERSION): unknown {
+export function goldenContent(name: string, version: number = FIRST_VERSION): unknown {
   return JSON.parse(readFileSync(goldenContentPath(name, version), 'utf8'));
 }
 

@@ -1,5 +1,5 @@
 /**
- * `npm run fixtures`: makes the golden stores of the format version that this millrace writes, where there are none.
+ * `npm run fixtures`: makes the golden stores of each format version, where there are none.
  * Those that exist never change: they are what users have on their disks.
  */
 import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
@@ -9,10 +9,10 @@ import { contentOfManifest, contentOfStore } from './content.ts';
 import { goldenContentPath, goldenPath } from './fixtures.ts';
 import { RECIPES } from './recipes.ts';
 
-for (const { name, holds, make } of RECIPES) {
-  const dir = goldenPath(name);
+for (const { name, version, holds, make } of RECIPES) {
+  const dir = goldenPath(name, version);
   if (existsSync(dir)) {
-    console.log(`${name}: is there already`);
+    console.log(`v${version}/${name}: is there already`);
     continue;
   }
   const scratch = temporaryDirectory();
@@ -21,8 +21,8 @@ for (const { name, holds, make } of RECIPES) {
   cpSync(made, copy, { recursive: true });
   const content = await (name === 'manifest' ? contentOfManifest(copy) : contentOfStore(copy));
   mkdirSync(dirname(dir), { recursive: true });
-  cpSync(made, dir, { recursive: true, filter: (path) => !basename(path).startsWith('LOCK') });
-  writeFileSync(goldenContentPath(name), `${JSON.stringify(content, undefined, 1)}\n`);
-  console.log(`${name}: ${holds}`);
+  cpSync(made, dir, { recursive: true, filter: (path) => !/^(LOCK|RESERVE)/.test(basename(path)) });
+  writeFileSync(goldenContentPath(name, version), `${JSON.stringify(content, undefined, 1)}\n`);
+  console.log(`v${version}/${name}: ${holds}`);
   scratch.remove();
 }

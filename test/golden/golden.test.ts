@@ -1,12 +1,13 @@
 /** Stores of every format version open, and hold what they held: in this version, and in all before it. */
 import assert from 'node:assert/strict';
-import { statSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
+import { BLOCK_FIELD, blockBytes } from '../../src/coordinator/manifest/format.ts';
 import { open } from '../../src/index.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { contentOf, contentOfManifest, contentOfStore } from './content.ts';
-import { copyGolden, filesBelow, goldenContent, goldenPath, goldenVersions, WRITTEN_VERSION } from './fixtures.ts';
+import { copyGolden, filesBelow, goldenContent, goldenPath } from './fixtures.ts';
 import { RECIPES } from './recipes.ts';
 
 /** What no test that changes every bit of a file can do without. */
@@ -16,6 +17,18 @@ function scratch(t: TestContext, name: string): string {
   const directory = temporaryDirectory();
   t.after(() => directory.remove());
   return join(directory.path, name);
+}
+
+/** The highest version among the blocks of a manifest. */
+function manifestVersion(dir: string): number {
+  let version = 0;
+  for (const file of filesBelow(join(dir, 'manifest'))) {
+    const bytes = readFileSync(join(dir, 'manifest', file));
+    for (let at = 0; at < bytes.length; at += blockBytes(bytes.readUInt32LE(at + BLOCK_FIELD.payloadBytes))) {
+      version = Math.max(version, bytes.readUInt16LE(at + BLOCK_FIELD.version));
+    }
+  }
+  return version;
 }
 
 async function assertHolds(name: string, dir: string, content: unknown): Promise<void> {
@@ -37,25 +50,18 @@ function assertIncludes(found: unknown, expected: unknown, path: string): void {
 }
 
 suite('golden stores', () => {
-  test('are there for the version that is written', () => {
-    assert.ok(goldenVersions().includes(WRITTEN_VERSION));
-  });
+  for (const { name, version, holds, make } of RECIPES) {
+    test(`version ${version}, ${name}: ${holds}`, async (t) => {
+      const dir = scratch(t, name);
+      copyGolden(name, dir, version);
+      await assertHolds(name, dir, goldenContent(name, version));
+    });
 
-  for (const version of goldenVersions()) {
-    for (const { name, holds } of RECIPES) {
-      test(`version ${version}, ${name}: ${holds}`, async (t) => {
-        const dir = scratch(t, name);
-        copyGolden(name, dir, version);
-        await assertHolds(name, dir, goldenContent(name, version));
-      });
-    }
-  }
-
-  for (const { name, make } of RECIPES) {
-    test(`what is written today holds the same: ${name}`, async (t) => {
+    test(`what is written today holds the same: version ${version}, ${name}`, async (t) => {
       const dir = scratch(t, name);
       await make(dir, scratch(t, 'scratch'));
-      await assertHolds(name, dir, goldenContent(name));
+      assert.equal(manifestVersion(dir), version);
+      await assertHolds(name, dir, goldenContent(name, version));
     });
   }
 
@@ -72,9 +78,9 @@ suite('golden stores', () => {
   });
 
   test('are small enough to have every bit changed', () => {
-    for (const { name } of RECIPES) {
-      for (const file of filesBelow(goldenPath(name))) {
-        assert.ok(statSync(join(goldenPath(name), file)).size <= FILE_BYTES_MAX, `${name}/${file}`);
+    for (const { name, version } of RECIPES) {
+      for (const file of filesBelow(goldenPath(name, version))) {
+        assert.ok(statSync(join(goldenPath(name, version), file)).size <= FILE_BYTES_MAX, `${name}/${file}`);
       }
     }
   });

@@ -9,6 +9,7 @@ import {
   BLOCK_CHECKED_FROM,
   BLOCK_FIELD,
   BLOCK_HEADER_BYTES,
+  BLOCK_VERSION_MAX,
   blockSeed,
 } from '../../src/coordinator/manifest/format.ts';
 import { open, type OpenOptions } from '../../src/index.ts';
@@ -39,7 +40,7 @@ interface NewerFile {
 
 function ageManifestBlock(bytes: Uint8Array): void {
   const view = viewOf(bytes);
-  view.setUint16(BLOCK_FIELD.version, NEWER, true);
+  view.setUint16(BLOCK_FIELD.version, BLOCK_VERSION_MAX + 1, true);
   const end = BLOCK_HEADER_BYTES + view.getUint32(BLOCK_FIELD.payloadBytes, true);
   view.setBigUint64(BLOCK_FIELD.checksum, xxh64(bytes.subarray(BLOCK_CHECKED_FROM, end), blockSeed(0)), true);
 }

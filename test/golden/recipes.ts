@@ -6,6 +6,7 @@ import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ManualClock } from '../../src/base/clock.ts';
 import { open, type OpenOptions, type RecordInput, type Store } from '../../src/index.ts';
+import { PLAIN } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { DIRECTORY, EVENTFUL, openOver } from '../coordinator/fixture.ts';
 
@@ -16,6 +17,8 @@ const RING = { slots: 3, slotBytes: 64 * 1024, flushInterval: NEVER };
 
 export interface Recipe {
   readonly name: string;
+  /** The format version that it needs. */
+  readonly version: number;
   /** What the store is there for. */
   readonly holds: string;
   readonly make: (dir: string, scratch: string) => Promise<void>;
@@ -149,7 +152,42 @@ async function makeManifest(dir: string): Promise<void> {
   await last.createStream('in the log', { compression: 'none', retention: { maxAge: 5 }, cleanup: 'compact' });
   const [stream] = await last.streams();
   await last.storeOffsets(stream!.streamId, new Map([['last reader', 8]]));
-  // Killed: closing would append the block that guards the last one.
+  copyManifest(fileSystem, dir);
+}
+
+/** Killed with one trim beyond the high watermark, and one beyond a truncation that is in the WAL. */
+async function makeTrimmed(dir: string, scratch: string): Promise<void> {
+  await opened(scratch, {}, async (store) => {
+    await fillSegments(store);
+    const orders = await store.stream('orders');
+    const plain = await store.stream('plain');
+    await plain.appendMany(mixed(6, 12));
+    await plain.trim(15);
+    await orders.truncate({ after: 25 });
+    await orders.appendMany(mixed(8, 100));
+    await orders.storeOffset('billing', 31, { durable: true });
+    await orders.trim(30);
+    copyFiles(scratch, dir);
+  });
+}
+
+/** A manifest alone: a pending trim in the snapshot, and both events of version 2 in the log. */
+async function makePendingTrims(dir: string): Promise<void> {
+  const fileSystem = new SimulatedDisk({ directories: [dirname(DIRECTORY)] });
+  const first = await openOver(fileSystem);
+  for (const name of ['dropped', 'pending']) await first.createStream(name, PLAIN);
+  await first.close();
+  const swapping = await openOver(fileSystem, { logBytesMin: 1 });
+  await swapping.trimUnflushed(1, 7, 2);
+  await swapping.close();
+  const last = await openOver(fileSystem);
+  await last.dropPendingTrims();
+  await last.trimUnflushed(2, 300, 1);
+  copyManifest(fileSystem, dir);
+}
+
+/** As killed: closing would append the block that guards the last one. */
+function copyManifest(fileSystem: SimulatedDisk, dir: string): void {
   for (const name of fileSystem.listSync(DIRECTORY)) {
     const path = join(dir, 'manifest', name);
     mkdirSync(dirname(path), { recursive: true });
@@ -158,11 +196,28 @@ async function makeManifest(dir: string): Promise<void> {
 }
 
 export const RECIPES: readonly Recipe[] = [
-  { name: 'clean', holds: 'a store that was closed: clean mark, every codec, trailer, delta, epochs', make: makeClean },
-  { name: 'killed', holds: 'a store that was killed: records in flight, remains of fillings', make: makeKilled },
-  { name: 'compacted', holds: 'merged segments with sparse offsets and a tracking snapshot', make: makeCompacted },
-  { name: 'diskless', holds: 'a store without a WAL: relative runs', make: makeDiskless },
-  { name: 'manifest', holds: 'a manifest with every kind of row and event', make: makeManifest },
+  {
+    name: 'clean',
+    version: 1,
+    holds: 'a store that was closed: clean mark, every codec, trailer, delta, epochs',
+    make: makeClean,
+  },
+  {
+    name: 'killed',
+    version: 1,
+    holds: 'a store that was killed: records in flight, remains of fillings',
+    make: makeKilled,
+  },
+  {
+    name: 'compacted',
+    version: 1,
+    holds: 'merged segments with sparse offsets and a tracking snapshot',
+    make: makeCompacted,
+  },
+  { name: 'diskless', version: 1, holds: 'a store without a WAL: relative runs', make: makeDiskless },
+  { name: 'manifest', version: 1, holds: 'a manifest with every kind of row and event', make: makeManifest },
+  { name: 'trimmed', version: 2, holds: 'a store that was killed with trims pending', make: makeTrimmed },
+  { name: 'manifest', version: 2, holds: 'a manifest with pending trims as rows and events', make: makePendingTrims },
 ];
 
 /** Sockets and locks of the process that has it open stay behind. */

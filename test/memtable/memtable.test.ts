@@ -113,10 +113,13 @@ class Model {
 
   #checkTotals(streamId: number, entries: readonly Entry[], first: number, durable: number): void {
     const kept = entries.slice(first, Math.max(first, durable));
-    assert.deepEqual(this.lane.memtable.totals(streamId, { nextOffset: 0, epoch: 0 }, this.lane.durableEnd), {
-      records: kept.length,
-      userBytes: kept.reduce((sum, { value }) => sum + value.length, 0),
-    });
+    assert.deepEqual(
+      this.lane.memtable.totals(streamId, { firstOffset: 0, nextOffset: 0, epoch: 0 }, this.lane.durableEnd),
+      {
+        records: kept.length,
+        userBytes: kept.reduce((sum, { value }) => sum + value.length, 0),
+      },
+    );
   }
 }
 
@@ -241,7 +244,7 @@ describe('a memtable', () => {
       [...batch].map(({ value }) => String(value)),
       ['a', 'bb'],
     );
-    assert.deepEqual(lane.memtable.totals(1, { nextOffset: 0, epoch: 0 }, lane.durableEnd), {
+    assert.deepEqual(lane.memtable.totals(1, { firstOffset: 0, nextOffset: 0, epoch: 0 }, lane.durableEnd), {
       records: 2,
       userBytes: 3,
     });

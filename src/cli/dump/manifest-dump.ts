@@ -11,6 +11,7 @@ import {
   BLOCK_HEADER_BYTES,
   BLOCK_KIND,
   BLOCK_MAGIC,
+  BLOCK_VERSION_MIN,
   type BlockKind,
   STORE_ID_BYTES,
 } from '../../coordinator/manifest/format.ts';
@@ -35,6 +36,7 @@ interface Entry {
 interface BlockDump {
   readonly position: number;
   readonly sequence: number;
+  readonly version: number;
   /** Of a log's block: coordinator time in milliseconds. */
   readonly now?: number;
   readonly entries: readonly Entry[];
@@ -59,11 +61,13 @@ async function dump(input: InputFile): Promise<FileDump> {
   const storeId = Buffer.from(identity.storeId).toString('hex');
   const holds = kindName(identity.kind);
   const restBytes = input.size - chain.end.position;
-  const facts = { storeId, holds, fileNumber: identity.fileNumber, bytes: input.size, restBytes };
+  const version = chain.blocks.reduce((highest, block) => Math.max(highest, block.version), BLOCK_VERSION_MIN);
+  const facts = { storeId, holds, version, fileNumber: identity.fileNumber, bytes: input.size, restBytes };
   return {
     facts: [
       ['store', storeId],
       ['holds', holds],
+      ['version', version],
       ['file number', identity.fileNumber],
       ['bytes', input.size],
       ['blocks', chain.blocks.length],
@@ -95,7 +99,8 @@ async function readChain(window: FileWindow, identity: FileIdentity, start: Chai
     for (;;) {
       const block = await readBlock(window, identity, end);
       if (block === undefined) return { blocks, ended, end, problem: undefined };
-      blocks.push({ position: end.position, sequence: end.sequence, ...contentOf(window, identity.kind, block, end) });
+      const { position, sequence } = end;
+      blocks.push({ position, sequence, version: block.version, ...contentOf(window, identity.kind, block, end) });
       ended = block.last;
       end = block.end;
     }

@@ -2,6 +2,8 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import type { Trimmed, Truncation } from '../coordinator.ts';
 import { describeStream } from '../queries/stream-queries.ts';
+import type { TrimsDropped } from '../state/event.ts';
+import { logStartOf, reaches } from '../state/pending-trims.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import type { State } from '../state/state.ts';
@@ -42,12 +44,34 @@ export function trimStream(state: State, streamId: number, beforeOffset: number)
   if (beforeOffset > stream.nextOffset) {
     throw outOfRange(stream, `cannot trim before ${beforeOffset}`, beforeOffset);
   }
-  if (beforeOffset <= stream.firstOffset) return decide({ firstOffset: stream.firstOffset, runs: 0, bytes: 0 });
+  if (beforeOffset <= stream.firstOffset) return decide({ firstOffset: logStartOf(stream), runs: 0, bytes: 0 });
   return decide(dyingRuns(state, stream, beforeOffset), {
     type: 'streamTrimmed',
     streamId,
     firstOffset: beforeOffset,
   });
+}
+
+/** As `trimStream`, for a stream that the WAL continues up to `beforeOffset` at least, and up to `epoch`. */
+export function trimUnflushed(state: State, streamId: number, beforeOffset: number, epoch: number): Decision<Trimmed> {
+  checkInteger(beforeOffset, 'the offset to trim before');
+  checkEpoch(epoch);
+  const stream = findStreamRow(state, streamId);
+  const logStart = logStartOf(stream);
+  const firstOffset = Math.max(beforeOffset, logStart);
+  if (reaches(stream, { firstOffset, epoch })) return trimStream(state, streamId, firstOffset);
+  const isKnown = firstOffset === logStart && epoch === stream.pendingTrims.at(-1)?.epoch;
+  if (isKnown) return decide({ firstOffset, runs: 0, bytes: 0 });
+  const dying = dyingRuns(state, stream, Math.min(firstOffset, stream.nextOffset));
+  return decide({ ...dying, firstOffset }, { type: 'trimPending', streamId, firstOffset, epoch });
+}
+
+export function dropPendingTrims(state: State): Decision<void> {
+  const streams = [...state.streams.values()].filter(({ pendingTrims }) => pendingTrims.length > 0);
+  return {
+    answer: undefined,
+    events: streams.map(({ streamId }): TrimsDropped => ({ type: 'trimsDropped', streamId })),
+  };
 }
 
 /** What a log start at `firstOffset` would let die. */
@@ -77,7 +101,9 @@ export function checkTruncation(stream: StreamRow, truncation: Truncation, water
       { streamId: stream.streamId, expected: epoch, actual: truncation.epoch },
     );
   }
-  if (truncation.nextOffset < stream.firstOffset || truncation.nextOffset > watermark) {
+  // A trim may have overtaken a truncation that was still in the WAL.
+  const lowest = epoch < (stream.pendingTrims.at(-1)?.epoch ?? 0) ? 0 : stream.firstOffset;
+  if (truncation.nextOffset < lowest || truncation.nextOffset > watermark) {
     throw outOfRange(stream, `cannot truncate to ${truncation.nextOffset}`, truncation.nextOffset);
   }
 }

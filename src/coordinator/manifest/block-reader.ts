@@ -13,7 +13,8 @@ import {
   BLOCK_KIND,
   BLOCK_MAGIC,
   BLOCK_PAYLOAD_BYTES_MAX,
-  BLOCK_VERSION,
+  BLOCK_VERSION_MAX,
+  BLOCK_VERSION_MIN,
   blockBytes,
   blockSeed,
   STORE_ID_BYTES,
@@ -25,6 +26,7 @@ const SEARCH_BYTES = 64 * 1024;
 export interface Block {
   /** Valid until the next block is read. */
   readonly payload: Uint8Array;
+  readonly version: number;
   readonly last: boolean;
   readonly end: ChainEnd;
 }
@@ -76,7 +78,7 @@ export async function readBlock(window: FileWindow, identity: FileIdentity, at: 
   if (header === undefined) return undefined;
   refuseStranger(window, header, identity, at.position);
   const expected =
-    header.version === BLOCK_VERSION &&
+    header.version >= BLOCK_VERSION_MIN &&
     header.kind === identity.kind &&
     header.fileNumber === identity.fileNumber &&
     header.flags <= BLOCK_FLAG.last &&
@@ -86,6 +88,7 @@ export async function readBlock(window: FileWindow, identity: FileIdentity, at: 
   const position = at.position + blockBytes(header.payload.length);
   return {
     payload: header.payload,
+    version: header.version,
     last: (header.flags & BLOCK_FLAG.last) !== 0,
     end: { sequence: at.sequence + 1, previous: header.checksum, position },
   };
@@ -109,10 +112,10 @@ export async function readCurrentBlock(
 
 function refuseStranger(window: FileWindow, header: Header, identity: FileIdentity, position: number): void {
   const details = { file: window.path, position };
-  if (header.version > BLOCK_VERSION) {
+  if (header.version > BLOCK_VERSION_MAX) {
     throw new MillraceError(
       'ERR_MILLRACE_FORMAT_TOO_NEW',
-      `${window.path}: version ${header.version} is newer than ${BLOCK_VERSION}: open it with a newer millrace`,
+      `${window.path}: version ${header.version} is newer than ${BLOCK_VERSION_MAX}: open it with a newer millrace`,
       { details },
     );
   }

@@ -3,6 +3,7 @@ import { assert } from '../../base/assert.ts';
 import { viewOf, writeUint64 } from '../../base/bytes.ts';
 import { xxh64 } from '../../codec/checksum.ts';
 import { ByteWriter } from './byte-writer.ts';
+import type { VariantCodec } from './codec.ts';
 import {
   BLOCK_CHECKED_FROM,
   BLOCK_FIELD,
@@ -10,7 +11,7 @@ import {
   BLOCK_HEADER_BYTES,
   BLOCK_MAGIC,
   BLOCK_PAYLOAD_BYTES_MAX,
-  BLOCK_VERSION,
+  BLOCK_VERSION_MIN,
   blockBytes,
   blockSeed,
   STORE_ID_BYTES,
@@ -37,6 +38,7 @@ export class BlockWriter {
   readonly payload: ByteWriter = new ByteWriter(BLOCK_HEADER_BYTES);
   readonly #identity: FileIdentity;
   #end: ChainEnd;
+  #version: number = BLOCK_VERSION_MIN;
 
   constructor(identity: FileIdentity, end: ChainEnd) {
     assert(identity.storeId.length === STORE_ID_BYTES, 'a store id has 16 bytes');
@@ -49,6 +51,12 @@ export class BlockWriter {
     return this.#end;
   }
 
+  /** Adds an event or a row to the payload. */
+  add<Value>(codec: VariantCodec<Value>, value: Value): void {
+    codec.write(this.payload, value);
+    this.#version = Math.max(this.#version, codec.versionOf(value));
+  }
+
   /** Seals what `payload` holds. The returned bytes are valid until the payload is written or reset. */
   seal(last = false): Uint8Array {
     const { kind, storeId, fileNumber } = this.#identity;
@@ -58,7 +66,8 @@ export class BlockWriter {
     const bytes = this.payload.take(blockBytes(payloadBytes) - BLOCK_HEADER_BYTES - payloadBytes);
     const view = viewOf(bytes);
     view.setUint32(BLOCK_FIELD.magic, BLOCK_MAGIC, true);
-    view.setUint16(BLOCK_FIELD.version, BLOCK_VERSION, true);
+    view.setUint16(BLOCK_FIELD.version, this.#version, true);
+    this.#version = BLOCK_VERSION_MIN;
     view.setUint16(BLOCK_FIELD.kind, kind, true);
     bytes.set(storeId, BLOCK_FIELD.storeId);
     writeUint64(view, BLOCK_FIELD.fileNumber, fileNumber);

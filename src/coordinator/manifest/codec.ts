@@ -5,6 +5,7 @@
 import type { ByteReader } from './byte-reader.ts';
 import { PayloadError } from './byte-reader.ts';
 import type { ByteWriter } from './byte-writer.ts';
+import { BLOCK_VERSION_MIN } from './format.ts';
 
 export interface Codec<Value> {
   write(writer: ByteWriter, value: Value): void;
@@ -116,23 +117,33 @@ export function fields<Value extends object>(codecs: {
   };
 }
 
+/** A codec of events or rows. */
+export interface VariantCodec<Value> extends Codec<Value> {
+  /** The format version that introduced the value's variant. */
+  versionOf(value: Value): number;
+}
+
 interface Variant {
   readonly tag: number;
+  readonly version?: number;
   readonly codec: Codec<object>;
 }
 
 type Variants<Value extends { readonly type: string }> = {
   readonly [Type in Value['type']]: {
     readonly tag: number;
+    /** Default the first. */
+    readonly version?: number;
     readonly codec: Codec<Omit<Extract<Value, { readonly type: Type }>, 'type'>>;
   };
 };
 
 /** A tag byte that says which variant follows. */
-export function variants<Value extends { readonly type: string }>(table: Variants<Value>): Codec<Value> {
+export function variants<Value extends { readonly type: string }>(table: Variants<Value>): VariantCodec<Value> {
   const byType = new Map(Object.entries<Variant>(table as Readonly<Record<string, Variant>>));
   const byTag = new Map([...byType].map(([type, { tag, codec }]) => [tag, { type, codec }]));
   return {
+    versionOf: (value) => byType.get(value.type)?.version ?? BLOCK_VERSION_MIN,
     write: (writer, value) => {
       const variant = byType.get(value.type);
       if (variant === undefined) throw new PayloadError(`${value.type} has no tag`);

@@ -9,7 +9,19 @@ import type {
   RunKey,
   StateEvent,
 } from '../state/event.ts';
-import { between, boolean, checksum, choice, fields, list, optional, unsigned, variants, type Codec } from './codec.ts';
+import {
+  between,
+  boolean,
+  checksum,
+  choice,
+  fields,
+  list,
+  optional,
+  unsigned,
+  variants,
+  type Codec,
+  type VariantCodec,
+} from './codec.ts';
 import {
   commitRun,
   flushedSlot,
@@ -48,7 +60,7 @@ const replacingObject: Codec<ReplacingObject> = fields<ReplacingObject>({
   runs: list(replacingRun),
 });
 
-export const stateEvent: Codec<StateEvent> = variants<StateEvent>({
+export const stateEvent: VariantCodec<StateEvent> = variants<StateEvent>({
   streamCreated: { tag: 1, codec: fields({ streamId: unsigned, name: streamName, config: streamConfig }) },
   streamConfigured: { tag: 2, codec: fields({ streamId: unsigned, config: streamConfig }) },
   streamDeleted: { tag: 3, codec: fields({ streamId: unsigned }) },
@@ -99,4 +111,6 @@ export const stateEvent: Codec<StateEvent> = variants<StateEvent>({
     tag: 17,
     codec: fields({ streamId: unsigned, marks: list(markedPublisher), forgotten: list(reference) }),
   },
+  trimPending: { tag: 18, version: 2, codec: fields({ streamId: unsigned, firstOffset: unsigned, epoch: unsigned }) },
+  trimsDropped: { tag: 19, version: 2, codec: fields({ streamId: unsigned }) },
 });

@@ -43,7 +43,7 @@ export class LogWriter {
   }
 
   add(event: StateEvent): void {
-    stateEvent.write(this.#blocks.payload, event);
+    this.#blocks.add(stateEvent, event);
   }
 
   /** Makes the batch durable. After an error nothing is known, and the log takes no other batch. */

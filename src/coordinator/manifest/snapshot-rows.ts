@@ -1,8 +1,26 @@
 /** Rows of a snapshot: the whole state, in an order in which each row finds what it refers to. */
 import type { CommitRun, FlushedSlot, ObjectState, PublisherMark } from '../coordinator.ts';
 import { JOB_KINDS } from '../job.ts';
-import { ANSWER_REFUSED, type FinishedJob, type JobRow, type ObjectRow, type StreamRow } from '../state/rows.ts';
-import { checksum, choice, fields, list, optional, signed, unsigned, variants, type Codec } from './codec.ts';
+import {
+  ANSWER_REFUSED,
+  type FinishedJob,
+  type JobRow,
+  type ObjectRow,
+  type PendingTrim,
+  type StreamRow,
+} from '../state/rows.ts';
+import {
+  checksum,
+  choice,
+  fields,
+  list,
+  optional,
+  signed,
+  unsigned,
+  variants,
+  type Codec,
+  type VariantCodec,
+} from './codec.ts';
 import { commitRun, flushedSlot, label, nonce, ordinal, reference, streamConfig, streamName } from './shared-codecs.ts';
 
 /** Comes first. */
@@ -39,7 +57,7 @@ export interface ObjectSnapshotRow extends ObjectFacts {
   readonly type: 'object';
 }
 
-/** A stream; the rows of its runs follow in offset order, then those of its consumers and publishers. */
+/** A stream; the rows of its runs follow in offset order, then its consumers, publishers and pending trims. */
 export type StreamFacts = Pick<StreamRow, 'streamId' | 'name' | 'config' | 'firstOffset' | 'nextOffset' | 'epoch'>;
 
 export interface StreamSnapshotRow extends StreamFacts {
@@ -64,6 +82,10 @@ export interface PublisherSnapshotRow extends PublisherMark {
   readonly reference: string;
 }
 
+export interface PendingTrimSnapshotRow extends PendingTrim {
+  readonly type: 'pendingTrim';
+}
+
 export interface JobSnapshotRow extends JobRow {
   readonly type: 'job';
 }
@@ -86,6 +108,7 @@ export type SnapshotRow =
   | RunSnapshotRow
   | ConsumerSnapshotRow
   | PublisherSnapshotRow
+  | PendingTrimSnapshotRow
   | JobSnapshotRow
   | FinishedJobSnapshotRow
   | EndRow;
@@ -119,7 +142,7 @@ const runRow: Codec<Omit<RunSnapshotRow, 'type'>> = {
   },
 };
 
-export const snapshotRow: Codec<SnapshotRow> = variants<SnapshotRow>({
+export const snapshotRow: VariantCodec<SnapshotRow> = variants<SnapshotRow>({
   head: {
     tag: 1,
     codec: fields({ now: unsigned, nextStreamId: ordinal, nextObjectNumber: ordinal, nextJobId: ordinal }),
@@ -170,4 +193,5 @@ export const snapshotRow: Codec<SnapshotRow> = variants<SnapshotRow>({
   end: { tag: 8, codec: fields({ rows: unsigned }) },
   consumer: { tag: 9, codec: fields({ reference, offset: unsigned }) },
   publisher: { tag: 10, codec: fields({ reference, publishingId: unsigned, offset: unsigned }) },
+  pendingTrim: { tag: 11, version: 2, codec: fields({ firstOffset: unsigned, epoch: unsigned, trimmedAt: unsigned }) },
 });

@@ -37,13 +37,13 @@ export function* snapshotBlocks(
   const blocks = new BlockWriter(identity, start);
   let rows = 0;
   for (const row of content) {
-    snapshotRow.write(blocks.payload, row);
+    blocks.add(snapshotRow, row);
     rows += 1;
     if (blocks.payload.length < BLOCK_PAYLOAD_BYTES_TARGET) continue;
     yield { bytes: blocks.seal(), end: blocks.end };
     blocks.payload.reset();
   }
-  snapshotRow.write(blocks.payload, { type: 'end', rows });
+  blocks.add(snapshotRow, { type: 'end', rows });
   yield { bytes: blocks.seal(true), end: blocks.end };
 }
 
@@ -62,7 +62,7 @@ export function* settledRowsOf(state: State): Generator<SnapshotRow> {
   for (const object of state.objects.values()) {
     if (object.state === 'committed') yield { type: 'object', ...object };
   }
-  yield* streamRowsOf(state);
+  for (const row of streamRowsOf(state)) if (row.type !== 'pendingTrim') yield row;
 }
 
 function headOf({ now, nextStreamId, nextObjectNumber, nextJobId }: State): SnapshotRow {
@@ -75,6 +75,7 @@ function* streamRowsOf(state: State): Generator<SnapshotRow> {
     for (let index = 0; index < stream.runs.length; index += 1) yield runRowOf(state, stream.runs.at(index));
     for (const [reference, offset] of stream.consumers) yield { type: 'consumer', reference, offset };
     for (const [reference, mark] of stream.publishers) yield { type: 'publisher', reference, ...mark };
+    for (const trim of stream.pendingTrims) yield { type: 'pendingTrim', ...trim };
   }
 }
 

@@ -51,6 +51,11 @@ export class StateLoader {
       case 'publisher':
         this.#addPublisher(row);
         break;
+      case 'pendingTrim': {
+        const { firstOffset, epoch, trimmedAt } = row;
+        this.#lastStream().pendingTrims.push({ firstOffset, epoch, trimmedAt });
+        break;
+      }
       case 'job':
         this.#addJob(row);
         break;
@@ -150,7 +155,7 @@ export class StateLoader {
   }
 
   #lastStream(): StreamRow {
-    if (this.#stream === undefined) throw new PayloadError('a consumer or publisher comes before any stream');
+    if (this.#stream === undefined) throw new PayloadError('a consumer, publisher or trim comes before any stream');
     return this.#stream;
   }
 

@@ -2,8 +2,9 @@
 import type { FindLimits, FoundRun, FoundRuns, StreamTotals } from '../coordinator.ts';
 import { type Mutable, small } from '../../record/run-columns.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
-import type { StreamRow } from '../state/rows.ts';
+import type { PendingTrim, StreamRow } from '../state/rows.ts';
 import { ObjectCounts } from '../state/object-counts.ts';
+import { logStartOf } from '../state/pending-trims.ts';
 import { isDense } from '../state/run-links.ts';
 import { keptRunOf, RUN } from '../state/run-table.ts';
 import { RunTimes } from '../state/run-times.ts';
@@ -25,7 +26,8 @@ export function foundRun(state: State, row: number, key?: string): FoundRun {
 }
 
 export function findRuns(state: State, stream: StreamRow, fromOffset: number, limits: FindLimits): FoundRuns {
-  const { firstOffset, nextOffset } = stream;
+  const { nextOffset } = stream;
+  const firstOffset = logStartOf(stream);
   const found: FoundRun[] = [];
   let bytes = 0;
   const start = indexBeyond(state, stream, Math.max(fromOffset, firstOffset));
@@ -59,7 +61,7 @@ export function listOffsets(state: State, stream: StreamRow, timestamp: number):
 export function streamTotals(state: State, stream: StreamRow): StreamTotals {
   const { first, last } = timesOf(state, stream).span(stream.heldRuns);
   return {
-    firstOffset: stream.firstOffset,
+    firstOffset: logStartOf(stream),
     nextOffset: stream.nextOffset,
     epoch: stream.epoch,
     records: stream.records - recordsBelowStart(state, stream),
@@ -72,6 +74,16 @@ export function streamTotals(state: State, stream: StreamRow): StreamTotals {
     lastTimestamp: last === -Infinity ? undefined : last,
     heldBytes: stream.heldBytes,
   };
+}
+
+/** The latest one of each stream that has any, by stream id. */
+export function pendingTrims(state: State): Map<number, PendingTrim> {
+  const latest = new Map<number, PendingTrim>();
+  for (const stream of state.streams.values()) {
+    const trim = stream.pendingTrims.at(-1);
+    if (trim !== undefined) latest.set(stream.streamId, trim);
+  }
+  return latest;
 }
 
 function timesOf(state: State, stream: StreamRow): RunTimes {

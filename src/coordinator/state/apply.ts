@@ -4,6 +4,7 @@ import type { FlushedSlot, Truncation } from '../coordinator.ts';
 import { applyJobCommitted } from './apply-job.ts';
 import type { StateEvent } from './event.ts';
 import { countObject, endJob, markCommitted, moveObject, settleObject } from './object-changes.ts';
+import { addPendingTrim, applyPendingTrims } from './pending-trims.ts';
 import { ANSWER_DELETED, ANSWER_REFUSED, newObjectRow, newStreamRow } from './rows.ts';
 import { addRun } from './run-links.ts';
 import type { State } from './state.ts';
@@ -17,6 +18,8 @@ const CHANGES: { readonly [Type in StateEvent['type']]: (state: State, event: Ev
   streamConfigured: (state, { streamId, config }) => (state.stream(streamId).config = config),
   streamDeleted: deleteStream,
   streamTrimmed: (state, { streamId, firstOffset }) => trimRuns(state, state.stream(streamId), firstOffset),
+  trimPending: addPendingTrim,
+  trimsDropped: (state, { streamId }) => state.stream(streamId).pendingTrims.splice(0),
   streamTruncated: truncateStream,
   objectsReserved: reserveObjects,
   objectCommitted: commitObject,
@@ -93,6 +96,11 @@ function commitObject(state: State, event: EventOf<'objectCommitted'>): void {
     }
     answer.push(run.firstOffset);
     appendRun(state, stream, addRun(state, object, run, run.nextOffset));
+  }
+  // Only now: the death of its only run so far would make the object deleting.
+  for (const { streamId } of event.runs) {
+    const stream = state.streams.get(streamId);
+    if (stream !== undefined) applyPendingTrims(state, stream);
   }
   if (!asAsked) object.answer = answer;
   if (event.wal !== undefined) advanceLane(state, event.wal);

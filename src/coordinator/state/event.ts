@@ -97,6 +97,20 @@ export interface StreamTrimmed {
   readonly firstOffset: number;
 }
 
+/** The stream starts at `firstOffset`; the WAL holds records below it, or the truncation that began `epoch`. */
+export interface TrimPending {
+  readonly type: 'trimPending';
+  readonly streamId: number;
+  readonly firstOffset: number;
+  readonly epoch: number;
+}
+
+/** The WAL has lost what the stream's pending trims wait for. */
+export interface TrimsDropped {
+  readonly type: 'trimsDropped';
+  readonly streamId: number;
+}
+
 export interface StreamTruncated extends Truncation {
   readonly type: 'streamTruncated';
 }
@@ -167,6 +181,8 @@ export type StateEvent =
   | ObjectsAbandoned
   | LaneAdvanced
   | StreamTrimmed
+  | TrimPending
+  | TrimsDropped
   | StreamTruncated
   | JobClaimed
   | JobRenewed

@@ -1,6 +1,7 @@
 /** What always holds, checked from the rows up: sums are computed again, lists walked both ways. */
 import { PUBLISHERS_MAX, REFERENCES_MAX } from '../../limits/limits.ts';
 import type { ObjectState } from '../coordinator.ts';
+import { logStartOf } from './pending-trims.ts';
 import type { ObjectRow, StreamRow } from './rows.ts';
 import { isBelow, recordsOf } from './run-links.ts';
 import { NO_ROW, RUN } from './run-table.ts';
@@ -35,6 +36,9 @@ function checkStream(state: State, stream: StreamRow, inStreams: Set<number>, fo
   const { runs } = state;
   const where = `stream ${stream.streamId}`;
   if (stream.firstOffset > stream.nextOffset) found.push(`${where}: the log start is above the high watermark`);
+  if (stream.firstOffset < Math.min(logStartOf(stream), stream.nextOffset)) {
+    found.push(`${where}: a pending trim is not applied to its runs`);
+  }
   if (stream.streamId >= state.nextStreamId) found.push(`${where}: its id was never assigned`);
   if (state.streamsByName.get(stream.name) !== stream) found.push(`${where}: its name maps to another stream`);
   const sums = { records: 0, userBytes: 0, trackingBytes: 0, storedBytes: 0, heldBytes: 0, heldRuns: 0 };

@@ -7,6 +7,14 @@ import type { ObjectCounts } from './object-counts.ts';
 import { RunList } from './run-list.ts';
 import type { RunTimes } from './run-times.ts';
 
+/** A trim that the stream's runs have not caught up with. */
+export interface PendingTrim {
+  readonly firstOffset: number;
+  /** The stream's epoch at the trim, truncations in the WAL included. */
+  readonly epoch: number;
+  trimmedAt: number;
+}
+
 export interface StreamRow {
   readonly streamId: number;
   readonly name: string;
@@ -20,8 +28,10 @@ export interface StreamRow {
   heldRuns: number;
   /** Of them, their stored bytes. */
   heldBytes: number;
-  /** Log start. */
+  /** Log start of the runs: never above the high watermark. */
   firstOffset: number;
+  /** Oldest first. */
+  readonly pendingTrims: PendingTrim[];
   /** High watermark. */
   nextOffset: number;
   epoch: number;
@@ -52,6 +62,7 @@ export function newStreamRow(streamId: number, name: string, config: StreamConfi
     heldRuns: 0,
     heldBytes: 0,
     firstOffset: 0,
+    pendingTrims: [],
     nextOffset: 0,
     epoch: 0,
     records: 0,

@@ -110,7 +110,8 @@ export function releaseHeld(state: State, stream: StreamRow): void {
 
 /** Moves the high watermark down: later runs die, a run across it ends there. */
 export function truncateRuns(state: State, stream: StreamRow, nextOffset: number): void {
-  assert(nextOffset >= stream.firstOffset && nextOffset <= stream.nextOffset, 'a truncation stays above the log start');
+  assert(nextOffset <= stream.nextOffset, 'a truncation never raises the high watermark');
+  if (nextOffset < stream.firstOffset) lowerStart(state, stream, nextOffset);
   const { runs } = state;
   while (stream.runs.length > stream.heldRuns) {
     const row = stream.runs.at(stream.runs.length - 1);
@@ -131,6 +132,19 @@ export function truncateRuns(state: State, stream: StreamRow, nextOffset: number
   trimRuns(state, stream, stream.firstOffset);
 }
 
+/** Makes way for a truncation that came before a pending trim and is committed after it. */
+function lowerStart(state: State, stream: StreamRow, firstOffset: number): void {
+  assert(stream.pendingTrims.length > 0, 'a truncation stays above the log start');
+  stream.firstOffset = firstOffset;
+  while (stream.heldRuns > 0) {
+    const row = stream.runs.at(stream.heldRuns - 1);
+    if (isBelow(state, row, firstOffset)) break;
+    stream.heldRuns -= 1;
+    stream.heldBytes -= state.runs.get(row, RUN.byteLength);
+    countVisible(state, stream, row, 1);
+  }
+}
+
 /** All runs die with their stream. */
 export function dropRuns(state: State, stream: StreamRow): void {
   for (let index = 0; index < stream.runs.length; index += 1) {
@@ -146,5 +160,6 @@ function wantRewrite(state: State, stream: StreamRow, row: number): void {
   const { deletionDeadline } = stream.config;
   if (deletionDeadline === undefined) return;
   const object = state.object(state.runs.get(row, RUN.objectNumber));
-  object.rewriteBy = Math.min(object.rewriteBy ?? Infinity, state.now + deletionDeadline);
+  const diedAt = stream.pendingTrims[0]?.trimmedAt ?? state.now;
+  object.rewriteBy = Math.min(object.rewriteBy ?? Infinity, diedAt + deletionDeadline);
 }

@@ -1,10 +1,10 @@
 /**
- * Moves log starts: by retention and by hand. It and truncations take turns, for a log start must never pass the offset
+ * Moves log starts: by retention and by hand. It and truncations take turns, for retention must never pass the offset
  * where a truncation in the ring lets its stream go on: the flush could not commit that any more.
  */
 import type { Clock } from '../../base/clock.ts';
 import { Turns } from '../../base/turns.ts';
-import { type Coordinator, ONE_RUN } from '../../coordinator/coordinator.ts';
+import { type Coordinator, ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import type { Retention } from '../../record/stream-config.ts';
 import { ClockTrust } from './clock-trust.ts';
@@ -15,8 +15,6 @@ export interface TrimmingHost {
   readonly clock: Clock;
   /** Whether any stream, or this one, has a truncation in the ring that is in no segment yet. */
   readonly hasTruncations: (streamId?: number) => boolean;
-  /** Moves everything appended so far into segments. */
-  readonly flush: () => Promise<void>;
   /** The log of the stream starts at `firstOffset` now, and not before unless `moved`. */
   readonly trimmed: (streamId: number, firstOffset: number, moved: boolean) => Promise<void>;
 }
@@ -28,6 +26,8 @@ export class Trimming {
   readonly #host: TrimmingHost;
   readonly #clockTrust: ClockTrust;
   readonly #turns = new Turns();
+  /** Streams that were trimmed ahead of a flush. */
+  readonly #unflushed = new Set<number>();
   /** The enforcement that has not started yet: further requests join it. */
   #requested: Promise<void> | undefined;
 
@@ -41,13 +41,14 @@ export class Trimming {
     return this.#turns.take(work);
   }
 
-  /** Moves the log start up to `beforeOffset`, which has been appended. */
-  trim(streamId: number, beforeOffset: number): Promise<void> {
-    const { coordinator, flush, hasTruncations, trimmed } = this.#host;
+  /** Runs `move`, which raises the log start of the stream, in its turn. */
+  trim(streamId: number, move: () => Promise<Trimmed>): Promise<void> {
+    const { coordinator, hasTruncations, trimmed } = this.#host;
     return this.#turns.take(async () => {
       const before = await coordinator.findRuns(streamId, 0, ONE_RUN);
-      if (beforeOffset > before.nextOffset || hasTruncations(streamId)) await flush();
-      const { firstOffset } = await coordinator.trim(streamId, beforeOffset);
+      const isCut = hasTruncations(streamId);
+      const { firstOffset } = await move();
+      if (isCut || firstOffset > before.nextOffset) this.#unflushed.add(streamId);
       await trimmed(streamId, firstOffset, firstOffset > before.firstOffset);
     });
   }
@@ -67,10 +68,23 @@ export class Trimming {
     await this.#host.trimmed(streamId, firstOffset, true);
   }
 
+  /** Repeats `trimmed` for the trims that a flush has completed: their runs may now be held for tracking alone. */
+  async #finishTrims(): Promise<void> {
+    const { coordinator, hasTruncations, trimmed } = this.#host;
+    for (const streamId of this.#unflushed) {
+      if (hasTruncations(streamId)) continue;
+      const found = await unlessGone(coordinator.findRuns(streamId, 0, ONE_RUN), undefined);
+      if (found !== undefined && found.firstOffset > found.nextOffset) continue;
+      this.#unflushed.delete(streamId);
+      if (found !== undefined) await trimmed(streamId, found.firstOffset, false);
+    }
+  }
+
   /** Lets go what the streams' retention no longer keeps. */
   enforce(): Promise<void> {
     this.#requested ??= this.#turns.take(async () => {
       this.#requested = undefined;
+      await this.#finishTrims();
       await this.#host.coordinator.correctClock?.();
       await this.#enforceAll();
     });

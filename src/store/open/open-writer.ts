@@ -11,6 +11,7 @@ import { writeIdentity } from '../directory/identity.ts';
 import { removeUnfinished } from '../maintenance/janitor.ts';
 import type { StoreParts } from '../parts.ts';
 import { NO_LANES, recoverLanes, withLanes } from '../recovery/lane-recovery.ts';
+import { settleLostTrims } from '../recovery/lost-trims.ts';
 import { codecsOf, openLog } from '../recovery/open-log.ts';
 import { type RecoveredStream, recoveredStreams } from '../recovery/recovered-streams.ts';
 import { hasThreadDescriptors } from '../threads/thread-shortage.ts';
@@ -53,7 +54,8 @@ async function openLocalWriter(
   const base = { ...jobs, paths, coordinator, segments: new SegmentAccess(objects, storeId, 0) };
   // Producers' lanes come first: the store's own lane is validated against the streams as they leave them.
   const lanes = isNew ? NO_LANES : await recoverLanes(base);
-  const { geometry, ring, recovered, watermarks, report, replaced, wasClean } = await openLog(base, !isNew);
+  const log = await settleLostTrims(base, await openLog(base, !isNew));
+  const { geometry, ring, recovered, watermarks, report, replaced, wasClean } = log;
   const { records, blocks, damages } = report;
   jobs.announcer.tell('recovery', () => ({ records, blocks, damages: damages.length }));
   // Only now: a store with a corrupt WAL stays as it is.

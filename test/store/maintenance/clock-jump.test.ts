@@ -23,7 +23,7 @@ test('a jump of the clock ahead takes no object from its writer, and what nobody
   const coordinator = await openEmbeddedCoordinator({ ...place, storeId: STORE_ID, clock });
   const objects = new DirectoryObjectStore({ root: `${directory.path}/objects`, fileSystem });
   const nothing = (): Promise<void> => Promise.resolve();
-  const trimming = new Trimming({ coordinator, clock, hasTruncations: () => false, flush: nothing, trimmed: nothing });
+  const trimming = new Trimming({ coordinator, clock, hasTruncations: () => false, trimmed: nothing });
   const janitor = new Janitor(coordinator, objects, trimming, time);
   const search = { coordinator, objects, storeId: STORE_ID, time };
 

@@ -40,7 +40,7 @@ async function house(): Promise<House> {
   } as unknown as ObjectStore;
   const { coordinator, clock } = world;
   const nothing = (): Promise<void> => Promise.resolve();
-  const trimming = new Trimming({ coordinator, clock, hasTruncations: () => false, flush: nothing, trimmed: nothing });
+  const trimming = new Trimming({ coordinator, clock, hasTruncations: () => false, trimmed: nothing });
   return { janitor: new Janitor(coordinator, objects, trimming, new SteadyTime(clock)), world, deletions };
 }
 

@@ -19,7 +19,6 @@ class Bench {
   readonly cut = new Set<number>();
   readonly trimmed: [number, number][] = [];
   readonly trimming: Trimming;
-  flushes = 0;
   readonly coordinator: EmbeddedCoordinator;
 
   static async open(): Promise<Bench> {
@@ -41,10 +40,6 @@ class Bench {
       coordinator,
       clock,
       hasTruncations: (streamId) => (streamId === undefined ? this.cut.size > 0 : this.cut.has(streamId)),
-      flush: async () => {
-        this.flushes += 1;
-        this.cut.clear();
-      },
       trimmed: async (streamId, firstOffset) => {
         this.trimmed.push([streamId, firstOffset]);
       },
@@ -146,22 +141,15 @@ test('streams with a truncation in the ring are left alone, others are not', asy
   assert.equal(await bench.first(cut), 20);
 });
 
-test('a trim flushes first when its records, or a truncation, are still in the ring', async () => {
+test('a trim ahead of the flush is reported again once the flush has completed it', async () => {
   const bench = await Bench.open();
   const streamId = await bench.stream('a', {});
-  for (let run = 0; run < 3; run += 1) await bench.commit(streamId);
-  await bench.trimming.trim(streamId, 5);
-  assert.equal(bench.flushes, 0);
-  bench.cut.add(streamId);
-  await bench.trimming.trim(streamId, 12);
-  assert.equal(bench.flushes, 1);
-  await assert.rejects(bench.trimming.trim(streamId, 31), { code: 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE' });
-  assert.equal(bench.flushes, 2);
-  await bench.trimming.trim(streamId, 30);
-  assert.deepEqual(
-    bench.trimmed.map(([, firstOffset]) => firstOffset),
-    [5, 12, 30],
-  );
+  await bench.trimming.trim(streamId, () => bench.coordinator.trimUnflushed(streamId, 15, 0));
+  for (const reports of [1, 2, 2]) {
+    await bench.commit(streamId);
+    await bench.trimming.enforce();
+    assert.deepEqual(bench.trimmed, Array(reports).fill([streamId, 15]));
+  }
 });
 
 test('requests while one waits for its turn become one, and work that excludes trims does', async () => {

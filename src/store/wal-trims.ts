@@ -1,0 +1,33 @@
+/** Removes records in a store with a WAL, where some may be in no segment yet. */
+import type { WritableStreamState } from '../append/frame-appender.ts';
+import { assert } from '../base/assert.ts';
+import type { Coordinator, Trimmed } from '../coordinator/coordinator.ts';
+import { EmbeddedCoordinator } from '../coordinator/embedded-coordinator.ts';
+import type { StreamDescription } from '../record/stream-config.ts';
+import type { StoreWriter } from './writer/store-writer.ts';
+
+/** Trims without a flush. No truncation of the stream may be under way. */
+export async function trimUnflushed(
+  coordinator: Coordinator,
+  writer: StoreWriter,
+  { streamId, epoch }: WritableStreamState,
+  beforeOffset: number,
+): Promise<Trimmed> {
+  assert(coordinator instanceof EmbeddedCoordinator, 'a store with a WAL has a manifest');
+  // A crash must not leave the stream ending below its log start. Of a producer's lane only durable frames are known.
+  const { memtable, durableEnd } = writer.memoryOf(streamId);
+  const position = memtable.positionOf(streamId, beforeOffset - 1);
+  if (position !== undefined && position >= durableEnd) await writer.lane.whenDurable(position + 1);
+  const trimmed = await coordinator.trimUnflushed(streamId, beforeOffset, epoch);
+  writer.memoryOf(streamId).memtable.trim(streamId, trimmed.firstOffset);
+  return trimmed;
+}
+
+/** A deleted stream has no deletion deadline any more: its records get theirs only if they are in segments by then. */
+export async function flushBeforeDeletion(writer: StoreWriter, { streamId, config }: StreamDescription): Promise<void> {
+  if (config.deletionDeadline === undefined || !writer.assignsOffsets) return;
+  const { memtable, queuedBytes } = writer.lane;
+  if (memtable.firstOffset(streamId) === undefined && !memtable.hasTruncations(streamId) && queuedBytes === 0) return;
+  // The writer reports its own failure, and a deletion is the way out of a full disk.
+  await writer.flushAll().catch(() => undefined);
+}
