@@ -18,6 +18,7 @@ import { scan } from './workloads/scan.ts';
 import { RECORD_SIZES } from './workloads/sizes.ts';
 import { sustained } from './workloads/sustained.ts';
 import { tailing } from './workloads/tailing.ts';
+import { trims } from './workloads/trims.ts';
 import { window } from './workloads/window.ts';
 
 export const WORKLOADS: readonly Workload[] = [
@@ -47,6 +48,7 @@ export const WORKLOADS: readonly Workload[] = [
   pointRead,
   tailing,
   idleFollowers,
+  trims,
   openingAfterKill('open-after-kill', 128, { subject: 'value', bound: 'at most', limit: 1_000 }),
   openingAfterKill('open-after-kill-500', 500, { subject: 'value', bound: 'at most', limit: 300 }),
   openingAfterClose,
