@@ -14,12 +14,15 @@ import { type BackupPlace, listBackups, readHead, readState } from './catalogue.
 import { type CopyOptions, copyAll } from './copier.ts';
 import type { CopyJob, CopyRunner } from './copy-job.ts';
 import { BACKUP_HEAD_BYTES, backupKey, type BackupHead, encodeHead, SEGMENT_PREFIX } from './format.ts';
+import { holdSegments } from './held-segments.ts';
 
 /** What is backed up. */
 export interface BackupSource {
   readonly storeId: Uint8Array;
   readonly objects: ObjectStoreDescriptor;
   readonly clock: Clock;
+  /** Another process may delete objects during the backup. Default false. */
+  readonly isFollower?: boolean;
   /** The shape that a restored store's WAL is to have. */
   wal(): BackupHead['wal'];
   /** The state now, as image `number` that begins at `position`. */
@@ -110,14 +113,16 @@ async function copyInstant(
   const there = new Map(present);
   for (let instant = 1; ; instant += 1) {
     const image = await source.image(number, BACKUP_HEAD_BYTES);
-    const missing: CopyJob[] = [];
-    for (const object of image.objects) {
-      if (await isThere(target, source.storeId, object, there)) continue;
-      const { storeId, objects: from } = source;
-      missing.push({ type: 'copy', from, to: descriptor, storeId, ...object });
-    }
+    const uncopied = image.objects.filter(({ key }) => there.get(key)?.named !== true);
+    const held = await holdSegments(source.objects, source.isFollower === true ? uncopied : [], runner, target);
     try {
-      await copyAll(missing, runner, options, ({ key, bytes }) => {
+      const missing: CopyJob[] = [];
+      for (const object of image.objects) {
+        if (await isThere(target, source.storeId, object, there)) continue;
+        const { storeId, objects: from } = source;
+        missing.push({ type: 'copy', from, to: descriptor, storeId, ...object });
+      }
+      await copyAll(missing, held, options, ({ key, bytes }) => {
         there.set(key, { bytes, named: true });
         copied.objects += 1;
         copied.bytes += bytes;
@@ -126,6 +131,8 @@ async function copyInstant(
     } catch (error) {
       // Its grace ended: another process compacts the store, or has trimmed it. A later instant does without it.
       if (!isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND') || instant === INSTANTS_MAX) throw error;
+    } finally {
+      await held.close();
     }
   }
 }

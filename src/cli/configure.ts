@@ -3,8 +3,7 @@ import { Command } from 'commander';
 import { parseDirectory, parseStreamName } from './arguments.ts';
 import { usageError } from './failure.ts';
 import { examples } from './help.ts';
-import { openToMakeRoom } from './make-room.ts';
-import { existingStream } from './open-existing.ts';
+import { existingStream, openExisting } from './open-existing.ts';
 import { print, printJson } from './output.ts';
 import { objectsGiven, objectsOption } from './place.ts';
 import { describeConfig, type StreamSettings, streamOptionsOf, withStreamSettings } from './stream-settings.ts';
@@ -36,7 +35,7 @@ export function configureCommand(): Command {
 
 async function configure(dir: string, name: string, { json, objects, ...settings }: ConfigureOptions): Promise<void> {
   if (Object.keys(settings).length === 0) throw usageError('specify at least one setting to change');
-  const store = await openToMakeRoom({ dir, ...(await objectsGiven(objects)) });
+  const store = await openExisting({ dir, ...(await objectsGiven(objects)) });
   try {
     const stream = await existingStream(store, name);
     await stream.configure(streamOptionsOf(settings, stream.config));

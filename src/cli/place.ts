@@ -9,7 +9,7 @@ import type { OpenOptions } from '../store/config/options.ts';
 import type { Store } from '../store/store.ts';
 import { parseDirectory } from './arguments.ts';
 import { asUsage, usageError } from './failure.ts';
-import { openToMakeRoom } from './make-room.ts';
+import { openExisting } from './open-existing.ts';
 
 export interface PlaceOptions {
   readonly coordinator?: string;
@@ -53,7 +53,7 @@ export function placeOf(dir: string | undefined, { coordinator, objects }: Place
 export async function openPlace({ dir, coordinator, objects }: Place, readOnly: boolean): Promise<Store> {
   if (dir !== undefined) {
     const where = { dir, ...(await objectsGiven(objects)) };
-    return readOnly ? open({ ...where, readOnly }) : openToMakeRoom({ ...where, compaction: false });
+    return readOnly ? open({ ...where, readOnly }) : openExisting({ ...where, compaction: false });
   }
   return open({
     wal: false,

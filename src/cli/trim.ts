@@ -3,8 +3,7 @@ import { Command } from 'commander';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { parseDirectory, parseOffset, parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
-import { openToMakeRoom } from './make-room.ts';
-import { existingStream } from './open-existing.ts';
+import { existingStream, openExisting } from './open-existing.ts';
 import { note, print, printJson } from './output.ts';
 import { objectsGiven, objectsOption } from './place.ts';
 import { counted } from './text.ts';
@@ -33,7 +32,7 @@ export function trimCommand(): Command {
 async function trim(dir: string, name: string, offset: number, options: TrimOptions): Promise<void> {
   const { objects } = options;
   const json = options.json === true;
-  const store = await openToMakeRoom({ dir, ...(await objectsGiven(objects)) });
+  const store = await openExisting({ dir, ...(await objectsGiven(objects)) });
   try {
     const stream = await existingStream(store, name);
     await stream.trim(offset);

@@ -60,7 +60,10 @@ export interface CompactionSettings {
    * removal may not learn of it. Default 24 hours.
    */
   readonly tombstoneRetention: number;
-  /** As the coordinator's: from an object's replacement until it is deleted. Deadlines reckon with it. Default 60 s. */
+  /**
+   * From an object's last use until it is deleted. Deadlines reckon with it. Default 60 s, and less where garbage piles
+   * up or is under a deletion deadline; a value that is given is always honoured.
+   */
   readonly deleteGrace: number;
   /**
    * How long before a deletion deadline, beyond `deleteGrace` and the cleaner's interval, the rewrite is due: the time

@@ -5,14 +5,16 @@
  * judged, before they are durable. Nobody sees that: answers wait for the sync, and a read that arrives in between
  * waits for it too. When the sync fails, the state is read back from what is durable, and nothing more is accepted.
  */
+import { join } from 'node:path';
 import { isError } from '../base/any-error.ts';
 import type { Clock } from '../base/clock.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
-import { writeFailure } from '../errors/write-failure.ts';
+import { isDiskFull, writeFailure } from '../errors/write-failure.ts';
 import { type Command, decide, type Decision } from './commands/decision.ts';
 import { CLOCK_LEAD_MAX } from './coordinator.ts';
 import type { Ledger, Query } from './ledger.ts';
 import { writeCloseMark } from './manifest/close-mark.ts';
+import { manifestFileName } from './manifest/format.ts';
 import type { LogWriter } from './manifest/log-writer.ts';
 import { loadManifest, openManifest, removeOthers, swapGeneration, type Generation } from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
@@ -255,6 +257,18 @@ export class WritingLedger implements Ledger {
     }
   }
 
+  /** A snapshot that does not fit must not keep a full disk from being trimmed. Nothing names its file. */
+  #gaveUpSnapshot(error: unknown): boolean {
+    const path = join(this.#options.directory, manifestFileName(this.#fileNumber + 1, 'snapshot'));
+    if (!isDiskFull(error) || !String(error.details['file']).startsWith(path)) return false;
+    try {
+      removeOthers(this.#options, this.#fileNumber);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
   /** Once the log outweighs the snapshot, a new snapshot is cheaper to open than the log is to replay. */
   async #replaceLog(): Promise<void> {
     const { log, snapshotBytes } = this.#generation;
@@ -276,7 +290,7 @@ export class WritingLedger implements Ledger {
       // The log that CURRENT names stays in use, and a later commit goes on from here.
       const isSwapped = this.#generation.log !== log;
       if (!isSwapped) undo?.();
-      if (isRefusal(error)) return;
+      if (isRefusal(error) || this.#gaveUpSnapshot(error)) return;
       // A correction can wait for room, and must not block the trim that makes it.
       if (!isSwapped && !isLong && isMillraceError(error, 'ERR_MILLRACE_DISK_FULL')) return;
       // All of the state is durable in the old files or the new ones: only what comes next has no place to go.

@@ -4,6 +4,12 @@ import { AssertionError } from '../base/assert.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { isMillraceError, MillraceError } from './millrace-error.ts';
 
+export const ROOM_REMEDY = 'free disk space, or trim or delete a stream; open the store again if it rejects appends';
+
+export function isDiskFull(error: unknown): error is MillraceError {
+  return isMillraceError(error, 'ERR_MILLRACE_DISK_FULL');
+}
+
 /** A write that took less than it was given: the disk is full, even though the system raised no error. */
 export function shortWrite(file: string, written: number, length: number, position: number): MillraceError {
   return new MillraceError(

@@ -37,6 +37,8 @@ export interface FlushJob {
   readonly compression: ReadonlyMap<number, Compression>;
   /** As of the end of the filling, by stream; also of streams that have no frame in it. */
   readonly snapshots: ReadonlyMap<number, TrackingSnapshot>;
+  /** Of every stream that exists, by id: what is dead need not be written. Default: everything is. */
+  readonly logStarts?: ReadonlyMap<number, number> | undefined;
   /** The coordinator assigns offsets: those in the frames are counted by this process. */
   readonly relative: boolean;
   /** Nobody waits for its memory yet: it writes in small pieces, between which the log has its turn. */
@@ -74,13 +76,16 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
   const truncations: FlushedSegment['truncations'][number][] = [];
   try {
     for (const { streamId, positions } of groups) {
+      const logStart = job.logStarts === undefined ? 0 : job.logStarts.get(streamId);
+      if (logStart === undefined) continue;
       const snapshot = job.snapshots.get(streamId);
       const settled = positions.length === 0 ? nothingAt(snapshot) : settleFrames(view, positions);
       if (settled.truncation !== undefined) truncations.push({ streamId, ...settled.truncation });
       const compression = job.compression.get(streamId) ?? 'lz4';
+      const isTrimmed = settled.nextOffset <= logStart;
       const run =
-        (snapshot === undefined ? runWriter.writeNow(streamId, settled, compression) : undefined) ??
-        (await runWriter.write(streamId, settled, compression, snapshot?.entries));
+        (snapshot === undefined && !isTrimmed ? runWriter.writeNow(streamId, settled, compression) : undefined) ??
+        (await runWriter.write(streamId, settled, compression, snapshot?.entries, isTrimmed));
       if (run === undefined) continue;
       const localOffset = settled.frames[0]?.firstOffset ?? settled.nextOffset;
       runs.push(flushedRun(run, snapshot !== undefined, localOffset));

@@ -49,12 +49,13 @@ export class RunWriter {
     return this.#writer.endRun();
   }
 
-  /** Returns the run; `undefined` when there is nothing to write. */
+  /** Returns the run; `undefined` when there is nothing to write. `isTrimmed`: it gets offsets but no records. */
   async write(
     streamId: number,
     settled: SettledFrames,
     compression: Compression,
     snapshot: Uint8Array | undefined,
+    isTrimmed = false,
   ): Promise<SegmentRun | undefined> {
     const { frames, nextOffset, epoch } = settled;
     // A snapshot says all that the deltas say; where the coordinator assigns offsets, it keeps publishers too.
@@ -70,7 +71,8 @@ export class RunWriter {
       if (snapshot === undefined) await this.#addTracking(CHUNK_TYPE.trackingDelta, delta, start);
     } else {
       this.#chunker.begin(firstOffset, compression, firstOffset - localOffset);
-      for (const frame of frames) await this.#addFrame(frame);
+      if (isTrimmed) this.#chunker.cover(nextOffset);
+      else for (const frame of frames) await this.#addFrame(frame);
       // A truncation that nothing was appended behind has raised the epoch above that of every frame.
       await this.#chunker.write(delta, epoch);
     }

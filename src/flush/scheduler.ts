@@ -6,7 +6,14 @@ import { assert } from '../base/assert.ts';
 import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import { Signal } from '../base/signal.ts';
-import type { CommitAnswer, CommitRun, Coordinator, PublisherClaim } from '../coordinator/coordinator.ts';
+import {
+  type CommitAnswer,
+  type CommitRun,
+  type Coordinator,
+  ONE_RUN,
+  type PublisherClaim,
+} from '../coordinator/coordinator.ts';
+import { unlessGone } from '../coordinator/unless-gone.ts';
 import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
@@ -108,6 +115,8 @@ export class FlushScheduler {
   /** How long a job waits for descriptors: only `open` and `close` cannot wait for ever. */
   #shortagePatience = Infinity;
   readonly #hurry = new Signal();
+  /** By stream id, of recovered fillings. */
+  readonly #logStarts = new WeakMap<readonly SealedSlot[], FlushJob['logStarts']>();
 
   constructor(options: FlushOptions) {
     this.#options = options;
@@ -136,6 +145,24 @@ export class FlushScheduler {
         this.counters.waiting -= 1;
       }
     });
+  }
+
+  /**
+   * Flushes the fillings that recovery has found, each with its snapshots. Records that were deleted or trimmed since
+   * are left out: they may be what did not fit on the disk.
+   */
+  addRecovered(
+    lane: FlushLane,
+    fillings: readonly SealedSlot[],
+    snapshots: ReadonlyMap<number, FlushJob['snapshots']>,
+  ): void {
+    if (fillings.length === 0) return;
+    const found = logStartsOf(this.#options.coordinator);
+    for (const slot of fillings) {
+      const slots = [slot];
+      const ready = found.then((logStarts) => void this.#logStarts.set(slots, logStarts));
+      this.add(lane, slots, ready, snapshots.get(slot.slotSequence));
+    }
   }
 
   /** Resolves when everything added so far is committed; rejects when flushing has failed. */
@@ -217,6 +244,7 @@ export class FlushScheduler {
       createdAt,
       compression,
       snapshots,
+      logStarts: this.#logStarts.get(slots),
       relative,
       gentle: !this.#hurried && this.#options.isPressed?.(lane.lane) === false,
     };
@@ -333,8 +361,17 @@ export class FlushScheduler {
   }
 }
 
+async function logStartsOf(coordinator: Coordinator): Promise<Map<number, number>> {
+  const logStarts = new Map<number, number>();
+  for (const { streamId } of await coordinator.streams()) {
+    const found = await unlessGone(coordinator.findRuns(streamId, 0, ONE_RUN), undefined);
+    if (found !== undefined) logStarts.set(streamId, found.firstOffset);
+  }
+  return logStarts;
+}
+
 /** Nothing was committed under the key, nor can be: any other conflict says that somebody else wrote. */
-function isReservationEnded(error: unknown): boolean {
+export function isReservationEnded(error: unknown): boolean {
   return isMillraceError(error, 'ERR_MILLRACE_CONFLICT') && error.details['reservationEnded'] === true;
 }
 

@@ -140,8 +140,8 @@ export class CachingObjectStore implements ObjectStore {
     return this.#inner.list(prefix);
   }
 
-  removeUnfinished(startedBefore: number, dryRun?: boolean): Promise<number> {
-    return this.#inner.removeUnfinished(startedBefore, dryRun);
+  removeUnfinished(...which: Parameters<ObjectStore['removeUnfinished']>): Promise<number> {
+    return this.#inner.removeUnfinished(...which);
   }
 
   tally(): RequestTally {

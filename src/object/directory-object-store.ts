@@ -31,6 +31,8 @@ import { LOST_AND_FOUND } from '../base/volume.ts';
 
 const OPEN_FILES_DEFAULT = 64;
 const NONCE_BYTES = 4;
+/** What the name of an object in the making has behind its key. */
+const NONCE_AND_SUFFIX = /\.[0-9a-f]+\.tmp$/;
 /**
  * Whole pages of so many bytes go past the page cache, into memory that the caller brings: what is read once does not
  * push out what others read again, and 0.5 MiB from anywhere in a file take 0.4 of the time.
@@ -142,11 +144,17 @@ export class DirectoryObjectStore implements ObjectStore {
     }
   }
 
-  async removeUnfinished(startedBefore: number, dryRun = false): Promise<number> {
+  async removeUnfinished(
+    startedBefore: number,
+    dryRun = false,
+    isAbandoned?: (key: string) => Promise<boolean>,
+  ): Promise<number> {
     const directories = new Set<string>();
     let count = 0;
     for (const { name: key, stat } of this.#walk('')) {
-      if (!key.endsWith(TEMPORARY_SUFFIX) || stat.modifiedAt >= startedBefore) continue;
+      if (!key.endsWith(TEMPORARY_SUFFIX)) continue;
+      if (stat.modifiedAt >= startedBefore && (await isAbandoned?.(key.replace(NONCE_AND_SUFFIX, ''))) !== true)
+        continue;
       count += 1;
       if (dryRun) continue;
       const path = join(this.#folders.root, key);

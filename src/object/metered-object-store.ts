@@ -138,11 +138,11 @@ export class MeteredObjectStore implements ObjectStore {
     }
   }
 
-  removeUnfinished(startedBefore: number, dryRun?: boolean): Promise<number> {
+  removeUnfinished(...which: Parameters<ObjectStore['removeUnfinished']>): Promise<number> {
     const { sweep } = this.counters;
     return metered(
       sweep,
-      () => this.#inner.removeUnfinished(startedBefore, dryRun),
+      () => this.#inner.removeUnfinished(...which),
       (removed) => {
         sweep.objects += removed;
       },

@@ -4,6 +4,7 @@ import { AssertionError } from '../base/assert.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { ROOM_REMEDY } from '../errors/write-failure.ts';
 import { isShortage, shortageError } from '../base/descriptors.ts';
 
 export function objectNotFound(key: string, place: string, cause?: unknown): MillraceError {
@@ -61,11 +62,10 @@ export function writeFailed(path: string, cause: unknown): Error {
 }
 
 export function diskFull(path: string, cause?: unknown): MillraceError {
-  return new MillraceError(
-    'ERR_MILLRACE_DISK_FULL',
-    `the disk is full: ${path} was not written: free disk space, and open the store again if it rejects appends`,
-    { details: { path }, cause },
-  );
+  return new MillraceError('ERR_MILLRACE_DISK_FULL', `the disk is full: ${path} was not written: ${ROOM_REMEDY}`, {
+    details: { path },
+    cause,
+  });
 }
 
 /** Something else, such as a symbolic link, lies where a store keeps its own. */

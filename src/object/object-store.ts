@@ -82,8 +82,13 @@ export interface ObjectStore {
   /**
    * Removes what stopped writers left of objects in the making, temporary files or multipart uploads, that nothing was
    * done to since a time (milliseconds since the epoch, by the store's clock). Returns how many; `dryRun` only counts.
+   * It may also remove, at any age, those whose key `isAbandoned`.
    */
-  removeUnfinished(startedBefore: number, dryRun?: boolean): Promise<number>;
+  removeUnfinished(
+    startedBefore: number,
+    dryRun?: boolean,
+    isAbandoned?: (key: string) => Promise<boolean>,
+  ): Promise<number>;
   /** The requests it has sent since it was opened. Absent where calls are all there is to count. */
   tally?(): RequestTally;
   /** Releases what it holds; nothing is called after it. */

@@ -11,7 +11,7 @@ import { addFileCache, descriptorLimit } from '../base/descriptors.ts';
 import { lru } from '../base/lru.ts';
 
 /** One cache takes at most this share of the descriptors of the process: the rest is for the application. */
-const LIMIT_SHARE: number = 1 / 16;
+export const LIMIT_SHARE: number = 1 / 16;
 
 /** An object open for reading. Objects are immutable, so its size is asked for once. */
 export interface OpenObject {

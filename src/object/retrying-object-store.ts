@@ -97,8 +97,8 @@ export class RetryingObjectStore implements ObjectStore {
     }
   }
 
-  removeUnfinished(startedBefore: number, dryRun?: boolean): Promise<number> {
-    return this.#retry(() => this.#inner.removeUnfinished(startedBefore, dryRun));
+  removeUnfinished(...which: Parameters<ObjectStore['removeUnfinished']>): Promise<number> {
+    return this.#retry(() => this.#inner.removeUnfinished(...which));
   }
 
   tally(): RequestTally {

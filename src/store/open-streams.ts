@@ -116,7 +116,7 @@ export class OpenStreams {
     writer?.erasure?.noteDeadline(config.deletionDeadline);
     if (config.compression !== 'lz4') compression.set(streamId, config.compression);
     const { firstOffset, nextOffset, epoch } = await coordinator.findRuns(streamId, 0, ONE_RUN);
-    writer?.lane.memtable.trim(streamId, firstOffset);
+    writer?.memoryOf(streamId).memtable.trim(streamId, firstOffset);
     const found = recovered.get(streamId);
     const state = {
       streamId,

@@ -14,6 +14,7 @@ import type { RecoveryReport } from '../wal/recovery.ts';
 import type { Followers } from '../read/followers.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StoreLock } from './directory/lock.ts';
+import type { Collector } from './maintenance/collector.ts';
 import type { Settings } from './config/options.ts';
 import type { RecoveredStream } from './recovery/recovered-streams.ts';
 import type { StoreWriter } from './writer/store-writer.ts';
@@ -32,6 +33,7 @@ export interface StoreParts {
   readonly announcer: Announcer;
   readonly coordinator: Coordinator;
   readonly objects: ObjectStore;
+  readonly collector: Collector;
   readonly segments: SegmentAccess;
   readonly usage: StoreUsage;
   /** What a backup is taken of; absent where a service keeps the metadata. */

@@ -98,7 +98,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
       this.#refreshing.start(parts.timers);
     }
     if (this.#trimming !== undefined) {
-      this.#janitor = new Janitor(parts.coordinator, parts.objects, this.#trimming, this.#steadyTime);
+      this.#janitor = new Janitor(parts.coordinator, parts.objects, this.#trimming, this.#steadyTime, parts);
       const compaction = required(parts.compaction, 'a writable store compacts');
       this.#upkeep = new Upkeep({ ...parts, trimming: this.#trimming, janitor: this.#janitor, compaction });
       this.#upkeep.start(parts.settings.compactInBackground);

@@ -1,4 +1,4 @@
-/** A store that has filled the disk it is on, until it does not open any more. */
+/** A store that has filled the disk it is on, and is started again and again. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { appendFileSync, existsSync, statfsSync, statSync, truncateSync } from 'node:fs';
@@ -50,19 +50,12 @@ function smallDisk(t: TestContext): { disk: ImageDisk; elsewhere: string } {
   return { disk, elsewhere: directory.path };
 }
 
-test('a store that has filled its disk can be backed up and trimmed, though it opens no more', { skip }, async (t) => {
+test('a store that has filled its disk can be backed up and trimmed after many restarts', { skip }, async (t) => {
   const { disk, elsewhere } = smallDisk(t);
   const dir = join(disk.path, 'store');
   const options = { dir, wal: WAL };
   await fill(options, disk.path);
-  let refused = false;
-  for (let start = 0; start < 100 && !refused; start += 1) {
-    await fill(options, disk.path).catch((error: unknown) => {
-      refused = isMillraceError(error, 'ERR_MILLRACE_DISK_FULL');
-      if (!refused) throw error;
-    });
-  }
-  assert.ok(refused, 'it still opens');
+  for (let start = 0; start < 20; start += 1) await fill(options, disk.path);
   const backup = await runCli(['backup', dir, join(elsewhere, 'backup')]);
   assert.equal(backup.code, 0, backup.stderr);
   await runCli(['recover', dir]);

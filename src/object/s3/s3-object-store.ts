@@ -100,10 +100,14 @@ export class S3ObjectStore implements ObjectStore {
   }
 
   /** Aborts multipart uploads: a process that was stopped in the middle of one leaves its parts behind. */
-  async removeUnfinished(startedBefore: number, dryRun = false): Promise<number> {
+  async removeUnfinished(
+    startedBefore: number,
+    dryRun = false,
+    isAbandoned?: (key: string) => Promise<boolean>,
+  ): Promise<number> {
     let count = 0;
     for await (const { key, uploadId, startedAt } of listUnfinishedUploads(this.#requests)) {
-      if (startedAt >= startedBefore) continue;
+      if (startedAt >= startedBefore && (await isAbandoned?.(key)) !== true) continue;
       if (!dryRun) await abortUpload(this.#requests, key, uploadId);
       count += 1;
     }

@@ -46,11 +46,13 @@ export function backupSourceOf(
   objects: ObjectStoreDescriptor,
   clock: Clock,
   log: LogPlace | undefined,
+  isFollower: boolean,
 ): BackupSource {
   return {
     storeId: coordinator.storeId,
     objects,
     clock,
+    isFollower,
     wal: () => log && shapeOf(log),
     image: async (number, position) => {
       await coordinator.refresh();

@@ -2,7 +2,7 @@
 import { availableParallelism } from 'node:os';
 import { type Clock, systemClock } from '../../base/clock.ts';
 import type { FileSystem } from '../../base/file-system.ts';
-import { NodeFileSystem } from '../../base/node-file-system.ts';
+import { freeBytes, NodeFileSystem } from '../../base/node-file-system.ts';
 import { type Random, systemRandom } from '../../base/random.ts';
 import { systemTimers, type Timers } from '../../base/timers.ts';
 import type { CompactionRunner } from '../../compaction/rewrite-job.ts';
@@ -42,6 +42,8 @@ export interface StoreEnvironment {
   makePool(size: PoolSize): JobPool;
   /** Keeps room for the time when the disk is full. Default: none is kept. */
   keepReserve?(directory: string): void;
+  /** Bytes that are free on the file system of a directory. Default: unknown. */
+  freeBytes?(directory: string): number;
   /** A filling with records of so many streams waits for the next one. Default `HELD_STREAMS_MIN`. */
   readonly heldStreamsMin?: number;
 }
@@ -55,6 +57,7 @@ export const systemEnvironment: StoreEnvironment = {
   keepReserve: (directory) => {
     if (!isNearlyFull(directory)) keepReserve(new NodeFileSystem(), directory);
   },
+  freeBytes,
   allocateRing,
   makeWal: () => new PatientWal((bell) => new WalThread(bell), systemTimers),
   makePool: ({ flushThreads = idleProcessors(), rewriteThreads, flushesAtOnce = 1 }) =>

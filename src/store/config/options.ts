@@ -102,6 +102,8 @@ export interface Settings {
   readonly compaction: CompactionSettings;
   /** Whether compaction looks for work by itself. */
   readonly compactInBackground: boolean;
+  /** Whether `compaction.deleteGrace` was given: nothing is deleted earlier then. */
+  readonly isGraceGiven: boolean;
 }
 
 const OPTION_NAMES = new Set([
@@ -151,6 +153,7 @@ export function settingsOf(input: string | OpenOptions): Settings {
     tracking: trackingOf(options.tracking ?? {}),
     compaction: compactionSettings(options.compaction === false ? {} : options.compaction),
     compactInBackground: options.compaction !== false,
+    isGraceGiven: options.compaction !== false && options.compaction?.deleteGrace !== undefined,
   };
 }
 

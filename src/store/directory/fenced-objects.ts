@@ -29,8 +29,8 @@ export class FencedObjectStore extends MeteredObjectStore {
     return super.delete(keys);
   }
 
-  override async removeUnfinished(startedBefore: number, dryRun?: boolean): Promise<number> {
+  override async removeUnfinished(...which: Parameters<ObjectStore['removeUnfinished']>): Promise<number> {
     this.#fence?.check();
-    return super.removeUnfinished(startedBefore, dryRun);
+    return super.removeUnfinished(...which);
   }
 }

@@ -1,16 +1,20 @@
 /**
- * Room that a store keeps for itself: to open and to trim it takes a few blocks of the manifest, which a store that has
- * filled its disk would not have. Only commands that free room take it, so that a process that is started again and
- * again cannot use it up.
+ * Room that a store keeps for itself: to trim or to delete a stream takes a few blocks of the manifest, which a store
+ * that has filled its disk would not have. It is lent for the time of such a write, and what is left is taken back.
  */
 import { join } from 'node:path';
-import type { FileSystem } from '../../base/file-system.ts';
+import { PAGE_BYTES } from '../../base/bytes.ts';
+import type { FileHandle, FileSystem } from '../../base/file-system.ts';
 import { freeBytes } from '../../base/node-file-system.ts';
-import { MIB } from '../../limits/limits.ts';
-import { STORE_FILE } from './identity.ts';
+import { isDiskFull, writeFailure } from '../../errors/write-failure.ts';
+import { KIB, MIB } from '../../limits/limits.ts';
 
 export const RESERVE_FILE = 'RESERVE';
 const RESERVE_BYTES: number = MIB;
+/** With less room than this beside the reserve, the disk is full. */
+const MARGIN_BYTES: number = 16 * KIB;
+/** Not all of it: another program may take whatever is free. */
+const LOAN_BYTES: number = 256 * KIB;
 
 /** Whether the disk has too little room to spare a reserve. False where the file system does not say. */
 export function isNearlyFull(root: string): boolean {
@@ -20,39 +24,116 @@ export function isNearlyFull(root: string): boolean {
 /** Makes the reserve where it is missing and the disk has room for it. Never throws: a store is as good without it. */
 export function keepReserve(fileSystem: FileSystem, root: string): void {
   const path = join(root, RESERVE_FILE);
-  try {
-    if (fileSystem.statSync(path)?.size === RESERVE_BYTES) return;
-    fileSystem.removeSync(path);
-    if (isWritten(fileSystem, path)) return;
-    fileSystem.removeSync(path);
-  } catch {
-    // A disk that cannot even remove it says so to whoever appends.
+  attempt(() => {
+    const size = fileSystem.statSync(path)?.size;
+    if (size === RESERVE_BYTES) return;
+    attempt(() => resize(fileSystem, path, RESERVE_BYTES));
+    if (size === undefined && fileSystem.statSync(path)?.size !== RESERVE_BYTES) fileSystem.removeSync(path);
+  });
+}
+
+/** The reserve of a store that is open for writing. Its own failures are ignored: the next write reports the disk's. */
+export class Reserve {
+  readonly #path: string;
+  readonly #fileSystem: FileSystem;
+  readonly #freeBytes: () => number;
+  /** Only a write tells of a quota, so one is tried first, and again for as long as it fails. */
+  #isSuspect = true;
+  #borrowers = 0;
+
+  /** `free`: bytes that the file system reports as free. */
+  constructor(fileSystem: FileSystem, root: string, free: () => number) {
+    this.#path = join(root, RESERVE_FILE);
+    this.#fileSystem = fileSystem;
+    this.#freeBytes = free;
+  }
+
+  /** Whether a write to the manifest, small or of `bytes`, might find no room. Free room refills the reserve first. */
+  isFull(bytes = 0): boolean {
+    if (this.#borrowers > 0) return true;
+    const neededBytes = MARGIN_BYTES + bytes;
+    if (this.#isSuspect || this.#freeBytes() < neededBytes) this.#isSuspect = !this.#probe(neededBytes);
+    return this.#isSuspect;
+  }
+
+  /** Whether half of the reserve is used up. */
+  isLow(): boolean {
+    const size = this.#size();
+    return size !== undefined && size + (this.#borrowers > 0 ? LOAN_BYTES : 0) < RESERVE_BYTES / 2;
+  }
+
+  /** Runs `work`, on a full disk with room from the reserve. */
+  async lend<T>(work: () => Promise<T>): Promise<T> {
+    if (!this.isFull()) return work();
+    if (this.#borrowers === 0) this.#resize((size) => Math.max(0, size - LOAN_BYTES));
+    this.#borrowers += 1;
+    try {
+      return await work();
+    } finally {
+      this.#borrowers -= 1;
+      if (this.#borrowers === 0) this.#resize(() => RESERVE_BYTES);
+    }
+  }
+
+  /** Whether the file can grow by so much. */
+  #probe(bytes: number): boolean {
+    const kept = this.#size() === undefined ? 0 : RESERVE_BYTES;
+    try {
+      return resize(this.#fileSystem, this.#path, kept + bytes);
+    } catch {
+      return true;
+    } finally {
+      if (kept === 0) attempt(() => this.#fileSystem.removeSync(this.#path));
+      else this.#resize((size) => Math.min(size, kept));
+    }
+  }
+
+  #resize(wanted: (size: number) => number): void {
+    const size = this.#size();
+    if (size !== undefined) attempt(() => resize(this.#fileSystem, this.#path, wanted(size)));
+  }
+
+  #size(): number | undefined {
+    return attempt(() => this.#fileSystem.statSync(this.#path)?.size);
   }
 }
 
-function isWritten(fileSystem: FileSystem, path: string): boolean {
-  try {
-    const file = fileSystem.openSync(path, { access: 'create' });
+/** False when the disk is full: the file has grown as far as it could. */
+function resize(fileSystem: FileSystem, path: string, bytes: number): boolean {
+  const isMissing = fileSystem.statSync(path) === undefined;
+  return hasRoomFor(path, () => {
+    const file = fileSystem.openSync(path, { access: isMissing ? 'create' : 'write' });
     try {
-      return file.writeSync(new Uint8Array(RESERVE_BYTES), 0, RESERVE_BYTES, 0) === RESERVE_BYTES;
+      if (file.sizeSync() > bytes) file.truncateSync(bytes);
+      // A write that fails may have kept none of its bytes.
+      return [bytes, PAGE_BYTES].some((stepBytes) => hasRoomFor(path, () => grow(file, bytes, stepBytes)));
     } finally {
       file.closeSync();
     }
-  } catch {
-    return false;
+  });
+}
+
+function grow(file: FileHandle, bytes: number, stepBytes: number): boolean {
+  for (let size = file.sizeSync(); size < bytes; size += stepBytes) {
+    const length = Math.min(stepBytes, bytes - size);
+    if (file.writeSync(new Uint8Array(length), 0, length, size) !== length) return false;
+  }
+  return true;
+}
+
+function hasRoomFor(path: string, write: () => boolean): boolean {
+  try {
+    return write();
+  } catch (error) {
+    if (isDiskFull(writeFailure(path, error))) return false;
+    throw error;
   }
 }
 
-/** Gives the reserve to whoever writes next. Returns whether there was one. */
-export function giveUpReserve(fileSystem: FileSystem, root: string): boolean {
-  const path = join(root, RESERVE_FILE);
+function attempt<T>(action: () => T): T | undefined {
   try {
-    if (fileSystem.statSync(path) === undefined || fileSystem.statSync(join(root, STORE_FILE)) === undefined)
-      return false;
-    fileSystem.removeSync(path);
-    return true;
+    return action();
   } catch {
-    // Opening the store reports what is wrong with its directory.
-    return false;
+    return undefined;
   }
 }

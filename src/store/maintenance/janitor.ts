@@ -1,15 +1,16 @@
 /** Keeps house: trims by retention, ends what has expired, and deletes objects whose grace has passed. */
 import type { SteadyTime } from '../../base/clock.ts';
 import type { Timers } from '../../base/timers.ts';
-import { Turns } from '../../base/turns.ts';
 import { COORDINATOR_TIMES_DEFAULT, type Coordinator } from '../../coordinator/coordinator.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
+import { Collector, type CollectorCounters, DELETE_AT_ONCE } from './collector.ts';
+import { DEADLINE_SHARE } from './garbage-plan.ts';
 import type { Trimming } from './trimming.ts';
 
 /** Idle streams age too, so retention runs on a timer and not only when something is written. */
 const INTERVAL = 10_000;
-/** Objects deleted in one round. */
-const DELETE_AT_ONCE = 1_000;
+/** However short a deletion deadline is. */
+const INTERVAL_MIN = 100;
 /** How long closing waits for a round. */
 const CLOSING_TIME = 2_000;
 /** Then in smaller steps, so that what is deleted is confirmed before the time is over. */
@@ -19,14 +20,18 @@ const SWEEP_INTERVAL = 3_600_000;
 /** The reservation behind an object in the making ends before; what comes on top is for clocks that differ. */
 const UNFINISHED_AGE: number = 2 * COORDINATOR_TIMES_DEFAULT.reservationTtl;
 
-export interface JanitorCounters {
-  /** Objects that are certainly gone, and answers that did not confirm it: those are asked for again. */
-  deleted: number;
-  unconfirmed: number;
+export interface JanitorCounters extends CollectorCounters {
   /** Rounds that failed. */
   failures: number;
   /** Coordinator time of the last round that ended well, in milliseconds since the epoch. */
   lastSuccessAt: number | undefined;
+}
+
+export interface JanitorOptions {
+  /** Default one that gives every object the coordinator's whole grace. */
+  readonly collector?: Collector;
+  /** Other processes write to the store too. Default false. */
+  readonly shared?: boolean;
 }
 
 export class Janitor {
@@ -34,53 +39,63 @@ export class Janitor {
   readonly #objects: ObjectStore;
   readonly #trimming: Trimming;
   readonly #time: SteadyTime;
+  readonly #collector: Collector;
+  readonly #shared: boolean;
   #timers: Timers | undefined;
+  #interval: number | undefined;
   #stopTimer: (() => void) | undefined;
   #running: Promise<void> | undefined;
-  readonly counters: JanitorCounters = { deleted: 0, unconfirmed: 0, failures: 0, lastSuccessAt: undefined };
+  #failures = 0;
+  #lastSuccessAt: number | undefined;
   /** Coordinator time of the last sweep. */
   #sweptAt = -Infinity;
-  /** Who wants objects to stay, though nothing in the store needs them any more. */
-  #holders = 0;
-  /** Deletions that overlap would ask for the same objects, and whoever holds them has to wait for all. */
-  readonly #deletions = new Turns();
 
-  constructor(coordinator: Coordinator, objects: ObjectStore, trimming: Trimming, time: SteadyTime) {
+  constructor(
+    coordinator: Coordinator,
+    objects: ObjectStore,
+    trimming: Trimming,
+    time: SteadyTime,
+    options: JanitorOptions = {},
+  ) {
     this.#coordinator = coordinator;
     this.#objects = objects;
     this.#trimming = trimming;
     this.#time = time;
+    this.#collector = options.collector ?? new Collector(coordinator, objects);
+    this.#shared = options.shared ?? false;
+  }
+
+  get counters(): JanitorCounters {
+    return { ...this.#collector.counters, failures: this.#failures, lastSuccessAt: this.#lastSuccessAt };
   }
 
   start(timers: Timers): void {
     this.#timers = timers;
-    this.#stopTimer = timers.every(INTERVAL, () => {
-      // A round that fails is tried again at the next tick: nothing depends on when garbage goes.
-      this.#running ??= this.round()
-        .catch(() => undefined)
-        .finally(() => {
-          this.#running = undefined;
-        });
-    });
+    this.#collector.onDeadline = () => this.#schedule(timers);
+    this.#schedule(timers);
+    // Otherwise the first round learns the deadlines.
+    this.#collector.survey().catch(() => undefined);
   }
 
   /**
-   * Ends the rounds. A process that was too short for one makes it now, unless it is to do without: where all are
-   * short, as those of a timetable, nothing would ever be deleted. Waits for retention that is at work, too. Takes two
-   * seconds at most, whatever hangs: what is under way then is for the next process.
+   * Ends the rounds with a last one, unless it is to do without: where all processes are short, as those of a
+   * timetable, nothing would ever be deleted. Waits for retention that is at work, too. Takes two seconds at most,
+   * whatever hangs: what is under way then is for the next process.
    */
   async stop(withLast = true): Promise<void> {
+    this.#collector.onDeadline = () => undefined;
     this.#stopTimer?.();
     const timers = this.#timers;
     if (timers === undefined) return;
-    const isDue = withLast && this.counters.lastSuccessAt === undefined;
     const over = new AbortController();
     const release = timers.hold();
     const rounds = async (): Promise<void> => {
       await this.#running;
-      if (isDue) await this.#lastRound(over.signal);
+      // A failure is counted, and the next process makes another round.
+      if (withLast) await this.#round(() => this.#deleteAll(DELETE_AT_CLOSE, over.signal)).catch(() => undefined);
       // The last commits may have let retention go to work.
       await this.#trimming.exclusively(() => Promise.resolve());
+      await this.#collector.hold();
     };
     await Promise.race([rounds(), timers.sleep(CLOSING_TIME, over.signal)]).finally(() => {
       over.abort();
@@ -89,60 +104,62 @@ export class Janitor {
   }
 
   /** Deletes no object until the returned function is called. Resolves when no deletion is under way. */
-  async hold(): Promise<() => void> {
-    this.#holders += 1;
-    await this.#deletions.take(() => Promise.resolve());
-    return () => {
-      this.#holders -= 1;
-    };
+  hold(): Promise<() => void> {
+    return this.#collector.hold();
   }
 
-  async #lastRound(over: AbortSignal): Promise<void> {
-    try {
-      for (let before = -1; before !== this.counters.deleted && !over.aborted;) {
-        before = this.counters.deleted;
-        await this.round(DELETE_AT_CLOSE);
-      }
-    } catch {
-      // It is counted, and the next process makes another.
-    }
+  /** One round, whatever the timer says. With the default grace, garbage under a deletion deadline does not wait. */
+  round(): Promise<void> {
+    return this.#round(() => this.#deleteAll(DELETE_AT_ONCE));
   }
 
-  /** One round, whatever the timer says. */
-  async round(deleteAtOnce: number = DELETE_AT_ONCE): Promise<void> {
+  #schedule(timers: Timers): void {
+    const interval = Math.max(INTERVAL_MIN, Math.min(INTERVAL, Math.floor(this.#collector.deadline * DEADLINE_SHARE)));
+    if (interval === this.#interval) return;
+    this.#interval = interval;
+    this.#stopTimer?.();
+    this.#stopTimer = timers.every(interval, () => {
+      // A round that fails is tried again at the next tick.
+      this.#running ??= this.#round(() => this.#collector.collect(DELETE_AT_ONCE, false))
+        .catch(() => undefined)
+        .finally(() => {
+          this.#running = undefined;
+        });
+    });
+  }
+
+  async #deleteAll(atOnce: number, over?: AbortSignal): Promise<void> {
+    while (over?.aborted !== true) if ((await this.#collector.collect(atOnce, true)) < atOnce) return;
+  }
+
+  async #round(collect: () => Promise<unknown>): Promise<void> {
     try {
       try {
         await this.#trimming.enforce();
         await this.#coordinator.expire();
       } finally {
         // Also when those failed: on a full disk only deletion makes room for what they write.
-        await this.#deletions.take(() => this.#delete(deleteAtOnce));
+        await collect();
       }
       await this.#sweep();
-      this.counters.lastSuccessAt = (await this.#coordinator.stats()).now;
+      this.#lastSuccessAt = (await this.#coordinator.stats()).now;
     } catch (error) {
-      this.counters.failures += 1;
+      this.#failures += 1;
       throw error;
     }
-  }
-
-  async #delete(atOnce: number): Promise<void> {
-    if (this.#holders > 0) return;
-    const keys = await this.#coordinator.objectsToDelete(atOnce);
-    if (keys.length === 0) return;
-    const gone = await this.#objects.delete(keys);
-    this.counters.deleted += gone.length;
-    this.counters.unconfirmed += keys.length - gone.length;
-    await this.#coordinator.confirmDeleted(gone);
   }
 
   /** Processes that were killed in the middle of a write leave temporary files, or parts of uploads. */
   async #sweep(): Promise<void> {
     const { now } = await this.#coordinator.stats();
-    if (now - this.#sweptAt < SWEEP_INTERVAL) return;
+    // The coordinator's time is set back when a clock that was ahead has been corrected.
+    if (Math.abs(now - this.#sweptAt) < SWEEP_INTERVAL) return;
     this.#sweptAt = now;
-    // Not every server knows unfinished uploads, and nothing depends on when they go.
-    await this.#objects.removeUnfinished(unfinishedBefore(now, this.#time)).catch(() => undefined);
+    const isGone = async (key: string): Promise<boolean> => (await this.#coordinator.classifyKeys([key]))[0] === 'gone';
+    // Not every server knows unfinished uploads.
+    await this.#objects
+      .removeUnfinished(unfinishedBefore(now, this.#time), false, this.#shared ? isGone : undefined)
+      .catch(() => undefined);
   }
 }
 
@@ -154,8 +171,18 @@ export function unfinishedBefore(coordinatorTime: number, time: SteadyTime): num
   return Math.min(coordinatorTime, time.now()) - UNFINISHED_AGE;
 }
 
-/** At open: objects that the last process reserved and never committed. It is gone, and no reader ever saw them. */
-export async function removeUnfinished(coordinator: Coordinator, objects: ObjectStore): Promise<void> {
+/**
+ * At open: objects that the last process reserved and never committed. It is gone, and no reader ever saw them.
+ * `sweeps`: also what it left half written, whatever its age.
+ */
+export async function removeUnfinished(coordinator: Coordinator, objects: ObjectStore, sweeps = false): Promise<void> {
+  await Promise.all([
+    removeReserved(coordinator, objects),
+    sweeps && objects.removeUnfinished(Infinity).catch(() => 0),
+  ]);
+}
+
+async function removeReserved(coordinator: Coordinator, objects: ObjectStore): Promise<void> {
   const reserved = await coordinator.listObjects({ state: 'reserved' });
   if (reserved.length === 0) return;
   const keys = reserved.map(({ key }) => key);

@@ -114,6 +114,7 @@ async function verifyObject(
 }
 
 async function isCommitted(coordinator: Coordinator, key: string): Promise<boolean> {
+  await coordinator.refresh();
   const [state] = await coordinator.classifyKeys([key]);
   return state === 'committed';
 }

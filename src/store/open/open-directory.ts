@@ -4,6 +4,7 @@ import { fencedFileSystem } from '../../base/fenced-file-system.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { ADVICE } from '../../errors/advice.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
+import { isDiskFull } from '../../errors/write-failure.ts';
 import { STORE_ID_BYTES } from '../../ring/block-format.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import {
@@ -21,6 +22,7 @@ import { hasIdentity, hasLog, readIdentity } from '../directory/identity.ts';
 import type { StoreLock } from '../directory/lock.ts';
 import { refuseLostIdentity } from '../directory/lost-identity.ts';
 import { type StorePaths, storePaths } from '../directory/paths.ts';
+import { Reserve } from '../directory/reserve.ts';
 import { settleWalFolder } from '../directory/wal-folder.ts';
 
 /** A directory that holds the store's manifest. */
@@ -32,6 +34,8 @@ export interface StoreDirectory {
   readonly isNew: boolean;
   /** Absent in a read-only store. */
   readonly lock: StoreLock | undefined;
+  /** Absent in a read-only store, and where the environment keeps none. */
+  readonly reserve: Reserve | undefined;
 }
 
 /** A writer gets an environment whose file system is fenced by the lock. */
@@ -55,7 +59,7 @@ export async function withReadOnlyDirectory<T>(
     }
     checkManifest(fileSystem, paths);
     const hasWal = hasLog(fileSystem, paths.root);
-    return await use(environment, { paths, storeId, hasWal, isNew: false, lock: undefined });
+    return await use(environment, { paths, storeId, hasWal, isNew: false, lock: undefined, reserve: undefined });
   } catch (error) {
     throw openFailure(paths.root, error);
   }
@@ -76,7 +80,7 @@ export async function withLockedDirectory<T>(
   let fenced = environment;
   try {
     findStore(fileSystem, paths);
-    lock = await environment.lock(paths.root);
+    lock = await takeLock(environment, paths);
     if (lock.fence !== undefined) fenced = { ...environment, fileSystem: fencedFileSystem(fileSystem, lock.fence) };
     await refuseLostIdentity(environment, paths);
     mayClear = true;
@@ -85,7 +89,7 @@ export async function withLockedDirectory<T>(
     const isNew = known === undefined;
     if (isNew) createFolders(fenced.fileSystem, paths, hasWal);
     else checkExisting(fenced.fileSystem, paths, hasWal);
-    const store = await use(fenced, { paths, storeId, hasWal, isNew, lock });
+    const store = await use(fenced, { paths, storeId, hasWal, isNew, lock, reserve: reserveOf(fenced, paths) });
     if (lock.fence?.holdsLock !== false) environment.keepReserve?.(paths.root);
     return store;
   } catch (error) {
@@ -95,6 +99,22 @@ export async function withLockedDirectory<T>(
     await lock?.release(isUnborn ? 'unborn' : 'existing');
     removeMade(fileSystem, prepared.made);
     throw openFailure(paths.root, error);
+  }
+}
+
+function reserveOf(environment: StoreEnvironment, { root }: StorePaths): Reserve | undefined {
+  if (environment.keepReserve === undefined) return undefined;
+  return new Reserve(environment.fileSystem, root, () => environment.freeBytes?.(root) ?? Infinity);
+}
+
+/** Without `flock`, the lock itself takes room for a moment. */
+async function takeLock(environment: StoreEnvironment, paths: StorePaths): Promise<StoreLock> {
+  try {
+    return await environment.lock(paths.root);
+  } catch (error) {
+    const reserve = reserveOf(environment, paths);
+    if (reserve === undefined || !isDiskFull(openFailure(paths.root, error))) throw error;
+    return reserve.lend(() => environment.lock(paths.root));
   }
 }
 

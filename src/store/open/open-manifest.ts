@@ -3,7 +3,8 @@ import { type EmbeddedCoordinator, openEmbeddedCoordinator } from '../../coordin
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
-import type { StorePaths } from '../directory/paths.ts';
+import { rationed } from '../directory/rationed-manifest.ts';
+import type { StoreDirectory } from './open-directory.ts';
 
 export interface OpenedManifest extends TimedCoordinator<EmbeddedCoordinator> {
   /** Resolves with the error when a write has failed, after which nothing is accepted any more. */
@@ -13,14 +14,13 @@ export interface OpenedManifest extends TimedCoordinator<EmbeddedCoordinator> {
 export async function openManifest(
   { fileSystem, clock, random }: StoreEnvironment,
   settings: Settings,
-  paths: StorePaths,
-  storeId: Uint8Array,
+  { paths, storeId, reserve }: StoreDirectory,
 ): Promise<OpenedManifest> {
   let failed: ((error: Error) => void) | undefined;
   const broken = new Promise<Error>((resolve) => {
     failed = resolve;
   });
-  const coordinator = await openEmbeddedCoordinator({
+  const embedded = await openEmbeddedCoordinator({
     fileSystem,
     directory: paths.manifest,
     storeId,
@@ -30,5 +30,6 @@ export async function openManifest(
     failed,
     times: { deleteGrace: settings.compaction.deleteGrace },
   });
-  return { ...timedCoordinator(coordinator, clock), broken };
+  const { coordinator, timings } = timedCoordinator(embedded, clock);
+  return { coordinator: reserve ? rationed(coordinator, reserve, paths.root) : coordinator, timings, broken };
 }

@@ -54,7 +54,11 @@ async function openLocalWriter(
   const base = { ...jobs, paths, coordinator, segments: new SegmentAccess(objects, storeId, 0) };
   // Producers' lanes come first: the store's own lane is validated against the streams as they leave them.
   const lanes = isNew ? NO_LANES : await recoverLanes(base);
-  const log = await settleLostTrims(base, await openLog(base, !isNew));
+  const { stranded } = lanes;
+  // Another geometry would replace the files of stranded lanes, and their pending trims would pass for lost.
+  const log = stranded
+    ? await openLog({ ...base, settings: { ...base.settings, geometry: {} } }, true)
+    : await settleLostTrims(base, await openLog(base, !isNew));
   const { geometry, ring, recovered, watermarks, report, replaced, wasClean } = log;
   const { records, blocks, damages } = report;
   jobs.announcer.tell('recovery', () => ({ records, blocks, damages: damages.length }));
@@ -62,6 +66,7 @@ async function openLocalWriter(
   await finishRecovery(jobs, local, objects);
   const compression = await codecsOf(coordinator);
   const streams = recoveredStreams(ring, recovered.frames);
+  for (const [streamId, stream] of stranded?.streams ?? []) streams.set(streamId, stream.recovered);
   const isShort = !hasThreadDescriptors(geometry.slots);
   const writer = new LocalWriter({
     ...jobs,
@@ -74,6 +79,7 @@ async function openLocalWriter(
     cuts: await snapshotsOfCuts(base, ring, recovered),
     // A change of geometry replaces the files of all lanes.
     idleLanes: replaced ? [] : lanes.idle,
+    stranded: stranded?.streams,
     nextOffsets: nextOffsetTable(watermarks, streams),
     compression: () => compression,
     followers,
@@ -85,6 +91,7 @@ async function openLocalWriter(
   });
   // A store whose WAL worker never starts could only be closed again.
   if (isShort) await writer.whenStarted();
+  if (stranded !== undefined) writer.fail(stranded.failure);
   return { writer, compression, recovery: withLanes(report, lanes.reports), recovered: streams };
 }
 
@@ -101,8 +108,13 @@ async function erasureStart(coordinator: EmbeddedCoordinator, wasClean: boolean)
 }
 
 /** The identity file is written last: a store exists once it has one. */
-async function finishRecovery({ environment }: JobContext, local: LocalStore, objects: ObjectStore): Promise<void> {
-  await removeUnfinished(local.coordinator, objects);
+async function finishRecovery(
+  { environment, settings }: JobContext,
+  local: LocalStore,
+  objects: ObjectStore,
+): Promise<void> {
+  // The store's own directory of objects was swept as it was opened.
+  await removeUnfinished(local.coordinator, objects, settings.objects !== undefined && !local.isNew);
   if (local.isNew) writeIdentity(environment.fileSystem, local.paths.root, local.storeId, { wal: local.hasWal });
 }
 

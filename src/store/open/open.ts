@@ -17,6 +17,7 @@ import type { StorePaths } from '../directory/paths.ts';
 import { Store } from '../store.ts';
 import { makeCompactionAgent } from './compaction-agent.ts';
 import { fencedPool } from './fenced-pool.ts';
+import { GarbageWatch } from './garbage-watch.ts';
 import {
   type StoreDirectory,
   type UseDirectory,
@@ -84,17 +85,24 @@ function assemble(
 ): Promise<Store> {
   const { fileSystem, clock, timers } = environment;
   return closingOnFailure(async (opened) => {
-    const local = directory && {
-      ...directory,
-      ...(await openManifest(environment, settings, directory.paths, directory.storeId)),
-    };
-    const { coordinator, timings } = local ?? (await connect(environment, settings));
-    opened.push(() => coordinator.close());
-    const { storeId } = local ?? coordinator;
-    const paths = local?.paths ?? sharedPaths(environment, settings);
-    const fence = local?.lock?.fence;
+    const manifest = directory && { ...directory, ...(await openManifest(environment, settings, directory)) };
+    const { coordinator: unwatched, timings } = manifest ?? (await connect(environment, settings));
+    opened.push(() => unwatched.close());
+    const { storeId } = manifest ?? unwatched;
+    const paths = manifest?.paths ?? sharedPaths(environment, settings);
+    const fence = manifest?.lock?.fence;
     const { objects, cache, descriptor, chunkCacheBytes } = await openObjects(environment, settings, paths, fence);
     opened.push(() => objects.close());
+    const garbage = new GarbageWatch({
+      environment,
+      settings,
+      coordinator: unwatched,
+      objects,
+      descriptor,
+      reserve: manifest?.reserve,
+    });
+    const local = manifest && { ...manifest, coordinator: garbage.watched(manifest.coordinator) };
+    const coordinator = local?.coordinator ?? garbage.watched(unwatched);
     const workers = settings.readOnly ? undefined : makePool(environment, settings);
     const closePool = async (): Promise<void> => workers?.close();
     opened.push(closePool);
@@ -106,10 +114,12 @@ function assemble(
       jobs === undefined
         ? { writer: undefined, compression: new Map(), recovery: undefined, recovered: new Map() }
         : await openWriter(jobs, local, objects, followers);
+    if (writing.writer !== undefined) await garbage.follow(writing.writer);
     const log = local?.hasWal === true ? { fileSystem, directory: local.paths.wal } : undefined;
     const segments = new SegmentAccess(objects, storeId, chunkCacheBytes);
     return new Store({
       ...writing,
+      collector: garbage.collector,
       settings,
       storeId,
       announcer,
@@ -117,7 +127,7 @@ function assemble(
       objects,
       segments,
       usage: { timings, cache, pool: pool?.requests ?? {} },
-      backupSource: local && backupSourceOf(local.coordinator, descriptor, clock, log),
+      backupSource: local && backupSourceOf(local.coordinator, descriptor, clock, log, settings.readOnly),
       clock,
       timers,
       followers,

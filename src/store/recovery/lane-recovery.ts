@@ -3,16 +3,20 @@
  * are gone. A stream's unflushed frames lie in one lane, so the order of lanes does not matter.
  */
 import type { FileSystem } from '../../base/file-system.ts';
+import { isDiskFull } from '../../errors/write-failure.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { RecoveryReport } from '../../wal/recovery.ts';
 import { readCleanMark } from '../../wal/clean-mark.ts';
 import { createSlotFiles, existingGeometry, parseSlotFileName } from '../../wal/slot-files.ts';
 import { flushRecovered, LANE, type OpenedBase, recoverLog } from './open-log.ts';
+import { strand, type Stranded } from './stranded-lanes.ts';
 import { chooseGeometry } from '../config/geometry.ts';
 import { flushedOf } from '../producers/lane-files.ts';
 import type { IdleLane } from '../producers/producers.ts';
 
 export interface RecoveredLanes {
+  /** Those that a full disk kept from being flushed; they are not among `idle`. */
+  readonly stranded?: Stranded | undefined;
   readonly idle: readonly IdleLane[];
   readonly reports: readonly RecoveryReport[];
   /** Every lane had a shutdown marker. */
@@ -24,6 +28,7 @@ export const NO_LANES: RecoveredLanes = { idle: [], reports: [], wereClean: true
 export async function recoverLanes(base: OpenedBase): Promise<RecoveredLanes> {
   const { paths, settings } = base;
   const { fileSystem } = base.environment;
+  let stranded: Stranded | undefined;
   const idle: IdleLane[] = [];
   const reports: RecoveryReport[] = [];
   let wereClean = true;
@@ -31,12 +36,18 @@ export async function recoverLanes(base: OpenedBase): Promise<RecoveredLanes> {
     const geometry = existingGeometry(fileSystem, paths.wal, lane) ?? chooseGeometry(settings, undefined);
     if (slots.length < geometry.slots) await finishBirth(base, lane, geometry);
     const log = await recoverLog(base, lane, geometry);
-    if (log.recovered.fillings.length > 0) await flushRecovered(base, lane, log);
-    idle.push({ lane, geometry, start: log.recovered.start });
+    try {
+      if (log.recovered.fillings.length > 0) await flushRecovered(base, lane, log);
+      idle.push({ lane, geometry, start: log.recovered.start });
+    } catch (error) {
+      if (!isDiskFull(error)) throw error;
+      // Again, for some of its fillings may be in segments now.
+      stranded = strand(await recoverLog(base, lane, geometry), error, stranded);
+    }
     reports.push(log.report);
     wereClean &&= log.wasClean;
   }
-  return { idle, reports, wereClean };
+  return { stranded, idle, reports, wereClean };
 }
 
 /** The report of the store's own lane, with what was found in others. */

@@ -95,9 +95,7 @@ export async function flushRecovered(
     committed: () => undefined,
     failed: () => undefined,
   });
-  for (const slot of recovered.fillings) {
-    scheduler.add({ lane, ring, geometry }, [slot], Promise.resolve(), cuts.get(slot.slotSequence));
-  }
+  scheduler.addRecovered({ lane, ring, geometry }, recovered.fillings, cuts);
   // Who waits is the caller of `open`, and is told.
   scheduler.hurry();
   await scheduler.drain();

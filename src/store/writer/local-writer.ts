@@ -48,6 +48,8 @@ export interface LocalWriterOptions extends JobContext {
   readonly cuts: CutSnapshots;
   /** Lanes of producers that an earlier opening made: all of their log is in segments. */
   readonly idleLanes: readonly IdleLane[];
+  /** Streams whose records are in a producer's lane that could not be flushed. */
+  readonly stranded: ReadonlyMap<number, UnflushedMemory> | undefined;
   /** Next offset by stream id, recovered frames included. */
   readonly nextOffsets: Float64Array;
   readonly compression: () => ReadonlyMap<number, Compression>;
@@ -136,9 +138,7 @@ export class LocalWriter implements StoreWriter {
     const logFence = options.fence?.pin(join(options.walDirectory, slotFileName(LANE, 0)));
     this.#walFileSystem = logFence ? fencedFileSystem(fileSystem, new Fence(logFence)) : fileSystem;
     this.#startWal(logFence);
-    for (const slot of recovered.fillings) {
-      this.flush.add({ lane: LANE, ring, geometry }, [slot], Promise.resolve(), options.cuts.get(slot.slotSequence));
-    }
+    this.flush.addRecovered({ lane: LANE, ring, geometry }, recovered.fillings, options.cuts);
     this.producers = new Producers(this.#producersHost(), options.idleLanes);
     this.trackers = new LogTrackers(options.coordinator, this.producers, environment, settings.tracking);
     this.erasure = new WalErasure(this.#erasureHost(), options.erasure);
@@ -198,7 +198,7 @@ export class LocalWriter implements StoreWriter {
   }
 
   memoryOf(streamId: number): UnflushedMemory {
-    return this.producers.viewOf(streamId) ?? this.lane;
+    return this.producers.viewOf(streamId) ?? this.#options.stranded?.get(streamId) ?? this.lane;
   }
 
   /** Moves everything appended so far into segments. */

@@ -1,20 +1,28 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { giveUpReserve, keepReserve, RESERVE_FILE } from '../../../src/store/directory/reserve.ts';
+import { MIB } from '../../../src/limits/limits.ts';
+import { keepReserve, Reserve, RESERVE_FILE } from '../../../src/store/directory/reserve.ts';
 import { SimulatedDisk } from '../../../src/testing/disk/simulated-disk.ts';
+import { SmallDisk } from '../../support/small-disk.ts';
 
 const PATH = `/store/${RESERVE_FILE}`;
 
-test('a reserve is made once, and given up once', () => {
-  const disk = new SimulatedDisk({ directories: ['/store'] });
-  assert.equal(giveUpReserve(disk, '/store'), false);
+test('a reserve is lent only on a full disk, and taken back', async () => {
+  const small = new SmallDisk(2 * MIB);
+  const { disk } = small;
+  disk.makeDirectorySync('/store');
   keepReserve(disk, '/store');
-  keepReserve(disk, '/store');
-  assert.equal(disk.statSync(PATH)?.size, 2 ** 20);
-  assert.equal(giveUpReserve(disk, '/store'), false, 'outside a store, a file of that name is not ours');
-  disk.openSync('/store/STORE', { access: 'create' }).closeSync();
-  assert.equal(giveUpReserve(disk, '/store'), true);
-  assert.equal(disk.statSync(PATH), undefined);
+  const reserve = new Reserve(disk, '/store', () => small.freeBytes());
+  const size = (): Promise<number | undefined> => Promise.resolve(disk.statSync(PATH)?.size);
+  assert.equal(await reserve.lend(size), MIB);
+  small.fill();
+  assert.deepEqual(await Promise.all([reserve.lend(size), reserve.lend(size)]), [0.75 * MIB, 0.75 * MIB]);
+  assert.equal(await size(), MIB);
+  await reserve.lend(async () => small.fill());
+  assert.equal(await size(), 0.75 * MIB, 'another program took what was lent');
+  small.capacity += MIB;
+  assert.equal(reserve.isFull(), false);
+  assert.equal(await size(), MIB);
 });
 
 for (const error of ['ENOSPC', 'EIO'] as const) {

@@ -101,20 +101,25 @@ suite('a process that ends before the first round', () => {
     assert.deepEqual((await again.objects({ state: 'deleting' })).length, 0, 'and it is confirmed');
   });
 
-  test('makes no round where one was made, or the disk has failed', async () => {
+  test('makes a last round also after others', async () => {
     const made = await house();
     const { janitor, world } = made;
     janitor.start(new SimulatedTime().process());
-    await janitor.stop(false);
-    assert.equal(janitor.counters.deleted, 0);
     await deleteUntil(janitor.round(), made);
     const { clock, coordinator } = world;
     const streamId = await world.stream('another');
     await world.append({ streamId, records: plain(2) });
     await coordinator.deleteStream(streamId);
     clock.advance(HOUR);
-    await janitor.stop();
-    assert.equal(janitor.counters.deleted, OBJECTS);
+    await deleteUntil(janitor.stop(), made);
+    assert.equal(janitor.counters.deleted, OBJECTS + 1);
+  });
+
+  test('makes no round where the disk has failed', async () => {
+    const { janitor } = await house();
+    janitor.start(new SimulatedTime().process());
+    await janitor.stop(false);
+    assert.equal(janitor.counters.deleted, 0);
   });
 
   test('waits two seconds at most for an object store that does not answer', async () => {
@@ -161,4 +166,18 @@ test('an object store that refuses deletions does not stop retention', async (t)
   t.mock.method(world.memory, 'delete', () => Promise.reject(new Error('refused')));
   await deleteUntil(assert.rejects(janitor.round(), /refused/), made);
   assert.equal((await world.coordinator.streamTotals(streamId)).firstOffset, 2);
+});
+
+test("sweeps go on after the coordinator's time was set back", async (t) => {
+  const { coordinator, clock, memory } = await World.open();
+  const sweep = t.mock.method(memory, 'removeUnfinished');
+  const trimming = { enforce: () => Promise.resolve() } as unknown as Trimming;
+  const janitor = new Janitor(coordinator, memory, trimming, new SteadyTime(clock));
+  const stats = await coordinator.stats();
+  const ahead = t.mock.method(coordinator, 'stats', () => Promise.resolve({ ...stats, now: stats.now + 9_000 * HOUR }));
+  await janitor.round();
+  ahead.mock.restore();
+  await janitor.round();
+  await janitor.round();
+  assert.equal(sweep.mock.callCount(), 2);
 });

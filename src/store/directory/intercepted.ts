@@ -1,0 +1,26 @@
+import type { Coordinator } from '../../coordinator/coordinator.ts';
+
+type Method = (...given: never[]) => Promise<unknown>;
+type Methods = Omit<Required<Coordinator>, 'storeId'> & {
+  trimUnflushed: Coordinator['trim'];
+};
+
+/** Runs in the place of a method. `call` makes the call as it was asked for. */
+export type Interceptors = {
+  readonly [Name in keyof Methods]?: (
+    call: () => ReturnType<Methods[Name]>,
+    ...given: Parameters<Methods[Name]>
+  ) => ReturnType<Methods[Name]>;
+};
+
+/** The coordinator with some of its calls intercepted. Its methods must be bound, as those of a timed one are. */
+export function intercepted<Inner extends Coordinator>(inner: Inner, interceptors: Interceptors): Inner {
+  return new Proxy(inner, {
+    get(target, name): unknown {
+      const method = Reflect.get(target, name) as Method | undefined;
+      if (method === undefined || !Object.hasOwn(interceptors, name)) return method;
+      const interceptor = Reflect.get(interceptors, name) as (call: Method, ...given: never[]) => unknown;
+      return (...given: never[]) => interceptor(() => method(...given), ...given);
+    },
+  });
+}

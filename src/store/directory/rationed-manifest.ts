@@ -1,0 +1,66 @@
+/**
+ * Keeps the manifest writable on a full disk, where one failed write would stop it. Changes that free room, or finish
+ * what is under way, borrow from the reserve. Those that could be repeated without end are refused before any write.
+ */
+import { type Coordinator, ONE_RUN } from '../../coordinator/coordinator.ts';
+import { isDiskFull, ROOM_REMEDY } from '../../errors/write-failure.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { intercepted } from './intercepted.ts';
+import type { Reserve } from './reserve.ts';
+
+/** More than a run takes in the manifest's log. */
+const RUN_BYTES = 128;
+
+export function rationed<Inner extends Coordinator>(inner: Inner, reserve: Reserve, directory: string): Inner {
+  const full = (remedy: string): MillraceError =>
+    new MillraceError('ERR_MILLRACE_DISK_FULL', `${directory}: the disk is full: ${remedy}`, {
+      details: { directory },
+    });
+  const fitting = async <T>(change: () => Promise<T>, runs: number): Promise<T> => {
+    if (reserve.isFull(runs * RUN_BYTES)) throw full(ROOM_REMEDY);
+    return change();
+  };
+  const refusing = <T>(change: () => Promise<T>): Promise<T> => fitting(change, 0);
+  /** The second half of the reserve is for changes that certainly end a run. */
+  const sparing = async <T>(change: () => Promise<T>, endsRun?: () => Promise<boolean>): Promise<T> => {
+    if (reserve.isFull() && reserve.isLow() && (await endsRun?.()) !== true) {
+      throw full('free disk space, trim past the end of a segment, or delete a stream');
+    }
+    return reserve.lend(change);
+  };
+  const lending = <T>(change: () => Promise<T>): Promise<T> => reserve.lend(change);
+  const trimming = <T>(change: () => Promise<T>, streamId: number, beforeOffset: number): Promise<T> =>
+    sparing(change, async () => {
+      const [first] = (await inner.findRuns(streamId, 0, ONE_RUN)).runs;
+      return first !== undefined && beforeOffset >= first.endOffset;
+    });
+  return intercepted(inner, {
+    createStream: (call) => sparing(call),
+    reserveObjects: refusing,
+    commitObject: (call, { runs }) => fitting(call, runs.length),
+    storeOffsets: refusing,
+    claimJob: refusing,
+    renewJob: refusing,
+    commitJob: (call, { outputs }) =>
+      fitting(
+        call,
+        outputs.reduce((sum, { runs }) => sum + runs.length, 0),
+      ),
+    expire: async (call) => (reserve.isFull() ? { reservations: 0, jobs: 0, tombstones: 0 } : call()),
+    configureStream: (call) => sparing(call),
+    trim: trimming,
+    trimUnflushed: trimming,
+    deleteStream: lending,
+    enforceRetention: lending,
+    correctClock: async (call) => (reserve.isFull() ? undefined : call()),
+    advanceFlushed: lending,
+    abortObject: lending,
+    releaseJob: lending,
+    confirmDeleted: lending,
+    close: (call) =>
+      call().catch((error: unknown) => {
+        // Only the empty block that ends the log is missing, as after a crash.
+        if (!isDiskFull(error)) throw error;
+      }),
+  });
+}

@@ -1,0 +1,127 @@
+/** Deletes objects that nothing needs any more: after their grace, or earlier for space or a deletion deadline. */
+import { Turns } from '../../base/turns.ts';
+import type { Coordinator } from '../../coordinator/coordinator.ts';
+import { MIB } from '../../limits/limits.ts';
+import type { ObjectStore } from '../../object/object-store.ts';
+import type { StreamConfig } from '../../record/stream-config.ts';
+import { earlyGarbage, timeLeft } from './garbage-plan.ts';
+
+/** Objects deleted in one step. */
+export const DELETE_AT_ONCE = 1_000;
+/** Garbage in a directory that may wait for the default grace. */
+export const ALLOWANCE_BYTES: number = 128 * MIB;
+
+export interface CollectorCounters {
+  /** Objects that are certainly gone, and answers that did not confirm it: those are asked for again. */
+  deleted: number;
+  unconfirmed: number;
+}
+
+export class Collector {
+  readonly counters: CollectorCounters = { deleted: 0, unconfirmed: 0 };
+  /** Called when `deadline` may have changed. The janitor sets it. */
+  onDeadline: () => void = () => undefined;
+  readonly #coordinator: Coordinator;
+  readonly #objects: ObjectStore;
+  readonly #allowanceBytes: (() => number) | undefined;
+  #deadline = Infinity;
+  /** Counts what `heed` has heard, which a list of streams that was asked for before may lack. */
+  #heeded = 0;
+  /** Who wants objects to stay, though nothing in the store needs them any more. */
+  #holders = 0;
+  /** Deletions that overlap would ask for the same objects, and whoever holds them has to wait for all. */
+  readonly #deletions = new Turns();
+  /** The prompted deletion that has not started yet: further prompts join it. */
+  #prompted: Promise<void> | undefined;
+
+  /** `allowanceBytes`: garbage that may wait now. Without it, every object gets the coordinator's whole grace. */
+  constructor(coordinator: Coordinator, objects: ObjectStore, allowanceBytes?: () => number) {
+    this.#coordinator = coordinator;
+    this.#objects = objects;
+    this.#allowanceBytes = allowanceBytes;
+  }
+
+  /** The shortest deletion deadline of a stream or of waiting garbage, in milliseconds; `Infinity` without one. */
+  get deadline(): number {
+    return this.#deadline;
+  }
+
+  /** A stream has this configuration from now on. */
+  heed({ deletionDeadline = Infinity }: StreamConfig): void {
+    if (deletionDeadline === Infinity || this.#allowanceBytes === undefined) return;
+    this.#heeded += 1;
+    this.#setDeadline(Math.min(this.#deadline, deletionDeadline));
+  }
+
+  /** Learns the deadlines of streams that were configured before, or by another process. */
+  async survey(): Promise<void> {
+    await this.#early(false);
+  }
+
+  /** There may be more garbage than the allowance. Never rejects: what fails is left to the next round. */
+  prompt(): Promise<void> {
+    const allowanceBytes = this.#allowanceBytes;
+    if (allowanceBytes === undefined) return Promise.resolve();
+    this.#prompted ??= this.#deletions
+      .take(async () => {
+        this.#prompted = undefined;
+        while (await this.#hasExcess(allowanceBytes())) if ((await this.#delete(DELETE_AT_ONCE, false)) === 0) return;
+      })
+      .catch(() => undefined);
+    return this.#prompted;
+  }
+
+  /** Deletes what is due and returns how many objects went. `hurried`: garbage under a deadline gets no grace. */
+  collect(atOnce: number, hurried: boolean): Promise<number> {
+    return this.#deletions.take(() => this.#delete(atOnce, hurried));
+  }
+
+  /** Deletes no object until the returned function is called. Resolves when no deletion is under way. */
+  async hold(): Promise<() => void> {
+    this.#holders += 1;
+    await this.#deletions.take(() => Promise.resolve());
+    return () => {
+      this.#holders -= 1;
+      void this.prompt();
+    };
+  }
+
+  async #hasExcess(allowanceBytes: number): Promise<boolean> {
+    return allowanceBytes < Infinity && (await this.#coordinator.stats()).deletingBytes > allowanceBytes;
+  }
+
+  async #delete(atOnce: number, hurried: boolean): Promise<number> {
+    if (this.#holders > 0) return 0;
+    const due = await this.#coordinator.objectsToDelete(atOnce);
+    const keys = [...new Set([...due, ...(await this.#early(hurried))])].slice(0, atOnce);
+    if (keys.length === 0) return 0;
+    const gone = await this.#objects.delete(keys);
+    this.counters.deleted += gone.length;
+    this.counters.unconfirmed += keys.length - gone.length;
+    await this.#coordinator.confirmDeleted(gone);
+    return gone.length;
+  }
+
+  /** Keys that go before their grace has passed. Updates `deadline` on the way. */
+  async #early(hurried: boolean): Promise<string[]> {
+    if (this.#allowanceBytes === undefined) return [];
+    const heeded = this.#heeded;
+    const streams = await this.#coordinator.streams();
+    const deadline = streams.reduce(
+      (least, { config }) => Math.min(least, config.deletionDeadline ?? Infinity),
+      Infinity,
+    );
+    const { now, objects } = await this.#coordinator.stats();
+    const garbage = objects.deleting === 0 ? [] : await this.#coordinator.listObjects({ state: 'deleting' });
+    const shortest = garbage.reduce((least, object) => Math.min(least, timeLeft(object)), deadline);
+    this.#setDeadline(heeded === this.#heeded ? shortest : Math.min(shortest, this.#deadline));
+    return earlyGarbage(garbage, { now, allowanceBytes: this.#allowanceBytes(), deadline, hurried }).map(
+      ({ key }) => key,
+    );
+  }
+
+  #setDeadline(deadline: number): void {
+    this.#deadline = deadline;
+    this.onDeadline();
+  }
+}
