@@ -16,6 +16,7 @@ import { planJobs } from './plan.ts';
 import { planShare } from './plan-share.ts';
 import type { PlanRequest } from './plan-groups.ts';
 import { RestingInputs } from './resting-inputs.ts';
+import type { CompactionSettings } from './settings.ts';
 import { surveyOf } from './survey.ts';
 import { ViewLoader } from './view-loader.ts';
 import { isShortage } from '../base/descriptors.ts';
@@ -27,6 +28,8 @@ export interface CompactionAgentOptions extends Omit<JobEnvironment, 'signal'> {
   readonly announcer?: Announcer;
   /** Default dead bytes are estimated from offsets alone. */
   readonly readFooter?: FooterReader;
+  /** Tombstones are kept while it says no. Default always yes. */
+  readonly trustsClock?: () => boolean;
 }
 
 const REQUEST_OPTIONS: ReadonlySet<string> = new Set(['stream', 'force', 'signal']);
@@ -128,12 +131,12 @@ export class CompactionAgent {
 
   /** After `stop`: does a bounded share of what is due, most urgent first. Failed jobs are counted, not thrown. */
   async catchUp(signal: AbortSignal): Promise<void> {
-    const { coordinator, settings } = this.#options;
-    if (await coordinator.compactionPaused()) return;
+    if (await this.#options.coordinator.compactionPaused()) return;
     let requestedAt: number | undefined;
     for (let budget = SHARE_BYTES; !signal.aborted;) {
       const view = this.#resting.without(await this.#views.load());
-      const { plans, bytes } = planShare({ view, settings, requestedAt: (requestedAt ??= view.now) }, budget);
+      requestedAt ??= view.now;
+      const { plans, bytes } = planShare({ view, settings: this.#settings, requestedAt }, budget);
       if ((await this.#runAll(plans, signal)).reports.length === 0) return;
       budget -= bytes;
     }
@@ -187,6 +190,11 @@ export class CompactionAgent {
     }
   }
 
+  get #settings(): CompactionSettings {
+    const { settings, trustsClock } = this.#options;
+    return trustsClock?.() === false ? { ...settings, tombstoneRetention: Infinity } : settings;
+  }
+
   async #loop(): Promise<void> {
     const { sleep, settings } = this.#options;
     const { signal } = this.#stopping;
@@ -214,7 +222,7 @@ export class CompactionAgent {
     const loaded = await this.#views.load(request.force, isRequested);
     this.counters.survey = surveyOf(loaded);
     const view = isRequested ? loaded : this.#resting.without(loaded);
-    const round = await this.#runAll(planJobs({ ...request, view, settings: this.#options.settings }), signal);
+    const round = await this.#runAll(planJobs({ ...request, view, settings: this.#settings }), signal);
     if (request.streamId === undefined) this.#isCaughtUp = !signal.aborted;
     return round;
   }
@@ -246,7 +254,7 @@ export class CompactionAgent {
     const startedAt = this.#options.clock.monotonic();
     try {
       const hints = { ...plan.hints, joinRuns: !this.#resting.hadConflict(plan) };
-      const report = await runPlan({ ...plan, hints }, { ...this.#options, signal });
+      const report = await runPlan({ ...plan, hints }, { ...this.#options, settings: this.#settings, signal });
       if (report === undefined) return undefined;
       this.#resting.succeeded(plan);
       countJob(this.counters, report);

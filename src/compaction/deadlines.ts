@@ -37,10 +37,13 @@ export function rewriteByOf(
     // The rules of a deleted stream are unknown, so nothing is gained by waiting.
     if (config === undefined && rewriteBy !== undefined) due = Math.min(due, startingNow);
     if (config?.deletionDeadline === undefined) continue;
-    const life = config.cleanup === 'compact' ? 0 : (config.retention.maxAge ?? Infinity);
-    due = Math.min(due, firstTimestamp + life + config.deletionDeadline);
-    const isDated = rewriteBy !== undefined && rewriteBy <= now + config.deletionDeadline;
-    if (!isDated) due = Math.min(due, committedAt + config.deletionDeadline, startingNow);
+    const { deletionDeadline, cleanup, retention } = config;
+    // A record from the future has expired with a later one, and any keyed record may have been replaced at once.
+    const expiredBy = firstTimestamp > now ? startingNow : firstTimestamp + (retention.maxAge ?? 0) + deletionDeadline;
+    if (retention.maxAge !== undefined) due = Math.min(due, expiredBy);
+    if (cleanup === 'compact') due = Math.min(due, Math.max(startingNow, firstTimestamp + deletionDeadline));
+    const isDated = rewriteBy !== undefined && rewriteBy <= now + deletionDeadline;
+    if (!isDated) due = Math.min(due, committedAt + deletionDeadline, startingNow);
   }
   return due === Infinity ? undefined : due;
 }
@@ -49,9 +52,24 @@ export function rewriteByOf(
  * When the values that a part's records may replace must be gone; `Infinity` without a deadline. A record is no younger
  * than its object, and its timestamp outlasts the merges that renew that.
  */
-export function replacedBy({ generation, committedAt }: ObjectFacts, part: KeyedPart): number {
+function replacedBy({ generation, committedAt }: ObjectFacts, part: KeyedPart): number {
   if (generation >= COMPACTED_GENERATION || part.records === 0) return Infinity;
   return Math.min(committedAt, part.firstTimestamp) + (part.deletionDeadline ?? Infinity);
+}
+
+/**
+ * When the key compaction for a part starts. A merge or a late flush can hide that timestamps were ahead, so such
+ * records also count from their stream's last key compaction, `compactedAt`, which they came after.
+ */
+export function keyDeadlineStart(
+  object: ObjectFacts,
+  part: KeyedPart,
+  compactedAt: number,
+  settings: CompactionSettings,
+): number {
+  const due = replacedBy(object, part);
+  const isDated = due === Infinity || (object.generation === 0 && part.firstTimestamp <= object.committedAt);
+  return deadlineStart(isDated ? due : Math.min(due, compactedAt + (part.deletionDeadline ?? Infinity)), settings);
 }
 
 /** The earliest deadline that the object carries; `Infinity` without any. */

@@ -4,7 +4,7 @@
  * written since is the stream's dirty part, and a job is due when that is large enough against the whole.
  */
 import type { JobPlan } from '../coordinator/job.ts';
-import { deadlineStart, hasWaited, replacedBy } from './deadlines.ts';
+import { hasWaited, keyDeadlineStart } from './deadlines.ts';
 import { JOB_RUNS_MAX, planOf, type PlanContext } from './plan-groups.ts';
 import { hasOutlastedTombstones } from './plan-tombstones.ts';
 import { COMPACTED_GENERATION } from './stream-class.ts';
@@ -41,7 +41,9 @@ export function planKeyDeadlines(context: PlanContext): JobPlan[] {
   const usable = new Set(available);
   const candidates: Candidate[] = [];
   for (const parts of partsByStream(context).values()) {
-    const isDue = (part: Part): boolean => view.now >= deadlineStart(replacedBy(part.object, part), settings);
+    const first = parts[0]?.object;
+    const compactedAt = first !== undefined && isCompacted(first) ? first.committedAt : 0;
+    const isDue = (part: Part): boolean => view.now >= keyDeadlineStart(part.object, part, compactedAt, settings);
     if (!parts.some(isDue)) continue;
     const prefix = prefixOf(parts, usable);
     const objects = prefix.map(({ object }) => object);

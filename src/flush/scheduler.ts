@@ -70,6 +70,8 @@ export interface FlushOptions {
   /** Flushing cannot go on. */
   readonly failed: (error: MillraceError) => void;
   readonly sleep: (milliseconds: number) => Promise<void>;
+  /** Deletes an object that the coordinator may count as gone already. Default it is left as an orphan. */
+  readonly discard?: ((objectKey: string) => Promise<unknown>) | undefined;
   /** Default nobody hears of the segments. */
   readonly announcer?: Announcer;
 }
@@ -105,7 +107,8 @@ export class FlushScheduler {
   readonly counters: FlushCounters = { ...NOTHING_FLUSHED };
   readonly #options: FlushOptions;
   readonly #keys: string[] = [];
-  #reservedAt = 0;
+  /** By both clocks: the monotonic one misses a suspended machine, and a jump that ends reservations. */
+  #reservedAt = { monotonic: 0, wall: 0 };
   #reserving: Promise<void> | undefined;
   /** Resolves when every flush so far is committed. */
   readonly #commits = new Turns();
@@ -268,6 +271,7 @@ export class FlushScheduler {
         if (!isReservationEnded(error)) throw error;
         // Those that were reserved with it have ended too.
         this.#keys.length = 0;
+        await this.#options.discard?.(written.segment.objectKey).catch(() => undefined);
       }
     }
   }
@@ -336,7 +340,9 @@ export class FlushScheduler {
 
   async #takeKey(): Promise<string> {
     // A reservation ends: keys that were not needed for long are left to expire.
-    if (this.#options.clock.monotonic() - this.#reservedAt > KEYS_AGE_MAX) this.#keys.length = 0;
+    const { clock } = this.#options;
+    const age = Math.max(clock.monotonic() - this.#reservedAt.monotonic, clock.now() - this.#reservedAt.wall);
+    if (age > KEYS_AGE_MAX) this.#keys.length = 0;
     while (this.#keys.length === 0) {
       this.#reserving ??= this.#reserve();
       await this.#reserving;
@@ -347,7 +353,7 @@ export class FlushScheduler {
   async #reserve(): Promise<void> {
     try {
       const { keys } = await this.#options.coordinator.reserveObjects(KEYS_AT_ONCE);
-      this.#reservedAt = this.#options.clock.monotonic();
+      this.#reservedAt = { monotonic: this.#options.clock.monotonic(), wall: this.#options.clock.now() };
       this.#keys.push(...keys);
     } finally {
       this.#reserving = undefined;

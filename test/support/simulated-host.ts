@@ -41,9 +41,13 @@ export class SimulatedHost {
     }
   }
 
-  /** Whether a segment file holds the text, uncompressed. */
+  /** The segment files that hold the text, uncompressed. */
+  holding(text: string): string[] {
+    return this.#files(join(DIR, 'objects')).filter((path) => Buffer.from(this.disk.contentOf(path)).includes(text));
+  }
+
   holds(text: string): boolean {
-    return this.#files(join(DIR, 'objects')).some((path) => Buffer.from(this.disk.contentOf(path)).includes(text));
+    return this.holding(text).length > 0;
   }
 
   #files(path: string): string[] {

@@ -14,10 +14,11 @@ export interface JobContext {
   readonly coordinator: Coordinator;
   readonly pool: JobPool;
   readonly objects: ObjectStoreDescriptor;
+  readonly discard?: FlushOptions['discard'];
 }
 
 export function makeFlushScheduler(
-  { environment, settings, storeId, announcer, coordinator, pool, objects }: JobContext,
+  { environment, settings, storeId, announcer, coordinator, pool, objects, discard }: JobContext,
   hooks: Pick<FlushOptions, 'compression' | 'isPressed' | 'claims' | 'committed' | 'failed'>,
 ): FlushScheduler {
   return new FlushScheduler({
@@ -25,6 +26,7 @@ export function makeFlushScheduler(
     coordinator,
     runner: pool,
     objects,
+    discard,
     storeId,
     announcer,
     clock: environment.clock,

@@ -4,9 +4,11 @@ import { resolve } from 'node:path';
 import { CompactionAgent } from '../../compaction/agent.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
 import type { JobContext } from '../config/job-context.ts';
+import { ClockTrust } from '../maintenance/clock-trust.ts';
 
 export function makeCompactionAgent(parts: JobContext, segments: SegmentAccess): CompactionAgent {
   const { environment, settings, storeId, announcer, coordinator, pool, objects } = parts;
+  const clockTrust = new ClockTrust(environment.clock);
   return new CompactionAgent({
     coordinator,
     runner: pool,
@@ -14,6 +16,7 @@ export function makeCompactionAgent(parts: JobContext, segments: SegmentAccess):
     storeId,
     announcer,
     readFooter: (objectKey) => segments.footer(objectKey),
+    trustsClock: () => clockTrust.check(),
     clock: environment.clock,
     sleep: (milliseconds, signal) => environment.timers.sleep(milliseconds, signal),
     settings: settings.compaction,

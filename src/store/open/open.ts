@@ -109,7 +109,8 @@ function assemble(
     const pool = workers && (await fencedPool(workers, { fileSystem, coordinator, objects: descriptor, fence }));
     const announcer = new Announcer(storeId);
     const followers = new Followers();
-    const jobs = pool && { environment, settings, storeId, announcer, coordinator, pool, objects: descriptor };
+    const discard = (key: string): Promise<unknown> => objects.delete([key]);
+    const jobs = pool && { environment, settings, storeId, announcer, coordinator, pool, objects: descriptor, discard };
     const writing =
       jobs === undefined
         ? { writer: undefined, compression: new Map(), recovery: undefined, recovered: new Map() }

@@ -149,6 +149,55 @@ suite('wrong time', () => {
     assert.equal((await stream.info()).firstOffset, 2);
   });
 
+  test('after a jump ahead keeps tombstones for ten minutes', async (t) => {
+    const host = new SimulatedHost(t);
+    const store = await host.open();
+    const table = await store.stream('table', { cleanup: 'compact' });
+    await table.append(null, { key: 'k' });
+    await store.flush();
+    host.time.jump(host.time.now() + 2_000 * DAY);
+    await store.compact({ force: true });
+    assert.equal((await collect(table.read())).length, 1);
+    await host.pass(11 * MINUTE);
+    assert.equal((await collect(table.read())).length, 0);
+  });
+
+  for (const when of ['before', 'during'] as const) {
+    test(`that ends reservations ${when} a flush leaves no stray copy of its records`, async (t) => {
+      const host = new SimulatedHost(t);
+      const store = await host.open({ compaction: { deleteGrace: DAY } });
+      const stream = await store.stream('s', STRICT);
+      await stream.append('first');
+      await store.flush();
+      const jump = () => {
+        host.time.jump(host.time.now() + 2 * HOUR);
+        host.disk.onStep = undefined;
+      };
+      await stream.append('SECRET');
+      if (when === 'before') jump();
+      else host.disk.onStep = jump;
+      await store.flush();
+      assert.equal(host.holding('SECRET').length, 1);
+    });
+  }
+
+  test('in the timestamp of a replacing record lets no merge postpone the deadline', async (t) => {
+    const host = new SimulatedHost(t);
+    const store = await host.open();
+    const table = await store.stream('table', { ...STRICT, cleanup: 'compact' });
+    await table.appendMany([
+      { key: 'secret', value: 'SECRET' },
+      { key: 'bulk', value: noise(50_000) },
+    ]);
+    await store.compact({ force: true });
+    for (const key of ['secret', 'other']) {
+      await table.append('public', { key, timestamp: host.time.now() + 2 * HOUR });
+      await store.flush();
+    }
+    await host.pass(HOUR, 30);
+    assert.ok(!host.holds('SECRET'));
+  });
+
   test('of a clock that was years ahead leaves retention, merges and garbage collection working', async (t) => {
     const host = new SimulatedHost(t);
     const start = host.time.now();
