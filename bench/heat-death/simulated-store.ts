@@ -212,7 +212,6 @@ export class SimulatedStore {
       coordinator: this.coordinator,
       clock: this.clock,
       hasTruncations: () => false,
-      flush: () => this.#flush.drain(),
       trimmed: async (streamId, firstOffset) => {
         this.tracker.trimmed(firstOffset);
         if (holdsBelow(await this.coordinator.findTrackingRuns(streamId), firstOffset)) this.tracker.wantSnapshot();

@@ -44,7 +44,7 @@ export function trimStream(state: State, streamId: number, beforeOffset: number)
   if (beforeOffset > stream.nextOffset) {
     throw outOfRange(stream, `cannot trim before ${beforeOffset}`, beforeOffset);
   }
-  if (beforeOffset <= stream.firstOffset) return decide({ firstOffset: stream.firstOffset, runs: 0, bytes: 0 });
+  if (beforeOffset <= stream.firstOffset) return decide({ firstOffset: logStartOf(stream), runs: 0, bytes: 0 });
   return decide(dyingRuns(state, stream, beforeOffset), {
     type: 'streamTrimmed',
     streamId,

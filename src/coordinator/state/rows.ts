@@ -12,7 +12,7 @@ export interface PendingTrim {
   readonly firstOffset: number;
   /** The stream's epoch at the trim, truncations in the WAL included. */
   readonly epoch: number;
-  readonly trimmedAt: number;
+  trimmedAt: number;
 }
 
 export interface StreamRow {

@@ -23,6 +23,9 @@ function changeTimes(state: State, change: (time: number) => number): void {
     object.committedAt = change(object.committedAt);
     if (object.rewriteBy !== undefined) object.rewriteBy = change(object.rewriteBy);
   }
+  for (const { pendingTrims } of state.streams.values()) {
+    for (const trim of pendingTrims) trim.trimmedAt = change(trim.trimmedAt);
+  }
   for (const job of state.jobs.values()) {
     job.claimedAt = change(job.claimedAt);
     job.leaseUntil = change(job.leaseUntil);
