@@ -173,12 +173,13 @@ export function unfinishedBefore(coordinatorTime: number, time: SteadyTime): num
 
 /**
  * At open: objects that the last process reserved and never committed. It is gone, and no reader ever saw them.
- * `sweeps`: also what it left half written, whatever its age.
+ * `sweeps`: also what it left half written, whatever its age. Others may be writing to the same place.
  */
 export async function removeUnfinished(coordinator: Coordinator, objects: ObjectStore, sweeps = false): Promise<void> {
+  const isOwn = async (key: string): Promise<boolean> => (await coordinator.classifyKeys([key]))[0] !== 'unknown';
   await Promise.all([
     removeReserved(coordinator, objects),
-    sweeps && objects.removeUnfinished(Infinity).catch(() => 0),
+    sweeps && objects.removeUnfinished(0, false, isOwn).catch(() => 0),
   ]);
 }
 

@@ -114,13 +114,18 @@ suite('a temporary file with a time in the future', () => {
     return path;
   }
 
-  test('is removed when the only writer opens, also where the objects lie elsewhere', async (t) => {
+  test('is removed when the only writer opens, and those of others in the same place stay', async (t) => {
     const folder = new StoreFolder(t);
     const objects = join(folder.parent, 'elsewhere');
-    await (await folder.open({ objects })).close();
-    const path = plant(objects, 'segments/1');
+    const store = await folder.open({ objects });
+    await (await store.stream('s')).append('a record');
+    await store.flush();
+    const [{ key } = { key: '' }] = await store.objects();
+    await store.close();
+    const others = ['notes', `nested/${key}`, 'segments/0000000000000001-0123456789ab.seg'];
+    const paths = [key, ...others].map((planted) => plant(objects, planted));
     await folder.open({ objects });
-    assert.ok(!existsSync(path));
+    assert.deepEqual(paths.map(existsSync), [false, true, true, true]);
   });
 
   test('is removed from a shared store once its key is gone', async (t) => {
