@@ -6,7 +6,7 @@ import { isSystemError } from '../base/system-error.ts';
 import { allocatePages } from '../base/page-memory.ts';
 import { readFileAtSync, replaceFile, writeWhole } from '../base/whole-file.ts';
 import { xxh64 } from '../codec/checksum.ts';
-import { shortWrite, writeFailure } from '../errors/write-failure.ts';
+import { isDiskFull, shortWrite, writeFailure } from '../errors/write-failure.ts';
 import { MIB } from '../limits/limits.ts';
 import { geometryProblem, type RingGeometry, slotBase } from '../ring/geometry.ts';
 import { readSlotHeader, SLOT_CHECKED_BYTES, SLOT_MAGIC, writeSlotHeader } from './slot-format.ts';
@@ -104,6 +104,21 @@ export async function createSlotFiles(
     created = true;
   }
   if (created) fileSystem.syncDirectorySync(directory);
+}
+
+/** As `createSlotFiles`, for a lane whose mark says that it holds nothing. A full disk leaves it without files. */
+export async function createEmptyLane(place: LanePlace, geometry: RingGeometry): Promise<void> {
+  const { fileSystem, directory, lane } = place;
+  try {
+    await createSlotFiles(place, geometry);
+  } catch (error) {
+    if (!isDiskFull(error)) throw error;
+    for (const name of fileSystem.listSync(directory)) {
+      if (parseSlotFileName(name)?.lane === lane) fileSystem.removeSync(join(directory, name));
+    }
+    fileSystem.syncDirectorySync(directory);
+    throw error;
+  }
 }
 
 /**

@@ -9,6 +9,7 @@ import { SmallDisk } from '../support/small-disk.ts';
 import { collect } from '../support/test-store.ts';
 
 const OPTIONS = { dir: '/store', wal: { slots: 2, slotBytes: 256 * KIB } };
+const PRODUCER_SLOT = '/store/wal/lane-001-slot-000.wal';
 const FULL = { code: 'ERR_MILLRACE_DISK_FULL', message: /trim .*delete a stream/ };
 
 class Machine extends SmallDisk {
@@ -136,5 +137,29 @@ test('garbage makes way for a flush before its grace has passed', async () => {
     await stream.configure({ retention: { maxBytes: 512 * KIB } });
     for (let index = 0; index < 400; index += 1) await stream.append(machine.random.bytes(20_000));
   });
+  await machine.goesOn();
+});
+
+test('a producer whose files do not fit leaves none behind', async () => {
+  const machine = new Machine();
+  await machine.life(async (_, store) => {
+    machine.capacity = machine.usedBytes('/') + 300 * KIB;
+    await assert.rejects(store.producer(), { code: FULL.code });
+    assert.equal(machine.usedBytes(PRODUCER_SLOT), 0);
+    machine.fill();
+  });
+  await machine.life(() => Promise.resolve());
+});
+
+test('a lane whose creation was interrupted does not keep the store from opening', async () => {
+  const machine = new Machine();
+  await machine.life((stream) => stream.append(machine.random.bytes(100_000)));
+  const { onCall } = machine.disk;
+  machine.disk.onCall = ({ path }) => (path.includes('lane-001-slot-001') ? { error: 'EIO' } : undefined);
+  await machine.life((_, store) => assert.rejects(store.producer()));
+  machine.disk.onCall = onCall;
+  assert.notEqual(machine.usedBytes(PRODUCER_SLOT), 0);
+  machine.fill();
+  await machine.life((stream) => stream.trim(1));
   await machine.goesOn();
 });

@@ -7,7 +7,7 @@ import { LaneWords } from '../../ring/lane-words.ts';
 import type { LaneStart } from '../../ring/producer.ts';
 import { takeCleanMark, writeCleanMark } from '../../wal/clean-mark.ts';
 import { recoverLane } from '../../wal/recovery.ts';
-import { createSlotFiles } from '../../wal/slot-files.ts';
+import { createEmptyLane } from '../../wal/slot-files.ts';
 import type { ServedLane } from './host.ts';
 import { isShortage, shortageError, withDescriptor } from '../../base/descriptors.ts';
 
@@ -41,7 +41,7 @@ async function make(files: LaneFiles): Promise<ServedLane> {
   if (files.start === undefined) {
     // Says, should a crash come between the files, that those that are there hold nothing and the rest can be made.
     writeCleanMark(place, { start, flushed });
-    await createSlotFiles(place, geometry);
+    await createEmptyLane(place, geometry);
     takeCleanMark(place, flushed);
   }
   const ring = allocateRing(geometry);

@@ -7,7 +7,7 @@ import { isDiskFull } from '../../errors/write-failure.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { RecoveryReport } from '../../wal/recovery.ts';
 import { readCleanMark } from '../../wal/clean-mark.ts';
-import { createSlotFiles, existingGeometry, parseSlotFileName } from '../../wal/slot-files.ts';
+import { createEmptyLane, existingGeometry, parseSlotFileName } from '../../wal/slot-files.ts';
 import { flushRecovered, LANE, type OpenedBase, recoverLog } from './open-log.ts';
 import { strand, type Stranded } from './stranded-lanes.ts';
 import { chooseGeometry } from '../config/geometry.ts';
@@ -34,7 +34,7 @@ export async function recoverLanes(base: OpenedBase): Promise<RecoveredLanes> {
   let wereClean = true;
   for (const [lane, slots] of lanesOf(fileSystem, paths.wal)) {
     const geometry = existingGeometry(fileSystem, paths.wal, lane) ?? chooseGeometry(settings, undefined);
-    if (slots.length < geometry.slots) await finishBirth(base, lane, geometry);
+    if (slots.length < geometry.slots && !(await finishBirth(base, lane, geometry))) continue;
     const log = await recoverLog(base, lane, geometry);
     try {
       if (log.recovered.fillings.length > 0) await flushRecovered(base, lane, log);
@@ -78,13 +78,19 @@ export function lanesOf(fileSystem: FileSystem, directory: string): Map<number, 
 /**
  * A crash may have come between the files of a new lane: its mark says that they hold nothing, and the rest can be
  * made. In any other case, a file that is missing is damage: a log that was closed cleanly has a mark too, but one that
- * goes on behind records which are in no segment yet.
+ * goes on behind records which are in no segment yet. Returns false when a full disk has left no lane.
  */
-async function finishBirth(base: OpenedBase, lane: number, geometry: RingGeometry): Promise<void> {
+async function finishBirth(base: OpenedBase, lane: number, geometry: RingGeometry): Promise<boolean> {
   const { environment, paths, storeId, coordinator } = base;
   const place = { fileSystem: environment.fileSystem, directory: paths.wal, storeId, lane };
   const flushed = await flushedOf(coordinator, lane);
   const mark = readCleanMark(place, flushed);
-  if (mark === undefined || mark.start.slotSequence > flushed.slotSequence + 1) return;
-  await createSlotFiles(place, geometry);
+  if (mark === undefined || mark.start.slotSequence > flushed.slotSequence + 1) return true;
+  try {
+    await createEmptyLane(place, geometry);
+    return true;
+  } catch (error) {
+    if (isDiskFull(error)) return false;
+    throw error;
+  }
 }
