@@ -29,5 +29,5 @@ export async function flushBeforeDeletion(writer: StoreWriter, { streamId, confi
   const { memtable, queuedBytes } = writer.lane;
   if (memtable.firstOffset(streamId) === undefined && !memtable.hasTruncations(streamId) && queuedBytes === 0) return;
   // The writer reports its own failure, and a deletion is the way out of a full disk.
-  await writer.flushAll().catch(() => undefined);
+  await writer.flushOwn?.().catch(() => undefined);
 }

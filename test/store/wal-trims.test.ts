@@ -156,6 +156,15 @@ test('a truncation starts its deadline before it is flushed', async (t) => {
   assert.ok((object?.rewriteBy ?? Infinity) <= truncatedBy + DEADLINE.deletionDeadline);
 });
 
+test('deleting a stream with a deadline does not wait for a blocked producer', async (t) => {
+  const store = await new StoreFolder(t).open();
+  const producer = await ProducerWorker.start(store);
+  await producer.do({ type: 'stream', name: 'b' });
+  await (await store.stream('a', DEADLINE)).append('deleted');
+  void producer.do({ type: 'spin', milliseconds: 3_600_000 });
+  assert.equal(await store.deleteStream('a').finally(() => producer.kill()), true);
+});
+
 test('unflushed records of a deleted stream keep its deadline', async (t) => {
   const store = await new StoreFolder(t).open({ compaction: false });
   await (await store.stream('a', DEADLINE)).append('deleted');

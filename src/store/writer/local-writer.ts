@@ -214,6 +214,11 @@ export class LocalWriter implements StoreWriter {
     }
   }
 
+  /** The flush of a producer's filling may come first, and is waited for in shared memory too. */
+  flushOwn(): Promise<void> {
+    return this.#flushOwn().finally(this.#options.environment.timers.hold());
+  }
+
   async #flushOwn(): Promise<void> {
     await this.lane.drained();
     this.#endFilling();

@@ -35,6 +35,8 @@ export interface StoreWriter {
   onCommitted: () => void;
   /** Moves everything appended so far into segments. */
   flushAll(): Promise<void>;
+  /** As `flushAll` for the store's own lane: it waits for no other thread. Absent without a WAL. */
+  flushOwn?(): Promise<void>;
   /** Flushes, then stops. */
   close(): Promise<void>;
 }
