@@ -13,7 +13,7 @@ import type { FooterReader } from './dead-records.ts';
 import { countJob, type CompactionCounters, newCounters } from './counters.ts';
 import { type JobEnvironment, type JobReport, runPlan } from './job-run.ts';
 import { planJobs } from './plan.ts';
-import { planShare } from './plan-share.ts';
+import { planReclaim, planShare, type Room } from './plan-share.ts';
 import type { PlanRequest } from './plan-groups.ts';
 import { RestingInputs } from './resting-inputs.ts';
 import type { CompactionSettings } from './settings.ts';
@@ -140,6 +140,17 @@ export class CompactionAgent {
       if ((await this.#runAll(plans, signal)).reports.length === 0) return;
       budget -= bytes;
     }
+  }
+
+  /** While the disk is full, frees the objects that a few live bytes keep. Without a signal, `stop` ends it. */
+  async reclaim(room: Room, signal: AbortSignal = this.#stopping.signal): Promise<void> {
+    const step = async (): Promise<boolean> => {
+      const view = this.#resting.without(await this.#views.load());
+      const plan = planReclaim({ view, settings: this.#settings }, room.outputBytes);
+      const round = plan && (await room.lend(() => this.#runAll([plan], signal)));
+      return round?.reports.length === 1;
+    };
+    while (!signal.aborted && room.isFull()) if (!(await this.#turns.take(step))) return;
   }
 
   /** Starts no more jobs in the background of this process; running ones go on, and so does `compact`. */

@@ -1,7 +1,29 @@
-/** The share of due work that a short-lived process takes on: jobs small enough to finish. Pure. */
+/** Plans for little time or little room: jobs small enough to finish. Pure. */
 import type { JobPlan } from '../coordinator/job.ts';
 import { planJobs } from './plan.ts';
-import type { PlanRequest } from './plan-groups.ts';
+import { planOf, type PlanRequest } from './plan-groups.ts';
+import type { ObjectFacts } from './view.ts';
+
+/** The disk that holds the objects. */
+export interface Room {
+  /** What a job may write while it is full. */
+  readonly outputBytes: number;
+  isFull(): boolean;
+  /** Runs a job with room set aside for it; `undefined` when there is none. */
+  lend<T>(job: () => Promise<T>): Promise<T | undefined>;
+}
+
+/** On a full disk: a rewrite of mostly dead objects whose live remainder fits in `outputBytes`. */
+export function planReclaim({ view, settings }: PlanRequest, outputBytes: number): JobPlan | undefined {
+  const inputs: ObjectFacts[] = [];
+  let left = outputBytes;
+  for (const object of view.objects) {
+    if (object.claimed || object.cleanBytes > Math.min(left, object.bytes / 2)) continue;
+    left -= object.cleanBytes;
+    if (inputs.push(object) === settings.maxInputs) break;
+  }
+  return inputs.length === 0 ? undefined : planOf('rewrite', 'full disk', inputs);
+}
 
 /** The most urgent jobs that read at most `budget` bytes together, and how many they read. */
 export function planShare(request: PlanRequest, budget: number): { plans: JobPlan[]; bytes: number } {

@@ -70,8 +70,6 @@ export interface FlushOptions {
   /** Flushing cannot go on. */
   readonly failed: (error: MillraceError) => void;
   readonly sleep: (milliseconds: number) => Promise<void>;
-  /** Deletes an object that the coordinator may count as gone already. Default it is left as an orphan. */
-  readonly discard?: ((objectKey: string) => Promise<unknown>) | undefined;
   /** Default nobody hears of the segments. */
   readonly announcer?: Announcer;
 }
@@ -271,7 +269,6 @@ export class FlushScheduler {
         if (!isReservationEnded(error)) throw error;
         // Those that were reserved with it have ended too.
         this.#keys.length = 0;
-        await this.#options.discard?.(written.segment.objectKey).catch(() => undefined);
       }
     }
   }

@@ -4,6 +4,7 @@ import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
 import type { CompactionAgent } from '../compaction/agent.ts';
+import type { Room } from '../compaction/plan-share.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { CallTimer } from '../coordinator/timed-coordinator.ts';
 import type { CacheCounters } from '../object/caching-object-store.ts';
@@ -46,6 +47,7 @@ export interface StoreParts {
   /** Other processes write to the store too: what they do comes unannounced. */
   readonly shared: boolean;
   readonly lock: StoreLock | undefined;
+  readonly room: Room;
   readonly closePool: () => Promise<void>;
   /** Absent in a read-only store. */
   readonly compaction: CompactionAgent | undefined;

@@ -311,7 +311,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     const closing = closeAll([
       // First: the others may be waiting for the flush.
       async () => writer?.close(),
-      async () => this.#upkeep?.stopCompaction(isMillraceError(writer?.lane.failure, 'ERR_MILLRACE_CLOSED')),
+      async () => this.#upkeep?.stopCompaction(writer?.lane.failure),
       async () => this.#janitor?.stop(isSound),
       closePool,
       () => coordinator.close(),

@@ -31,10 +31,13 @@ class Machine extends SmallDisk {
   }
 
   /** Appends until the disk is full. Returns the number of acknowledged records. */
-  async overflow(): Promise<number> {
+  async overflow(beside?: (stream: Stream, store: Store, offset: number) => Promise<unknown>): Promise<number> {
     let count = 0;
-    const appending = this.life(async (stream) => {
-      for (; ; count += 1) await stream.append(this.random.bytes(20_000));
+    const appending = this.life(async (stream, store) => {
+      for (; ; count += 1) {
+        await stream.append(this.random.bytes(20_000));
+        await beside?.(stream, store, count);
+      }
     });
     await assert.rejects(appending, FULL);
     this.fill();
@@ -71,6 +74,29 @@ for (const isQuota of [false, true]) {
       await machine.life((stream) => stream.trim(count >> 1));
       await machine.goesOn();
       await machine.life(async (stream) => assert.ok((await collect(stream.read())).length > count - (count >> 1)));
+    });
+
+    test('is left by a trim although an idle consumer holds every segment', async () => {
+      const machine = new Machine(isQuota);
+      const count = await machine.overflow(async (stream, _, offset) => {
+        if (offset === 0) await stream.storeOffset('idle', 0, { durable: true });
+      });
+      await machine.life((stream) => stream.trim(count >> 1));
+      await machine.goesOn();
+      const gaps: number[] = [];
+      const resuming = { from: { reference: 'idle' }, limit: 1, skipped: (from: number) => void gaps.push(from) };
+      await machine.life((stream) => collect(stream.read(resuming)));
+      assert.deepEqual(gaps, [1]);
+    });
+
+    test('is left by deleting a stream that shares every segment with a small one', async () => {
+      const machine = new Machine(isQuota);
+      const count = await machine.overflow(async (_, store) => (await store.stream('small')).append('x'));
+      await machine.life((_, store) => store.deleteStream('s'));
+      await machine.goesOn();
+      await machine.life(async (_, store) => {
+        assert.ok((await collect((await store.stream('small')).read())).length >= count);
+      });
     });
 
     test('is left by trimming unflushed records that outweigh the segments', async () => {

@@ -14,11 +14,10 @@ export interface JobContext {
   readonly coordinator: Coordinator;
   readonly pool: JobPool;
   readonly objects: ObjectStoreDescriptor;
-  readonly discard?: FlushOptions['discard'];
 }
 
 export function makeFlushScheduler(
-  { environment, settings, storeId, announcer, coordinator, pool, objects, discard }: JobContext,
+  { environment, settings, storeId, announcer, coordinator, pool, objects }: JobContext,
   hooks: Pick<FlushOptions, 'compression' | 'isPressed' | 'claims' | 'committed' | 'failed'>,
 ): FlushScheduler {
   return new FlushScheduler({
@@ -26,7 +25,6 @@ export function makeFlushScheduler(
     coordinator,
     runner: pool,
     objects,
-    discard,
     storeId,
     announcer,
     clock: environment.clock,

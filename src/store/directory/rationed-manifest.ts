@@ -20,7 +20,8 @@ export function rationed<Inner extends Coordinator>(inner: Inner, reserve: Reser
     if (reserve.isFull(runs * RUN_BYTES)) throw full(ROOM_REMEDY);
     return change();
   };
-  const refusing = <T>(change: () => Promise<T>): Promise<T> => fitting(change, 0);
+  const ofJob = <T>(change: () => Promise<T>, runs = 0): Promise<T> =>
+    reserve.isLentToJob ? change() : fitting(change, runs);
   /** The second half of the reserve is for changes that certainly end a run. */
   const sparing = async <T>(change: () => Promise<T>, endsRun?: () => Promise<boolean>): Promise<T> => {
     if (reserve.isFull() && reserve.isLow() && (await endsRun?.()) !== true) {
@@ -36,13 +37,13 @@ export function rationed<Inner extends Coordinator>(inner: Inner, reserve: Reser
     });
   return intercepted(inner, {
     createStream: (call) => sparing(call),
-    reserveObjects: refusing,
+    reserveObjects: (call) => ofJob(call),
     commitObject: (call, { runs }) => fitting(call, runs.length),
-    storeOffsets: refusing,
-    claimJob: refusing,
-    renewJob: refusing,
+    storeOffsets: (call) => fitting(call, 0),
+    claimJob: (call) => ofJob(call),
+    renewJob: (call) => ofJob(call),
     commitJob: (call, { outputs }) =>
-      fitting(
+      ofJob(
         call,
         outputs.reduce((sum, { runs }) => sum + runs.length, 0),
       ),

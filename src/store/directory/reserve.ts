@@ -16,6 +16,10 @@ const MARGIN_BYTES: number = 16 * KIB;
 /** Not all of it: another program may take whatever is free. */
 const LOAN_BYTES: number = 256 * KIB;
 
+/** What a job may write on a full disk. Its loan also covers the manifest. */
+export const JOB_OUTPUT_BYTES: number = 320 * KIB;
+const JOB_LOAN_BYTES: number = 512 * KIB;
+
 /** Whether the disk has too little room to spare a reserve. False where the file system does not say. */
 export function isNearlyFull(root: string): boolean {
   return freeBytes(root) < 2 * RESERVE_BYTES;
@@ -40,6 +44,7 @@ export class Reserve {
   /** Only a write tells of a quota, so one is tried first, and again for as long as it fails. */
   #isSuspect = true;
   #borrowers = 0;
+  #isLentToJob = false;
 
   /** `free`: bytes that the file system reports as free. */
   constructor(fileSystem: FileSystem, root: string, free: () => number) {
@@ -65,7 +70,31 @@ export class Reserve {
   /** Runs `work`, on a full disk with room from the reserve. */
   async lend<T>(work: () => Promise<T>): Promise<T> {
     if (!this.isFull()) return work();
-    if (this.#borrowers === 0) this.#resize((size) => Math.max(0, size - LOAN_BYTES));
+    return this.#loan(this.#borrowers === 0 ? LOAN_BYTES : 0, work);
+  }
+
+  /** Whether a job is running on a loan. */
+  get isLentToJob(): boolean {
+    return this.#isLentToJob;
+  }
+
+  /** Whether the disk is too full for the smallest jobs. */
+  isShortForJob(): boolean {
+    return this.isFull(JOB_LOAN_BYTES);
+  }
+
+  /** Runs a job that frees more than it writes, one at a time. `undefined` when too little of the reserve is left. */
+  async lendToJob<T>(job: () => Promise<T>): Promise<T | undefined> {
+    if (!this.isShortForJob()) return job();
+    if (this.isLow()) return undefined;
+    this.#isLentToJob = true;
+    return this.#loan(JOB_LOAN_BYTES, job).finally(() => {
+      this.#isLentToJob = false;
+    });
+  }
+
+  async #loan<T>(bytes: number, work: () => Promise<T>): Promise<T> {
+    this.#resize((size) => Math.max(0, size - bytes));
     this.#borrowers += 1;
     try {
       return await work();

@@ -2,6 +2,9 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Timers } from '../../base/timers.ts';
 import type { CompactionAgent, CompactRequest, CompactSummary } from '../../compaction/agent.ts';
+import type { Room } from '../../compaction/plan-share.ts';
+import type { MillraceError } from '../../errors/millrace-error.ts';
+import { isDiskFull } from '../../errors/write-failure.ts';
 import { Expiry } from './expiry.ts';
 import type { Janitor } from './janitor.ts';
 import type { RecordSource } from './retained.ts';
@@ -17,6 +20,7 @@ export interface UpkeepParts extends RecordSource {
   readonly timers: Timers;
   readonly trimming: Trimming;
   readonly janitor: Janitor;
+  readonly room: Room;
   readonly compaction: CompactionAgent;
 }
 
@@ -32,12 +36,13 @@ export class Upkeep {
   }
 
   start(compactInBackground: boolean): void {
-    const { janitor, compaction, timers } = this.#parts;
+    const { janitor, compaction, timers, room } = this.#parts;
     janitor.start(timers);
     this.#stopTimer = timers.every(EXPIRY_INTERVAL, () => {
       // A round that fails is tried again at the next tick.
       this.#expiring ??= this.#expiry
         .round(false)
+        .then(() => compaction.reclaim(room))
         .catch(() => undefined)
         .finally(() => {
           this.#expiring = undefined;
@@ -48,23 +53,26 @@ export class Upkeep {
 
   /** Does all that is due. */
   async compact(request: CompactRequest): Promise<CompactSummary> {
-    const { janitor, compaction } = this.#parts;
+    const { janitor, compaction, room } = this.#parts;
     await janitor.round();
     await this.#expiry.round(true);
+    await compaction.reclaim(room);
     const summary = await compaction.compact(request);
     await janitor.round();
     return summary;
   }
 
   /**
-   * Ends compaction. With `catchUp`, a process that was too short for a background round first does a bounded share of
-   * what is due: where all are short, nothing would ever be erased or merged.
+   * Ends compaction. A process that was too short for a background round first does a bounded share of what is due:
+   * where all are short, nothing would ever be erased or merged. `writerEnd` is why the writer stopped.
    */
-  async stopCompaction(catchUp: boolean): Promise<void> {
-    const { compaction, timers } = this.#parts;
+  async stopCompaction(writerEnd: MillraceError | undefined): Promise<void> {
+    const { compaction, timers, room } = this.#parts;
     this.#stopTimer?.();
     await compaction.stop();
-    if (!catchUp || !compaction.isBehind) return;
+    const isClosed = writerEnd?.code === 'ERR_MILLRACE_CLOSED';
+    const isFull = (isClosed || isDiskFull(writerEnd)) && room.isFull();
+    if (!isFull && !(isClosed && compaction.isBehind)) return;
     const ended = new AbortController();
     const late = new AbortController();
     const release = timers.hold();
@@ -74,7 +82,8 @@ export class Upkeep {
       await timers.sleep(GIVE_UP_TIME, ended.signal);
     };
     // What fails here is for the next process, and no reason to fail closing.
-    await Promise.race([this.#catchUp(late.signal).catch(() => undefined), limit()]);
+    const work = isFull ? compaction.reclaim(room, late.signal) : this.#catchUp(late.signal);
+    await Promise.race([work.catch(() => undefined), limit()]);
     ended.abort();
     release();
   }

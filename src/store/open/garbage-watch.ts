@@ -1,4 +1,5 @@
 /** Ties a store's collector to the changes that make garbage, and to the room on its disk. */
+import type { Room } from '../../compaction/plan-share.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { isReservationEnded } from '../../flush/scheduler.ts';
@@ -7,7 +8,7 @@ import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
 import { intercepted } from '../directory/intercepted.ts';
-import type { Reserve } from '../directory/reserve.ts';
+import { JOB_OUTPUT_BYTES, type Reserve } from '../directory/reserve.ts';
 import { ALLOWANCE_BYTES, Collector } from '../maintenance/collector.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
 
@@ -20,7 +21,8 @@ export interface GarbageWatchParts {
   readonly reserve: Reserve | undefined;
 }
 
-export class GarbageWatch {
+export class GarbageWatch implements Room {
+  readonly outputBytes: number = JOB_OUTPUT_BYTES;
   readonly collector: Collector;
   readonly #parts: GarbageWatchParts;
   #writer: StoreWriter | undefined;
@@ -88,6 +90,16 @@ export class GarbageWatch {
     // A failure stops the writer, which tells whoever appends.
     await writer.flush.drain().catch(() => undefined);
     await this.collector.prompt();
+  }
+
+  isFull(): boolean {
+    const { descriptor, reserve } = this.#parts;
+    if (descriptor.module !== DIRECTORY_MODULE || reserve === undefined) return false;
+    return isDiskFull(this.#writer?.lane.failure) || reserve.isShortForJob();
+  }
+
+  async lend<T>(job: () => Promise<T>): Promise<T | undefined> {
+    return this.#parts.reserve?.lendToJob(job);
   }
 
   #isTight(): boolean {

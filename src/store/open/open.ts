@@ -109,8 +109,7 @@ function assemble(
     const pool = workers && (await fencedPool(workers, { fileSystem, coordinator, objects: descriptor, fence }));
     const announcer = new Announcer(storeId);
     const followers = new Followers();
-    const discard = (key: string): Promise<unknown> => objects.delete([key]);
-    const jobs = pool && { environment, settings, storeId, announcer, coordinator, pool, objects: descriptor, discard };
+    const jobs = pool && { environment, settings, storeId, announcer, coordinator, pool, objects: descriptor };
     const writing =
       jobs === undefined
         ? { writer: undefined, compression: new Map(), recovery: undefined, recovered: new Map() }
@@ -121,6 +120,7 @@ function assemble(
     return new Store({
       ...writing,
       collector: garbage.collector,
+      room: garbage,
       settings,
       storeId,
       announcer,
