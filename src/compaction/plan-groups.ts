@@ -13,7 +13,7 @@ export interface PlanRequest {
   readonly force?: boolean;
   /** Only objects that hold this stream. */
   readonly streamId?: number | undefined;
-  /** Coordinator time of the call of `compact` that this plans for: what it has written itself is not chased. */
+  /** Coordinator time of the `compact` call that this is for: neither its outputs nor later flushes are chased. */
   readonly requestedAt?: number | undefined;
 }
 

@@ -23,9 +23,11 @@ const PLANNERS: readonly Planner[] = [
 
 /** Every job that is due. */
 export function planJobs(request: PlanRequest): JobPlan[] {
-  const { view, streamId, force = false } = request;
+  const { view, streamId, force = false, requestedAt = Infinity } = request;
   const wanted = (object: ObjectFacts): boolean => streamId === undefined || holdsStream(object, streamId);
-  let available = view.objects.filter((object) => !object.claimed && wanted(object));
+  // Under steady appends, a call that took on later flushes would never end.
+  const isLater = ({ generation, committedAt }: ObjectFacts): boolean => generation === 0 && committedAt > requestedAt;
+  let available = view.objects.filter((object) => !object.claimed && !isLater(object) && wanted(object));
   const plans: JobPlan[] = [];
   for (const planner of PLANNERS) {
     const found = planner({ ...request, force, available });

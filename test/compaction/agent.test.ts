@@ -236,6 +236,19 @@ suite('an agent', () => {
     assert.deepEqual(await world.read(id), before);
     await world.check();
   });
+
+  test('returns from compact though every job is overtaken by a flush that is due at once', async () => {
+    const world = await World.open();
+    const streamId = await world.stream('table', { cleanup: 'compact', deletionDeadline: 1_000 });
+    await world.append({ streamId, records: keyed(4, 2) });
+    const rewrite: CompactionRunner['rewrite'] = async (job) => {
+      world.clock.advance(1);
+      if (world.jobs.length < 5) await world.append({ streamId, records: keyed(4, 2) });
+      world.clock.advance(1_000);
+      return world.rewrite(job);
+    };
+    assert.equal((await world.agent({}, { runner: { rewrite } }).compact()).jobs, 1);
+  });
 });
 
 suite('a deletion deadline', () => {
