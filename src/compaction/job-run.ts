@@ -62,7 +62,7 @@ class JobRun {
     this.#environment = environment;
   }
 
-  async run(): Promise<JobReport> {
+  async run(): Promise<JobReport | undefined> {
     const heartbeat = this.#keepAlive();
     const { signal } = this.#environment;
     const cancel = (): void => {
@@ -80,12 +80,20 @@ class JobRun {
       return { plan: this.#plan, inputs: this.#job.inputs.length, outputs: result.outputs.length, result };
     } catch (error) {
       await this.#giveUp();
+      if (isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND') && (await this.#hasDeadInput())) return undefined;
       throw this.#lost ? leaseLost(this.#job, error) : error;
     } finally {
       signal.removeEventListener('abort', cancel);
       this.#ended.abort();
       await heartbeat;
     }
+  }
+
+  /** A deadline or a full disk deletes an input that died during the job: that is no damage. */
+  async #hasDeadInput(): Promise<boolean> {
+    const keys = this.#job.inputs.map(({ key }) => key);
+    const classes = await this.#environment.coordinator.classifyKeys(keys).catch(() => []);
+    return classes.some((keyClass) => keyClass !== 'committed');
   }
 
   /** From here on the runs of the inputs are in the layout alone: there are many, and they would stay to the end. */

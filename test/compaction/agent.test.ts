@@ -249,6 +249,25 @@ suite('an agent', () => {
     };
     assert.equal((await world.agent({}, { runner: { rewrite } }).compact()).jobs, 1);
   });
+
+  test('plans again when an input has died and was deleted during its job', async () => {
+    const { world, id } = await filled(3);
+    const { runner, release, calls } = heldRunner(world);
+    let done = false;
+    const compaction = world
+      .agent({}, { runner })
+      .compact(force)
+      .finally(() => {
+        done = true;
+      });
+    await pass(world, 1, () => calls() === 1);
+    await world.coordinator.trim(id, 6);
+    await world.memory.delete((await world.coordinator.listObjects({ state: 'deleting' })).map(({ key }) => key));
+    release();
+    const [summary] = await Promise.all([compaction, pass(world, 100, () => done)]);
+    assert.equal(summary.inputs, 2);
+    assert.equal((await world.read(id)).length, 12);
+  });
 });
 
 suite('a deletion deadline', () => {
