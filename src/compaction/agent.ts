@@ -72,6 +72,8 @@ const PAUSE_MAX = 300_000;
 const WAKING_BYTES: number = 32 * MIB;
 /** What `catchUp` reads at most. */
 const SHARE_BYTES: number = 256 * MIB;
+/** Or what a throttled job reads in so many seconds: one that closing gives up is work lost, at every close. */
+const SHARE_SECONDS = 2;
 
 interface Round {
   readonly planned: number;
@@ -133,7 +135,9 @@ export class CompactionAgent {
   async catchUp(signal: AbortSignal): Promise<void> {
     if (await this.#options.coordinator.compactionPaused()) return;
     let requestedAt: number | undefined;
-    for (let budget = SHARE_BYTES; !signal.aborted;) {
+    const { bytesPerSecond, maxConcurrentJobs } = this.#options.settings;
+    let budget = Math.min(SHARE_BYTES, (bytesPerSecond / maxConcurrentJobs) * SHARE_SECONDS);
+    while (!signal.aborted) {
       const view = this.#resting.without(await this.#views.load());
       requestedAt ??= view.now;
       const { plans, bytes } = planShare({ view, settings: this.#settings, requestedAt }, budget);

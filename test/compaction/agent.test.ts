@@ -268,6 +268,22 @@ suite('an agent', () => {
     assert.equal(summary.inputs, 2);
     assert.equal((await world.read(id)).length, 12);
   });
+
+  test('catches up with no more than its rate allows in the time', async () => {
+    const world = await World.open();
+    const streamId = await world.stream('s', { compression: 'none' });
+    for (let index = 0; index < 4; index += 1) {
+      await world.append({ streamId, records: plain(1, 'x', 30_000), compression: 'none' });
+    }
+    world.clock.advance(HOUR);
+    const runner: CompactionRunner = { rewrite: (job) => world.rewrite({ ...job, bytesPerSecond: Infinity }) };
+    const agent = world.agent({ bytesPerSecond: 80_000, targetBytes: 1 << 20, maxBytes: 1 << 20 }, { runner });
+    await agent.catchUp(new AbortController().signal);
+    assert.deepEqual(
+      world.jobs.map(({ job }) => job.inputs.length),
+      [2],
+    );
+  });
 });
 
 suite('a deletion deadline', () => {
