@@ -138,7 +138,7 @@ export class CompactionAgent {
     const { bytesPerSecond, maxConcurrentJobs } = this.#options.settings;
     let budget = Math.min(SHARE_BYTES, (bytesPerSecond / maxConcurrentJobs) * SHARE_SECONDS);
     while (!signal.aborted) {
-      const view = this.#resting.without(await this.#views.load());
+      const view = this.#resting.without(await this.#views.load(false, false, signal));
       requestedAt ??= view.now;
       const { plans, bytes } = planShare({ view, settings: this.#settings, requestedAt }, budget);
       if ((await this.#runAll(plans, signal)).reports.length === 0) return;
@@ -234,7 +234,7 @@ export class CompactionAgent {
   async #round(request: Omit<PlanRequest, 'view' | 'settings'>): Promise<Round> {
     const { signal } = this.#stopping;
     const isRequested = request.requestedAt !== undefined;
-    const loaded = await this.#views.load(request.force, isRequested);
+    const loaded = await this.#views.load(request.force, isRequested, signal);
     this.counters.survey = surveyOf(loaded);
     const view = isRequested ? loaded : this.#resting.without(loaded);
     const round = await this.#runAll(planJobs({ ...request, view, settings: this.#settings }), signal);

@@ -4,6 +4,7 @@
  */
 import { type Coordinator, type CutRun, type ObjectDescription, ONE_RUN } from '../coordinator/coordinator.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
+import { unlessAborted } from '../errors/aborted.ts';
 import { CHUNK_HEADER_BYTES } from '../segment/chunk-format.ts';
 import type { SegmentFooter } from '../segment/footer.ts';
 import { runName } from './tracking-runs.ts';
@@ -25,6 +26,8 @@ export interface DeadPart extends DeadOf {
   readonly bytes: number;
 }
 
+/** On S3 a footer takes several round trips, and closing has five seconds for all of its work. */
+const FOOTERS_AT_ONCE = 16;
 const ALL_RUNS = { maxRuns: Number.MAX_SAFE_INTEGER, maxBytes: Number.MAX_SAFE_INTEGER };
 
 export class DeadRecords {
@@ -39,50 +42,53 @@ export class DeadRecords {
     this.#readFooter = readFooter;
   }
 
-  /** By object key. */
-  async inLiveRuns(streamIds: Iterable<number>): Promise<Map<string, DeadPart[]>> {
+  /** By object key. Once `signal` has fired, it does without footers. */
+  async inLiveRuns(streamIds: Iterable<number>, signal?: AbortSignal): Promise<Map<string, DeadPart[]>> {
     const runs = (await this.#coordinator.cutRuns?.()) ?? (await findCutRuns(this.#coordinator, streamIds));
-    // The runs of one object follow each other, so that its footer is read once.
     runs.sort((left, right) => (left.objectKey < right.objectKey ? -1 : Number(left.objectKey > right.objectKey)));
     const estimates = new Map<string, number>();
-    const parts = new Map<string, DeadPart[]>();
-    let footer: SegmentFooter | undefined;
-    let footerKey = '';
+    const unknown = new Map<string, CutRun[]>();
     for (const run of runs) {
-      const name = `${runName(run)}:${run.logStart}:${run.endOffset}`;
-      let bytes = this.#estimates.get(name);
-      if (bytes === undefined) {
-        if (run.chunks > 1 && footerKey !== run.objectKey) footer = await this.#footer((footerKey = run.objectKey));
-        bytes = deadBytesOf(run, run.chunks > 1 ? footer : undefined);
-        if (run.chunks === 1 || footer !== undefined) estimates.set(name, bytes);
-      } else estimates.set(name, bytes);
-      if (bytes === 0) continue;
-      const found = parts.get(run.objectKey) ?? [];
-      found.push({ streamId: run.streamId, firstTimestamp: run.firstTimestamp, bytes });
-      parts.set(run.objectKey, found);
+      const bytes = run.chunks > 1 ? this.#estimates.get(cutName(run)) : deadBytesOf(run, undefined);
+      if (bytes !== undefined) estimates.set(cutName(run), bytes);
+      else addTo(unknown, run.objectKey, run);
     }
+    await sideBySide([...unknown], async ([objectKey, ofObject]) => {
+      const footer = await this.#footer(objectKey, signal);
+      if (footer !== undefined) for (const run of ofObject) estimates.set(cutName(run), deadBytesOf(run, footer));
+    });
     this.#estimates = estimates;
+    const parts = new Map<string, DeadPart[]>();
+    for (const run of runs) {
+      const bytes = estimates.get(cutName(run)) ?? deadBytesOf(run, undefined);
+      if (bytes > 0) addTo(parts, run.objectKey, { streamId: run.streamId, firstTimestamp: run.firstTimestamp, bytes });
+    }
     return parts;
   }
 
-  /** By object key, for those whose footer is known. Reads at most `footersMax` footers. */
-  async inDeadRuns(objects: readonly ObjectDescription[], footersMax: number): Promise<Map<string, DeadOf[]>> {
+  /** By object key, for those whose footer is known. Reads at most `footersMax` footers, the likeliest first. */
+  async inDeadRuns(
+    objects: readonly ObjectDescription[],
+    footersMax: number,
+    signal?: AbortSignal,
+  ): Promise<Map<string, DeadOf[]>> {
     const known = new Map<string, DeadRuns>();
-    let footers = 0;
-    for (const object of objects) {
-      let found = this.#deadRuns.get(object.key);
-      if (found?.liveRuns !== object.liveRuns && footers < footersMax) {
-        footers += 1;
-        found = (await this.#readDeadRuns(object)) ?? found;
-      }
-      if (found !== undefined) known.set(object.key, found);
+    for (const { key } of objects) {
+      const found = this.#deadRuns.get(key);
+      if (found !== undefined) known.set(key, found);
     }
+    const changed = objects.filter(({ key, liveRuns }) => known.get(key)?.liveRuns !== liveRuns);
+    changed.sort((left, right) => suspicionOf(right) - suspicionOf(left));
+    await sideBySide(changed.slice(0, footersMax), async (object) => {
+      const found = await this.#readDeadRuns(object, signal);
+      if (found !== undefined) known.set(object.key, found);
+    });
     this.#deadRuns = known;
     return new Map([...known].map(([key, { dead }]) => [key, dead]));
   }
 
-  async #readDeadRuns({ key, liveRuns }: ObjectDescription): Promise<DeadRuns | undefined> {
-    const footer = await this.#footer(key);
+  async #readDeadRuns({ key, liveRuns }: ObjectDescription, signal?: AbortSignal): Promise<DeadRuns | undefined> {
+    const footer = await this.#footer(key, signal);
     if (footer === undefined) return undefined;
     if (footer.runs === liveRuns) return { liveRuns, dead: [] };
     const live = new Set((await this.#coordinator.objectRuns(key)).map(({ byteOffset }) => byteOffset));
@@ -91,9 +97,33 @@ export class DeadRecords {
   }
 
   /** An unreadable object must not stop the planning for all others; a job on it reports the error. */
-  async #footer(objectKey: string): Promise<SegmentFooter | undefined> {
-    return this.#readFooter?.(objectKey).catch(() => undefined);
+  async #footer(objectKey: string, signal: AbortSignal | undefined): Promise<SegmentFooter | undefined> {
+    return unlessAborted(signal, async () => this.#readFooter?.(objectKey)).catch(() => undefined);
   }
+}
+
+function cutName(run: CutRun): string {
+  return `${runName(run)}:${run.logStart}:${run.endOffset}`;
+}
+
+function addTo<T>(lists: Map<string, T[]>, key: string, item: T): void {
+  const list = lists.get(key);
+  if (list === undefined) lists.set(key, [item]);
+  else list.push(item);
+}
+
+/** Objects with a deadline rank highest, the others by the bytes that their live runs do not explain. */
+function suspicionOf({ rewriteBy, bytes, liveBytes }: ObjectDescription): number {
+  return rewriteBy === undefined ? bytes - liveBytes : Number.MAX_SAFE_INTEGER;
+}
+
+async function sideBySide<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
+  const queue = items.values();
+  await Promise.all(
+    Array.from({ length: Math.min(items.length, FOOTERS_AT_ONCE) }, async () => {
+      for (const item of queue) await work(item);
+    }),
+  );
 }
 
 /** Exact for whole chunks, and by the share of offsets within one. Without a footer, the run counts as one chunk. */

@@ -38,8 +38,8 @@ export class ViewLoader {
     this.#dead = new DeadRecords(coordinator, readFooter);
   }
 
-  /** `thorough`: read as many footers as it takes. */
-  async load(force = false, thorough = false): Promise<CompactionView> {
+  /** `thorough`: read as many footers as it takes. `signal` ends the wait for them. */
+  async load(force = false, thorough = false, signal?: AbortSignal): Promise<CompactionView> {
     const objects = await this.#coordinator.listObjects({ state: 'committed' });
     const { now } = await this.#coordinator.stats();
     await this.#loadConfigs();
@@ -47,9 +47,9 @@ export class ViewLoader {
     for (const config of this.#configs.values()) {
       shortestDeadline = Math.min(shortestDeadline, config.deletionDeadline ?? Infinity);
     }
-    const deadParts = await this.#dead.inLiveRuns(this.#configs.keys());
+    const deadParts = await this.#dead.inLiveRuns(this.#configs.keys(), signal);
     const concerned = objects.filter(({ rewriteBy }) => rewriteBy !== undefined || shortestDeadline < Infinity);
-    const deadRuns = await this.#dead.inDeadRuns(concerned, thorough ? Infinity : FOOTERS_MAX);
+    const deadRuns = await this.#dead.inDeadRuns(concerned, thorough ? Infinity : FOOTERS_MAX, signal);
     const rules = { now, configs: this.#configs, settings: this.#settings };
     const known = new Map<string, Known>();
     const loaded: ObjectFacts[] = [];

@@ -284,6 +284,22 @@ suite('an agent', () => {
       [2],
     );
   });
+
+  test('reads footers side by side, those with a deadline first, and stops without waiting for them', async () => {
+    const { world, id } = await filled(20);
+    const streamId = await world.stream('strict', { deletionDeadline: HOUR });
+    const dated = await world.append({ streamId: id, records: plain(1) }, { streamId, records: plain(1) });
+    await world.coordinator.deleteStream(streamId);
+    await world.stream('another', { deletionDeadline: HOUR });
+    const asked: string[] = [];
+    const agent = world.agent({}, { readFooter: (key) => new Promise(() => asked.push(key)) });
+    agent.start();
+    await pass(world, 1_000, () => asked.length > 0);
+    let stopped = false;
+    void agent.stop().then(() => (stopped = true));
+    await pass(world, 1_000, () => stopped);
+    assert.deepEqual([asked[0], asked.length], [dated, 16]);
+  });
 });
 
 suite('a deletion deadline', () => {

@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { ManualClock } from '../../src/base/clock.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
-import { CompactionAgent } from '../../src/compaction/agent.ts';
+import { CompactionAgent, type CompactionAgentOptions } from '../../src/compaction/agent.ts';
 import type { JobEnvironment } from '../../src/compaction/job-run.ts';
 import type { Sleep } from '../../src/compaction/pace.ts';
 import { type RewriteEnvironment, runRewriteJob } from '../../src/compaction/rewrite.ts';
@@ -154,7 +154,7 @@ export class World {
     await writer.finish();
   }
 
-  agent(options: CompactionOptions = {}, environment: Partial<JobEnvironment> = {}): CompactionAgent {
+  agent(options: CompactionOptions = {}, environment: Partial<CompactionAgentOptions> = {}): CompactionAgent {
     return new CompactionAgent({ ...this.jobEnvironment(), settings: compactionSettings(options), ...environment });
   }
 
