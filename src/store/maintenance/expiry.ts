@@ -4,10 +4,13 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { Turns } from '../../base/turns.ts';
-import type { StreamConfig } from '../../record/stream-config.ts';
+import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import { ClockTrust } from './clock-trust.ts';
-import { expiredPrefix, type RecordSource } from './retained.ts';
+import { expiredPrefix, type RecordSource, type RetainedFrom } from './retained.ts';
 import type { Trimming } from './trimming.ts';
+
+/** Streams that are looked at side by side, and whose trims share a sync. */
+const STREAMS_AT_ONCE = 32;
 
 export class Expiry {
   readonly #source: RecordSource;
@@ -35,24 +38,31 @@ export class Expiry {
       const now = Math.min((await coordinator.stats()).now, this.#clock.now());
       if (!this.#clockTrust.check()) return;
       const monotonic = this.#clock.monotonic();
-      const lookedAt = new Map<number, number>();
-      for (const { streamId, config } of streams) {
-        const last = this.#lookedAt.get(streamId) ?? -Infinity;
-        const isDue = all || monotonic - last >= periodOf(config);
-        lookedAt.set(streamId, isDue && (await this.#expire(streamId, config, now)) ? monotonic : last);
+      const lookedAt = new Map(streams.map(({ streamId }) => [streamId, this.#lookedAt.get(streamId) ?? -Infinity]));
+      const due = streams.filter(({ streamId, config }) => {
+        return all || monotonic - (lookedAt.get(streamId) ?? -Infinity) >= periodOf(config);
+      });
+      for (let from = 0; from < due.length; from += STREAMS_AT_ONCE) {
+        const done = await this.#expire(due.slice(from, from + STREAMS_AT_ONCE), now);
+        for (const streamId of done) lookedAt.set(streamId, monotonic);
       }
       this.#lookedAt = lookedAt;
     });
   }
 
-  /** False when it has to be tried again: one unreadable segment must not stop the other streams. */
-  async #expire(streamId: number, { retention }: StreamConfig, now: number): Promise<boolean> {
-    try {
-      const expired = await expiredPrefix(this.#source, streamId, now - (retention.maxAge ?? Infinity), now);
-      return expired === undefined || (await this.#trimming.trimUnlessTruncated(streamId, expired));
-    } catch {
-      return false;
-    }
+  /** Returns the streams that need no other try: one unreadable segment must not stop the others. */
+  async #expire(streams: readonly StreamDescription[], now: number): Promise<Set<number>> {
+    const done = new Set<number>();
+    const starts = new Map<number, RetainedFrom>();
+    await Promise.allSettled(
+      streams.map(async ({ streamId, config }) => {
+        const start = await expiredPrefix(this.#source, streamId, now - (config.retention.maxAge ?? Infinity), now);
+        if (start !== undefined) starts.set(streamId, start);
+        done.add(streamId);
+      }),
+    );
+    if (starts.size > 0) for (const streamId of await this.#trimming.trimUnlessTruncated(starts)) done.delete(streamId);
+    return done;
   }
 }
 

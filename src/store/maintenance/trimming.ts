@@ -53,13 +53,21 @@ export class Trimming {
     });
   }
 
-  /** Moves the log start to a flushed offset that was chosen earlier. False when a truncation came in between. */
-  trimUnlessTruncated(streamId: number, { offset, epoch }: RetainedFrom): Promise<boolean> {
+  /**
+   * Moves log starts, by stream id, to flushed offsets that were chosen earlier: together, so that they share a sync.
+   * Returns the streams for which that failed, or a truncation came in between.
+   */
+  trimUnlessTruncated(starts: ReadonlyMap<number, RetainedFrom>): Promise<number[]> {
     const { coordinator, hasTruncations } = this.#host;
-    return this.#turns.take(async () => {
-      if (hasTruncations(streamId) || (await coordinator.findRuns(streamId, 0, ONE_RUN)).epoch !== epoch) return false;
+    const trim = async (streamId: number, { offset, epoch }: RetainedFrom): Promise<number[]> => {
+      if (hasTruncations(streamId) || (await coordinator.findRuns(streamId, 0, ONE_RUN)).epoch !== epoch)
+        return [streamId];
       await this.#trimFlushed(streamId, offset);
-      return true;
+      return [];
+    };
+    return this.#turns.take(async () => {
+      const trims = [...starts].map(([streamId, start]) => trim(streamId, start).catch(() => [streamId]));
+      return (await Promise.all(trims)).flat();
     });
   }
 

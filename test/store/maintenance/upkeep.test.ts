@@ -116,6 +116,25 @@ suite('a deletion deadline', () => {
 });
 
 suite('closing', () => {
+  test('expires the records of many streams with few writes to the manifest', async (t) => {
+    const host = new SimulatedHost(t);
+    const store = await host.open();
+    const names = Array.from({ length: 100 }, (_, index) => `s${index}`);
+    const records = [{ value: 'old', timestamp: host.time.now() - DAY }, { value: 'fresh' }];
+    await Promise.all(
+      names.map(async (name) => (await store.stream(name, { retention: { maxAge: HOUR } })).appendMany(records)),
+    );
+    await store.flush();
+    let steps = 0;
+    host.disk.onStep = () => {
+      steps += 1;
+    };
+    await store.close();
+    assert.ok(steps < names.length, `${steps} disk operations`);
+    const reader = await host.open({ readOnly: true });
+    for (const name of names) assert.equal((await (await reader.stream(name)).info()).firstOffset, 1);
+  });
+
   for (const how of ['switched off', 'paused here', 'paused everywhere'] as const) {
     test(`runs no job where compaction is ${how}`, async (t) => {
       const host = new SimulatedHost(t);
