@@ -138,6 +138,7 @@ class JobRun {
       layout,
       keys: this.#keys,
       tombstonesBefore: now - settings.tombstoneRetention,
+      dropsFuture: this.#job.hints['compacted'] === true,
       bytesPerSecond: settings.bytesPerSecond / settings.maxConcurrentJobs,
       memoryBytes: settings.jobBytes,
       spillDirectory,

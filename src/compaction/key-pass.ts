@@ -22,10 +22,10 @@ interface VisibleParent {
 
 type MutableRecord = { -readonly [Field in keyof KeyedRecord]: KeyedRecord[Field] };
 
-export interface StreamSelectionOptions extends Pick<KeySelectionOptions, 'index' | 'spill' | 'tombstonesBefore'> {
-  /** Tombstones with a later timestamp are not reported. */
-  readonly tombstonesUpTo: number;
-}
+export type StreamSelectionOptions = Pick<
+  KeySelectionOptions,
+  'index' | 'spill' | 'tombstonesBefore' | 'futureAfter' | 'dropsFuture'
+>;
 
 export interface StreamSelection extends Selection {
   /** Runs that keep a tombstone for a later job. */
@@ -60,8 +60,8 @@ export async function selectStream(
       await walkParent(reader, streamId, visible, visit);
     }
   };
-  const onTombstoneKept = ({ timestamp }: KeyedRecord): void => {
-    if (timestamp <= options.tombstonesUpTo) withTombstones.add(walked);
+  const onTombstoneKept = (): void => {
+    withTombstones.add(walked);
   };
   const checkCancelled = (): void => reader.checkCancelled();
   const kept = await selectLatest(pass, { ...options, records, completeUpTo, onTombstoneKept, checkCancelled });

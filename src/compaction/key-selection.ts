@@ -30,22 +30,30 @@ export interface KeySelectionOptions {
   readonly completeUpTo: number;
   /** Tombstones with an earlier timestamp go, where the job is complete. */
   readonly tombstonesBefore: number;
+  /** A tombstone with a later timestamp has no usable age: it goes once a record behind it is old. Default none. */
+  readonly futureAfter?: number;
+  /** Those tombstones have had their time, and go now. Default false. */
+  readonly dropsFuture?: boolean | undefined;
   /** Called during a pass for each tombstone that is left for a later job. */
-  readonly onTombstoneKept?: (record: KeyedRecord) => void;
+  readonly onTombstoneKept?: () => void;
   /** Throws to end the selection. */
   readonly checkCancelled?: () => void;
 }
 
 export async function selectLatest(pass: KeyedPass, options: KeySelectionOptions): Promise<KeptRecords> {
   const kept = new KeptRecords(options.records);
-  const { tombstones, unplaced } = await dropReplaced(pass, kept, options).finally(() => options.spill?.close());
+  const { tombstones, unplaced, lastOld } = await dropReplaced(pass, kept, options).finally(() =>
+    options.spill?.close(),
+  );
+  const { futureAfter = Infinity, dropsFuture = false } = options;
   // Without its older records a tombstone hides nothing; those of an unplaced key are still there.
   if (!tombstones || unplaced) return kept;
   await pass((record) => {
     if (!record.isTombstone || !kept.isKept(record.ordinal)) return;
-    const isOld = record.timestamp < options.tombstonesBefore && record.ordinal < options.completeUpTo;
-    if (isOld) kept.drop(record.ordinal);
-    else options.onTombstoneKept?.(record);
+    const isFuture = record.timestamp > futureAfter;
+    const isOld = isFuture ? dropsFuture || record.ordinal < lastOld : record.timestamp < options.tombstonesBefore;
+    if (isOld && record.ordinal < options.completeUpTo) kept.drop(record.ordinal);
+    else options.onTombstoneKept?.();
   });
   return kept;
 }
@@ -53,19 +61,21 @@ export async function selectLatest(pass: KeyedPass, options: KeySelectionOptions
 async function dropReplaced(
   pass: KeyedPass,
   kept: KeptRecords,
-  { index, spill, checkCancelled }: KeySelectionOptions,
-): Promise<{ readonly tombstones: boolean; readonly unplaced: boolean }> {
+  { index, spill, checkCancelled, tombstonesBefore }: KeySelectionOptions,
+): Promise<{ readonly tombstones: boolean; readonly unplaced: boolean; readonly lastOld: number }> {
   let tombstones = false;
   let unplaced = false;
+  let lastOld = -1;
   const replace = (before: number | undefined, ordinal: number): void => {
     // A key for which there is no room keeps all its records: more than needed, and never wrong.
     if (before === undefined) unplaced = true;
     else if (before >= 0) kept.drop(before);
     assert(before === undefined || before < ordinal, 'records come in the order of offsets');
   };
-  const putRecord = ({ key, ordinal, isTombstone }: KeyedRecord): void => {
+  const putRecord = ({ key, ordinal, isTombstone, timestamp }: KeyedRecord): void => {
     replace(index.put(key, ordinal), ordinal);
     tombstones ||= isTombstone;
+    if (timestamp < tombstonesBefore) lastOld = ordinal;
   };
   const putSpilled = (hash: number, held: Uint8Array, keyBytes: number, ordinal: number): void => {
     replace(index.putHeld(hash, held, keyBytes, ordinal), ordinal);
@@ -79,5 +89,5 @@ async function dropReplaced(
     index.begin(from, HASHES_END);
     await pass(putRecord);
   }
-  return { tombstones, unplaced };
+  return { tombstones, unplaced, lastOld };
 }

@@ -25,6 +25,8 @@ export interface RewriteJob {
   readonly keys: readonly string[];
   /** Tombstones with an earlier timestamp go where nothing is left for them to hide. */
   readonly tombstonesBefore: number;
+  /** The inputs have waited for their tombstones: those stamped far ahead go too. */
+  readonly dropsFuture?: boolean;
   /** Input bytes per second. */
   readonly bytesPerSecond: number;
   /** What it may hold: `compaction.jobBytes`. */

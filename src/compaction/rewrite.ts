@@ -148,14 +148,14 @@ class Rewrite {
   async #select(streamId: number, runs: readonly LayoutRun[]): Promise<StreamSelection | undefined> {
     if (runs.every(({ keys }) => keys === 'all')) return undefined;
     const { random, fileSystem, keyIndexLimits, keyHash } = this.#environment;
-    const { spillDirectory: directory = tmpdir(), tombstonesBefore, createdAt } = this.#job;
+    const { spillDirectory: directory = tmpdir(), tombstonesBefore, dropsFuture, createdAt } = this.#job;
     // A seed of its own: nobody can prepare keys that share hashes.
     const seed = BigInt(random.uint32());
     const hash = keyHash ?? ((key: Uint8Array): number => Number(xxh64(key, seed) & 0xffff_ffffn));
     const index = (this.#keys ??= new KeyIndex(hash, keyIndexLimits ?? this.#wave?.keyIndex));
     const spill = fileSystem && new KeySpill({ fileSystem, directory, random }, index.limits);
-    const tombstonesUpTo = createdAt + TOMBSTONE_LEAD_MAX;
-    return selectStream(this.#reader, streamId, runs, { index, spill, tombstonesBefore, tombstonesUpTo });
+    const futureAfter = createdAt + TOMBSTONE_LEAD_MAX;
+    return selectStream(this.#reader, streamId, runs, { index, spill, tombstonesBefore, futureAfter, dropsFuture });
   }
 
   #layoutOf(output: number): LayoutOutput {

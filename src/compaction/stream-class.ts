@@ -11,7 +11,7 @@ import type { StreamConfig } from '../record/stream-config.ts';
 export const COMPACTED_GENERATION = 256;
 /** Compacted objects count from here instead when they are known to hold no tombstone that awaits its expiry. */
 export const TOMBSTONE_FREE_GENERATION = 512;
-/** A tombstone stamped further ahead of its job is not awaited: it would cause a job every day. */
+/** A tombstone stamped further ahead of its job has no usable age. */
 export const TOMBSTONE_LEAD_MAX = 86_400_000;
 
 /** How often an object's data was merged, since its key compaction if it had one. */

@@ -83,13 +83,23 @@ suite('a tombstone in an idle stream', () => {
     assert.equal((await world.read(streamId)).length, 100);
   });
 
-  test('is not held up by timestamps far ahead, and those cause no jobs', async () => {
+  test('with a timestamp far ahead goes a day later than others, and holds none up for longer', async () => {
     const world = await World.open();
     const streamId = await world.stream('table', COMPACT);
     await world.append({ streamId, records: [...DELETED, { key: 'late', value: null, timestamp: START + 15 * DAY }] });
     await jobsAfter(world, HOUR);
+    assert.deepEqual(await tombstones(world, streamId), ['gone', 'late']);
     assert.deepEqual([await jobsAfter(world, 2 * DAY + 1), await jobsAfter(world, 5 * DAY)], [1, 0]);
-    assert.deepEqual(await tombstones(world, streamId), ['late']);
+    assert.deepEqual(await tombstones(world, streamId), []);
+  });
+
+  test('with a timestamp far ahead goes once a record behind it is old', async () => {
+    const world = await World.open();
+    const streamId = await world.stream('table', COMPACT);
+    const late = (key: string) => ({ key, value: null, timestamp: START + 15 * DAY });
+    await world.append({ streamId, records: [late('early'), { key: 'k', value: 'v' }, late('last')] });
+    assert.equal(await jobsAfter(world, DAY + 1), 1);
+    assert.deepEqual(await tombstones(world, streamId), ['last']);
   });
 
   test('stays, and causes no jobs, once its stream no longer compacts keys', async () => {
