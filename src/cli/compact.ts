@@ -31,8 +31,8 @@ export function compactCommand(): Command {
     .description(
       'Runs compaction until nothing is due: applies retention, merges small segments, and keeps the latest ' +
         'record of each key in streams compacted by key. Requires exclusive access to a store in a directory, ' +
-        'except with --pause and --resume. Replaced segments stay for a minute, so that readers can finish; a ' +
-        'process that has the store open then deletes them. --pause stops background compaction in all processes, ' +
+        'except with --pause and --resume. Replaced segments are deleted on exit; on S3 or in a shared store, by ' +
+        'a process that has the store open a minute later. --pause stops background compaction in all processes, ' +
         'current and future, until --resume. Each process notices within its `compaction.interval`, ten seconds by ' +
         'default. Running jobs and manual compactions are not paused. ' +
         'Ctrl-C lets running jobs finish and starts no more.',

@@ -16,7 +16,7 @@ export function configureCommand(): Command {
     .summary('change the settings of a stream')
     .description(
       'Changes the given settings and keeps the others. Requires exclusive access to the store. Retention ' +
-        'removes whole runs of records at the next flush; --max-bytes always keeps the newest run.',
+        'applies from the next flush; --max-bytes removes whole runs of records and keeps the newest.',
     )
     .argument('<dir>', 'directory of the store', parseDirectory)
     .argument('<stream>', 'name of the stream', parseStreamName);

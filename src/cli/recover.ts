@@ -47,7 +47,8 @@ async function recover(dir: string, { salvage, objects, json }: RecoverOptions):
   const store = await openExisting({
     dir,
     salvage: salvage === true,
-    compaction: false,
+    // Recovery may flush records that are past a deletion deadline, which closing then erases.
+    ...(salvage === true ? { compaction: false } : {}),
     ...(await objectsGiven(objects)),
   });
   let report: RecoveryReport | undefined;

@@ -27,6 +27,7 @@ export class Collector {
   #deadline = Infinity;
   /** Counts what `heed` has heard, which a list of streams that was asked for before may lack. */
   #heeded = 0;
+  #isClosing = false;
   /** Who wants objects to stay, though nothing in the store needs them any more. */
   #holders = 0;
   /** Deletions that overlap would ask for the same objects, and whoever holds them has to wait for all. */
@@ -76,6 +77,11 @@ export class Collector {
     return this.#deletions.take(() => this.#delete(atOnce, hurried));
   }
 
+  /** No process may come back to delete it: from now on, garbage with an allowance gets none. */
+  close(): void {
+    this.#isClosing = true;
+  }
+
   /** Deletes no object until the returned function is called. Resolves when no deletion is under way. */
   async hold(): Promise<() => void> {
     this.#holders += 1;
@@ -115,9 +121,9 @@ export class Collector {
     const garbage = objects.deleting === 0 ? [] : await this.#coordinator.listObjects({ state: 'deleting' });
     const shortest = garbage.reduce((least, object) => Math.min(least, timeLeft(object)), deadline);
     this.#setDeadline(heeded === this.#heeded ? shortest : Math.min(shortest, this.#deadline));
-    return earlyGarbage(garbage, { now, allowanceBytes: this.#allowanceBytes(), deadline, hurried }).map(
-      ({ key }) => key,
-    );
+    const usual = this.#allowanceBytes();
+    const allowanceBytes = this.#isClosing && usual < Infinity ? 0 : usual;
+    return earlyGarbage(garbage, { now, allowanceBytes, deadline, hurried }).map(({ key }) => key);
   }
 
   #setDeadline(deadline: number): void {

@@ -87,6 +87,7 @@ export class Janitor {
     this.#stopTimer?.();
     const timers = this.#timers;
     if (timers === undefined) return;
+    if (!this.#shared) this.#collector.close();
     const over = new AbortController();
     const release = timers.hold();
     const rounds = async (): Promise<void> => {

@@ -116,6 +116,18 @@ suite('a deletion deadline', () => {
 });
 
 suite('closing', () => {
+  test('leaves garbage only for a grace that was set', async (t) => {
+    for (const compaction of [{}, { deleteGrace: MINUTE }]) {
+      const host = new SimulatedHost(t);
+      const store = await host.open({ compaction });
+      await (await store.stream('s', { compression: 'none' })).append('DELETED');
+      await store.flush();
+      await store.deleteStream('s');
+      await store.close();
+      assert.equal(host.holds('DELETED'), 'deleteGrace' in compaction);
+    }
+  });
+
   test('expires the records of many streams with few writes to the manifest', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
