@@ -12,6 +12,7 @@ export const SUITES = {
     'cli/',
     'compaction/simulation.',
     'coordinator/postgres/',
+    'deletion/postgres.',
     'docs/snippets.',
     'faults/campaign.',
     'kill/',

@@ -1,7 +1,7 @@
 /** Coordinators for tests in a real PostgreSQL: each in a schema of its own, on a clock that the test moves. */
 import { randomBytes } from 'node:crypto';
 import type pg from 'pg';
-import { systemClock, type ManualClock } from '../../src/base/clock.ts';
+import { type Clock, systemClock } from '../../src/base/clock.ts';
 import { systemRandom, type Random } from '../../src/base/random.ts';
 import type { Coordinator, CoordinatorTimes } from '../../src/coordinator/coordinator.ts';
 import { checkPostgresOptions, type PostgresOptions } from '../../src/coordinator/postgres/options.ts';
@@ -67,7 +67,7 @@ class TestSchema {
   }
 
   /** The coordinator, with the time told before each of its methods. */
-  wrap(coordinator: Coordinator, clock: ManualClock): Coordinator {
+  wrap(coordinator: Coordinator, clock: Clock): Coordinator {
     return new Proxy(coordinator, {
       get: (target, name) => {
         const method = Reflect.get(target, name, target) as unknown;
@@ -86,7 +86,7 @@ const freeSchemas: WeakMap<PostgresServer, TestSchema[]> = new WeakMap();
 /** Opens a fresh coordinator as the contract asks for it. */
 export async function openForContract(
   server: PostgresServer,
-  clock: ManualClock,
+  clock: Clock,
   times: CoordinatorTimes,
   random: Random = systemRandom,
 ): Promise<OpenedCoordinator> {

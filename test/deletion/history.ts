@@ -1,0 +1,103 @@
+/** Random histories of a store, as plain data that can be printed, shrunk and pasted into a test. */
+import fc from 'fast-check';
+import type { StreamOptions } from '../../src/index.ts';
+
+export const MINUTE = 60_000;
+export const HOUR: number = 60 * MINUTE;
+export const DAY: number = 24 * HOUR;
+export const YEAR: number = 365 * DAY;
+
+const NAMES = ['plain', 'packed', 'keyed'] as const;
+export type Name = (typeof NAMES)[number];
+
+export interface Batch {
+  readonly count: number;
+  /** Of each value; 0 for a tombstone. */
+  readonly bytes: number;
+  /** The records take consecutive keys from this one on; negative for none. */
+  readonly key: number;
+  /** Of the timestamps from the clock. */
+  readonly skew: number;
+}
+
+export type Change =
+  | { readonly do: 'append' | 'publish'; readonly stream: Name; readonly batches: readonly Batch[] }
+  | { readonly do: 'trim' | 'truncate' | 'storeOffset'; readonly stream: Name; readonly percent: number }
+  | { readonly do: 'configure'; readonly stream: Name; readonly options: StreamOptions }
+  | { readonly do: 'delete'; readonly stream: Name }
+  | { readonly do: 'flush' };
+
+export type Step =
+  | Change
+  | { readonly do: 'compact'; readonly force: boolean }
+  /** Makes the change while a job waits, before or after it writes its outputs. */
+  | { readonly do: 'interrupt'; readonly at: 'start' | 'end'; readonly change: Change }
+  /** Dies after that many disk changes of a flush and a forced compaction. `power` seeds a power loss; 0 for a kill. */
+  | { readonly do: 'crash'; readonly changes: number; readonly power: number }
+  | { readonly do: 'reopen'; readonly downtime: number; readonly togglesClock: boolean }
+  | { readonly do: 'pass'; readonly time: number | 'to the next deadline' }
+  /** Sets the clock years ahead, or corrects it. */
+  | { readonly do: 'toggleClock' };
+
+export interface History {
+  /** What erases: background work with default options, or only `compact()`, without a grace period. */
+  readonly by: 'background' | 'compact';
+  /** Whether the WAL is flushed only when it has to be. */
+  readonly flushesLate: boolean;
+  /** What a stream is created with. */
+  readonly streams: Readonly<Record<Name, StreamOptions>>;
+  readonly steps: readonly Step[];
+}
+
+const oneOf = fc.constantFrom;
+const record = <T>(fields: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
+  fc.record(fields, { noNullPrototype: true }) as fc.Arbitrary<T>;
+
+function weighted<T>(...choices: [number, fc.Arbitrary<T>][]): fc.Arbitrary<T> {
+  return fc.oneof(...choices.map(([weight, arbitrary]) => ({ weight, arbitrary })));
+}
+
+const stream = oneOf(...NAMES);
+const percent = oneOf(100, 0, 10, 30, 50, 70, 90, 99);
+const deletionDeadline = oneOf(null, 30 * MINUTE, 30 * MINUTE, 2 * HOUR, 2 * DAY);
+const retention = oneOf({}, {}, {}, { maxAge: HOUR }, { maxAge: 2 * DAY }, { maxBytes: 50_000 });
+const options = record({ deletionDeadline, retention });
+const batch = record({
+  count: oneOf(1, 2, 5, 12),
+  bytes: oneOf(16, 16, 0, 1_000, 1_000, 20_000),
+  key: fc.integer({ min: -1, max: 7 }),
+  skew: oneOf(0, 0, 0, 0, 0, 0, -50 * MINUTE, -3 * DAY, HOUR, 10 * YEAR),
+});
+const batches = fc.array(batch, { minLength: 1, maxLength: 3 });
+const setting = fc.oneof(
+  record({ deletionDeadline }),
+  record({ retention }),
+  options,
+  record({ cleanup: oneOf('compact', 'delete') }),
+);
+
+const change = weighted<Change>(
+  [10, record({ do: oneOf('append', 'append', 'publish'), stream, batches })],
+  [8, record({ do: oneOf('trim', 'trim', 'truncate', 'storeOffset'), stream, percent })],
+  [2, record({ do: oneOf('configure'), stream, options: setting })],
+  [1, record({ do: oneOf('delete'), stream })],
+  [3, record({ do: oneOf('flush') })],
+);
+
+const step = weighted<Step>(
+  [24, change],
+  [2, record({ do: oneOf('compact'), force: fc.boolean() })],
+  [3, record({ do: oneOf('interrupt'), at: oneOf('start', 'end'), change })],
+  [2, record({ do: oneOf('crash'), changes: oneOf(0, 0, 2, 4, 7, 11, 16, 22, 30), power: fc.nat(3) })],
+  [2, record({ do: oneOf('reopen'), downtime: oneOf(0, HOUR, 3 * DAY), togglesClock: oneOf(false, false, true) })],
+  [3, record({ do: oneOf('pass'), time: oneOf(MINUTE, 8 * MINUTE, 40 * MINUTE, 3 * HOUR, DAY) })],
+  [2, record({ do: oneOf('pass'), time: oneOf('to the next deadline') })],
+  [1, record({ do: oneOf('toggleClock') })],
+);
+
+export const anyHistory: fc.Arbitrary<History> = record({
+  by: oneOf('compact', 'background'),
+  flushesLate: fc.boolean(),
+  streams: record({ plain: options, packed: options, keyed: options }),
+  steps: fc.array(step, { maxLength: 40, size: 'max' }),
+});

@@ -1,0 +1,88 @@
+/** Compares the model with the stored bytes and with what reads return. Never asks the coordinator. */
+import assert from 'node:assert/strict';
+import type { StreamRecord } from '../../src/index.ts';
+import { MINUTE } from './history.ts';
+import type { ModelRecord, ModelStream } from './model.ts';
+import { findIn, type StoredFile } from './stored-bytes.ts';
+
+const MARKER = /<<\w+>>/g;
+/** A value repeats its marker this often, so that a part of it is found too. */
+const STRIDE = 512;
+
+/** What the space bound allows on top of keys and values: page padding, and headers with their index entries. */
+const FILE_BYTES = 4_096 + 160;
+const CHUNK_BYTES = 320;
+const RECORD_BYTES = 64;
+
+/** Half of it is noise and half zeros, so its compressed size is known. */
+export function valueOf(marker: string, bytes: number, noise: (bytes: number) => Uint8Array): Buffer {
+  const value = Buffer.alloc(bytes);
+  for (let at = 0; at < bytes; at += STRIDE) {
+    value.set(noise(Math.min(STRIDE / 2, bytes - at)), at);
+    value.write(marker, at);
+  }
+  return value;
+}
+
+/** No overdue value is in any file, nor a key whose records are all overdue. Deadlines start no sooner than `from`. */
+export function checkErased(files: readonly StoredFile[], stream: ModelStream, now: number, from: number): void {
+  const found = findIn(files, MARKER);
+  const dueAt = new Map<string, number>();
+  for (const [{ marker, key }, diedAt] of stream.deaths(now)) {
+    const due = stream.dueAt(Math.max(diedAt, from));
+    for (const text of [marker, key]) if (text !== undefined) dueAt.set(text, Math.max(due, dueAt.get(text) ?? 0));
+  }
+  for (const [text, due] of dueAt) {
+    const late = Math.round((now - due) / MINUTE);
+    assert.ok(due > now || !found.has(text), `erasure: ${text} is in ${found.get(text)}, ${late} minutes overdue`);
+  }
+}
+
+export function checkStored(files: readonly StoredFile[], streams: readonly ModelStream[]): void {
+  const found = findIn(files, MARKER);
+  for (const { marker, key, mayBeGone } of streams.flatMap(({ records }) => records)) {
+    const text = marker ?? key;
+    assert.ok(mayBeGone === true || text === undefined || found.has(text), `loss: ${text} is in no file`);
+  }
+}
+
+/** Reads return every live record and none from outside the log, and a deleted key does not come back. */
+export function checkRead(read: readonly StreamRecord[], { records }: ModelStream): void {
+  const offsets = new Set(read.map(({ offset }) => offset));
+  const expected = records.filter(({ offset, mayBeGone }) => mayBeGone !== true || offsets.has(offset));
+  assert.deepEqual(
+    read.map(({ offset, key, value }) => [offset, key?.toString(), value?.toString('latin1').match(MARKER)?.[0]]),
+    expected.map(({ offset, key, marker }) => [offset, key, marker]),
+  );
+  for (const { key, marker } of expected) {
+    const latest = records.findLast((record) => record.key === key);
+    assert.ok(key === undefined || offsets.has(latest?.offset ?? -1), `read: ${marker} outlived its replacement`);
+  }
+}
+
+/** Long after the last change, reads return no expired record or tombstone, with or without a deadline. */
+export function checkExpired(read: readonly StreamRecord[], stream: ModelStream, now: number): void {
+  const offsets = new Set(read.map(({ offset }) => offset));
+  const expiries = stream.expiries(stream.records, now);
+  for (const record of stream.records.filter(({ offset }) => offsets.has(offset))) {
+    const hasExpired = stream.isExpiredTombstone(record, now) || (expiries.get(record) ?? Infinity) < now;
+    assert.ok(!hasExpired, `expiry: ${record.marker ?? `the tombstone of ${record.key}`} is still readable`);
+  }
+}
+
+/** Files of the object store hold at most twice the stored size of the records that were alive at `time`. */
+export function checkSpace(files: readonly StoredFile[], streams: readonly ModelStream[], time: number): void {
+  let live = 0;
+  for (const stream of streams) {
+    for (const [record, diedAt] of stream.deaths(time)) if (diedAt > time) live += storedSize(record, stream);
+  }
+  let stored = 0;
+  for (const { path, bytes, chunks } of files) {
+    if (path.includes('/objects/')) stored += bytes - FILE_BYTES - chunks * CHUNK_BYTES;
+  }
+  assert.ok(stored <= 2 * live, `space: ${stored} bytes are stored for ${live} live ones`);
+}
+
+function storedSize({ userBytes }: ModelRecord, { options }: ModelStream): number {
+  return RECORD_BYTES + (options.compression === 'lz4' ? Math.ceil(userBytes * 0.53) : userBytes);
+}

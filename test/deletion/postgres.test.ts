@@ -1,0 +1,31 @@
+/** Deleted means gone and disk use stays bounded, over random histories with the PostgreSQL coordinator. */
+import { test } from 'node:test';
+import { COORDINATOR_TIMES_DEFAULT } from '../../src/coordinator/coordinator.ts';
+import type { OpenedCoordinator } from '../../src/testing/index.ts';
+import { openForContract } from '../support/postgres-coordinators.ts';
+import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
+import type { History } from './history.ts';
+import type { Connect } from './machine.ts';
+import { checkHistories, playHistory } from './run.ts';
+
+const postgres = findPostgres();
+
+async function playOn(server: PostgresServer, history: History): Promise<void> {
+  let opened: OpenedCoordinator | undefined;
+  const connect: Connect = async (time, times) => {
+    opened = await (opened?.reopen() ?? openForContract(server, time, { ...COORDINATOR_TIMES_DEFAULT, ...times }));
+    return opened.coordinator;
+  };
+  try {
+    await playHistory(history, { hasWal: false, connect });
+  } finally {
+    await opened?.dispose();
+  }
+}
+
+test('on PostgreSQL, any history erases what is overdue, keeps what is live, frees space and rests', async (t) => {
+  if ('missing' in postgres) return t.skip(postgres.missing);
+  const server = await PostgresServer.start(postgres.bin);
+  t.after(() => server.stop());
+  await checkHistories(8, (history) => playOn(server, history));
+});

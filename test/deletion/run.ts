@@ -1,0 +1,208 @@
+/** Plays a history, and calls the oracle whenever the store owes what it has promised. */
+import assert from 'node:assert/strict';
+import fc from 'fast-check';
+import { SEED } from '../support/seed.ts';
+import { anyHistory, DAY, type History, HOUR, MINUTE, type Step, YEAR } from './history.ts';
+import { CATCH_UP, type Connect, DIRECTORY, Machine } from './machine.ts';
+import { checkErased, checkSpace, checkStored } from './oracle.ts';
+import { storedFiles } from './stored-bytes.ts';
+import { Subject } from './subject.ts';
+
+/** Age rules pause this long after the clock jumps. */
+const CLOCK_PAUSE = 10 * MINUTE;
+/** A shared store cannot tell a dead process's files from those being written, until they are idle and swept. */
+const SHARED_LEFTOVERS = 3 * HOUR;
+const RING = { slots: 2, slotBytes: 256 * 1024 };
+
+export interface Backend {
+  readonly hasWal: boolean;
+  /** Default the embedded coordinator. */
+  readonly connect?: Connect;
+}
+
+/** Tries random histories, five times as many with a seed other than the gate's. Prints a failing one, shrunk. */
+export async function checkHistories(count: number, play: (history: History) => Promise<void>): Promise<void> {
+  await fc.assert(fc.asyncProperty(anyHistory, play), {
+    numRuns: SEED === 1 ? count : 5 * count,
+    includeErrorInReport: true,
+  });
+}
+
+export async function playHistory(history: History, backend: Backend): Promise<void> {
+  const machine = new Machine(backend.connect);
+  try {
+    await new Run(machine, history, backend).play();
+  } finally {
+    machine.kill();
+  }
+}
+
+class Run {
+  readonly #machine: Machine;
+  readonly #history: History;
+  readonly #subject: Subject;
+  readonly #isShared: boolean;
+  /** When a clock that is ahead may first be believed; `undefined` while it is right. */
+  #wrongFrom: number | undefined;
+  /** When age rules resumed after the last correction of the clock. Running deadlines start again then. */
+  #rightFrom = 0;
+  #leftoversUntil = 0;
+
+  constructor(machine: Machine, history: History, { hasWal, connect }: Backend) {
+    const wal = history.flushesLate ? { ...RING, flushInterval: DAY } : RING;
+    this.#machine = machine;
+    this.#history = history;
+    this.#subject = new Subject(machine, history, hasWal ? { wal } : { wal: false, diskless: RING });
+    this.#isShared = connect !== undefined;
+  }
+
+  async play(): Promise<void> {
+    await this.#open();
+    for (const step of this.#history.steps) {
+      await this.#take(step);
+      this.#allowRemovals();
+      await this.#machine.finish(this.#subject.read(false));
+    }
+    if (this.#wrongFrom !== undefined) this.#toggleClock();
+    await this.#take({ do: 'pass', time: 'to the next deadline' });
+    // Longer than any age limit plus any deadline, then than any tombstone that those jobs kept.
+    await this.#pass(5 * DAY);
+    await this.#pass(3 * DAY);
+    await this.#checkRest();
+  }
+
+  async #take(step: Step): Promise<void> {
+    if (step.do === 'compact') await this.#compact(step.force);
+    else if (step.do === 'interrupt') await this.#interrupt(step);
+    else if (step.do === 'crash') await this.#crash(step);
+    else if (step.do === 'reopen') await this.#reopen(step);
+    else if (step.do === 'toggleClock') this.#toggleClock();
+    else if (step.do === 'pass') await this.#pass(typeof step.time === 'number' ? step.time : this.#untilDeadline());
+    else await this.#machine.finish(this.#subject.change(step));
+  }
+
+  async #open(): Promise<void> {
+    if (this.#wrongFrom !== undefined) this.#wrongFrom = 0;
+    this.#allowRemovals();
+    await this.#subject.open();
+  }
+
+  async #reopen({ downtime, togglesClock }: Extract<Step, { do: 'reopen' }>): Promise<void> {
+    await this.#machine.finish(this.#subject.store.close());
+    this.#machine.kill();
+    this.#machine.time.passAtOnce(downtime);
+    if (togglesClock) this.#toggleClock();
+    await this.#open();
+  }
+
+  async #crash({ changes, power }: Extract<Step, { do: 'crash' }>): Promise<void> {
+    const machine = this.#machine;
+    const { store } = this.#subject;
+    const { disk } = machine;
+    const work = new Promise<unknown>((resolve, reject) => {
+      let left = changes;
+      disk.onStep = () => {
+        if ((left -= 1) > 0) return;
+        machine.kill(power);
+        if (this.#isShared) this.#leftoversUntil = machine.now + SHARED_LEFTOVERS;
+        resolve(undefined);
+      };
+      if (changes === 0) resolve(undefined);
+      else
+        store
+          .flush()
+          .then(() => store.compact({ force: true }))
+          .then(resolve, reject);
+    });
+    await machine.finish(work);
+    if (machine.disk === disk) machine.kill(power);
+    await this.#open();
+  }
+
+  async #interrupt({ at, change }: Extract<Step, { do: 'interrupt' }>): Promise<void> {
+    const machine = this.#machine;
+    await machine.finish(this.#subject.store.flush());
+    let resume = (): void => undefined;
+    const resumed = new Promise<void>((resolve) => (resume = resolve));
+    const reached = new Promise((resolve) => {
+      machine.onJob = (point) => (point === at ? (resolve(undefined), resumed) : undefined);
+    });
+    const compacting = this.#subject.store.compact({ force: true });
+    await machine.finish(Promise.race([reached, compacting]));
+    await this.#take(change);
+    this.#allowRemovals();
+    machine.onJob = undefined;
+    resume();
+    await machine.finish(compacting);
+  }
+
+  #toggleClock(): void {
+    const { now, time } = this.#machine;
+    const corrects = this.#wrongFrom !== undefined;
+    time.jump(corrects ? now : now + 5 * YEAR);
+    this.#wrongFrom = corrects ? undefined : now + CLOCK_PAUSE;
+    if (corrects) this.#rightFrom = now + CLOCK_PAUSE;
+  }
+
+  /** `ahead`: of what may happen until then. */
+  #allowRemovals(ahead = 0): void {
+    const { now, time } = this.#machine;
+    for (const stream of this.#subject.streams) {
+      stream.allowRemovals(now + ahead);
+      if (now + ahead >= (this.#wrongFrom ?? Infinity)) stream.allowRemovals(time.now() + ahead);
+    }
+  }
+
+  #untilDeadline(): number {
+    const { now } = this.#machine;
+    const waits = this.#subject.streams.flatMap((stream) =>
+      [...stream.deaths(now).values()].map((diedAt) => stream.dueAt(Math.max(diedAt, this.#rightFrom)) - now),
+    );
+    const wait = Math.min(...waits.filter((time) => time > 0));
+    return wait < Infinity ? wait : HOUR;
+  }
+
+  async #pass(milliseconds: number): Promise<void> {
+    const machine = this.#machine;
+    this.#allowRemovals(milliseconds);
+    if (this.#history.by === 'compact') {
+      await machine.pass(milliseconds, 0);
+      return this.#compact(false);
+    }
+    await machine.pass(milliseconds);
+    if (machine.now - machine.awakeSince >= CATCH_UP) await this.#checkPromises(CATCH_UP);
+  }
+
+  async #compact(force: boolean): Promise<void> {
+    const { store } = this.#subject;
+    await this.#machine.finish(store.compact({ force }));
+    assert.equal((await this.#machine.finish(store.compact())).jobs, 0, 'rest: a second compact() runs jobs');
+    if (this.#history.by === 'compact') await this.#checkPromises(0);
+  }
+
+  /** `lag`: how long the store may take to notice something. It does not extend deadlines. */
+  async #checkPromises(lag: number): Promise<void> {
+    const { now, disk } = this.#machine;
+    const { store, streams } = this.#subject;
+    const files = storedFiles(disk, DIRECTORY);
+    this.#allowRemovals();
+    checkStored(files, streams);
+    if (this.#wrongFrom !== undefined || now - lag < Math.max(this.#rightFrom, this.#leftoversUntil)) return;
+    for (const stream of streams) checkErased(files, stream, now, this.#rightFrom);
+    checkSpace(files, streams, now - lag - 1);
+    const { problems, overdueBytes } = await this.#machine.finish(store.verify());
+    assert.deepEqual({ problems, overdueBytes }, { problems: [], overdueBytes: 0 });
+  }
+
+  /** Nothing is due any more, or will be. */
+  async #checkRest(): Promise<void> {
+    const machine = this.#machine;
+    const { store } = this.#subject;
+    const { jobs } = machine;
+    await this.#pass(HOUR);
+    await machine.finish(store.compact());
+    assert.equal(machine.jobs - jobs, 0, 'rest: jobs run with nothing due');
+    await machine.finish(this.#subject.read(true));
+    await machine.finish(store.close());
+  }
+}
