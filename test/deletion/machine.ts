@@ -32,8 +32,8 @@ export type Connect = (time: SimulatedTime, times?: Partial<CoordinatorTimes>) =
 export class Machine {
   readonly time: SimulatedTime = new SimulatedTime(START);
   disk: SimulatedDisk = new SimulatedDisk({ now: () => this.time.now() });
-  /** Flushes and compaction jobs so far. */
-  jobs = 0;
+  /** When a flush or a compaction job last started. */
+  lastJobAt = 0;
   /** Since when the store has been open and the machine awake. */
   awakeSince: number = START;
   /** Compaction jobs wait for it. */
@@ -94,14 +94,19 @@ export class Machine {
     }
   }
 
-  /** Lets time pass. The machine sleeps through all of it but the last `awake`. */
+  /** Lets time pass. To save work, the machine sleeps for ever longer, and stays awake only for the last `awake`. */
   async pass(milliseconds: number, awake: number = CATCH_UP): Promise<void> {
     const end = this.now + milliseconds;
-    if (milliseconds > awake) this.awakeSince = end - awake;
-    while (this.now < end) {
-      this.time.passAtOnce(Math.max(this.awakeSince - this.now, Math.min(TICK, end - this.now)));
-      await this.#idle();
+    for (let sleep = TICK; this.now < end - awake; sleep *= 4) {
+      await this.#tick(Math.min(sleep, end - awake - this.now));
+      if (sleep > TICK) this.awakeSince = this.now;
     }
+    while (this.now < end) await this.#tick(Math.min(TICK, end - this.now));
+  }
+
+  #tick(milliseconds: number): Promise<void> {
+    this.time.passAtOnce(milliseconds);
+    return this.#idle();
   }
 
   async #idle(): Promise<void> {
@@ -122,11 +127,11 @@ export class Machine {
     const flush = pool.flush.bind(pool);
     const rewrite = pool.rewrite.bind(pool);
     pool.flush = (...args) => {
-      this.jobs += 1;
+      this.lastJobAt = this.now;
       return this.#track(flush(...args));
     };
     pool.rewrite = async (...args) => {
-      this.jobs += 1;
+      this.lastJobAt = this.now;
       await this.onJob?.('start');
       const result = await this.#track(rewrite(...args));
       await this.onJob?.('end');

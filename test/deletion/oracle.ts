@@ -1,11 +1,12 @@
 /** Compares the model with the stored bytes and with what reads return. Never asks the coordinator. */
 import assert from 'node:assert/strict';
+import type { Random } from '../../src/base/random.ts';
 import type { StreamRecord } from '../../src/index.ts';
 import { MINUTE } from './history.ts';
 import type { ModelRecord, ModelStream } from './model.ts';
-import { findIn, type StoredFile } from './stored-bytes.ts';
+import type { Found, StoredFile } from './stored-bytes.ts';
 
-const MARKER = /<<\w+>>/g;
+export const MARKER: RegExp = /<<\w+>>/g;
 /** A value repeats its marker this often, so that a part of it is found too. */
 const STRIDE = 512;
 
@@ -15,18 +16,17 @@ const CHUNK_BYTES = 320;
 const RECORD_BYTES = 64;
 
 /** Half of it is noise and half zeros, so its compressed size is known. */
-export function valueOf(marker: string, bytes: number, noise: (bytes: number) => Uint8Array): Buffer {
+export function valueOf(marker: string, bytes: number, random: Random): Buffer {
   const value = Buffer.alloc(bytes);
   for (let at = 0; at < bytes; at += STRIDE) {
-    value.set(noise(Math.min(STRIDE / 2, bytes - at)), at);
+    value.set(random.bytes(Math.min(STRIDE / 2, bytes - at)), at);
     value.write(marker, at);
   }
   return value;
 }
 
 /** No overdue value is in any file, nor a key whose records are all overdue. Deadlines start no sooner than `from`. */
-export function checkErased(files: readonly StoredFile[], stream: ModelStream, now: number, from: number): void {
-  const found = findIn(files, MARKER);
+export function checkErased(found: Found, stream: ModelStream, now: number, from: number): void {
   const dueAt = new Map<string, number>();
   for (const [{ marker, key }, diedAt] of stream.deaths(now)) {
     const due = stream.dueAt(Math.max(diedAt, from));
@@ -38,8 +38,7 @@ export function checkErased(files: readonly StoredFile[], stream: ModelStream, n
   }
 }
 
-export function checkStored(files: readonly StoredFile[], streams: readonly ModelStream[]): void {
-  const found = findIn(files, MARKER);
+export function checkStored(found: Found, streams: readonly ModelStream[]): void {
   for (const { marker, key, mayBeGone } of streams.flatMap(({ records }) => records)) {
     const text = marker ?? key;
     assert.ok(mayBeGone === true || text === undefined || found.has(text), `loss: ${text} is in no file`);

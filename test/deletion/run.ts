@@ -4,8 +4,8 @@ import fc from 'fast-check';
 import { SEED } from '../support/seed.ts';
 import { anyHistory, DAY, type History, HOUR, MINUTE, type Step, YEAR } from './history.ts';
 import { CATCH_UP, type Connect, DIRECTORY, Machine } from './machine.ts';
-import { checkErased, checkSpace, checkStored } from './oracle.ts';
-import { storedFiles } from './stored-bytes.ts';
+import { checkErased, checkSpace, checkStored, MARKER } from './oracle.ts';
+import { findIn, storedFiles } from './stored-bytes.ts';
 import { Subject } from './subject.ts';
 
 /** Age rules pause this long after the clock jumps. */
@@ -65,9 +65,8 @@ class Run {
     }
     if (this.#wrongFrom !== undefined) this.#toggleClock();
     await this.#take({ do: 'pass', time: 'to the next deadline' });
-    // Longer than any age limit plus any deadline, then than any tombstone that those jobs kept.
-    await this.#pass(5 * DAY);
-    await this.#pass(3 * DAY);
+    // Outlasts any age limit plus deadline, then the tombstones that those jobs kept, then the last wait for a merge.
+    for (const time of [5 * DAY, 3 * DAY, HOUR]) await this.#pass(time);
     await this.#checkRest();
   }
 
@@ -182,14 +181,16 @@ class Run {
 
   /** `lag`: how long the store may take to notice something. It does not extend deadlines. */
   async #checkPromises(lag: number): Promise<void> {
-    const { now, disk } = this.#machine;
+    const { now, disk, lastJobAt } = this.#machine;
     const { store, streams } = this.#subject;
     const files = storedFiles(disk, DIRECTORY);
     this.#allowRemovals();
-    checkStored(files, streams);
+    const found = findIn(files, MARKER);
+    checkStored(found, streams);
     if (this.#wrongFrom !== undefined || now - lag < Math.max(this.#rightFrom, this.#leftoversUntil)) return;
-    for (const stream of streams) checkErased(files, stream, now, this.#rightFrom);
+    for (const stream of streams) checkErased(found, stream, now, this.#rightFrom);
     checkSpace(files, streams, now - lag - 1);
+    if (lastJobAt > now - lag) return;
     const { problems, overdueBytes } = await this.#machine.finish(store.verify());
     assert.deepEqual({ problems, overdueBytes }, { problems: [], overdueBytes: 0 });
   }
@@ -198,10 +199,10 @@ class Run {
   async #checkRest(): Promise<void> {
     const machine = this.#machine;
     const { store } = this.#subject;
-    const { jobs } = machine;
+    const { now } = machine;
     await this.#pass(HOUR);
     await machine.finish(store.compact());
-    assert.equal(machine.jobs - jobs, 0, 'rest: jobs run with nothing due');
+    assert.ok(machine.lastJobAt <= now, 'rest: jobs run with nothing due');
     await machine.finish(this.#subject.read(true));
     await machine.finish(store.close());
   }

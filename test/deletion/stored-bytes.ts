@@ -11,6 +11,9 @@ export interface StoredFile {
   readonly text: string;
 }
 
+/** Every match, with the path of a file that holds it. */
+export type Found = ReadonlyMap<string, string>;
+
 export function storedFiles(disk: SimulatedDisk, directory: string): StoredFile[] {
   const copy = disk.copy();
   const below = (path: string): StoredFile[] =>
@@ -20,8 +23,8 @@ export function storedFiles(disk: SimulatedDisk, directory: string): StoredFile[
   return below(directory);
 }
 
-/** Every match of a global pattern, with a file that holds it. */
-export function findIn(files: readonly StoredFile[], pattern: RegExp): Map<string, string> {
+/** `pattern` must be global. */
+export function findIn(files: readonly StoredFile[], pattern: RegExp): Found {
   return new Map(files.flatMap(({ path, text }) => (text.match(pattern) ?? []).map((match) => [match, path] as const)));
 }
 

@@ -111,7 +111,7 @@ export class Subject {
           publishingId,
           marker,
           key: key < 0 ? undefined : `<<s${this.streams.indexOf(model)}k${key + index}>>`,
-          value: marker === undefined ? null : valueOf(marker, bytes, (length) => this.#random.bytes(length)),
+          value: marker === undefined ? null : valueOf(marker, bytes, this.#random),
           timestamp: this.#machine.time.now() + skew,
         };
       }),
