@@ -27,17 +27,21 @@ export type Change =
   | { readonly do: 'delete'; readonly stream: Name }
   | { readonly do: 'flush' };
 
+/** Sets the clock years ahead, or corrects it. */
+interface ToggleClock {
+  readonly do: 'toggleClock';
+}
+
 export type Step =
   | Change
   | { readonly do: 'compact'; readonly force: boolean }
   /** Makes the change while a job waits, before or after it writes its outputs. */
-  | { readonly do: 'interrupt'; readonly at: 'start' | 'end'; readonly change: Change }
+  | { readonly do: 'interrupt'; readonly at: 'start' | 'end'; readonly change: Change | ToggleClock }
   /** Dies after that many disk changes of a flush and a forced compaction. `power` seeds a power loss; 0 for a kill. */
   | { readonly do: 'crash'; readonly changes: number; readonly power: number }
   | { readonly do: 'reopen'; readonly downtime: number; readonly togglesClock: boolean }
   | { readonly do: 'pass'; readonly time: number | 'to the next deadline' }
-  /** Sets the clock years ahead, or corrects it. */
-  | { readonly do: 'toggleClock' };
+  | ToggleClock;
 
 export interface History {
   /** What erases: background work with default options, or only `compact()`, without a grace period. */
@@ -76,28 +80,35 @@ const setting = fc.oneof(
   record({ cleanup: oneOf('compact', 'delete') }),
 );
 
+const append = record({ do: oneOf('append', 'append', 'publish'), stream, batches });
 const change = weighted<Change>(
-  [10, record({ do: oneOf('append', 'append', 'publish'), stream, batches })],
+  [10, append],
   [8, record({ do: oneOf('trim', 'trim', 'truncate', 'storeOffset'), stream, percent })],
   [2, record({ do: oneOf('configure'), stream, options: setting })],
   [1, record({ do: oneOf('delete'), stream })],
   [3, record({ do: oneOf('flush') })],
 );
 
+const toggleClock = record({ do: oneOf('toggleClock') });
+const interruption = weighted<Change | ToggleClock>([12, change], [1, toggleClock]);
+
 const step = weighted<Step>(
   [24, change],
   [2, record({ do: oneOf('compact'), force: fc.boolean() })],
-  [3, record({ do: oneOf('interrupt'), at: oneOf('start', 'end'), change })],
+  [3, record({ do: oneOf('interrupt'), at: oneOf('start', 'end'), change: interruption })],
   [2, record({ do: oneOf('crash'), changes: oneOf(0, 0, 2, 4, 7, 11, 16, 22, 30), power: fc.nat(3) })],
   [2, record({ do: oneOf('reopen'), downtime: oneOf(0, HOUR, 3 * DAY), togglesClock: oneOf(false, false, true) })],
   [3, record({ do: oneOf('pass'), time: oneOf(MINUTE, 8 * MINUTE, 40 * MINUTE, 3 * HOUR, DAY) })],
   [2, record({ do: oneOf('pass'), time: oneOf('to the next deadline') })],
-  [1, record({ do: oneOf('toggleClock') })],
+  [1, toggleClock],
 );
 
 export const anyHistory: fc.Arbitrary<History> = record({
   by: oneOf('compact', 'background'),
   flushesLate: fc.boolean(),
   streams: record({ plain: options, packed: options, keyed: options }),
-  steps: fc.array(step, { maxLength: 40, size: 'max' }),
+  // Appends come first, so that the other steps have something to work on.
+  steps: fc
+    .tuple(fc.array(append, { maxLength: 8 }), fc.array(step, { maxLength: 40, size: 'max' }))
+    .map((parts) => parts.flat()),
 });

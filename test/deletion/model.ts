@@ -46,13 +46,16 @@ export class ModelStream {
     this.nextOffset = from;
   }
 
-  /** Every record ever appended, and when it died or will die if nothing else happens; `Infinity` for never. */
-  deaths(now: number): Map<ModelRecord, number> {
+  /**
+   * Every record ever appended, and when it died or will die if nothing else happens; `Infinity` for never. Replaced
+   * records still in the log live `replacedLag` longer.
+   */
+  deaths(now: number, replacedLag = 0): Map<ModelRecord, number> {
     const deaths = new Map(this.#removed);
     const expiries = this.expiries(this.records, now);
     for (const record of this.records) {
       const expiredAt = Math.max(expiries.get(record) ?? Infinity, this.#changedAt.retention);
-      deaths.set(record, Math.min(expiredAt, this.#replacedAt(record)));
+      deaths.set(record, Math.min(expiredAt, this.#replacedAt(record) + replacedLag));
     }
     return deaths;
   }

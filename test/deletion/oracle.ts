@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { Random } from '../../src/base/random.ts';
 import type { StreamRecord } from '../../src/index.ts';
-import { MINUTE } from './history.ts';
+import { DAY, MINUTE } from './history.ts';
 import type { ModelRecord, ModelStream } from './model.ts';
 import type { Found, StoredFile } from './stored-bytes.ts';
 
@@ -14,6 +14,8 @@ const STRIDE = 512;
 const FILE_BYTES = 4_096 + 160;
 const CHUNK_BYTES = 320;
 const RECORD_BYTES = 64;
+/** The store cannot know what a few new records replace. It looks a day after their last merge at the latest. */
+const REPLACED_LAG = 2 * DAY;
 
 /** Half of it is noise and half zeros, so its compressed size is known. */
 export function valueOf(marker: string, bytes: number, random: Random): Buffer {
@@ -73,7 +75,8 @@ export function checkExpired(read: readonly StreamRecord[], stream: ModelStream,
 export function checkSpace(files: readonly StoredFile[], streams: readonly ModelStream[], time: number): void {
   let live = 0;
   for (const stream of streams) {
-    for (const [record, diedAt] of stream.deaths(time)) if (diedAt > time) live += storedSize(record, stream);
+    for (const [record, diedAt] of stream.deaths(time, REPLACED_LAG))
+      if (diedAt > time) live += storedSize(record, stream);
   }
   let stored = 0;
   for (const { path, bytes, chunks } of files) {

@@ -174,6 +174,8 @@ class Run {
 
   async #compact(force: boolean): Promise<void> {
     const { store } = this.#subject;
+    // The store tells by their times what was written before the call.
+    await this.#machine.pass(1);
     await this.#machine.finish(store.compact({ force }));
     assert.equal((await this.#machine.finish(store.compact())).jobs, 0, 'rest: a second compact() runs jobs');
     if (this.#history.by === 'compact') await this.#checkPromises(0);
