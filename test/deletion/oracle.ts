@@ -73,14 +73,23 @@ export function checkExpired(read: readonly StreamRecord[], stream: ModelStream,
 
 /** Files of the object store hold at most twice the stored size of the records that were alive at `time`. */
 export function checkSpace(files: readonly StoredFile[], streams: readonly ModelStream[], time: number): void {
+  const objects = files.filter(({ path }) => path.includes('/objects/'));
+  let stored = objects.reduce((sum, { bytes, chunks }) => sum + bytes - FILE_BYTES - chunks.length * CHUNK_BYTES, 0);
   let live = 0;
   for (const stream of streams) {
-    for (const [record, diedAt] of stream.deaths(time, REPLACED_LAG))
+    const isLive = new Map<string | undefined, boolean>();
+    for (const [record, diedAt] of stream.deaths(time, REPLACED_LAG)) {
+      isLive.set(record.marker ?? record.key, diedAt > time);
       if (diedAt > time) live += storedSize(record, stream);
-  }
-  let stored = 0;
-  for (const { path, bytes, chunks } of files) {
-    if (path.includes('/objects/')) stored += bytes - FILE_BYTES - chunks * CHUNK_BYTES;
+    }
+    // Within a chunk the store knows no record sizes, so one partly dead chunk per stream is allowed.
+    const mixed = objects
+      .flatMap(({ chunks }) => chunks)
+      .filter(({ text }) => {
+        const states = new Set(text.match(MARKER)?.map((marker) => isLive.get(marker)));
+        return states.has(true) && states.has(false);
+      });
+    stored -= Math.max(0, ...mixed.map(({ bytes }) => bytes));
   }
   assert.ok(stored <= 2 * live, `space: ${stored} bytes are stored for ${live} live ones`);
 }

@@ -10,6 +10,8 @@ import { Subject } from './subject.ts';
 
 /** Age rules pause this long after the clock jumps. */
 const CLOCK_PAUSE = 10 * MINUTE;
+/** The inputs of a killed job stay claimed this long. */
+const LEASE = MINUTE;
 /** A shared store cannot tell a dead process's files from those being written, until they are idle and swept. */
 const SHARED_LEFTOVERS = 3 * HOUR;
 const RING = { slots: 2, slotBytes: 256 * 1024 };
@@ -103,7 +105,7 @@ class Run {
       disk.onStep = () => {
         if ((left -= 1) > 0) return;
         machine.kill(power);
-        if (this.#isShared) this.#leftoversUntil = machine.now + SHARED_LEFTOVERS;
+        this.#leftoversUntil = machine.now + (this.#isShared ? SHARED_LEFTOVERS : LEASE);
         resolve(undefined);
       };
       if (changes === 0) resolve(undefined);
@@ -177,7 +179,9 @@ class Run {
     // The store tells by their times what was written before the call.
     await this.#machine.pass(1);
     await this.#machine.finish(store.compact({ force }));
-    assert.equal((await this.#machine.finish(store.compact())).jobs, 0, 'rest: a second compact() runs jobs');
+    const { flushes } = this.#machine;
+    const { jobs } = await this.#machine.finish(store.compact());
+    assert.ok(jobs === 0 || this.#machine.flushes > flushes, 'rest: a second compact() runs jobs without new data');
     if (this.#history.by === 'compact') await this.#checkPromises(0);
   }
 

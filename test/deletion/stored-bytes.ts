@@ -1,14 +1,18 @@
 /** What a disk holds, found without the store: no manifest, footer or checksum decides what is looked at. */
-import { CODEC, decompress } from '../../src/codec/compression.ts';
+import { type Codec, decompress } from '../../src/codec/compression.ts';
 import { CHUNK_FIELD, CHUNK_HEADER_BYTES } from '../../src/segment/chunk-format.ts';
 import type { SimulatedDisk } from '../../src/testing/index.ts';
 
-export interface StoredFile {
-  readonly path: string;
+export interface Stored {
   readonly bytes: number;
-  readonly chunks: number;
-  /** The content as Latin-1, with each compressed chunk body decompressed. */
+  /** The content as Latin-1, with chunk bodies decompressed. */
   readonly text: string;
+}
+
+export interface StoredFile extends Stored {
+  readonly path: string;
+  /** Their bodies. */
+  readonly chunks: readonly Stored[];
 }
 
 /** Every match, with the path of a file that holds it. */
@@ -29,28 +33,26 @@ export function findIn(files: readonly StoredFile[], pattern: RegExp): Found {
 }
 
 function unpack(path: string, content: Buffer): StoredFile {
+  const chunks: Stored[] = [];
   let text = '';
   let copied = 0;
-  let chunks = 0;
   for (let magic = content.indexOf('MRCK'); magic >= 0; magic = content.indexOf('MRCK', magic + 1)) {
-    const chunk = content.subarray(magic - CHUNK_FIELD.magic);
-    chunks += 1;
-    const body = compressedBody(chunk);
+    const start = magic - CHUNK_FIELD.magic;
+    const body = bodyOf(content.subarray(start));
     if (body === undefined) continue;
-    const start = magic - CHUNK_FIELD.magic + CHUNK_HEADER_BYTES;
-    text += content.toString('latin1', copied, start) + body.text;
-    copied = start + body.storedBytes;
+    chunks.push(body);
+    text += content.toString('latin1', copied, start + CHUNK_HEADER_BYTES) + body.text;
+    copied = start + CHUNK_HEADER_BYTES + body.bytes;
   }
   return { path, bytes: content.length, chunks, text: text + content.toString('latin1', copied) };
 }
 
-function compressedBody(chunk: Buffer): { text: string; storedBytes: number } | undefined {
-  if (chunk[CHUNK_FIELD.codec] !== CODEC.lz4) return undefined;
+function bodyOf(chunk: Buffer): Stored | undefined {
   try {
-    const storedBytes = chunk.readUInt32LE(CHUNK_FIELD.storedBytes);
-    const stored = chunk.subarray(CHUNK_HEADER_BYTES, CHUNK_HEADER_BYTES + storedBytes);
-    const raw = decompress(CODEC.lz4, stored, chunk.readUInt32LE(CHUNK_FIELD.rawBytes));
-    return { text: Buffer.from(raw).toString('latin1'), storedBytes };
+    const bytes = chunk.readUInt32LE(CHUNK_FIELD.storedBytes);
+    const body = chunk.subarray(CHUNK_HEADER_BYTES, CHUNK_HEADER_BYTES + bytes);
+    const raw = decompress(chunk[CHUNK_FIELD.codec] as Codec, body, chunk.readUInt32LE(CHUNK_FIELD.rawBytes));
+    return { bytes, text: Buffer.from(raw).toString('latin1') };
   } catch {
     // A crash tore it, so it is searched as it is.
     return undefined;
