@@ -34,7 +34,6 @@ export class Machine {
   disk: SimulatedDisk = new SimulatedDisk({ now: () => this.time.now() });
   /** When a flush or a compaction job last started. */
   lastJobAt = 0;
-  flushes = 0;
   /** Since when the store has been open and the machine awake. */
   awakeSince: number = START;
   /** Compaction jobs wait for it. */
@@ -129,7 +128,6 @@ export class Machine {
     const rewrite = pool.rewrite.bind(pool);
     pool.flush = (...args) => {
       this.lastJobAt = this.now;
-      this.flushes += 1;
       return this.#track(flush(...args));
     };
     pool.rewrite = async (...args) => {

@@ -24,7 +24,10 @@ async function playOn(server: PostgresServer, history: History): Promise<void> {
 }
 
 test('on PostgreSQL, any history erases what is overdue, keeps what is live, frees space and rests', async (t) => {
-  if ('missing' in postgres) return t.skip(postgres.missing);
+  if ('missing' in postgres) {
+    t.skip(postgres.missing);
+    return;
+  }
   const server = await PostgresServer.start(postgres.bin);
   t.after(() => server.stop());
   await checkHistories(8, (history) => playOn(server, history));

@@ -179,10 +179,10 @@ class Run {
     // The store tells by their times what was written before the call.
     await this.#machine.pass(1);
     await this.#machine.finish(store.compact({ force }));
-    const { flushes } = this.#machine;
-    const { jobs } = await this.#machine.finish(store.compact());
-    assert.ok(jobs === 0 || this.#machine.flushes > flushes, 'rest: a second compact() runs jobs without new data');
     if (this.#history.by === 'compact') await this.#checkPromises(0);
+    // The first call may make more work due: it can write a tracking snapshot, or drop a record that held up expiry.
+    await this.#machine.finish(store.compact());
+    assert.equal((await this.#machine.finish(store.compact())).jobs, 0, 'rest: a third compact() runs jobs');
   }
 
   /** `lag`: how long the store may take to notice something. It does not extend deadlines. */

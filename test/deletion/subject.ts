@@ -47,7 +47,8 @@ export class Subject {
     const { stream, model } = await this.#stream(change.stream);
     if (change.do === 'configure') {
       await stream.configure(change.options);
-      return model.configure(change.options, this.#machine.now);
+      model.configure(change.options, this.#machine.now);
+      return;
     }
     if ('batches' in change) return this.#append(stream, model, change.batches, change.do === 'publish');
     const { firstOffset } = await stream.info();
