@@ -47,15 +47,15 @@ export class ModelStream {
   }
 
   /**
-   * Every record ever appended, and when it died or will die if nothing else happens; `Infinity` for never. Replaced
-   * records still in the log live `replacedLag` longer.
+   * Every record ever appended, and when it died or will die if nothing else happens; `Infinity` for never. Records
+   * still in the log live longer by the `lags`.
    */
-  deaths(now: number, replacedLag = 0): Map<ModelRecord, number> {
+  deaths(now: number, lags = { expired: 0, replaced: 0 }): Map<ModelRecord, number> {
     const deaths = new Map(this.#removed);
     const expiries = this.expiries(this.records, now);
     for (const record of this.records) {
       const expiredAt = Math.max(expiries.get(record) ?? Infinity, this.#changedAt.retention);
-      deaths.set(record, Math.min(expiredAt, this.#replacedAt(record) + replacedLag));
+      deaths.set(record, Math.min(expiredAt + lags.expired, this.#replacedAt(record) + lags.replaced));
     }
     return deaths;
   }

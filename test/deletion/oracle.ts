@@ -77,8 +77,10 @@ export function checkSpace(files: readonly StoredFile[], streams: readonly Model
   let stored = objects.reduce((sum, { bytes, chunks }) => sum + bytes - FILE_BYTES - chunks.length * CHUNK_BYTES, 0);
   let live = 0;
   for (const stream of streams) {
+    // Single records expire within an eighth of `maxAge`.
+    const lags = { expired: (stream.options.retention?.maxAge ?? 0) / 8, replaced: REPLACED_LAG };
     const isLive = new Map<string | undefined, boolean>();
-    for (const [record, diedAt] of stream.deaths(time, REPLACED_LAG)) {
+    for (const [record, diedAt] of stream.deaths(time, lags)) {
       isLive.set(record.marker ?? record.key, diedAt > time);
       if (diedAt > time) live += storedSize(record, stream);
     }

@@ -171,33 +171,46 @@ class Run {
       return this.#compact(false);
     }
     await machine.pass(milliseconds);
-    if (machine.now - machine.awakeSince >= CATCH_UP) await this.#checkPromises(CATCH_UP);
+    const since = machine.now - CATCH_UP;
+    if (machine.awakeSince > since) return;
+    this.#checkFiles(CATCH_UP);
+    if (machine.lastJobAt <= since && this.#isUndisturbed(CATCH_UP)) await this.#verify();
   }
 
   async #compact(force: boolean): Promise<void> {
+    const machine = this.#machine;
     const { store } = this.#subject;
+    const isManual = this.#history.by === 'compact';
     // The store tells by their times what was written before the call.
-    await this.#machine.pass(1);
-    await this.#machine.finish(store.compact({ force }));
-    if (this.#history.by === 'compact') await this.#checkPromises(0);
+    await machine.pass(1);
+    await machine.finish(store.compact({ force }));
+    if (isManual) this.#checkFiles(0);
     // The first call may make more work due: it can write a tracking snapshot, or drop a record that held up expiry.
-    await this.#machine.finish(store.compact());
-    assert.equal((await this.#machine.finish(store.compact())).jobs, 0, 'rest: a third compact() runs jobs');
+    await machine.finish(store.compact());
+    assert.equal((await machine.finish(store.compact())).jobs, 0, 'rest: a third compact() runs jobs');
+    if (isManual && this.#isUndisturbed(0)) await this.#verify();
   }
 
   /** `lag`: how long the store may take to notice something. It does not extend deadlines. */
-  async #checkPromises(lag: number): Promise<void> {
-    const { now, disk, lastJobAt } = this.#machine;
-    const { store, streams } = this.#subject;
+  #checkFiles(lag: number): void {
+    const { now, disk } = this.#machine;
+    const { streams } = this.#subject;
     const files = storedFiles(disk, DIRECTORY);
-    this.#allowRemovals();
     const found = findIn(files, MARKER);
+    this.#allowRemovals();
     checkStored(found, streams);
-    if (this.#wrongFrom !== undefined || now - lag < Math.max(this.#rightFrom, this.#leftoversUntil)) return;
+    if (!this.#isUndisturbed(lag)) return;
     for (const stream of streams) checkErased(found, stream, now, this.#rightFrom);
     checkSpace(files, streams, now - lag - 1);
-    if (lastJobAt > now - lag) return;
-    const { problems, overdueBytes } = await this.#machine.finish(store.verify());
+  }
+
+  /** Whether neither a wrong clock nor a crash has held the store up for that long. */
+  #isUndisturbed(time: number): boolean {
+    return this.#wrongFrom === undefined && this.#machine.now - time >= Math.max(this.#rightFrom, this.#leftoversUntil);
+  }
+
+  async #verify(): Promise<void> {
+    const { problems, overdueBytes } = await this.#machine.finish(this.#subject.store.verify());
     assert.deepEqual({ problems, overdueBytes }, { problems: [], overdueBytes: 0 });
   }
 
