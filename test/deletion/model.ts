@@ -15,6 +15,8 @@ export interface ModelRecord {
   readonly userBytes: number;
   /** Some rule has allowed its removal, if only for a moment. */
   mayBeGone?: boolean;
+  /** That rule was key compaction. */
+  mayBeCompacted?: boolean;
 }
 
 export class ModelStream {
@@ -69,11 +71,13 @@ export class ModelStream {
   allowRemovals(clock: number): void {
     const { maxBytes = Infinity } = this.options.retention ?? {};
     for (const record of this.records) {
-      if (this.#replacedAt(record) < Infinity || this.isExpiredTombstone(record, clock)) record.mayBeGone = true;
+      if (this.#replacedAt(record) < Infinity || this.isExpiredTombstone(record, clock)) {
+        record.mayBeGone = record.mayBeCompacted = true;
+      }
     }
     // Records that may be gone hold up no others.
     const blocking = this.records.filter((record) => !record.mayBeGone || this.#hasExpired(record, clock));
-    for (const [record, expiry] of this.expiries(blocking, clock)) if (expiry <= clock) record.mayBeGone = true;
+    for (const [record, expiry] of this.expiries(blocking, clock, true)) if (expiry <= clock) record.mayBeGone = true;
     let laterBytes = this.#truncatedBytes;
     for (const record of this.records.toReversed()) {
       if (laterBytes >= maxBytes) record.mayBeGone = true;
@@ -90,8 +94,11 @@ export class ModelStream {
     return timestamp + (this.options.retention?.maxAge ?? Infinity) <= clock;
   }
 
-  /** Records expire in offset order. Those stamped more than a day ahead go with the next one that is not. */
-  expiries(records: readonly ModelRecord[], clock: number): Map<ModelRecord, number> {
+  /**
+   * Records expire in offset order. Those stamped more than a day ahead go with the next one that is not, unless key
+   * compaction drops that first. `earliest` assumes that it does not.
+   */
+  expiries(records: readonly ModelRecord[], clock: number, earliest = false): Map<ModelRecord, number> {
     const { maxAge = Infinity } = this.options.retention ?? {};
     const expiries = new Map<ModelRecord, number>();
     const waiting: ModelRecord[] = [];
@@ -100,6 +107,7 @@ export class ModelStream {
       waiting.push(record);
       if (record.timestamp > clock + DAY) continue;
       expiry = Math.max(expiry, record.timestamp + maxAge, record.appendedAt);
+      if (record.mayBeCompacted === true && waiting.length > 1 && !earliest) continue;
       for (const expiring of waiting.splice(0)) expiries.set(expiring, expiry);
     }
     return expiries;
