@@ -10,6 +10,8 @@ import { Subject } from './subject.ts';
 
 /** Age rules pause this long after the clock jumps. */
 const CLOCK_PAUSE = 10 * MINUTE;
+/** How often the store looks at the clock. */
+const CLOCK_LOOK = 10_000;
 /** The inputs of a killed job stay claimed this long. */
 const LEASE = MINUTE;
 /** A shared store cannot tell a dead process's files from those being written, until they are idle and swept. */
@@ -77,7 +79,7 @@ class Run {
     else if (step.do === 'interrupt') await this.#interrupt(step);
     else if (step.do === 'crash') await this.#crash(step);
     else if (step.do === 'reopen') await this.#reopen(step);
-    else if (step.do === 'toggleClock') this.#toggleClock();
+    else if (step.do === 'toggleClock') await this.#jump();
     else if (step.do === 'pass') await this.#pass(typeof step.time === 'number' ? step.time : this.#untilDeadline());
     else await this.#machine.finish(this.#subject.change(step));
   }
@@ -135,6 +137,13 @@ class Run {
     machine.onJob = undefined;
     resume();
     await machine.finish(compacting);
+  }
+
+  /** Two jumps that cancel out between two looks at the clock would be invisible. */
+  async #jump(): Promise<void> {
+    this.#allowRemovals(CLOCK_LOOK);
+    await this.#machine.pass(CLOCK_LOOK);
+    this.#toggleClock();
   }
 
   #toggleClock(): void {

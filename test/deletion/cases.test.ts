@@ -1,0 +1,57 @@
+/** Histories that random ones reach too rarely for the gate. */
+import { test } from 'node:test';
+import type { StreamOptions } from '../../src/index.ts';
+import { type Batch, DAY, HOUR, MINUTE, type Name, type Step, YEAR } from './history.ts';
+import { playHistory } from './run.ts';
+
+function append(stream: Name, batch: Partial<Batch> = {}): Step {
+  return { do: 'append', stream, batches: [{ count: 1, bytes: 16, key: -1, skew: 0, ...batch }] };
+}
+
+const flush: Step = { do: 'flush' };
+const merge: Step = { do: 'compact', force: true };
+const toggleClock: Step = { do: 'toggleClock' };
+const minute: Step = { do: 'pass', time: MINUTE };
+const ten = append('plain', { count: 10 });
+
+/** `packed` never has a deadline; `options` are those of the other streams. */
+const CASES: Record<string, { steps: Step[]; options?: StreamOptions }> = {
+  'a stream deleted before its flush is erased from a shared segment': {
+    steps: [append('plain'), append('packed'), { do: 'delete', stream: 'plain' }],
+  },
+  'the deadline of a truncation does not wait for its flush': {
+    steps: [ten, flush, ten, merge, { do: 'truncate', stream: 'plain', percent: 90 }],
+  },
+  'a truncation during a job is erased from its output': {
+    steps: [ten, flush, ten, { do: 'interrupt', at: 'end', change: { do: 'truncate', stream: 'plain', percent: 90 } }],
+  },
+  'a trim of unflushed records keeps its deadline when the clock is corrected': {
+    steps: [toggleClock, ten, { do: 'trim', stream: 'plain', percent: 10 }],
+  },
+  'a flush whose key expired in a clock jump leaves no copy behind': {
+    steps: [ten, flush, toggleClock, minute, minute, minute, ten, flush, { do: 'delete', stream: 'plain' }],
+  },
+  'a tombstone survives a clock jump': {
+    steps: [append('keyed', { key: 0, bytes: 0 }), toggleClock, merge],
+  },
+  'a merge does not postpone the erasure of a value that a future record replaced': {
+    steps: [append('keyed', { key: 0 }), merge, ten, flush, append('keyed', { key: 0, skew: YEAR }), flush],
+  },
+  'a late flush does not postpone it either': {
+    steps: [append('keyed', { key: 0 }), merge, append('keyed', { key: 0, skew: YEAR })],
+  },
+  'a run from the far future is erased with the record behind it': {
+    steps: [append('plain', { skew: YEAR }), append('packed'), flush, append('packed'), merge, append('plain')],
+    options: { retention: { maxAge: DAY } },
+  },
+};
+
+for (const [name, { steps, options }] of Object.entries(CASES)) {
+  test(name, async () => {
+    const plain = { deletionDeadline: 2 * HOUR, ...options };
+    const streams = { plain, keyed: plain, packed: {} };
+    for (const by of ['compact', 'background'] as const) {
+      await playHistory({ by, flushesLate: true, streams, steps }, { hasWal: true });
+    }
+  });
+}
