@@ -12,7 +12,10 @@ const flush: Step = { do: 'flush' };
 const merge: Step = { do: 'compact', force: true };
 const toggleClock: Step = { do: 'toggleClock' };
 const minute: Step = { do: 'pass', time: MINUTE };
+const downtime: Step = { do: 'reopen', downtime: 3 * DAY, togglesClock: false };
 const ten = append('plain', { count: 10 });
+const tenKeys = append('keyed', { count: 10, key: 0 });
+const hours: Step = { do: 'pass', time: 3 * HOUR };
 
 /** `packed` never has a deadline; `options` are those of the other streams. */
 const CASES: Record<string, { steps: Step[]; options?: StreamOptions }> = {
@@ -20,7 +23,7 @@ const CASES: Record<string, { steps: Step[]; options?: StreamOptions }> = {
     steps: [append('plain'), append('packed'), { do: 'delete', stream: 'plain' }],
   },
   'the deadline of a truncation does not wait for its flush': {
-    steps: [ten, flush, ten, merge, { do: 'truncate', stream: 'plain', percent: 90 }],
+    steps: [ten, flush, ten, merge, hours, { do: 'truncate', stream: 'plain', percent: 90 }],
   },
   'a truncation during a job is erased from its output': {
     steps: [ten, flush, ten, { do: 'interrupt', at: 'end', change: { do: 'truncate', stream: 'plain', percent: 90 } }],
@@ -35,13 +38,21 @@ const CASES: Record<string, { steps: Step[]; options?: StreamOptions }> = {
     steps: [append('keyed', { key: 0, bytes: 0 }), toggleClock, merge],
   },
   'a merge does not postpone the erasure of a value that a future record replaced': {
-    steps: [append('keyed', { key: 0 }), merge, ten, flush, append('keyed', { key: 0, skew: YEAR }), flush],
+    steps: [tenKeys, merge, ten, flush, append('keyed', { key: 0, skew: YEAR }), flush],
   },
   'a late flush does not postpone it either': {
-    steps: [append('keyed', { key: 0 }), merge, append('keyed', { key: 0, skew: YEAR })],
+    steps: [tenKeys, merge, append('keyed', { key: 0, skew: YEAR })],
   },
   'a run from the far future is erased with the record behind it': {
-    steps: [append('plain', { skew: YEAR }), append('packed'), flush, append('packed'), merge, append('plain')],
+    steps: [
+      append('plain', { skew: YEAR }),
+      append('packed'),
+      flush,
+      append('packed'),
+      merge,
+      append('plain'),
+      downtime,
+    ],
     options: { retention: { maxAge: DAY } },
   },
 };

@@ -32,8 +32,8 @@ export type Connect = (time: SimulatedTime, times?: Partial<CoordinatorTimes>) =
 export class Machine {
   readonly time: SimulatedTime = new SimulatedTime(START);
   disk: SimulatedDisk = new SimulatedDisk({ now: () => this.time.now() });
-  /** When a flush or a compaction job last started. */
-  lastJobAt = 0;
+  /** When the store last flushed, trimmed or started a compaction job. */
+  lastWorkAt = 0;
   /** Since when the store has been open and the machine awake. */
   awakeSince: number = START;
   /** Compaction jobs wait for it. */
@@ -127,11 +127,11 @@ export class Machine {
     const flush = pool.flush.bind(pool);
     const rewrite = pool.rewrite.bind(pool);
     pool.flush = (...args) => {
-      this.lastJobAt = this.now;
+      this.lastWorkAt = this.now;
       return this.#track(flush(...args));
     };
     pool.rewrite = async (...args) => {
-      this.lastJobAt = this.now;
+      this.lastWorkAt = this.now;
       await this.onJob?.('start');
       const result = await this.#track(rewrite(...args));
       await this.onJob?.('end');

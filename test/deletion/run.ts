@@ -183,7 +183,7 @@ class Run {
     const since = machine.now - CATCH_UP;
     if (machine.awakeSince > since) return;
     this.#checkFiles(CATCH_UP);
-    if (machine.lastJobAt <= since && this.#isUndisturbed(CATCH_UP)) await this.#verify();
+    if (machine.lastWorkAt <= since && this.#isUndisturbed(CATCH_UP)) await this.#verify();
   }
 
   async #compact(force: boolean): Promise<void> {
@@ -230,7 +230,7 @@ class Run {
     const { now } = machine;
     await this.#pass(HOUR);
     await machine.finish(store.compact());
-    assert.ok(machine.lastJobAt <= now, 'rest: jobs run with nothing due');
+    assert.ok(machine.lastWorkAt <= now, 'rest: jobs run with nothing due');
     await machine.finish(this.#subject.read(true));
     await machine.finish(store.close());
   }

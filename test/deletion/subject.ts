@@ -77,6 +77,7 @@ export class Subject {
 
   /** Live records stay in the model, where their loss is then noticed. */
   #retained(name: string, firstOffset: number): void {
+    this.#machine.lastWorkAt = this.#machine.now;
     const model = this.#current.get(name);
     const live = model?.records.find(({ mayBeGone }) => mayBeGone !== true);
     model?.trim(Math.min(firstOffset, live?.offset ?? Infinity), this.#machine.now);
