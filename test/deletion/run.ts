@@ -26,7 +26,18 @@ export interface Backend {
 
 /** Tries random histories, five times as many with a seed other than the gate's. Prints a failing one, shrunk. */
 export async function checkHistories(count: number, play: (history: History) => Promise<void>): Promise<void> {
-  await fc.assert(fc.asyncProperty(anyHistory, play), {
+  // Shrinking has a budget, or a failure would end in the runner's timeout instead of a report.
+  let attemptsLeft = Infinity;
+  const property = fc.asyncProperty(anyHistory, async (history) => {
+    if ((attemptsLeft -= 1) < 0) return;
+    try {
+      await play(history);
+    } catch (error) {
+      attemptsLeft = Math.min(attemptsLeft, 15 * count);
+      throw error;
+    }
+  });
+  await fc.assert(property, {
     numRuns: SEED === 1 ? count : 5 * count,
     includeErrorInReport: true,
   });
