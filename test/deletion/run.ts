@@ -1,6 +1,7 @@
 /** Plays a history, and calls the oracle whenever the store owes what it has promised. */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
+import type { CompactRequest } from '../../src/compaction/agent.ts';
 import { SEED } from '../support/seed.ts';
 import { anyHistory, DAY, type History, HOUR, MINUTE, type Step, YEAR } from './history.ts';
 import { CATCH_UP, type Connect, DIRECTORY, Machine } from './machine.ts';
@@ -198,16 +199,18 @@ class Run {
   }
 
   async #compact(force: boolean): Promise<void> {
-    const machine = this.#machine;
-    const { store } = this.#subject;
     const isManual = this.#history.by === 'compact';
-    // The store tells by their times what was written before the call.
-    await machine.pass(1);
-    await machine.finish(store.compact({ force }));
+    const compact = async (request: CompactRequest = {}): Promise<void> => {
+      // The store tells by their times what was written before the call.
+      await this.#machine.pass(1);
+      await this.#machine.finish(this.#subject.store.compact(request));
+    };
+    await compact({ force });
     if (isManual) this.#checkFiles(0);
     // The first call may make more work due: it can write a tracking snapshot, or drop a record that held up expiry.
-    await machine.finish(store.compact());
-    assert.equal((await machine.finish(store.compact())).jobs, 0, 'rest: a third compact() runs jobs');
+    await compact();
+    const { jobs } = await this.#machine.finish(this.#subject.store.compact());
+    assert.equal(jobs, 0, 'rest: a third compact() runs jobs');
     if (isManual && this.#isUndisturbed(0)) await this.#verify();
   }
 
