@@ -21,8 +21,8 @@ export const STORE_BUGS: readonly PlantedBug[] = [
     name: 'files of a new lane made without a mark',
     file: `${LANES}/lane-files.ts`,
     source: `    writeCleanMark(place, { start, flushed });
-    await createSlotFiles`,
-    replacement: `    await createSlotFiles`,
+    await createEmptyLane`,
+    replacement: `    await createEmptyLane`,
     breaks: 'opening works without help, whenever a process is killed',
     caughtBy: test(
       'store/producers/lane-birth',

@@ -76,11 +76,11 @@ suite('garbage under a deletion deadline', () => {
   }
 
   for (const call of ['compact', 'close'] as const) {
-    test(`is deleted by ${call} at once, unlike other garbage or with a grace that was given`, async () => {
+    test(`is deleted by ${call} at once, unless a grace was given; other garbage only by close`, async () => {
       const given = { compaction: { deleteGrace: 60_000 } };
       for (const [stream, options, left] of [
         [deadline, {}, 0],
-        [{}, {}, 1],
+        [{}, {}, call === 'close' ? 0 : 1],
         [deadline, given, 1],
       ] as const) {
         const [machine, store] = await oneSegment(stream, options);
