@@ -28,7 +28,7 @@ export class Upkeep {
   readonly #parts: UpkeepParts;
   readonly #expiry: Expiry;
   #stopTimer: (() => void) | undefined;
-  #expiring: Promise<void> | undefined;
+  #isBusy = false;
 
   constructor(parts: UpkeepParts) {
     this.#parts = parts;
@@ -39,13 +39,15 @@ export class Upkeep {
     const { janitor, compaction, timers, room } = this.#parts;
     janitor.start(timers);
     this.#stopTimer = timers.every(EXPIRY_INTERVAL, () => {
+      if (this.#isBusy) return;
+      this.#isBusy = true;
       // A round that fails is tried again at the next tick.
-      this.#expiring ??= this.#expiry
+      void this.#expiry
         .round(false)
         .then(() => compaction.reclaim(room))
         .catch(() => undefined)
         .finally(() => {
-          this.#expiring = undefined;
+          this.#isBusy = false;
         });
     });
     if (compactInBackground) compaction.start();
