@@ -71,7 +71,8 @@ export class ModelStream {
   allowRemovals(clock: number): void {
     const { maxBytes = Infinity } = this.options.retention ?? {};
     for (const record of this.records) {
-      if (this.#replacedAt(record) < Infinity || this.isExpiredTombstone(record, clock)) {
+      const aged = { ...record, timestamp: this.#oldestEvidence(record) };
+      if (this.#replacedAt(record) < Infinity || this.isExpiredTombstone(aged, clock)) {
         record.mayBeGone = record.mayBeCompacted = true;
       }
     }
@@ -88,6 +89,15 @@ export class ModelStream {
   isExpiredTombstone({ marker, key, timestamp }: ModelRecord, clock: number): boolean {
     const isTombstone = marker === undefined && key !== undefined && this.options.cleanup === 'compact';
     return isTombstone && timestamp + TOMBSTONE_RETENTION <= clock;
+  }
+
+  /** A record stamped more than a day ahead counts from its append, or is as old as any record behind it. */
+  #oldestEvidence({ offset, timestamp, appendedAt }: ModelRecord): number {
+    if (timestamp <= appendedAt + DAY) return timestamp;
+    return Math.min(
+      appendedAt,
+      ...this.records.filter((later) => later.offset > offset).map((later) => later.timestamp),
+    );
   }
 
   #hasExpired({ timestamp }: ModelRecord, clock: number): boolean {
