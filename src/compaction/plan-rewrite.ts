@@ -1,4 +1,5 @@
 /** Rewrites of objects for their own sake: what is dead in them, or how old they are. */
+import { PAGE_BYTES } from '../base/bytes.ts';
 import type { JobPlan } from '../coordinator/job.ts';
 import { deadlineStart, hasWaited } from './deadlines.ts';
 import { groupsOf, planOf, type PlanContext } from './plan-groups.ts';
@@ -19,8 +20,9 @@ export function planDeadlines(context: PlanContext): JobPlan[] {
 export function planDirty({ available, settings, view, force, requestedAt = Infinity }: PlanContext): JobPlan[] {
   const whole = { bytes: 0, cleanBytes: 0 };
   for (const { bytes, cleanBytes } of view.objects) {
-    whole.bytes += bytes;
-    whole.cleanBytes += cleanBytes;
+    // The padding of many small objects must not pass for live data.
+    whole.bytes += bytes - PAGE_BYTES;
+    whole.cleanBytes += cleanBytes - PAGE_BYTES;
   }
   const wait = dirtyRatioOf(whole) < settings.dirtyRatio ? settings.maxFirstGenerationAge : 0;
   const due = available.filter((object) => {

@@ -136,6 +136,7 @@ suite('dead bytes', () => {
     assert.deepEqual(plan([dirty, clean]), []);
     assert.equal(plan([{ ...dirty, committedAt: START - 31 * MINUTE }, clean]).length, 1);
     assert.equal(plan([dirty]).length, 1);
+    assert.equal(plan([object(0, { bytes: 8 * KIB, cleanBytes: 4 * KIB }), object(0, { bytes: 4 * KIB })]).length, 1);
   });
 
   test('that appear in the outputs of a forced compaction do not keep it going', () => {
