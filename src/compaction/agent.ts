@@ -93,8 +93,6 @@ export class CompactionAgent {
   #waking: AbortController = new AbortController();
   /** The least dead bytes that `nudge` has seen since it last started a round. */
   #deadBytes = 0;
-  /** The last round for the whole store was not cut short. */
-  #isCaughtUp = false;
   /** Rounds follow each other: two at once would plan the same jobs. */
   readonly #turns = new Turns();
 
@@ -126,9 +124,9 @@ export class CompactionAgent {
     if (isMuch) this.#waking.abort();
   }
 
-  /** Whether the background was to run, but the process has been too short for a whole round. */
-  get isBehind(): boolean {
-    return this.#background !== undefined && !this.#paused && !this.#isCaughtUp;
+  /** Whether it was started, and is not paused in this process. */
+  get isEnabled(): boolean {
+    return this.#background !== undefined && !this.#paused;
   }
 
   /** After `stop`: does a bounded share of what is due, most urgent first. Failed jobs are counted, not thrown. */
@@ -237,9 +235,7 @@ export class CompactionAgent {
     const loaded = await this.#views.load(request.force, isRequested, signal);
     this.counters.survey = surveyOf(loaded);
     const view = isRequested ? loaded : this.#resting.without(loaded);
-    const round = await this.#runAll(planJobs({ ...request, view, settings: this.#settings }), signal);
-    if (request.streamId === undefined) this.#isCaughtUp = !signal.aborted;
-    return round;
+    return this.#runAll(planJobs({ ...request, view, settings: this.#settings }), signal);
   }
 
   async #runAll(plans: readonly JobPlan[], signal: AbortSignal): Promise<Round> {

@@ -287,7 +287,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    * Flushes, releases everything, and lets another process in. Appends still waiting are made durable first. With a
    * WAL, an object store that cannot be reached holds nothing up: what the WAL holds is flushed by the next opening,
    * and appends that found no room in it are refused with `ERR_MILLRACE_UNAVAILABLE`. Without one, closing waits for
-   * it. A process too short for background compaction does what is due for up to five seconds.
+   * it. Unless compaction is off or paused, it does what is due for up to five seconds.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();

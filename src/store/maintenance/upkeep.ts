@@ -65,8 +65,8 @@ export class Upkeep {
   }
 
   /**
-   * Ends compaction. A process that was too short for a background round first does a bounded share of what is due:
-   * where all are short, nothing would ever be erased or merged. `writerEnd` is why the writer stopped.
+   * Ends compaction with a bounded share of what is due: where all processes are too short for a background
+   * round, nothing would ever be erased or merged. `writerEnd` is why the writer stopped.
    */
   async stopCompaction(writerEnd: MillraceError | undefined): Promise<void> {
     const { compaction, timers, room } = this.#parts;
@@ -74,7 +74,7 @@ export class Upkeep {
     await compaction.stop();
     const isClosed = writerEnd?.code === 'ERR_MILLRACE_CLOSED';
     const isFull = (isClosed || isDiskFull(writerEnd)) && room.isFull();
-    if (!isFull && !(isClosed && compaction.isBehind)) return;
+    if (!isFull && !(isClosed && compaction.isEnabled)) return;
     const ended = new AbortController();
     const late = new AbortController();
     const release = timers.hold();

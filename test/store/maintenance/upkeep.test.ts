@@ -116,6 +116,17 @@ suite('a deletion deadline', () => {
 });
 
 suite('closing', () => {
+  test('frees what has died since the last background round', async (t) => {
+    const host = new SimulatedHost(t);
+    const store = await host.open();
+    const stream = await store.stream('s');
+    await stream.appendMany(noises(100, 1_000));
+    await host.pass(MINUTE);
+    await stream.trim(99);
+    await store.close();
+    assert.ok((await storedBytes(await host.open({ readOnly: true }))) < 10_000);
+  });
+
   test('leaves garbage only for a grace that was set', async (t) => {
     for (const compaction of [{}, { deleteGrace: MINUTE }]) {
       const host = new SimulatedHost(t);
