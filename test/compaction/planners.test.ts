@@ -132,7 +132,7 @@ suite('dead bytes', () => {
 
   test('wait for the merge that is to come, unless they are half of the store', () => {
     const dirty = object(20 * MINUTE, { cleanBytes: KIB });
-    const clean = object(DAY, { generation: 1 });
+    const clean = object(DAY, { generation: 1, bytes: 9 * MIB });
     assert.deepEqual(plan([dirty, clean]), []);
     assert.equal(plan([{ ...dirty, committedAt: START - 31 * MINUTE }, clean]).length, 1);
     assert.equal(plan([dirty]).length, 1);
