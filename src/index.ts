@@ -12,6 +12,7 @@ export type { BackupOptions, BackupReport } from './backup/backup.ts';
 export type { Store } from './store/store.ts';
 export type { StoreEvents } from './store/store-events.ts';
 export type { OpenOptions, WalOptions } from './store/config/options.ts';
+export type { WalCompression, WalCompressionStats } from './wal/compression-state.ts';
 export type { DisklessOptions } from './store/config/diskless-options.ts';
 export type { CompactRequest, CompactSummary } from './compaction/agent.ts';
 export type { CompactionOptions } from './compaction/settings.ts';

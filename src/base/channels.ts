@@ -89,7 +89,7 @@ export interface ErrorMessage {
   /** 32 hexadecimal digits. */
   readonly storeId: string;
   /** `writer`: no more appends until the store is opened again. `flush`, `compaction`: the attempt is repeated. */
-  readonly where: 'writer' | 'flush' | 'compaction';
+  readonly where: 'writer' | 'compressor' | 'flush' | 'compaction';
   /** A `MillraceError`, but for mistakes of programming. */
   readonly error: unknown;
 }

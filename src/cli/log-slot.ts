@@ -4,12 +4,11 @@ import { bytesEqual, viewOf } from '../base/bytes.ts';
 import type { FileHandle, FileSystem } from '../base/file-system.ts';
 import { readFileAtSync } from '../base/whole-file.ts';
 import { xxh64 } from '../codec/checksum.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
 import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, readBlockHeader } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry } from '../ring/geometry.ts';
-import { walkFrames } from '../record/frame-reader.ts';
 import type { VerifyProblem } from '../store/maintenance/verify.ts';
+import { walkBlock } from '../wal/expand.ts';
 import { decide, FILE_TABLE, type FileDecision, type FileFacts } from '../wal/recovery-table.ts';
 import { findBlocks, type FoundBlock } from '../wal/scan.ts';
 import { readSlotHeader, SLOT_CHECKED_BYTES, SLOT_MAGIC, SLOT_VERSION } from '../wal/slot-format.ts';
@@ -105,10 +104,7 @@ function factsOf(image: Uint8Array | undefined, present: boolean, place: SlotPla
 /** The block's checksum holds, so its frames are what was written. */
 function recordsOf(image: Uint8Array, block: FoundBlock): Map<number, number> {
   const totals = new Map<number, number>();
-  const from = block.position + BLOCK_HEADER_BYTES;
-  const damaged = (problem: string, at: number): MillraceError =>
-    new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${problem} at ${at}, in a block with a valid checksum`);
-  walkFrames(viewOf(image), from, from + block.payloadBytes, damaged, ({ streamId, recordCount }) => {
+  walkBlock(image, block, ({ streamId, recordCount }) => {
     totals.set(streamId, (totals.get(streamId) ?? 0) + recordCount);
   });
   return totals;

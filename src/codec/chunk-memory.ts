@@ -9,7 +9,7 @@ import { alignUp, viewOf } from '../base/bytes.ts';
 import { MEMORY_PAGE_BYTES } from '../base/page-memory.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { asOutOfMemory } from '../errors/out-of-memory.ts';
-import { CHUNK_RAW_BYTES_TARGET, KIB, MIB } from '../limits/limits.ts';
+import { CHUNK_RAW_BYTES_TARGET, COMPRESSED_SHARE_MAX, KIB, MIB } from '../limits/limits.ts';
 import { xxh64 } from './checksum.ts';
 import { type Codec, CODEC, compress, corruptBlock, decompressForNow } from './compression.ts';
 
@@ -36,6 +36,7 @@ export class ChunkMemory {
   #gathered = 0;
   #partCount = 0;
   #blockBytes = 0;
+  #adopted: Uint8Array | undefined;
   /** Bytes of body that there is room for in front of the chunk. */
   #room: number = CHUNK_RAW_BYTES_TARGET;
 
@@ -62,8 +63,14 @@ export class ChunkMemory {
     return this.#gathered;
   }
 
+  /** Whether the body takes more bytes. */
+  get isOpen(): boolean {
+    return this.#adopted === undefined;
+  }
+
   /** Forgets the body. */
   clear(): void {
+    this.#adopted = undefined;
     this.#gathered = 0;
     this.#partCount = 0;
     this.#blockBytes = 0;
@@ -104,6 +111,13 @@ export class ChunkMemory {
     this.#blockBytes += stored.length;
   }
 
+  /** Takes an LZ4 block as the whole body, for `compressTo` to copy. It stays as it is until then. */
+  adopt(block: Uint8Array, rawBytes: number): void {
+    assert(this.#gathered === 0 && block.length < rawBytes * COMPRESSED_SHARE_MAX, 'an adopted block is stored');
+    this.#adopted = block;
+    this.#gathered = rawBytes;
+  }
+
   /** Room behind the body for the body once more, compressed or not, and `bytes`. Returns where it begins. */
   reserve(bytes: number): number {
     const at = alignUp(this.#start + this.#room + KERNEL_SLACK_BYTES, ALIGNMENT);
@@ -114,11 +128,11 @@ export class ChunkMemory {
 
   /** Writes the body to `at` as an LZ4 block, which may be larger than the body. Returns its bytes. */
   compressTo(at: number): number {
-    if (this.#kernel !== undefined) {
+    if (this.#kernel !== undefined && this.#adopted === undefined) {
       if (this.#partCount === 0) return this.#kernel.compress(this.#start, this.#gathered, at);
       return this.#kernel.join(this.#start, this.#gathered, this.#parts, this.#partCount, at);
     }
-    const block = compress(CODEC.lz4, this.#bytes.subarray(this.#start, this.#start + this.#gathered));
+    const block = this.#adopted ?? compress(CODEC.lz4, this.#bytes.subarray(this.#start, this.#start + this.#gathered));
     this.#bytes.set(block, at);
     return block.length;
   }

@@ -10,6 +10,7 @@ import type { SegmentRun } from '../record/run.ts';
 import type { Compression } from '../record/stream-config.ts';
 import { GENTLE_WRITE_BYTES } from '../segment/paged-output.ts';
 import { SegmentWriter } from '../segment/writer.ts';
+import { LoggedPieces } from './logged-pieces.ts';
 import { RunWriter } from './run-writer.ts';
 import { groupFrames, type StreamFrames } from './slot-frames.ts';
 import { type SettledFrames, settleFrames, type StreamTruncation } from './stream-frames.ts';
@@ -68,10 +69,11 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
   const view = new DataView(job.ring);
   const bytes = new Uint8Array(job.ring);
   const groups = withSnapshots(groupFrames(view, job.geometry, job.slots), job.snapshots);
+  const logged = new LoggedPieces(job.ring, job.geometry, job.slots);
   const { storeId, objectKey, createdAt } = job;
   const facts = { storeId, objectKey, createdAt };
   const writer = new SegmentWriter(await objects.create(objectKey), facts, job.gentle ? GENTLE_WRITE_BYTES : undefined);
-  const runWriter = new RunWriter(writer, bytes, view, job.relative);
+  const runWriter = new RunWriter(writer, bytes, view, job.relative, logged);
   const runs: FlushedRun[] = [];
   const truncations: FlushedSegment['truncations'][number][] = [];
   try {

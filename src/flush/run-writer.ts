@@ -9,6 +9,7 @@ import { CHUNK_OFFSETS_MAX, CHUNK_RAW_BYTES_TARGET } from '../limits/limits.ts';
 import { CHUNK_TYPE, type ChunkType } from '../segment/chunk-format.ts';
 import { FrameChunker } from '../segment/frame-chunker.ts';
 import type { SegmentWriter } from '../segment/writer.ts';
+import type { LoggedPieces } from './logged-pieces.ts';
 import type { HeldFrame, SettledFrames } from './stream-frames.ts';
 
 const NO_TRACKING = new Uint8Array(0);
@@ -19,9 +20,11 @@ export class RunWriter {
   readonly #ring: Uint8Array;
   readonly #view: DataView;
   readonly #relative: boolean;
+  readonly #logged: LoggedPieces;
 
   /** `relative`: the coordinator assigns offsets, so every run counts from 0. */
-  constructor(writer: SegmentWriter, ring: Uint8Array, view: DataView, relative: boolean) {
+  constructor(writer: SegmentWriter, ring: Uint8Array, view: DataView, relative: boolean, logged: LoggedPieces) {
+    this.#logged = logged;
     this.#relative = relative;
     this.#writer = writer;
     this.#chunker = new FrameChunker(writer);
@@ -72,11 +75,24 @@ export class RunWriter {
     } else {
       this.#chunker.begin(firstOffset, compression, firstOffset - localOffset);
       if (isTrimmed) this.#chunker.cover(nextOffset);
-      else for (const frame of frames) await this.#addFrame(frame);
+      else await this.#addFrames(frames, compression);
       // A truncation that nothing was appended behind has raised the epoch above that of every frame.
       await this.#chunker.write(delta, epoch);
     }
     return this.#writer.endRun();
+  }
+
+  async #addFrames(frames: readonly HeldFrame[], compression: Compression): Promise<void> {
+    for (let index = 0; index < frames.length;) {
+      const frame = frames[index] as HeldFrame;
+      const piece = compression === 'none' ? undefined : this.#logged.at(frames, index);
+      if (piece === undefined) await this.#addFrame(frame);
+      else {
+        if (this.#chunker.pending) await this.#chunker.writeBefore(frame);
+        this.#chunker.addCompressed(this.#view, piece.frames, piece.stored);
+      }
+      index += piece?.frames.length ?? 1;
+    }
   }
 
   async #addFrame({ at, header: held, cutAt }: HeldFrame): Promise<void> {

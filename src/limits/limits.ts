@@ -43,6 +43,10 @@ export const WRITE_BYTES_MAX: number = 8 * MIB;
 
 /** Uncompressed bytes of a chunk's frames; a single larger record makes a larger chunk (docs/decisions/reads.md). */
 export const CHUNK_RAW_BYTES_TARGET: number = 64 * KIB;
+/** A compressed form that is larger than this share of its input is not worth decompressing at every read. */
+export const COMPRESSED_SHARE_MAX: number = 7 / 8;
+/** A smaller piece of a compressed block makes a poor chunk: the flush compresses it again, with its neighbours. */
+export const REUSED_PIECE_BYTES_MIN: number = 16 * KIB;
 /** No chunk is larger, whatever its header claims: checked before anything is allocated. */
 export const CHUNK_RAW_BYTES_MAX: number = SLOT_BYTES_MAX;
 /** Tracking that rides on a records chunk, uncompressed. */

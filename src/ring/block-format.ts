@@ -12,13 +12,15 @@
  *  48 position u32        of this header in the slot
  *  52 payload bytes u32   of frames behind the header; padding to 4,096 follows and is not covered
  *  56 write start u32     where the write that carried this block began: all before it was durable     (WAL worker)
- *  60 reserved u32        0
+ *  60 home u32            0; in a compressed block, its position in the slot, which may lie behind that in the file
  * ```
  */
 import { alignUp, PAGE_BYTES, readUint64, writeUint64 } from '../base/bytes.ts';
 
 export const BLOCK_MAGIC = 0x4b42524d;
 export const BLOCK_VERSION = 1;
+/** Of a block whose payload is compressed: `src/wal/compressed-block.ts`. */
+export const BLOCK_VERSION_COMPRESSED = 2;
 export const BLOCK_HEADER_BYTES = 64;
 /** The checksum covers everything from here to the end of the payload. */
 export const BLOCK_CHECKED_FROM = 8;
@@ -34,8 +36,7 @@ const BLOCK_SEQUENCE = 40;
 const POSITION = 48;
 const PAYLOAD_BYTES = 52;
 const WRITE_START = 56;
-/** A field that is 0 in this version. */
-export const BLOCK_RESERVED = 60;
+export const BLOCK_HOME = 60;
 
 /** What identifies a block: compared field by field with what its place requires. */
 export interface BlockHeader {
@@ -63,7 +64,19 @@ export function writeBlockHeader(view: DataView, at: number, block: ProducedBloc
   writeUint64(view, at + BLOCK_SEQUENCE, block.blockSequence);
   view.setUint32(at + POSITION, block.position, true);
   view.setUint32(at + PAYLOAD_BYTES, block.payloadBytes, true);
-  view.setUint32(at + BLOCK_RESERVED, 0, true);
+  view.setUint32(at + BLOCK_HOME, 0, true);
+}
+
+/** Makes a copy of the producer's header that of the compressed block. */
+export function markCompressed(view: DataView, at: number, payloadBytes: number): void {
+  view.setUint16(at + VERSION, BLOCK_VERSION_COMPRESSED, true);
+  view.setUint32(at + PAYLOAD_BYTES, payloadBytes, true);
+  view.setUint32(at + BLOCK_HOME, view.getUint32(at + POSITION, true), true);
+}
+
+/** Says where in its file a compressed block is about to be written. */
+export function placeBlock(view: DataView, at: number, position: number): void {
+  view.setUint32(at + POSITION, position, true);
 }
 
 /** Writes the WAL worker's part: first where the write begins, then, over the result, the checksum. */
@@ -97,6 +110,10 @@ export function readBlockHeader(view: DataView, at: number): BlockHeader {
 /** The payload length alone, for walking blocks that the same process produced. */
 export function payloadBytesAt(view: DataView, at: number): number {
   return view.getUint32(at + PAYLOAD_BYTES, true);
+}
+
+export function blockSequenceAt(view: DataView, at: number): number {
+  return readUint64(view, at + BLOCK_SEQUENCE);
 }
 
 /** The bytes a block occupies: header, payload and padding. */

@@ -1,5 +1,5 @@
 /**
- * Wakes the WAL worker. The only shared words with several writers: the bell carries no data, only "look again".
+ * Wakes the WAL worker and the compressor. The only shared words with several writers: the bell carries no data, only "look again".
  */
 import type { Clock } from '../base/clock.ts';
 
@@ -48,9 +48,9 @@ export class Doorbell {
     for (let look = 0; this.#spins && look < LOOKS; look += 1) {
       if (Atomics.load(this.#words, BELL) !== seen) return;
     }
-    Atomics.store(this.#words, SLEEPING, 1);
+    Atomics.add(this.#words, SLEEPING, 1);
     Atomics.wait(this.#words, BELL, seen, timeout);
-    Atomics.store(this.#words, SLEEPING, 0);
+    Atomics.add(this.#words, SLEEPING, -1);
     this.#spins = this.#clock !== undefined && this.#clock.monotonic() - begun < SOON;
   }
 }

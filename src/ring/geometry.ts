@@ -1,6 +1,7 @@
 /**
  * The shape of a ring: K slots of equal size behind one page of shared words, all in one block of shared memory. Slot i
- * is the image of WAL file i: the same bytes at the same positions, its first page (the file's header) included.
+ * is the image of WAL file i: the same bytes at the same positions, its first page (the file's header) included, except
+ * where blocks are written compressed. K areas for those may follow the slots.
  */
 import { assert } from '../base/assert.ts';
 import { PAGE_BYTES } from '../base/bytes.ts';
@@ -41,10 +42,20 @@ export function checkGeometry(geometry: RingGeometry): void {
   assert(problem === undefined, problem ?? '');
 }
 
+/** Of one area for compressed blocks: as large as a slot, as far as the largest ring leaves room. */
+export function areaBytes({ slots, slotBytes }: RingGeometry): number {
+  return Math.min(slotBytes, Math.floor((RING_BYTES_MAX / slots - slotBytes) / PAGE_BYTES) * PAGE_BYTES);
+}
+
+/** All memory of a ring, with or without areas. */
+export function ringBytes(geometry: RingGeometry, hasAreas: boolean): number {
+  return CONTROL_BYTES + geometry.slots * (geometry.slotBytes + (hasAreas ? areaBytes(geometry) : 0));
+}
+
 /** Allocates a ring, page aligned so that its blocks can be written with direct I/O. */
-export function allocateRing(geometry: RingGeometry): SharedArrayBuffer {
+export function allocateRing(geometry: RingGeometry, hasAreas = false): SharedArrayBuffer {
   checkGeometry(geometry);
-  return allocateSharedPages(CONTROL_BYTES + geometry.slots * geometry.slotBytes);
+  return allocateSharedPages(ringBytes(geometry, hasAreas));
 }
 
 /** Which slot holds a filling. */

@@ -46,8 +46,8 @@ export class FrameChunker {
   fits({ firstOffset, offsetSpan, frameBytes }: FramePlace): boolean {
     const end = firstOffset + offsetSpan + this.#frameBase;
     if (end - this.#firstOffset > CHUNK_OFFSETS_MAX) return false;
-    const { gathered } = this.#writer.memory;
-    return gathered === 0 || gathered + frameBytes <= CHUNK_RAW_BYTES_TARGET;
+    const { gathered, isOpen } = this.#writer.memory;
+    return gathered === 0 || (isOpen && gathered + frameBytes <= CHUNK_RAW_BYTES_TARGET);
   }
 
   /** Adds the frame that lies at `at` in `source`, whose view is `view`, by copying it. */
@@ -55,6 +55,17 @@ export class FrameChunker {
     assert(this.fits(header), 'the open chunk was written before');
     this.#count(view, at, header);
     this.#writer.memory.gather(source, at, header.frameBytes);
+  }
+
+  /** Fills the open chunk, which is empty, with the LZ4 block `stored` of the `frames` that lie in `view`. */
+  addCompressed(view: DataView, frames: readonly { at: number; header: FrameHeader }[], stored: Uint8Array): void {
+    let rawBytes = 0;
+    for (const { at, header } of frames) {
+      assert(this.fits(header), 'the frames of a block cover few offsets');
+      this.#count(view, at, header);
+      rawBytes += header.frameBytes;
+    }
+    this.#writer.memory.adopt(stored, rawBytes);
   }
 
   /** Whether the open chunk takes all frames of another one; otherwise `write` comes before `addStored`. */

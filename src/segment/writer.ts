@@ -9,6 +9,7 @@ import { alignUp, PAGE_BYTES, viewOf, writeUint64 } from '../base/bytes.ts';
 import { xxh64Parts } from '../codec/checksum.ts';
 import { type ChunkMemory, giveBackChunkMemory, takeChunkMemory } from '../codec/chunk-memory.ts';
 import { CODEC } from '../codec/compression.ts';
+import { COMPRESSED_SHARE_MAX } from '../limits/limits.ts';
 import type { Compression } from '../record/stream-config.ts';
 import {
   CHUNK_ALIGNMENT,
@@ -79,9 +80,6 @@ export interface WrittenSegment {
   /** Made when asked for: a flush knows its runs. */
   readonly runs: readonly FooterRun[];
 }
-
-/** A larger result is not worth decompressing at every read. */
-const COMPRESSED_SHARE_MAX = 7 / 8;
 
 const NO_BYTES = new Uint8Array(0);
 const ZEROS = new Uint8Array(PAGE_BYTES);

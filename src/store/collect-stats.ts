@@ -1,4 +1,5 @@
 /** Collects `store.stats()` from the parts of a store. */
+import { compressionStats } from '../wal/compression-state.ts';
 import type { CoordinatorStats } from '../coordinator/coordinator.ts';
 import { NO_REQUESTS, partTally, type RequestTally } from '../object/request-tally.ts';
 import type { JanitorCounters } from './maintenance/janitor.ts';
@@ -27,12 +28,13 @@ export function statsOf(parts: StoreParts, { objects, housekeeping, orphans }: S
     },
     appends: lane && { ...lane.written, latency: lane.latency.snapshot() },
     wal:
-      writer?.mode === 'none'
+      writer?.compression === undefined || writer.mode === 'none'
         ? undefined
-        : writer && {
+        : {
             mode: writer.mode,
             blocks: writer.lane.producer.blockSequence,
             failure: writer.lane.failure?.code,
+            compression: compressionStats(writer.compression),
           },
     producers: writer?.producers?.stats() ?? [],
     flush: writer && { ...writer.flush.counters },

@@ -6,6 +6,8 @@ import { MillraceError, unpackError } from '../errors/millrace-error.ts';
 import { allocateDoorbell } from '../ring/doorbell.ts';
 import type { WalObserver, WalRunner } from '../store/threads/wal-runner.ts';
 import type { WaitDurable } from '../append/durability.ts';
+import type { CompressionState } from '../wal/compression-state.ts';
+import { Compressor } from '../wal/compressor.ts';
 import type { LaneErasure } from '../wal/eraser.ts';
 import type { WalReply } from '../wal/messages.ts';
 import { WalService } from '../wal/wal-loop.ts';
@@ -25,6 +27,7 @@ export class InProcessWal implements WalRunner {
   readonly #clock: Clock;
   readonly #schedule: Schedule;
   readonly #stepped = new Signal();
+  readonly #compressor: Compressor;
   #service: WalService | undefined;
   #scheduled = false;
   /** Until its lanes are added, the service would take them for fully flushed. */
@@ -36,16 +39,19 @@ export class InProcessWal implements WalRunner {
     this.#fileSystem = fileSystem;
     this.#clock = clock;
     this.#schedule = schedule;
+    this.#compressor = new Compressor(clock);
   }
 
   readonly waitDurable: WaitDurable = (words, seen) =>
     words.failed || words.durableBlocks(seen) > seen ? undefined : this.#stepped.wait();
 
-  start(directory: string, lanes: readonly LaneAssignment[], observer: WalObserver): void {
+  start(directory: string, lanes: readonly LaneAssignment[], observer: WalObserver, state?: CompressionState): void {
     const send = (reply: WalReply): void => {
       this.#receive(reply, observer);
     };
-    const service = new WalService(this.#fileSystem, directory, send, this.#clock);
+    const link = state && { state, start: (): void => undefined, wake: (): void => this.#rung() };
+    const service = new WalService(this.#fileSystem, directory, send, this.#clock, link);
+    if (state !== undefined) for (const lane of lanes) this.#compressor.add(lane);
     this.#service = service;
     // As from another thread: whoever starts it goes on first.
     this.#schedule(() => {
@@ -90,6 +96,7 @@ export class InProcessWal implements WalRunner {
     this.#scheduled = true;
     this.#schedule(() => {
       this.#scheduled = false;
+      while (this.#compressor.step());
       if (this.#service?.step() === true) this.#rung();
       this.#stepped.notify();
     });

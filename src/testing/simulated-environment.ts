@@ -7,7 +7,7 @@ import { setImmediate } from '../base/event-loop.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { type Random, SeededRandom } from '../base/random.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { CONTROL_BYTES, checkGeometry, type RingGeometry } from '../ring/geometry.ts';
+import { checkGeometry, type RingGeometry, ringBytes } from '../ring/geometry.ts';
 import type { JobPool, StoreEnvironment } from '../store/config/environment.ts';
 import type { StoreLock } from '../store/directory/lock.ts';
 import type { WalRunner } from '../store/threads/wal-runner.ts';
@@ -101,9 +101,9 @@ export class SimulatedEnvironment implements StoreEnvironment {
   }
 
   /** Memory for a ring, from the supply. */
-  allocateRing(geometry: RingGeometry): SharedArrayBuffer {
+  allocateRing(geometry: RingGeometry, hasAreas = false): SharedArrayBuffer {
     checkGeometry(geometry);
-    const ring = this.#supply.take(CONTROL_BYTES + geometry.slots * geometry.slotBytes);
+    const ring = this.#supply.take(ringBytes(geometry, hasAreas));
     this.rings.push(ring);
     return ring;
   }

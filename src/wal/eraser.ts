@@ -25,11 +25,17 @@ export interface LaneErasure extends LaneIdentity {
   readonly flushed: LaneStart;
 }
 
+/** Bytes [`from`, `to`) of a slot file. */
+export interface FileRange {
+  readonly from: number;
+  to: number;
+}
+
 /** A lane that the WAL writer serves. Any other lane is fully flushed. */
 export interface WrittenLane {
   handleOf(slotIndex: number): SlotWriteHandle;
-  /** Position in the slot file up to which recovery needs it. */
-  neededEnd(slotIndex: number, flushed: LaneStart): number;
+  /** What recovery needs of the slot file, in order. Compressed writes leave older bytes between these ranges. */
+  needed(slotIndex: number, flushed: LaneStart): readonly FileRange[];
 }
 
 interface Buffers {
@@ -64,7 +70,7 @@ export class SlotEraser {
     for (const lane of lanes) {
       const { geometry, flushed } = lane;
       const witnessIndex = flushed.slotSequence < 0 ? undefined : slotIndexOf(geometry, flushed.slotSequence);
-      if (witnessIndex !== undefined && this.#neededEnd(lane, witnessIndex) === FIRST_BLOCK_POSITION) {
+      if (witnessIndex !== undefined && this.#needed(lane, witnessIndex).length === 0) {
         this.#overwrite(lane, witnessIndex, FIRST_BLOCK_POSITION, witnessOf(lane));
         this.wrote(this.#pathOf(lane, witnessIndex), FIRST_BLOCK_POSITION + PAGE_BYTES);
         yield;
@@ -78,18 +84,21 @@ export class SlotEraser {
   /** Goes from the end of the file towards the writer, so what that overwrites meanwhile is not written twice. */
   *#eraseSlot(lane: LaneErasure, slotIndex: number, least: number): Generator<void, void> {
     const path = this.#pathOf(lane, slotIndex);
-    for (;;) {
-      const to = this.#zeroFrom.get(path) ?? lane.geometry.slotBytes;
-      const from = Math.max(to - STEP_BYTES, least, this.#neededEnd(lane, slotIndex));
+    for (let done = Infinity; ;) {
+      const zeroFrom = this.#zeroFrom.get(path) ?? lane.geometry.slotBytes;
+      const unused = unusedBelow(this.#needed(lane, slotIndex), Math.min(done, zeroFrom));
+      const { to } = unused;
+      const from = Math.max(to - STEP_BYTES, least, unused.from);
       if (from >= to) return;
       this.#overwrite(lane, slotIndex, from, buffersOf().zeros.subarray(0, to - from));
-      this.#zeroFrom.set(path, from);
+      if (to === zeroFrom) this.#zeroFrom.set(path, from);
+      done = from;
       yield;
     }
   }
 
-  #neededEnd({ lane, flushed }: LaneErasure, slotIndex: number): number {
-    return this.#writerOf(lane)?.neededEnd(slotIndex, flushed) ?? FIRST_BLOCK_POSITION;
+  #needed({ lane, flushed }: LaneErasure, slotIndex: number): readonly FileRange[] {
+    return this.#writerOf(lane)?.needed(slotIndex, flushed) ?? [];
   }
 
   #pathOf({ lane }: LaneErasure, slotIndex: number): string {
@@ -113,6 +122,14 @@ export class SlotEraser {
       throw writeFailure(path, error);
     }
   }
+}
+
+/** The last range below `limit` that is not `needed`. */
+function unusedBelow(needed: readonly FileRange[], limit: number): FileRange {
+  const index = needed.findLastIndex(({ from }) => from < limit);
+  const last = needed[index];
+  if (last === undefined || last.to < limit) return { from: last?.to ?? 0, to: limit };
+  return { from: needed[index - 1]?.to ?? 0, to: last.from };
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Every message to and from the WAL worker. Types only: importing this runs nothing. */
 import type { ErrorData } from '../errors/millrace-error.ts';
+import type { CompressionState } from './compression-state.ts';
 import type { LaneErasure } from './eraser.ts';
 import type { LaneAssignment } from './writer.ts';
 
@@ -8,6 +9,15 @@ export interface WalWorkerData {
   readonly directory: string;
   readonly doorbell: SharedArrayBuffer;
   readonly lanes: readonly LaneAssignment[];
+  /** Default: no block is compressed. */
+  readonly compression?: CompressionState | undefined;
+}
+
+/** What the compressor is started with. Its lanes follow as messages. */
+export interface CompressorWorkerData {
+  readonly role: 'compressor';
+  readonly doorbell: SharedArrayBuffer;
+  readonly state: CompressionState;
 }
 
 /** To the WAL worker. It looks for messages whenever the doorbell wakes it. */
@@ -27,6 +37,8 @@ export type WalReply =
   | { readonly type: 'refused'; readonly error: ErrorData }
   /** An `erase` has ended: durably, or with an `error` for lack of descriptors, after which it may be sent again. */
   | { readonly type: 'erased'; readonly error?: ErrorData }
+  /** Blocks would be compressed if the compressor ran. */
+  | { readonly type: 'backlog' }
   /** A write, a sync or the accounting failed: nothing more becomes durable. */
   | { readonly type: 'failed'; readonly error: ErrorData }
   /** Everything closed before `stop` is durable, and the files are closed. */

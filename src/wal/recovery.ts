@@ -10,11 +10,12 @@ import { xxh64 } from '../codec/checksum.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
-import { BLOCK_HEADER_BYTES, BLOCK_VERSION, blockBytes } from '../ring/block-format.ts';
+import { BLOCK_HEADER_BYTES, BLOCK_VERSION_COMPRESSED, blockBytes } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase, slotIndexOf } from '../ring/geometry.ts';
 import type { LaneStart, SealedSlot } from '../ring/producer.ts';
 import { FRAME_KIND } from '../record/frame-format.ts';
 import { type FrameHeader, walkFrames } from '../record/frame-reader.ts';
+import { expandInPlace, MALFORMED } from './expand.ts';
 import { type Damage, fillingsOf, type LogWalk, walkLog } from './log-walk.ts';
 import { decide, FILE_TABLE, type FileFacts } from './recovery-table.ts';
 import { type LostRange, type LostTruncation, Salvage, type SalvagedFrame } from './salvage.ts';
@@ -100,6 +101,7 @@ export async function recoverLane(input: RecoveryInput): Promise<RecoveredLane> 
   if (damage !== undefined && !input.salvage) {
     throw damageError(input, damage, wentRound(slots, flushed.slotSequence));
   }
+  expandBlocks(input, walk);
   const { frames, covered, lost, lostTruncations } = collectFrames(input, walk);
   const sealed = sealedSlots(walk, covered);
   const newest = fillings.at(-1)?.slotSequence ?? flushed.slotSequence;
@@ -160,11 +162,10 @@ async function loadSlot(input: RecoveryInput, slotIndex: number): Promise<Loaded
   if (input.clean !== undefined) return { blocks: [], torn: [], usable };
   const isHere = (slotSequence: number): boolean => slotIndexOf(input.geometry, slotSequence) === slotIndex;
   const torn = new Set<number>();
-  const found = findBlocks(image, input, (slotSequence) => torn.add(slotSequence));
+  const identity = { lane: input.lane, storeId: input.storeId, flushedFilling: input.flushed.slotSequence };
+  const found = findBlocks(image, identity, (slotSequence) => torn.add(slotSequence));
   const blocks = found.filter(({ slotSequence }) => isHere(slotSequence));
-  const isTooNew = ({ version, slotSequence }: FoundBlock): boolean =>
-    version > BLOCK_VERSION && slotSequence > input.flushed.slotSequence;
-  if (blocks.some(isTooNew)) throw fileError(path, 'F4', 'too-new');
+  if (blocks.some(({ version }) => version > BLOCK_VERSION_COMPRESSED)) throw fileError(path, 'F4', 'too-new');
   return {
     blocks,
     torn: [...torn].filter(isHere),
@@ -244,6 +245,15 @@ async function readFully(file: FileHandle, target: Uint8Array, skipUnreadable: b
       if (length === PAGE_BYTES) position += PAGE_BYTES;
       length = PAGE_BYTES;
     }
+  }
+}
+
+/** Leaves the blocks of the log uncompressed in the ring. */
+function expandBlocks(input: RecoveryInput, { blocks }: LogWalk): void {
+  const { ring, geometry, salvage } = input;
+  for (const block of blocks.toReversed()) {
+    const image = new Uint8Array(ring, slotBase(geometry, block.slotSequence), geometry.slotBytes);
+    if (!expandInPlace(image, block, input, salvage)) throw frameError(input, block, MALFORMED, 0);
   }
 }
 

@@ -4,14 +4,16 @@ import { xxh64 } from '../codec/checksum.ts';
 import {
   BLOCK_CHECKED_FROM,
   BLOCK_HEADER_BYTES,
+  BLOCK_HOME,
   BLOCK_MAGIC,
-  BLOCK_RESERVED,
   BLOCK_VERSION,
+  BLOCK_VERSION_COMPRESSED,
   blockBytes,
   blockSeed,
   readBlockHeader,
 } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
+import { rawBytesOf, readPieces } from './compressed-block.ts';
 
 /** A block whose checksum holds and whose header names the place it lies at. */
 export interface FoundBlock {
@@ -19,14 +21,19 @@ export interface FoundBlock {
   readonly version: number;
   readonly slotSequence: number;
   readonly blockSequence: number;
+  /** Where the block lies in its slot, and the bytes of its frames. */
   readonly position: number;
   readonly payloadBytes: number;
   readonly writeStart: number;
+  /** Of a compressed block: where it lies in the file, and the bytes of its pieces. */
+  readonly stored?: { readonly position: number; readonly payloadBytes: number };
 }
 
 export interface ScanIdentity {
   readonly lane: number;
   readonly storeId: Uint8Array;
+  /** Blocks of this filling and of older ones are not looked at. Default: all are. */
+  readonly flushedFilling?: number;
 }
 
 /** The block at `position` of the slot image in `bytes`; `undefined` when there is no valid one. */
@@ -39,11 +46,24 @@ export function blockAt(bytes: Uint8Array, position: number, identity: ScanIdent
   if (header.version < BLOCK_VERSION || header.lane !== identity.lane) return undefined;
   if (header.position !== position || end > bytes.byteLength) return undefined;
   if (Number.isNaN(slotSequence) || Number.isNaN(blockSequence) || writeStart > position) return undefined;
-  if (header.version === BLOCK_VERSION && view.getUint32(position + BLOCK_RESERVED, true) !== 0) return undefined;
+  if (header.version === BLOCK_VERSION && view.getUint32(position + BLOCK_HOME, true) !== 0) return undefined;
+  if (slotSequence <= (identity.flushedFilling ?? -1)) return undefined;
   if (!bytesEqual(header.storeId, identity.storeId)) return undefined;
   const seed = blockSeed(slotSequence, position);
   if (xxh64(bytes.subarray(position + BLOCK_CHECKED_FROM, end), seed) !== header.checksum) return undefined;
-  return { version: header.version, slotSequence, blockSequence, position, payloadBytes, writeStart };
+  const block = { version: header.version, slotSequence, blockSequence, position, payloadBytes, writeStart };
+  return header.version === BLOCK_VERSION_COMPRESSED ? atHome(view, block) : block;
+}
+
+/** A compressed block as it lies in its slot; `undefined` when it cannot lie there. */
+function atHome(view: DataView, block: FoundBlock): FoundBlock | undefined {
+  const stored = { position: block.position, payloadBytes: block.payloadBytes };
+  const position = view.getUint32(stored.position + BLOCK_HOME, true);
+  const payloadBytes = rawBytesOf(readPieces(view, stored.position) ?? []);
+  if (payloadBytes <= stored.payloadBytes || position < stored.position || position % PAGE_BYTES !== 0)
+    return undefined;
+  if (position + blockBytes(payloadBytes) > view.byteLength) return undefined;
+  return { ...block, position, payloadBytes, stored };
 }
 
 /** Told of each block of which only the header is there: the filling it claims. */
@@ -69,7 +89,7 @@ export function findBlocks(
       position += PAGE_BYTES;
     } else {
       found.push(block);
-      position += blockBytes(block.payloadBytes);
+      position += blockBytes((block.stored ?? block).payloadBytes);
     }
   }
   return found;

@@ -11,6 +11,7 @@ import { loadChecksum } from '../codec/checksum.ts';
 import { packError } from '../errors/millrace-error.ts';
 import { Doorbell } from '../ring/doorbell.ts';
 import type { LaneErasure } from './eraser.ts';
+import type { CompressorLink } from './handover.ts';
 import type { WalReply, WalRequest, WalWorkerData } from './messages.ts';
 import { type LaneAssignment, WalWriter } from './writer.ts';
 import { Fence } from '../base/fence.ts';
@@ -34,8 +35,14 @@ export class WalService {
   #erasure: Iterator<void, void> | undefined;
   #ended = false;
 
-  constructor(fileSystem: FileSystem, directory: string, send: (reply: WalReply) => void, clock?: Clock) {
-    this.#writer = new WalWriter({ fileSystem, directory, clock });
+  constructor(
+    fileSystem: FileSystem,
+    directory: string,
+    send: (reply: WalReply) => void,
+    clock?: Clock,
+    compressor?: CompressorLink,
+  ) {
+    this.#writer = new WalWriter({ fileSystem, directory, clock, compressor });
     this.#send = send;
   }
 
@@ -80,7 +87,7 @@ export class WalService {
   /** Writes all that is closed, and ends. */
   stop(): void {
     this.#attempt(() => {
-      while (this.#writer.step() > 0);
+      this.#writer.drain();
       this.#writer.close();
       this.#ended = true;
       this.#send({ type: 'stopped' });
@@ -128,9 +135,19 @@ export async function runWal(
   };
   const lock = data.lanes[0]?.fence;
   const fence = lock && new Fence(lock);
-  const service = new WalService(fence ? fencedFileSystem(fileSystem, fence) : fileSystem, data.directory, send, clock);
-  for (const lane of data.lanes) service.add(lane);
   const doorbell = new Doorbell(data.doorbell, clock);
+  const { compression: state } = data;
+  const compressor = state && {
+    state,
+    start: (): void => send({ type: 'backlog' }),
+    wake: (): void => {
+      new Doorbell(state.bell).ring();
+      doorbell.ring();
+    },
+  };
+  const files = fence ? fencedFileSystem(fileSystem, fence) : fileSystem;
+  const service = new WalService(files, data.directory, send, clock, compressor);
+  for (const lane of data.lanes) service.add(lane);
   for (let busy = 0; !service.ended;) {
     const seen = doorbell.read();
     if (fence !== undefined) service.check(fence);

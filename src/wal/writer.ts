@@ -9,13 +9,23 @@ import type { FileSystem } from '../base/file-system.ts';
 import { checksumOfRanges, type RangeChecksum } from '../codec/checksum.ts';
 import { shortWrite, writeFailure } from '../errors/write-failure.ts';
 import { WRITE_BYTES_MAX } from '../limits/limits.ts';
-import { BLOCK_HEADER_BYTES, blockBytes, blockSeed, payloadBytesAt, sealBlock } from '../ring/block-format.ts';
+import {
+  BLOCK_HEADER_BYTES,
+  blockBytes,
+  blockSeed,
+  payloadBytesAt,
+  placeBlock,
+  sealBlock,
+} from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase, slotIndexOf } from '../ring/geometry.ts';
+import type { BlockPlace } from '../ring/handover-words.ts';
 import { LaneWords, NOT_ENDED } from '../ring/lane-words.ts';
 import type { LaneStart } from '../ring/producer.ts';
 import { StreamAccount } from './account.ts';
+import { followSlot } from './block-cursor.ts';
 import { CommitTime } from './commit-time.ts';
-import { type LaneErasure, SlotEraser, type WrittenLane } from './eraser.ts';
+import { type FileRange, type LaneErasure, SlotEraser, type WrittenLane } from './eraser.ts';
+import { type CompressorLink, Handover } from './handover.ts';
 import { openForWriting, slotFileName, type SlotWriteHandle } from './slot-files.ts';
 import type { FenceData } from '../base/fence.ts';
 import { isShortage } from '../base/descriptors.ts';
@@ -43,6 +53,16 @@ export interface WalTarget {
   readonly directory: string;
   /** Tells producers how long commits take. */
   readonly clock?: Clock | undefined;
+  /** Default: no block is compressed. */
+  readonly compressor?: CompressorLink | undefined;
+}
+
+/** The blocks of one write: `length` bytes at `from` in the ring. */
+interface Batch {
+  readonly from: number;
+  readonly length: number;
+  readonly isCompressed: boolean;
+  readonly behind: BlockPlace;
 }
 
 /** One lane: a cursor over its blocks, and its files. */
@@ -58,13 +78,11 @@ class LaneWriter implements WrittenLane {
   readonly #account: StreamAccount;
   readonly #eraser: SlotEraser;
   readonly #files: SlotWriteHandle[] = [];
-  /** By slot index: the filling last written since the lane was added, and where it ends. */
-  readonly #writtenSequences: number[] = [];
-  readonly #writtenEnds: number[] = [];
-  #slotSequence: number;
-  /** Next block's position in its slot. */
-  #position: number = FIRST_BLOCK_POSITION;
-  #nextBlock: number;
+  /** By slot index: the filling last written since the lane was added, and what it takes of the file. */
+  readonly #written: { readonly slotSequence: number; readonly ranges: FileRange[] }[] = [];
+  readonly #handover: Handover | undefined;
+  /** The first block that is not written. */
+  #next: BlockPlace;
 
   constructor(assignment: LaneAssignment, target: WalTarget, account: StreamAccount, eraser: SlotEraser) {
     this.#assignment = assignment;
@@ -76,8 +94,9 @@ class LaneWriter implements WrittenLane {
     this.#checksum = checksumOfRanges(this.#bytes, assignment.memory);
     this.#account = account;
     this.#eraser = eraser;
-    this.#slotSequence = assignment.start.slotSequence;
-    this.#nextBlock = assignment.start.blockSequence;
+    const { ring, geometry, start } = assignment;
+    this.#handover = Handover.of(ring, geometry, target.compressor);
+    this.#next = { block: start.blockSequence, slotSequence: start.slotSequence, position: FIRST_BLOCK_POSITION };
   }
 
   /** Opens every slot file; throws a coded error. */
@@ -106,16 +125,14 @@ class LaneWriter implements WrittenLane {
     return handle;
   }
 
-  neededEnd(slotIndex: number, flushed: LaneStart): number {
-    const written = this.#writtenSequences[slotIndex];
-    if (written !== undefined) {
-      return written > flushed.slotSequence ? (this.#writtenEnds[slotIndex] as number) : FIRST_BLOCK_POSITION;
-    }
+  needed(slotIndex: number, flushed: LaneStart): readonly FileRange[] {
+    const written = this.#written[slotIndex];
+    if (written !== undefined) return written.slotSequence > flushed.slotSequence ? written.ranges : [];
     const { geometry, start } = this.#assignment;
-    if (flushed.blockSequence >= start.blockSequence - 1) return FIRST_BLOCK_POSITION;
+    if (flushed.blockSequence >= start.blockSequence - 1) return [];
     // Recovered fillings await their flush: their files stay as recovery has judged them.
     const recovered = slotIndex + Math.floor((start.slotSequence - 1 - slotIndex) / geometry.slots) * geometry.slots;
-    return recovered > flushed.slotSequence ? geometry.slotBytes : FIRST_BLOCK_POSITION;
+    return recovered > flushed.slotSequence ? [{ from: FIRST_BLOCK_POSITION, to: geometry.slotBytes }] : [];
   }
 
   /** How writes become durable here. */
@@ -130,31 +147,31 @@ class LaneWriter implements WrittenLane {
    * holds.
    */
   step(): number {
-    const closed = this.#words.closedBlocks(this.#nextBlock);
-    if (closed === this.#nextBlock) return 0;
-    this.#followSlot();
+    const closed = this.#words.closedBlocks(this.#next.block);
+    if (closed === this.#next.block) return 0;
     const { geometry } = this.#assignment;
-    const base = slotBase(geometry, this.#slotSequence);
-    const ended = this.#slotEnd();
+    const next = (this.#next = followSlot(this.#words, geometry, this.#next));
+    const ended = this.#words.slotEnd(slotIndexOf(geometry, next.slotSequence), next.slotSequence);
     const end = ended === NOT_ENDED ? geometry.slotBytes : ended;
-    const writeStart = this.#position;
-    let position = writeStart;
-    let block = this.#nextBlock;
-    while (block < closed && position < end) {
-      const payloadBytes = payloadBytesAt(this.#view, base + position);
-      const bytes = blockBytes(payloadBytes);
-      assert(position + bytes <= end, 'a block ends inside its slot');
-      if (position > writeStart && position + bytes - writeStart > WRITE_BYTES_MAX) break;
-      this.#prepare(base + position, payloadBytes, writeStart, position);
-      position += bytes;
-      block += 1;
-    }
-    assert(block > this.#nextBlock, 'a closed block is in the current slot');
-    this.#write(base, writeStart, position - writeStart);
-    this.#position = position;
-    this.#nextBlock = block;
-    this.#words.publishDurable(block);
-    return position - writeStart;
+    const writable = this.#handover?.writable(next, closed, end) ?? closed;
+    if (writable === next.block) return 0;
+    const { from, length, isCompressed, behind } = this.#batch(writable, end);
+    const begun = this.#now();
+    this.#write(from, next.position, length);
+    this.#next = behind;
+    const [blocks, rawBytes] = [behind.block - next.block, behind.position - next.position];
+    this.#handover?.wrote(blocks, rawBytes, isCompressed ? length : undefined, this.#now() - begun);
+    this.#words.publishDurable(behind.block);
+    return length;
+  }
+
+  /** Whether closed blocks wait for the compressor. */
+  get waits(): boolean {
+    return this.#handover?.isHanded === true && this.#words.closedBlocks(this.#next.block) > this.#next.block;
+  }
+
+  stopCompressing(): void {
+    this.#handover?.stop();
   }
 
   /** Tells the producer how long it waits for a small commit, in milliseconds. */
@@ -171,35 +188,61 @@ class LaneWriter implements WrittenLane {
     for (const { file } of this.#files.splice(0)) file.closeSync();
   }
 
-  /** Moves to the next filling once the current one has ended and all of it is written. */
-  #followSlot(): void {
-    const end = this.#slotEnd();
-    if (end === NOT_ENDED || this.#position < end) return;
-    this.#slotSequence += 1;
-    this.#position = FIRST_BLOCK_POSITION;
+  /**
+   * Accounts for and seals the blocks of the next write, which are all raw or all compressed. Compressed ones follow
+   * each other in the file from where the first belongs, and leave the rest of their place as it was.
+   */
+  #batch(writable: number, end: number): Batch {
+    const { slotSequence, position: writeStart } = this.#next;
+    const base = slotBase(this.#assignment.geometry, slotSequence);
+    let { block, position } = this.#next;
+    const first = this.#handover?.compressed(slotSequence, block);
+    const from = first ?? base + position;
+    let length = 0;
+    for (; block < writable && position < end; block += 1) {
+      const payloadBytes = payloadBytesAt(this.#view, base + position);
+      const bytes = blockBytes(payloadBytes);
+      assert(position + bytes <= end, 'a block ends inside its slot');
+      if (position > writeStart && position + bytes - writeStart > WRITE_BYTES_MAX) break;
+      if ((this.#handover?.compressed(slotSequence, block) ?? base + position) !== from + length) break;
+      const payload = base + position + BLOCK_HEADER_BYTES;
+      this.#account.accept(this.#view, payload, payload + payloadBytes);
+      if (first !== undefined) placeBlock(this.#view, from + length, writeStart + length);
+      length += this.#seal(from + length, writeStart, writeStart + length);
+      position += bytes;
+    }
+    assert(length > 0, 'a closed block is in the current slot');
+    return { from, length, isCompressed: first !== undefined, behind: { block, slotSequence, position } };
   }
 
-  #slotEnd(): number {
-    return this.#words.slotEnd(slotIndexOf(this.#assignment.geometry, this.#slotSequence), this.#slotSequence);
-  }
-
-  #prepare(at: number, payloadBytes: number, writeStart: number, position: number): void {
+  /** Returns the bytes of the block at `at`, which goes to `position` in the file. */
+  #seal(at: number, writeStart: number, position: number): number {
+    const payloadBytes = payloadBytesAt(this.#view, at);
     const payload = at + BLOCK_HEADER_BYTES;
-    this.#account.accept(this.#view, payload, payload + payloadBytes);
     // The ring still holds older fillings, whose records must not return to the file as padding.
     this.#quads.fill(0, (payload + payloadBytes) / QUAD_BYTES, (at + blockBytes(payloadBytes)) / QUAD_BYTES);
-    const seed = blockSeed(this.#slotSequence, position);
+    const seed = blockSeed(this.#next.slotSequence, position);
     sealBlock(this.#view, at, writeStart, (from, to) => this.#checksum(from, to, seed));
+    return blockBytes(payloadBytes);
   }
 
-  #write(base: number, position: number, length: number): void {
-    const slotIndex = slotIndexOf(this.#assignment.geometry, this.#slotSequence);
+  #now(): number {
+    return this.#handover === undefined ? 0 : (this.#target.clock?.monotonic() ?? 0);
+  }
+
+  #write(from: number, position: number, length: number): void {
+    const { slotSequence } = this.#next;
+    const slotIndex = slotIndexOf(this.#assignment.geometry, slotSequence);
     const { file, mode } = this.handleOf(slotIndex);
-    this.#writtenSequences[slotIndex] = this.#slotSequence;
-    this.#writtenEnds[slotIndex] = position + length;
+    if (this.#written[slotIndex]?.slotSequence !== slotSequence)
+      this.#written[slotIndex] = { slotSequence, ranges: [] };
+    const { ranges } = this.#written[slotIndex];
+    const last = ranges.at(-1);
+    if (last?.to === position) last.to += length;
+    else ranges.push({ from: position, to: position + length });
     this.#eraser.wrote(file.path, position + length);
     try {
-      const written = file.writeSync(this.#bytes, base + position, length, position);
+      const written = file.writeSync(this.#bytes, from, length, position);
       if (written !== length) throw shortWrite(file.path, written, length, position);
       if (mode === 'buffered') file.syncSync();
     } catch (error) {
@@ -252,6 +295,12 @@ export class WalWriter {
       throw error;
     }
     return bytes;
+  }
+
+  /** Writes all that is closed. It waits only for a block that the compressor is at. */
+  drain(): void {
+    for (const lane of this.#lanes) lane.stopCompressing();
+    while (this.step() > 0 || this.#lanes.some((lane) => lane.waits));
   }
 
   /** The steps that erase the lanes, to be taken between those of `step`. Lanes with unflushed blocks were added. */

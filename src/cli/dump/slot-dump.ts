@@ -1,12 +1,11 @@
 /** A slot file of the write-ahead log: its header, and every valid block in it, of whatever filling. */
 import { viewOf } from '../../base/bytes.ts';
 import { xxh64 } from '../../codec/checksum.ts';
-import { MillraceError } from '../../errors/millrace-error.ts';
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import { SLOT_BYTES_MAX } from '../../limits/limits.ts';
-import { BLOCK_HEADER_BYTES } from '../../ring/block-format.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
-import { type FrameHeader, walkFrames } from '../../record/frame-reader.ts';
+import type { FrameHeader } from '../../record/frame-reader.ts';
+import { walkBlock } from '../../wal/expand.ts';
 import { findBlocks, type FoundBlock } from '../../wal/scan.ts';
 import {
   readSlotHeader,
@@ -26,12 +25,22 @@ interface BlockDump extends FoundBlock {
 }
 
 interface FrameDump extends FrameHeader {
-  /** Of the frame in the file. */
+  /** Of the frame in the slot. */
   readonly position: number;
   readonly kindName: string;
 }
 
-const BLOCK_HEADING = ['block', 'filling', 'position', 'bytes', 'write start', 'frames', 'records', 'streams'];
+const BLOCK_HEADING = [
+  'block',
+  'filling',
+  'position',
+  'bytes',
+  'write start',
+  'frames',
+  'records',
+  'streams',
+  'stored',
+];
 const FRAME_HEADING = ['position', 'block', 'kind', 'stream', 'first', 'next', 'records', 'user bytes', 'timestamp'];
 
 async function dump(input: InputFile, options: DumpOptions): Promise<FileDump> {
@@ -74,11 +83,8 @@ function headerProblems(header: SlotHeader, image: Uint8Array): string[] {
 }
 
 function describeBlock(image: Uint8Array, block: FoundBlock): BlockDump {
-  const from = block.position + BLOCK_HEADER_BYTES;
   const frames: FrameDump[] = [];
-  const damaged = (problem: string, at: number): MillraceError =>
-    new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${problem} at ${at}, in a block with a valid checksum`);
-  walkFrames(viewOf(image), from, from + block.payloadBytes, damaged, (header, position) => {
+  walkBlock(image, block, (header, position) => {
     frames.push({ position, kindName: kindName(header.kind), ...header });
   });
   return { ...block, records: frames.reduce((sum, { recordCount }) => sum + recordCount, 0), frames };
@@ -98,6 +104,7 @@ function blockTable(blocks: readonly BlockDump[]): DumpTable {
     block.frames.length,
     block.records,
     new Set(block.frames.map(({ streamId }) => streamId)).size,
+    (block.stored ?? block).payloadBytes,
   ]);
   return { heading: BLOCK_HEADING, rows };
 }

@@ -37,7 +37,8 @@ export interface StoreEnvironment {
   readonly timers: Timers;
   /** Takes the lock of a store's directory at once, or throws `ERR_MILLRACE_LOCKED`. */
   lock(directory: string): Promise<StoreLock>;
-  allocateRing(geometry: RingGeometry): SharedArrayBuffer;
+  /** `hasAreas`: with room for compressed blocks. A ring without it is written uncompressed. */
+  allocateRing(geometry: RingGeometry, hasAreas?: boolean): SharedArrayBuffer;
   makeWal(): WalRunner;
   makePool(size: PoolSize): JobPool;
   /** Keeps room for the time when the disk is full. Default: none is kept. */

@@ -15,8 +15,17 @@ import { type CompactionOptions, type CompactionSettings, compactionSettings } f
 import { describeDirectory } from '../../object/directory-component.ts';
 import type { ObjectStoreComponent } from '../../object/object-store.ts';
 import { type DisklessOptions, type DisklessSettings, disklessSettings } from './diskless-options.ts';
-import { checkComponent, flag, invalid, isDirectoryPath, optional, whole } from '../../errors/argument-checks.ts';
+import {
+  checkComponent,
+  flag,
+  invalid,
+  isDirectoryPath,
+  optional,
+  shown,
+  whole,
+} from '../../errors/argument-checks.ts';
 import { TRACKING_SETTINGS_DEFAULT, type TrackingSettings } from '../../tracking/tracking-policy.ts';
+import { WAL_COMPRESSION_MODES, type WalCompression } from '../../wal/compression-state.ts';
 
 /** The ring in memory and its image on disk. */
 export interface WalOptions {
@@ -37,6 +46,12 @@ export interface WalOptions {
   readonly flushInterval?: number;
   /** Bytes of appends that may wait while the ring is full. Default 64 MiB. */
   readonly maxQueuedBytes?: number;
+  /**
+   * When blocks are compressed before they are written. `'auto'`, the default: under a backlog, if the disk is slower
+   * than the compressor. `'always'` writes the fewest bytes, but delays every acknowledgement. With `'never'`, only the
+   * flush compresses.
+   */
+  readonly compression?: WalCompression;
 }
 
 /** What `open` takes. */
@@ -86,7 +101,7 @@ export interface Settings {
   readonly dir: string | undefined;
   readonly readOnly: boolean;
   readonly salvage: boolean;
-  readonly wal: Required<Pick<WalOptions, 'flushInterval' | 'maxQueuedBytes'>>;
+  readonly wal: Required<Pick<WalOptions, 'flushInterval' | 'maxQueuedBytes' | 'compression'>>;
   /** How to do without a WAL; `undefined` with one. */
   readonly diskless: DisklessSettings | undefined;
   /** As given; see `chooseGeometry`. */
@@ -120,7 +135,7 @@ const OPTION_NAMES = new Set([
   'compaction',
 ]);
 const TRACKING_OPTION_NAMES = new Set(['budget', 'maxInterval']);
-const WAL_OPTION_NAMES = new Set(['slots', 'slotBytes', 'flushInterval', 'maxQueuedBytes']);
+const WAL_OPTION_NAMES = new Set(['slots', 'slotBytes', 'flushInterval', 'maxQueuedBytes', 'compression']);
 
 /** Checks options; throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option and its range. */
 export function settingsOf(input: string | OpenOptions): Settings {
@@ -143,6 +158,7 @@ export function settingsOf(input: string | OpenOptions): Settings {
     wal: {
       flushInterval: whole('wal.flushInterval', flushInterval, FLUSH_INTERVAL_DEFAULT, 1, 2 ** 31 - 1),
       maxQueuedBytes: whole('wal.maxQueuedBytes', maxQueuedBytes, QUEUED_BYTES_DEFAULT, 0, Number.MAX_SAFE_INTEGER),
+      compression: compressionGiven(given),
     },
     geometry: geometryGiven(given),
     diskless: disklessGiven(options),
@@ -188,6 +204,11 @@ function disklessGiven({ wal, diskless, coordinator }: OpenOptions): DisklessSet
     'ERR_MILLRACE_UNSUPPORTED',
     'option coordinator requires `wal: false`: with a WAL, one process assigns the offsets',
   );
+}
+
+function compressionGiven({ compression = 'auto' }: WalOptions): WalCompression {
+  if (WAL_COMPRESSION_MODES.includes(compression)) return compression;
+  throw invalid(`option wal.compression must be 'auto', 'always' or 'never', got ${shown(compression)}`);
 }
 
 /** The geometry as far as it is given. */

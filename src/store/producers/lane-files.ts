@@ -20,6 +20,8 @@ export interface LaneFiles {
   readonly geometry: RingGeometry;
   /** Where the log goes on; `undefined` for a lane without files. All of it is in segments. */
   readonly start: LaneStart | undefined;
+  /** Whether its blocks may be compressed. */
+  readonly hasAreas: boolean;
 }
 
 /** Makes the files that are missing, and the ring that they are the image of. Rejects with a coded error. */
@@ -44,7 +46,7 @@ async function make(files: LaneFiles): Promise<ServedLane> {
     await createEmptyLane(place, geometry);
     takeCleanMark(place, flushed);
   }
-  const ring = allocateRing(geometry);
+  const ring = allocateRing(geometry, files.hasAreas);
   // Reads and judges the headers alone: the log is known to hold nothing.
   await recoverLane({
     ...place,

@@ -63,7 +63,7 @@ export async function recoverLog(base: OpenedBase, lane: number, geometry: RingG
   const { environment, settings, paths, storeId, coordinator } = base;
   const { fileSystem } = environment;
   const place = { fileSystem, directory: paths.wal, storeId, lane };
-  const ring = environment.allocateRing(geometry);
+  const ring = environment.allocateRing(geometry, settings.wal.compression !== 'never');
   const stored = await positionsOf(coordinator);
   const flushed = (await coordinator.flushedSlots()).find((slot) => slot.lane === lane) ?? NOTHING_FLUSHED;
   const clean = takeCleanMark(place, flushed)?.start;

@@ -71,6 +71,18 @@ const ROWS: readonly MetricRow[] = [
     value: ({ wal }) => wal?.blocks,
   },
   {
+    name: 'millrace_wal_compression_input_bytes_total',
+    type: 'counter',
+    help: 'Uncompressed size of the WAL blocks that were written compressed.',
+    value: ({ wal }) => wal?.compression.rawBytes,
+  },
+  {
+    name: 'millrace_wal_compression_output_bytes_total',
+    type: 'counter',
+    help: 'Bytes written for compressed WAL blocks.',
+    value: ({ wal }) => wal?.compression.storedBytes,
+  },
+  {
     name: 'millrace_wal_failed',
     type: 'gauge',
     help: '1 if appends are rejected until the store is reopened.',

@@ -6,6 +6,7 @@ import type { FlushCounters } from '../../flush/scheduler.ts';
 import type { LatencyCounts } from '../../metrics/latency-histogram.ts';
 import type { CacheCounters } from '../../object/caching-object-store.ts';
 import type { RequestTally } from '../../object/request-tally.ts';
+import type { WalCompressionStats } from '../../wal/compression-state.ts';
 import type { RecoveryReport } from '../../wal/recovery.ts';
 import type { JanitorCounters } from '../maintenance/janitor.ts';
 import type { OrphanReport } from '../maintenance/orphans.ts';
@@ -51,6 +52,8 @@ export interface StoreStats {
         readonly blocks: number;
         /** Why appends are refused; `undefined` while they are not. */
         readonly failure: string | undefined;
+        /** Blocks that were compressed before they were written, of all lanes. */
+        readonly compression: WalCompressionStats;
       }
     | undefined;
   /** Lanes that other threads have. */

@@ -13,6 +13,7 @@ import { Signal } from '../../base/signal.ts';
 import type { Timers } from '../../base/timers.ts';
 import { type MillraceError, packError, unpackError } from '../../errors/millrace-error.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
+import type { CompressionState } from '../../wal/compression-state.ts';
 import type { LaneErasure } from '../../wal/eraser.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
 import { lackedDescriptors } from './thread-shortage.ts';
@@ -37,7 +38,13 @@ export class PatientWal implements WalRunner {
     this.#runner = make(this.bell);
   }
 
-  start(directory: string, lanes: readonly LaneAssignment[], observer: WalObserver): void {
+  start(
+    directory: string,
+    lanes: readonly LaneAssignment[],
+    observer: WalObserver,
+    compression?: CompressionState,
+  ): void {
+    const start = (): void => this.#runner.start(directory, lanes, { ...observer, ready, failed }, compression);
     const ready: WalObserver['ready'] = (mode) => {
       this.#endStart();
       observer.ready(mode);
@@ -45,7 +52,7 @@ export class PatientWal implements WalRunner {
     const failed = (error: MillraceError): void => {
       const isShort = this.#starting && lackedDescriptors(error);
       if (isShort && this.#waited < SHORTAGE_PATIENCE) {
-        this.#restart(directory, lanes, { ready, failed }).catch((cause: unknown) => {
+        this.#restart(start).catch((cause: unknown) => {
           failed(unpackError(packError(cause, 'ERR_MILLRACE_WORKER_DIED')));
         });
         return;
@@ -55,7 +62,7 @@ export class PatientWal implements WalRunner {
         isShort ? shortageError('the WAL worker cannot start, so the store must be reopened', error) : error,
       );
     };
-    this.#runner.start(directory, lanes, { ready, failed });
+    start();
     this.#starting = true;
   }
 
@@ -83,12 +90,12 @@ export class PatientWal implements WalRunner {
     await this.#runner.stop();
   }
 
-  async #restart(directory: string, lanes: readonly LaneAssignment[], observer: WalObserver): Promise<void> {
+  async #restart(start: () => void): Promise<void> {
     this.#waited += RESTART_PAUSE;
     await this.#timers.sleep(RESTART_PAUSE);
     closeIdleFiles();
     this.#runner = this.#make(this.bell);
-    this.#runner.start(directory, lanes, observer);
+    start();
     this.#runner.keepAlive(this.#waiting);
   }
 

@@ -2,6 +2,7 @@
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { Doorbell } from '../../ring/doorbell.ts';
 import type { WaitDurable } from '../../append/durability.ts';
+import type { CompressionState } from '../../wal/compression-state.ts';
 import type { LaneErasure } from '../../wal/eraser.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
 
@@ -9,6 +10,8 @@ export interface WalObserver {
   ready(mode: 'direct' | 'buffered'): void;
   /** Nothing more becomes durable. Called once. */
   failed(error: MillraceError): void;
+  /** The compressor has failed: blocks are written uncompressed from now on. */
+  compressorFailed?(error: unknown): void;
 }
 
 /** Whoever writes the rings of a store to its WAL files. */
@@ -19,7 +22,13 @@ export interface WalRunner {
   readonly bell: SharedArrayBuffer;
   /** How producers wait for durability. Default: on the word in shared memory. */
   readonly waitDurable?: WaitDurable;
-  start(directory: string, lanes: readonly LaneAssignment[], observer: WalObserver): void;
+  /** Without `compression`, no block is compressed. */
+  start(
+    directory: string,
+    lanes: readonly LaneAssignment[],
+    observer: WalObserver,
+    compression?: CompressionState,
+  ): void;
   /** Serves one more lane, whose files are there. */
   addLane(lane: LaneAssignment): Promise<void>;
   /** Durably erases what is flushed of the lanes, served or not. One call at a time. Default: nothing is erased. */

@@ -7,10 +7,12 @@ import { MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import { asOutOfMemory } from '../../errors/out-of-memory.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import { workerOptions } from '../../thread/worker-options.ts';
+import type { CompressionState } from '../../wal/compression-state.ts';
 import type { LaneErasure } from '../../wal/eraser.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
 import type { WalReply, WalRequest, WalWorkerData } from '../../wal/messages.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
+import { CompressorThread } from './compressor-thread.ts';
 import type { WalObserver, WalRunner } from './wal-runner.ts';
 
 interface Waiting {
@@ -22,6 +24,7 @@ export class WalThread implements WalRunner {
   readonly bell: SharedArrayBuffer;
   readonly doorbell: Doorbell;
   #worker: Worker | undefined;
+  #compressor: CompressorThread | undefined;
   #observer: WalObserver | undefined;
   #ended = false;
   #failure: MillraceError | undefined;
@@ -38,17 +41,26 @@ export class WalThread implements WalRunner {
     this.doorbell = new Doorbell(bell);
   }
 
-  start(directory: string, lanes: readonly LaneAssignment[], observer: WalObserver): void {
+  start(
+    directory: string,
+    lanes: readonly LaneAssignment[],
+    observer: WalObserver,
+    compression?: CompressionState,
+  ): void {
     this.#observer = observer;
     this.#starting = lanes.length;
     if (!hasDescriptors(LOOP_DESCRIPTORS)) {
       queueMicrotask(() => this.#fail(shortageError('the WAL worker cannot start')));
       return;
     }
-    const workerData: WalWorkerData = { directory, doorbell: this.bell, lanes };
+    const workerData: WalWorkerData = { directory, doorbell: this.bell, lanes, compression };
     const file = fileURLToPath(workerFiles.wal);
     const worker = new Worker(file, { workerData, name: 'millrace-wal', ...workerOptions() });
     this.#worker = worker;
+    if (compression !== undefined) {
+      this.#compressor = new CompressorThread(this.bell, compression, (error) => observer.compressorFailed?.(error));
+      for (const lane of lanes) this.#compressor.add(lane);
+    }
     worker.on('message', (reply: WalReply) => {
       this.#receive(reply);
     });
@@ -75,6 +87,7 @@ export class WalThread implements WalRunner {
   }
 
   addLane(lane: LaneAssignment): Promise<void> {
+    this.#compressor?.add(lane);
     return this.#ask({ type: 'add-lane', lane }, this.#adding);
   }
 
@@ -95,6 +108,11 @@ export class WalThread implements WalRunner {
   }
 
   async stop(): Promise<void> {
+    await this.#stopWorker();
+    await this.#compressor?.stop();
+  }
+
+  async #stopWorker(): Promise<void> {
     if (this.#ended || this.#worker === undefined) return;
     const ended = new Promise<void>((resolve) => {
       this.#onEnd = resolve;
@@ -125,6 +143,7 @@ export class WalThread implements WalRunner {
       else this.#erasing.shift()?.reject(unpackError(reply.error));
       this.#keepAlive();
     }
+    if (reply.type === 'backlog') this.#compressor?.start();
     if (reply.type === 'failed') this.#fail(unpackError(reply.error));
     if (reply.type === 'stopped') this.#ended = true;
   }
@@ -133,6 +152,7 @@ export class WalThread implements WalRunner {
     if (this.#ended) return;
     this.#ended = true;
     this.#failure = error;
+    void this.#compressor?.stop();
     for (const { reject } of [...this.#adding.splice(0), ...this.#erasing.splice(0)]) reject(error);
     this.#observer?.failed(error);
   }

@@ -11,6 +11,7 @@ import { HELD_STREAMS_MIN } from '../../limits/limits.ts';
 import { HeldFillings } from '../../flush/held-fillings.ts';
 import type { FlushJob } from '../../flush/flush-job.ts';
 import type { FlushScheduler } from '../../flush/scheduler.ts';
+import { CompressedAreas } from '../../ring/compressed-areas.ts';
 import { logPosition, type RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 import type { Compression } from '../../record/stream-config.ts';
@@ -19,6 +20,7 @@ import type { Followers } from '../../read/followers.ts';
 import { Lane } from '../../append/lane.ts';
 import { lookBeforeWaiting } from '../../append/look-durable.ts';
 import { writeCleanMark } from '../../wal/clean-mark.ts';
+import { type CompressionState, newCompressionState } from '../../wal/compression-state.ts';
 import type { RecoveredLane } from '../../wal/recovery.ts';
 import type { CutSnapshots } from '../../tracking/cut-tracking.ts';
 import { recordBytesLimit } from '../config/geometry.ts';
@@ -26,7 +28,7 @@ import { makeLane } from '../producers/lane-files.ts';
 import { type IdleLane, Producers, type ProducersHost } from '../producers/producers.ts';
 import type { StoreWriter, UnflushedMemory } from './store-writer.ts';
 import { LogTrackers } from '../../tracking/log-trackers.ts';
-import type { WalRunner } from '../threads/wal-runner.ts';
+import type { WalObserver, WalRunner } from '../threads/wal-runner.ts';
 import { hasDescriptors, shortageError } from '../../base/descriptors.ts';
 import { Fence, type FenceData } from '../../base/fence.ts';
 import { fencedFileSystem } from '../../base/fenced-file-system.ts';
@@ -69,6 +71,7 @@ export class LocalWriter implements StoreWriter {
   readonly trackers: LogTrackers;
   readonly producers: Producers;
   readonly erasure: WalErasure;
+  readonly compression: CompressionState;
   readonly assignsOffsets = true;
   /** Called when a filling is committed. The store sets it. */
   onCommitted: () => void = () => undefined;
@@ -91,13 +94,15 @@ export class LocalWriter implements StoreWriter {
     const { environment, settings, recovered, geometry, ring, storeId } = options;
     const { clock, timers, fileSystem } = environment;
     this.#wal = environment.makeWal();
+    this.compression = newCompressionState(settings.wal.compression);
     this.#held = new HeldFillings(geometry.slots, environment.heldStreamsMin ?? HELD_STREAMS_MIN);
     this.#age = new FillingAge(this.#filling(), settings.wal.flushInterval, timers);
     this.flush = makeFlushScheduler(options, {
       compression: options.compression,
       // Whether a producer in another thread waits is not known here.
       isPressed: (lane) => lane !== LANE || this.lane.isPressed,
-      committed: (slot, _segment, _answer, { lane }) => {
+      committed: (slot, _segment, _answer, { lane, ...memory }) => {
+        new CompressedAreas(memory.ring, memory.geometry).release(slot.slotSequence);
         this.erasure.committed(lane, slot);
         if (lane === LANE) this.lane.release(slot.slotSequence);
         else this.producers.released(lane, slot);
@@ -147,7 +152,7 @@ export class LocalWriter implements StoreWriter {
   #startWal(logFence: FenceData | undefined): void {
     const { walDirectory, fence } = this.#options;
     fence?.onLost((error) => this.fail(error));
-    this.#wal.start(walDirectory, [assignmentOf(this.#options, logFence)], {
+    const observer: WalObserver = {
       ready: (mode) => {
         this.#mode = mode;
         this.#started.notify();
@@ -158,7 +163,15 @@ export class LocalWriter implements StoreWriter {
         this.fail(error);
         this.#started.notify();
       },
-    });
+      compressorFailed: (error) =>
+        this.#options.announcer.tell('error', () => ({ where: 'compressor' as const, error })),
+    };
+    const compression = this.#compresses ? this.compression : undefined;
+    this.#wal.start(walDirectory, [assignmentOf(this.#options, logFence)], observer, compression);
+  }
+
+  get #compresses(): boolean {
+    return this.compression.mode !== 'never';
   }
 
   /** The own filling goes whole, appends under way included: its tracking snapshots are as of its end. */
@@ -339,7 +352,8 @@ export class LocalWriter implements StoreWriter {
       storeId,
       maxRecordBytes: (shape) => Math.min(this.#options.maxRecordBytes, recordBytesLimit(shape)),
       serve: async (lane, shape, start) => {
-        const served = await makeLane({ ...this.#options, fileSystem, lane, geometry: shape, start });
+        const hasAreas = this.#compresses;
+        const served = await makeLane({ ...this.#options, fileSystem, lane, geometry: shape, start, hasAreas });
         // The account of the WAL worker is one for all lanes.
         await this.#wal.addLane({
           ...served,

@@ -5,6 +5,7 @@ import type { Lane } from '../../append/lane.ts';
 import type { Producers } from '../producers/producers.ts';
 import type { Trackers } from '../../tracking/trackers.ts';
 import type { WalErasure } from './wal-erasure.ts';
+import type { CompressionState } from '../../wal/compression-state.ts';
 
 /** Frames that are in no segment, and how far they are durable. */
 export interface UnflushedMemory {
@@ -31,6 +32,8 @@ export interface StoreWriter {
   readonly assignsOffsets: boolean;
   /** How the WAL is written; `starting` until its worker has probed its files, `none` without a WAL. */
   readonly mode: 'starting' | 'direct' | 'buffered' | 'none';
+  /** Of the WAL, where there is one. */
+  readonly compression?: CompressionState;
   /** Called when a filling is committed. The store sets it. */
   onCommitted: () => void;
   /** Moves everything appended so far into segments. */

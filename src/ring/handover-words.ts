@@ -1,0 +1,98 @@
+/**
+ * The words by which the WAL worker hands a lane's closed blocks to the compressor, and takes them back. While the
+ * compressor has the lane, the WAL worker writes no block that it has not passed on, so a block is never recycled under
+ * it. `docs/threads.md` has the protocol.
+ */
+import { CONTROL_BYTES } from './geometry.ts';
+
+/** Behind the lane's words in the ring's first page. */
+const WORDS_AT: number = CONTROL_BYTES / 4;
+/** 128 bytes apart, as the lane's words. */
+const WORD_STRIDE = 16;
+
+const SERVED = 0 * WORD_STRIDE;
+const WANTED = 1 * WORD_STRIDE;
+const BUSY = 2 * WORD_STRIDE;
+const BLOCK = 3 * WORD_STRIDE;
+const SLOT_SEQUENCE: number = BLOCK + 1;
+const POSITION: number = BLOCK + 2;
+const BREAK_EVEN: number = BLOCK + 3;
+
+/** A cost is stored in thousandths. */
+const COST_SCALE = 1_000;
+
+/** A block, and where it lies. */
+export interface BlockPlace {
+  readonly block: number;
+  readonly slotSequence: number;
+  readonly position: number;
+}
+
+export class HandoverWords {
+  readonly #words: BigInt64Array;
+
+  constructor(ring: SharedArrayBuffer) {
+    this.#words = new BigInt64Array(ring, WORDS_AT, 4 * WORD_STRIDE);
+  }
+
+  /** Whether a compressor looks after the lane. Written by it, and by the store's thread while there is none. */
+  get served(): boolean {
+    return this.#load(SERVED) !== 0;
+  }
+
+  set served(served: boolean) {
+    if (!served) this.#store(BUSY, 0);
+    this.#store(SERVED, Number(served));
+  }
+
+  /** Writer: WAL worker. Whether the compressor may begin another block. */
+  get wanted(): boolean {
+    return this.#load(WANTED) !== 0;
+  }
+
+  set wanted(wanted: boolean) {
+    this.#store(WANTED, Number(wanted));
+  }
+
+  /** Writer: compressor, which sets it before it reads `wanted`. The WAL worker reads it after it clears `wanted`. */
+  get busy(): boolean {
+    return this.#load(BUSY) !== 0;
+  }
+
+  set busy(busy: boolean) {
+    this.#store(BUSY, Number(busy));
+  }
+
+  /** The first block that the compressor has not passed on. */
+  get nextBlock(): number {
+    return this.#load(BLOCK);
+  }
+
+  /** The same with its place. Only for whoever has the lane: the words are not read or written as one. */
+  get next(): BlockPlace {
+    return { block: this.nextBlock, slotSequence: this.#load(SLOT_SEQUENCE), position: this.#load(POSITION) };
+  }
+
+  set next({ block, slotSequence, position }: BlockPlace) {
+    this.#store(SLOT_SEQUENCE, slotSequence);
+    this.#store(POSITION, position);
+    this.#store(BLOCK, block);
+  }
+
+  /** Writer: compressor. The disk cost above which compressing this lane pays; 0 before the first block. */
+  get breakEven(): number {
+    return this.#load(BREAK_EVEN) / COST_SCALE;
+  }
+
+  set breakEven(cost: number) {
+    this.#store(BREAK_EVEN, Math.min(Math.round(cost * COST_SCALE), Number.MAX_SAFE_INTEGER));
+  }
+
+  #load(word: number): number {
+    return Number(Atomics.load(this.#words, word));
+  }
+
+  #store(word: number, value: number): void {
+    Atomics.store(this.#words, word, BigInt(value));
+  }
+}

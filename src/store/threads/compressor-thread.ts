@@ -1,0 +1,92 @@
+/**
+ * The compressor thread as the store sees it. It starts when the WAL worker first needs it. The WAL does not depend on
+ * it: where it cannot start, or dies, blocks are written uncompressed.
+ */
+import { fileURLToPath } from 'node:url';
+import { Worker } from 'node:worker_threads';
+import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
+import { Doorbell } from '../../ring/doorbell.ts';
+import { HandoverWords } from '../../ring/handover-words.ts';
+import { workerFiles } from '../../thread/worker-files.ts';
+import { workerOptions } from '../../thread/worker-options.ts';
+import type { CompressionState } from '../../wal/compression-state.ts';
+import type { CompressedLane } from '../../wal/compressor.ts';
+import type { CompressorWorkerData } from '../../wal/messages.ts';
+
+/** It makes few objects. */
+const YOUNG_MIB = 2;
+
+export class CompressorThread {
+  readonly #data: CompressorWorkerData;
+  readonly #onError: (error: unknown) => void;
+  readonly #lanes: CompressedLane[] = [];
+  #worker: Worker | undefined;
+  /** It was asked for while the last one was ending. */
+  #restarts = false;
+  #ended = false;
+
+  /** `onError`: it has failed, and is not started again. */
+  constructor(doorbell: SharedArrayBuffer, state: CompressionState, onError: (error: unknown) => void) {
+    this.#data = { role: 'compressor', doorbell, state };
+    this.#onError = onError;
+  }
+
+  /** Before the WAL worker gets the lane. */
+  add({ ring, geometry }: CompressedLane): void {
+    if (this.#lanes.some((lane) => lane.ring === ring)) return;
+    const lane = { ring, geometry };
+    this.#lanes.push(lane);
+    if (this.#worker !== undefined) this.#send(lane);
+    else if (this.#data.state.mode === 'always') this.start();
+  }
+
+  start(): void {
+    this.#restarts = this.#worker !== undefined;
+    if (this.#ended || this.#worker !== undefined) return;
+    try {
+      this.#worker = this.#spawn();
+    } catch (error) {
+      this.#fail(error);
+      return;
+    }
+    for (const lane of this.#lanes) this.#send(lane);
+  }
+
+  async stop(): Promise<void> {
+    this.#ended = true;
+    await this.#worker?.terminate();
+  }
+
+  #spawn(): Worker {
+    if (!hasDescriptors(LOOP_DESCRIPTORS)) throw shortageError('the WAL compressor cannot start');
+    const options = workerOptions();
+    options.resourceLimits.maxYoungGenerationSizeMb = YOUNG_MIB;
+    // The WAL worker's file serves both, so that a bundled program has no further file to name.
+    const file = fileURLToPath(workerFiles.wal);
+    const worker = new Worker(file, { workerData: this.#data, name: 'millrace-compressor', ...options });
+    worker.on('error', (error) => {
+      this.#fail(error);
+    });
+    worker.on('exit', () => {
+      this.#worker = undefined;
+      for (const { ring } of this.#lanes) new HandoverWords(ring).served = false;
+      new Doorbell(this.#data.doorbell).ring();
+      if (this.#restarts) this.start();
+    });
+    worker.unref();
+    return worker;
+  }
+
+  #send(lane: CompressedLane): void {
+    // Blocks wait for the thread's start only where all of them are to be compressed.
+    if (this.#data.state.mode === 'always') new HandoverWords(lane.ring).served = true;
+    this.#worker?.postMessage(lane);
+    new Doorbell(this.#data.state.bell).ring();
+    new Doorbell(this.#data.doorbell).ring();
+  }
+
+  #fail(error: unknown): void {
+    this.#ended = true;
+    this.#onError(error);
+  }
+}

@@ -1,0 +1,12 @@
+/** How the WAL worker and the compressor find a lane's closed blocks in its ring. */
+import { FIRST_BLOCK_POSITION, type RingGeometry, slotIndexOf } from '../ring/geometry.ts';
+import type { BlockPlace } from '../ring/handover-words.ts';
+import { type LaneWords, NOT_ENDED } from '../ring/lane-words.ts';
+
+/** Where a closed block lies that follows the one which ends at `next`: in the next filling if that ended there. */
+export function followSlot(words: LaneWords, geometry: RingGeometry, next: BlockPlace): BlockPlace {
+  const { block, slotSequence, position } = next;
+  const end = words.slotEnd(slotIndexOf(geometry, slotSequence), slotSequence);
+  if (end === NOT_ENDED || position < end) return next;
+  return { block, slotSequence: slotSequence + 1, position: FIRST_BLOCK_POSITION };
+}

@@ -1,0 +1,47 @@
+/**
+ * How slow a disk has to be for compression before the WAL to pay, judged by the latest blocks of a lane. Costs are
+ * nanoseconds per uncompressed byte. `docs/decisions/wal.md` has the model.
+ */
+import { MIB } from '../limits/limits.ts';
+
+/** Older blocks count less by a factor of e for so many bytes behind them. */
+const HORIZON_BYTES: number = 4 * MIB;
+/** Compression has to take no more than this share of the time without it. */
+const TIME_SHARE_MAX = 0.9;
+/** Bytes that the flush compresses again count so many times more: it competes for the same processors. */
+const REPEAT_PENALTY = 2;
+export const NANOSECONDS = 1e6;
+
+export interface CompressedSample {
+  readonly rawBytes: number;
+  readonly storedBytes: number;
+  /** Raw bytes of the pieces that the flush can take as they are. */
+  readonly reusedBytes: number;
+  /** Milliseconds. */
+  readonly took: number;
+}
+
+export class CompressionCost {
+  #rawBytes = 0;
+  #storedBytes = 0;
+  #reusedBytes = 0;
+  #took = 0;
+
+  note({ rawBytes, storedBytes, reusedBytes, took }: CompressedSample): void {
+    const kept = Math.exp(-rawBytes / HORIZON_BYTES);
+    this.#rawBytes = kept * this.#rawBytes + rawBytes;
+    this.#storedBytes = kept * this.#storedBytes + storedBytes;
+    this.#reusedBytes = kept * this.#reusedBytes + reusedBytes;
+    this.#took = kept * this.#took + took;
+  }
+
+  /** The disk cost above which compression pays; `Infinity` for data that shrinks too little. */
+  get breakEven(): number {
+    const share = this.#storedBytes / this.#rawBytes;
+    // The disk takes each byte once raw and once compressed, or else twice compressed.
+    const diskBytes = TIME_SHARE_MAX * (1 + share);
+    if (2 * share >= diskBytes) return Infinity;
+    const repeated = 1 - this.#reusedBytes / this.#rawBytes;
+    return (((this.#took * NANOSECONDS) / this.#rawBytes) * (1 + REPEAT_PENALTY * repeated)) / diskBytes;
+  }
+}

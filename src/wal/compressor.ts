@@ -1,0 +1,151 @@
+/**
+ * Compresses the closed blocks of the lanes that the WAL worker hands over, into their areas. Runs in the compressor
+ * thread, or step by step in a simulation.
+ */
+import { assert } from '../base/assert.ts';
+import type { Clock } from '../base/clock.ts';
+import { giveBackChunkMemory, type ChunkMemory, takeChunkMemory } from '../codec/chunk-memory.ts';
+import { COMPRESSED_SHARE_MAX, REUSED_PIECE_BYTES_MIN } from '../limits/limits.ts';
+import { BLOCK_HEADER_BYTES, blockBytes, markCompressed, payloadBytesAt } from '../ring/block-format.ts';
+import { type Area, CompressedAreas } from '../ring/compressed-areas.ts';
+import { type RingGeometry, slotBase } from '../ring/geometry.ts';
+import { type BlockPlace, HandoverWords } from '../ring/handover-words.ts';
+import { LaneWords } from '../ring/lane-words.ts';
+import { FRAME_FIELD } from '../record/frame-format.ts';
+import { followSlot } from './block-cursor.ts';
+import { PIECE_HEADER_BYTES, pieceBytes, writePieceHeader } from './compressed-block.ts';
+import { CompressionCost } from './compression-cost.ts';
+import { type PlannedPiece, planPieces } from './piece-plan.ts';
+
+/** What the compressor needs of a lane: plain data that survives `postMessage`. */
+export interface CompressedLane {
+  readonly ring: SharedArrayBuffer;
+  readonly geometry: RingGeometry;
+}
+
+class LaneCompressor {
+  readonly handover: HandoverWords;
+  readonly #geometry: RingGeometry;
+  readonly #clock: Clock;
+  readonly #words: LaneWords;
+  readonly #areas: CompressedAreas;
+  readonly #bytes: Uint8Array;
+  readonly #view: DataView;
+  readonly #cost = new CompressionCost();
+
+  constructor({ ring, geometry }: CompressedLane, clock: Clock) {
+    this.handover = new HandoverWords(ring);
+    this.#geometry = geometry;
+    this.#clock = clock;
+    this.#words = new LaneWords(ring);
+    this.#areas = new CompressedAreas(ring, geometry);
+    this.#bytes = new Uint8Array(ring);
+    this.#view = new DataView(ring);
+  }
+
+  /** Passes on the next closed block, compressed if it can be. Returns whether the WAL worker has to look again. */
+  step(): boolean {
+    const { handover } = this;
+    if (!handover.wanted) return false;
+    const { nextBlock } = handover;
+    if (this.#words.closedBlocks(nextBlock) === nextBlock) return false;
+    handover.busy = true;
+    try {
+      if (handover.wanted) this.#passOn();
+    } finally {
+      handover.busy = false;
+    }
+    return true;
+  }
+
+  #passOn(): void {
+    const { next } = this.handover;
+    // The lane may have been taken back and handed over again since `step` looked.
+    if (this.#words.closedBlocks(next.block) === next.block) return;
+    const place = followSlot(this.#words, this.#geometry, next);
+    const at = slotBase(this.#geometry, place.slotSequence) + place.position;
+    const position = place.position + blockBytes(payloadBytesAt(this.#view, at));
+    const area = this.#areas.take(place.slotSequence);
+    if (area !== undefined) this.#compress(at, place, area);
+    this.handover.next = { block: place.block + 1, slotSequence: place.slotSequence, position };
+  }
+
+  /** Leaves the area as it is when the block shrinks too little, or does not fit. */
+  #compress(at: number, { position }: BlockPlace, area: Area): void {
+    const begun = this.#clock.monotonic();
+    const rawBytes = payloadBytesAt(this.#view, at);
+    const pieces = planPieces(this.#view, at + BLOCK_HEADER_BYTES, at + BLOCK_HEADER_BYTES + rawBytes);
+    const payload = area.end + BLOCK_HEADER_BYTES;
+    const memory = takeChunkMemory();
+    let end = payload;
+    let reusedBytes = 0;
+    try {
+      for (const piece of pieces) {
+        end = this.#addPiece(memory, piece, at - position, end, area.limit);
+        if (end > area.limit) return;
+        if (piece.isPure && piece.bytes >= REUSED_PIECE_BYTES_MIN) reusedBytes += piece.bytes;
+      }
+    } finally {
+      giveBackChunkMemory(memory);
+    }
+    const storedBytes = end - payload;
+    this.#cost.note({ rawBytes, storedBytes, reusedBytes, took: this.#clock.monotonic() - begun });
+    this.handover.breakEven = this.#cost.breakEven;
+    if (storedBytes >= rawBytes * COMPRESSED_SHARE_MAX) return;
+    const blockEnd = area.end + blockBytes(storedBytes);
+    assert(blockEnd <= area.limit, 'areas and blocks are whole pages');
+    this.#bytes.copyWithin(area.end, at, at + BLOCK_HEADER_BYTES);
+    markCompressed(this.#view, area.end, storedBytes);
+    this.#areas.extend(area, blockEnd);
+  }
+
+  /** Writes a piece to `to` unless it would end behind `limit`, and returns its end. `base` is that of its slot. */
+  #addPiece(memory: ChunkMemory, { positions, bytes }: PlannedPiece, base: number, to: number, limit: number): number {
+    for (const at of positions) memory.gather(this.#bytes, at, this.#view.getUint32(at + FRAME_FIELD.frameBytes, true));
+    const output = memory.reserve(0);
+    const compressed = memory.compressTo(output);
+    const storedBytes = compressed < bytes * COMPRESSED_SHARE_MAX ? compressed : bytes;
+    if (storedBytes === bytes) memory.copyTo(output);
+    memory.clear();
+    const end = to + pieceBytes(storedBytes);
+    if (end > limit) return end;
+    const [firstFrame, lastFrame] = [(positions[0] as number) - base, (positions.at(-1) as number) - base];
+    writePieceHeader(this.#view, to, { rawBytes: bytes, storedBytes, firstFrame, lastFrame });
+    this.#bytes.set(memory.bytes.subarray(output, output + storedBytes), to + PIECE_HEADER_BYTES);
+    this.#bytes.fill(0, to + PIECE_HEADER_BYTES + storedBytes, end);
+    return end;
+  }
+}
+
+/** Serves all lanes in turn. */
+export class Compressor {
+  readonly #clock: Clock;
+  readonly #lanes: LaneCompressor[] = [];
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Whether the WAL worker has handed over any lane. */
+  get isWanted(): boolean {
+    return this.#lanes.some(({ handover }) => handover.wanted);
+  }
+
+  add(lane: CompressedLane): void {
+    const compressor = new LaneCompressor(lane, this.#clock);
+    this.#lanes.push(compressor);
+    compressor.handover.served = true;
+  }
+
+  /** One block of every lane. Returns whether the WAL worker has to look again. */
+  step(): boolean {
+    let stepped = false;
+    for (const lane of this.#lanes) stepped = lane.step() || stepped;
+    return stepped;
+  }
+
+  /** Gives all lanes back for good. The WAL worker has to look again. */
+  leave(): void {
+    for (const { handover } of this.#lanes.splice(0)) handover.served = false;
+  }
+}

@@ -1,0 +1,54 @@
+/** Cuts the frames of a block into the pieces that are compressed. Pure. */
+import { CHUNK_RAW_BYTES_TARGET, REUSED_PIECE_BYTES_MIN } from '../limits/limits.ts';
+import { FRAME_FIELD } from '../record/frame-format.ts';
+
+/** Frames, by where they lie, and their bytes. */
+interface Frames {
+  readonly positions: number[];
+  bytes: number;
+}
+
+export interface PlannedPiece extends Frames {
+  /** Whether all frames are of one stream. */
+  readonly isPure: boolean;
+}
+
+/**
+ * The frames in [`from`, `to`), grouped by stream; each stream keeps its order. A stream with enough bytes gets pieces
+ * of its own, which can become chunks. The others share pieces.
+ */
+export function planPieces(view: DataView, from: number, to: number): PlannedPiece[] {
+  const pure: PlannedPiece[] = [];
+  const mixed: PlannedPiece[] = [];
+  for (const { positions, bytes } of byStream(view, from, to)) {
+    const isPure = bytes >= REUSED_PIECE_BYTES_MIN;
+    const pieces = isPure ? pure : mixed;
+    let piece = isPure ? undefined : mixed.at(-1);
+    for (const at of positions) {
+      const frameBytes = view.getUint32(at + FRAME_FIELD.frameBytes, true);
+      if (piece === undefined || piece.bytes + frameBytes > CHUNK_RAW_BYTES_TARGET) {
+        piece = { positions: [], bytes: 0, isPure };
+        pieces.push(piece);
+      }
+      piece.positions.push(at);
+      piece.bytes += frameBytes;
+    }
+  }
+  return [...pure, ...mixed];
+}
+
+function byStream(view: DataView, from: number, to: number): Iterable<Frames> {
+  const streams = new Map<number, Frames>();
+  for (let at = from; at < to;) {
+    const streamId = view.getUint32(at + FRAME_FIELD.streamId, true);
+    const bytes = view.getUint32(at + FRAME_FIELD.frameBytes, true);
+    const frames = streams.get(streamId);
+    if (frames === undefined) streams.set(streamId, { positions: [at], bytes });
+    else {
+      frames.positions.push(at);
+      frames.bytes += bytes;
+    }
+    at += bytes;
+  }
+  return streams.values();
+}
