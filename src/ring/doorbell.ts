@@ -1,5 +1,6 @@
 /**
- * Wakes the WAL worker and the compressor. The only shared words with several writers: the bell carries no data, only "look again".
+ * Wakes the WAL worker and the compressor. The only shared words with several writers: the bell carries no data, only
+ * "look again".
  */
 import type { Clock } from '../base/clock.ts';
 

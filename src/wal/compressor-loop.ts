@@ -1,4 +1,4 @@
-/** The life of the compressor thread: compress what is handed over, else sleep; end when nobody has needed it for long. */
+/** The life of the compressor thread: compress what is handed over, else sleep, and end after a long idle time. */
 import type { Clock } from '../base/clock.ts';
 import { Doorbell } from '../ring/doorbell.ts';
 import { type CompressedLane, Compressor } from './compressor.ts';
