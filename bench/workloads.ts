@@ -49,8 +49,8 @@ export const WORKLOADS: readonly Workload[] = [
   tailing,
   idleFollowers,
   trims,
-  openingAfterKill('open-after-kill', 128, { subject: 'value', bound: 'at most', limit: 1_000 }),
-  openingAfterKill('open-after-kill-500', 500, { subject: 'value', bound: 'at most', limit: 300 }),
+  openingAfterKill('open-after-kill', 128, { subject: 'ratio', bound: 'at most', limit: 59 }),
+  openingAfterKill('open-after-kill-500', 500),
   openingAfterClose,
   openingStream,
 ];

@@ -14,8 +14,8 @@ const TARGETS: Readonly<Record<string, Target>> = {
   '1k': { subject: 'ratio', bound: 'at least', limit: 0.8, goal: 0.85 },
   '16k': { subject: 'ratio', bound: 'at least', limit: 0.85 },
 };
-/** Of the calling thread, for one record of 100 bytes. */
-const THREAD_TARGET: Target = { subject: 'value', bound: 'at most', limit: 150 };
+/** Of the calling thread, for one record of 100 bytes, compared with the floor's copy. */
+const THREAD_TARGET: Target = { subject: 'ratio', bound: 'at most', limit: 2.06 };
 
 export function burst(size: RecordSize): Workload {
   return {

@@ -3,7 +3,7 @@ import { openSync, readdirSync, readSync, closeSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { MIB, SLOT_BYTES_DEFAULT, SLOTS_DEFAULT } from '../../src/limits/limits.ts';
 import { runChild } from '../processes.ts';
-import type { Session, Target, Values, Workload } from '../workload.ts';
+import { type Session, takeTurns, type Target, type Values, type Workload } from '../workload.ts';
 import type { OpeningAnswer, OpeningJob } from './opening-child.ts';
 
 const ENTRY = 'workloads/opening-child.js';
@@ -16,14 +16,14 @@ const CLOSED_BYTES_QUICK = 8 * MIB;
 const READ_BYTES = MIB;
 
 /** With a ring of so many MiB, all of it full. */
-export function openingAfterKill(name: string, ringMebibytes: number, target: Target): Workload {
+export function openingAfterKill(name: string, ringMebibytes: number, target?: Target): Workload {
   const slotBytes = (ringMebibytes / SLOTS_DEFAULT) * MIB;
   const fullBytes = Math.floor(ringMebibytes * RING_SHARE) * MIB;
   return {
     name,
     what: `open in a new process, after another was killed with ${fullBytes / MIB} MiB of 1 KiB records in the WAL`,
     floor: 'reads the WAL files through the page cache',
-    figures: [{ name: 'time', unit: 'ms', better: 'lower', target }],
+    figures: [{ name: 'time', unit: 'ms', better: 'lower', ...(target === undefined ? {} : { target }) }],
     roundsMax: 5,
     warmUps: 0,
     prepare: async (setting) => {
@@ -44,19 +44,22 @@ export function openingAfterKill(name: string, ringMebibytes: number, target: Ta
 export const openingAfterClose: Workload = {
   name: 'open-after-close',
   what: 'open in a new process, after another closed the store with 256 MiB of 1 KiB records in segments',
-  floor: 'none: nothing needs to be read',
-  figures: [{ name: 'time', unit: 'ms', better: 'lower', target: { subject: 'value', bound: 'at most', limit: 50 } }],
+  floor: 'the same with 1 MiB of records',
+  figures: [{ name: 'time', unit: 'ms', better: 'lower', target: { subject: 'ratio', bound: 'at most', limit: 1.14 } }],
   warmUps: 0,
   prepare: async (setting) => {
-    const dir = join(setting.dir, 'closed');
-    const bytes = setting.quick ? CLOSED_BYTES_QUICK : CLOSED_BYTES;
-    await child({ action: 'fill and close', dir, bytes, slotBytes: SLOT_BYTES_DEFAULT });
-    return session(
-      () => ({}),
-      async () => timeOf(await child({ action: 'open', dir, bytes, slotBytes: SLOT_BYTES_DEFAULT })),
-    );
+    const small = await closedStore(join(setting.dir, 'small'), MIB);
+    const large = await closedStore(join(setting.dir, 'large'), setting.quick ? CLOSED_BYTES_QUICK : CLOSED_BYTES);
+    return { round: takeTurns(small, large), close: async () => undefined };
   },
 };
+
+/** Fills and closes a store. Returns a function that times opening it. */
+async function closedStore(dir: string, bytes: number): Promise<() => Promise<Values>> {
+  const job = { dir, bytes, slotBytes: SLOT_BYTES_DEFAULT };
+  await child({ ...job, action: 'fill and close' });
+  return async () => timeOf(await child({ ...job, action: 'open' }));
+}
 
 /** The log is there only once millrace has written it: it always goes first. */
 function session(floor: () => Values, millrace: () => Promise<Values>): Session {

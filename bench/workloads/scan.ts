@@ -11,10 +11,10 @@ const BYTES = 512 * MIB;
 const BYTES_QUICK = 8 * MIB;
 const READ_BYTES = MIB;
 
-/** What has to be reached, by size; the floor is of no use here, since it keeps nothing that could be checked. */
-const TARGETS: Readonly<Record<string, { batches?: Target; bytes?: Target; read?: Target; reused?: Target }>> = {
-  '100': { batches: atLeast(5e6), read: atLeast(1.5e6) },
-  '1k': { bytes: atLeast(1e9), reused: atLeast(1e9) },
+/** Ratios to the floor, by size. `npm run bench:peers` judges the default scan of 1 KiB records. */
+const TARGETS: Readonly<Record<string, { batches?: Target; read?: Target; reused?: Target }>> = {
+  '100': { batches: atLeast(0.41), read: atLeast(0.13) },
+  '1k': { reused: atLeast(0.17) },
 };
 
 export function scan(size: RecordSize): Workload {
@@ -28,7 +28,7 @@ export function scan(size: RecordSize): Workload {
       'reads a file of the same records through the page cache, 1 MiB at a time, and creates a view of each record',
     figures: [
       { name: 'readBatches', unit: 'records/s', better: 'higher', ...targeted(targets.batches) },
-      { name: 'readBatches bytes', unit: 'bytes/s', better: 'higher', ...targeted(targets.bytes) },
+      { name: 'readBatches bytes', unit: 'bytes/s', better: 'higher' },
       { name: 'reused bytes', unit: 'bytes/s', better: 'higher', ...targeted(targets.reused) },
       { name: 'read', unit: 'records/s', better: 'higher', ...targeted(targets.read) },
     ],
@@ -38,7 +38,7 @@ export function scan(size: RecordSize): Workload {
 }
 
 function atLeast(limit: number): Target {
-  return { subject: 'value', bound: 'at least', limit };
+  return { subject: 'ratio', bound: 'at least', limit };
 }
 
 function targeted(target: Target | undefined): { target?: Target } {

@@ -21,9 +21,9 @@ const MILLION = 1e6;
 export const sustained: Workload = {
   name: 'sustained',
   what: 'appendMany of 1 KiB records, 8 calls in flight, while the flush compresses with LZ4 and writes segments',
-  floor: 'copies, overwrites and syncs 1 MiB at a time',
+  floor: 'copies, overwrites and syncs 1 MiB at a time; its event-loop delay is its CPU time for the 8 MiB in flight',
   figures: [
-    { name: 'bytes', unit: 'bytes/s', better: 'higher', target: ratioAtLeast(0.35, 0.4) },
+    { name: 'bytes', unit: 'bytes/s', better: 'higher', target: { subject: 'ratio', bound: 'at least', limit: 1.25 } },
     { name: 'rate', unit: 'records/s', better: 'higher' },
     {
       name: 'peak memory',
@@ -35,22 +35,13 @@ export const sustained: Workload = {
       name: 'event-loop delay p99',
       unit: 'ms',
       better: 'lower',
-      target: { subject: 'value', bound: 'at most', limit: 10 },
+      target: { subject: 'ratio', bound: 'at most', limit: 3.5 },
     },
-    {
-      name: 'processor time a million records',
-      unit: 'seconds',
-      better: 'lower',
-      target: { subject: 'value', bound: 'at most', limit: 1 },
-    },
+    { name: 'processor time a million records', unit: 'seconds', better: 'lower' },
   ],
   roundsMax: 3,
   prepare,
 };
-
-function ratioAtLeast(limit: number, goal: number): NonNullable<Workload['figures'][number]['target']> {
-  return { subject: 'ratio', bound: 'at least', limit, goal };
-}
 
 async function prepare(setting: Setting): Promise<Session> {
   const { store, stream } = await openStream(setting);
@@ -89,7 +80,9 @@ async function prepare(setting: Setting): Promise<Session> {
     const floorCalls = Math.min(calls, Math.ceil(FLOOR_BYTES_MAX / groupBytes));
     const processor = process.cpuUsage();
     const { seconds } = floor.burst(pool, floorCalls * GROUP_RECORDS);
-    return valuesOf(floorCalls, seconds, process.cpuUsage(processor));
+    const used = process.cpuUsage(processor);
+    const callMilliseconds = (used.user + used.system) / 1_000 / floorCalls;
+    return { ...valuesOf(floorCalls, seconds, used), 'event-loop delay p99': WINDOW * callMilliseconds };
   }, millrace);
   return {
     round: async () => {

@@ -18,7 +18,7 @@ export const tailing: Workload = {
   floor: 'the acknowledgement of the same appends',
   figures: [
     { name: 'p50', unit: 'ms', better: 'lower' },
-    { name: 'p99', unit: 'ms', better: 'lower', target: { subject: 'difference', bound: 'at most', limit: 1 } },
+    { name: 'p99', unit: 'ms', better: 'lower', target: { subject: 'ratio', bound: 'at most', limit: 1.26 } },
   ],
   roundsMax: 5,
   prepare,

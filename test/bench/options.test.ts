@@ -31,6 +31,16 @@ suite('options', () => {
 });
 
 suite('workloads', () => {
+  test('have absolute targets only on memory and counts', () => {
+    const absolute = WORKLOADS.flatMap(({ figures }) => figures).filter(
+      ({ target }) => target !== undefined && target.subject !== 'ratio',
+    );
+    assert.deepEqual(
+      absolute.filter(({ unit }) => unit !== 'bytes' && unit !== 'operations'),
+      [],
+    );
+  });
+
   test('have names of their own, and figures that do', () => {
     const names = WORKLOADS.map(({ name }) => name);
     assert.equal(new Set(names).size, names.length);
