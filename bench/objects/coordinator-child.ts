@@ -6,6 +6,7 @@ import type { ObjectCommit } from '../../src/coordinator/coordinator.ts';
 import { STREAM_CONFIG_DEFAULT } from '../../src/record/stream-config.ts';
 import { answer, jobOf } from '../processes.ts';
 import { SAMPLE_RECORDS, SAMPLE_RUN_BYTES, sampleRunOf } from '../sample-run.ts';
+import { appendSeconds, replaySeconds } from './json-log.ts';
 
 export interface CoordinatorJob {
   readonly action: 'commit' | 'open';
@@ -16,6 +17,8 @@ export interface CoordinatorJob {
 export interface CoordinatorAnswer {
   /** Of all commits; or of the opening. */
   readonly seconds: number;
+  /** Of the same work on a JSON log. */
+  readonly floorSeconds: number;
   /** Of one question for 10 runs, with all runs in the catalogue. */
   readonly findMicroseconds: number;
 }
@@ -37,7 +40,9 @@ let seconds = (performance.now() - begun) / 1_000;
 if (job.action === 'commit') seconds = await commitAll();
 const findMicroseconds = await find();
 await coordinator.close();
-await answer({ seconds, findMicroseconds } satisfies CoordinatorAnswer);
+const floorPath = join(job.dir, 'commits.jsonl');
+const floorSeconds = job.action === 'commit' ? appendAll() : await replaySeconds(floorPath, job.commits);
+await answer({ seconds, floorSeconds, findMicroseconds } satisfies CoordinatorAnswer);
 
 /** Each commit has a run of each of ten streams. Reservations are made ahead, as writers do. */
 async function commitAll(): Promise<number> {
@@ -53,6 +58,16 @@ async function commitAll(): Promise<number> {
     spent += performance.now() - start;
   }
   return spent / 1_000;
+}
+
+function appendAll(): number {
+  let spent = 0;
+  for (let done = 0; done < job.commits; done += IN_FLIGHT) {
+    const length = Math.min(IN_FLIGHT, job.commits - done);
+    const commits = Array.from({ length }, (_, index) => commitOf(String(done + index), done + index));
+    spent += appendSeconds(floorPath, commits);
+  }
+  return spent;
 }
 
 function commitOf(key: string, index: number): ObjectCommit {

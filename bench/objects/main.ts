@@ -112,18 +112,20 @@ async function coordinatorRows(dir: string, commits: number): Promise<Row[]> {
   const opened = await run('open');
   const runs = (commits * RUNS_PER_COMMIT).toLocaleString('en-US');
   return [
+    { what: 'coordinator: commits of 10 runs', value: commits / committed.seconds, unit: 'operations/s' },
     {
-      what: 'coordinator: commits of 10 runs',
-      value: commits / committed.seconds,
-      unit: 'operations/s',
-      target: { bound: 'at least', limit: 20_000 },
+      what: 'coordinator: commit rate, ratio to a JSON log',
+      value: committed.floorSeconds / committed.seconds,
+      unit: 'share',
+      target: { bound: 'at least', limit: 0.49 },
     },
     { what: `coordinator: finding 10 of ${runs} runs`, value: opened.findMicroseconds, unit: 'us' },
+    { what: `coordinator: opening with ${runs} runs`, value: opened.seconds, unit: 'seconds' },
     {
-      what: `coordinator: opening with ${runs} runs`,
-      value: opened.seconds,
-      unit: 'seconds',
-      target: { bound: 'at most', limit: 2 },
+      what: 'coordinator: opening time, ratio to a JSON log',
+      value: opened.seconds / opened.floorSeconds,
+      unit: 'share',
+      target: { bound: 'at most', limit: 0.93 },
     },
   ];
 }

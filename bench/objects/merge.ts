@@ -24,8 +24,8 @@ const MANY_STREAMS_QUICK = 64;
 
 interface Case {
   readonly name: string;
-  /** User bytes of input a second. */
-  readonly rate: number;
+  /** The least speed, as a ratio to a plain copy of the inputs. */
+  readonly ratio: number;
   readonly job: Pick<MergeJob, 'data' | 'compression' | 'streams' | 'chunkRecords'>;
 }
 
@@ -35,17 +35,17 @@ export async function directoryRows(dir: string, bytes: number, rounds: number, 
   const small = { streams: manyStreams, chunkRecords: SMALL_CHUNK_RECORDS };
   const full = { streams: STREAMS, chunkRecords: FULL_CHUNK_RECORDS };
   const cases: Case[] = [
-    { name: 'merge, compressed and joined', rate: 400e6, job: { data: 'noise', compression: 'lz4', ...small } },
-    { name: 'merge of JSON, compressed and joined', rate: 400e6, job: { data: 'json', compression: 'lz4', ...small } },
-    { name: 'merge, compressed and passed through', rate: 800e6, job: { data: 'noise', compression: 'lz4', ...full } },
+    { name: 'merge, compressed and joined', ratio: 0.7, job: { data: 'noise', compression: 'lz4', ...small } },
+    { name: 'merge of JSON, compressed and joined', ratio: 0.4, job: { data: 'json', compression: 'lz4', ...small } },
+    { name: 'merge, compressed and passed through', ratio: 0.97, job: { data: 'noise', compression: 'lz4', ...full } },
     {
       name: 'merge of JSON, compressed and passed through',
-      rate: 800e6,
+      ratio: 0.74,
       job: { data: 'json', compression: 'lz4', ...full },
     },
     {
       name: 'merge, uncompressed and passed through',
-      rate: 800e6,
+      ratio: 0.97,
       job: { data: 'noise', compression: 'none', ...full },
     },
   ];
@@ -110,7 +110,7 @@ function touchMemory(path: string, bytes: number): void {
 }
 
 /** Rates are medians, memory is the most that any round took. */
-function mergeRows({ name, rate }: Case, rounds: readonly MergeAnswer[]): Row[] {
+function mergeRows({ name, ratio }: Case, rounds: readonly MergeAnswer[]): Row[] {
   const median = (of: (round: MergeAnswer) => number): number => spreadOf(rounds.map(of)).median;
   const most = (of: (round: MergeAnswer) => number): number => spreadOf(rounds.map(of)).max;
   const memory = { bound: 'at most', limit: MEMORY_MAX } as const;
@@ -119,13 +119,13 @@ function mergeRows({ name, rate }: Case, rounds: readonly MergeAnswer[]): Row[] 
       what: `${name}: user throughput`,
       value: median(({ userBytes, seconds }) => userBytes / seconds),
       unit: 'bytes/s',
-      target: { bound: 'at least', limit: rate },
     },
     { what: `${name}: stored throughput`, value: median((found) => found.readBytes / found.seconds), unit: 'bytes/s' },
     {
       what: `${name}: ratio to plain copy`,
       value: median(({ floorSeconds = 0, seconds }) => floorSeconds / seconds),
       unit: 'share',
+      target: { bound: 'at least', limit: ratio },
     },
     { what: `${name}: input buffers`, value: most((found) => found.peakBufferedBytes), unit: 'bytes', target: memory },
     {
