@@ -10,6 +10,8 @@ export interface ChildOptions {
   readonly dies?: boolean;
   /** Milliseconds after which it is killed. */
   readonly timeout: number;
+  /** Default true. Every thread holds the maps of its code, which adds to the memory of the process. */
+  readonly sourceMaps?: boolean;
   /** Kills it earlier. */
   readonly signal?: AbortSignal;
 }
@@ -21,11 +23,11 @@ export interface ChildOptions {
 export function runChild(
   entry: string,
   job: object,
-  { dies = false, timeout, signal }: ChildOptions,
+  { dies = false, sourceMaps = true, timeout, signal }: ChildOptions,
 ): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const child = fork(join(HERE, entry), [JSON.stringify(job)], {
-      execArgv: ['--enable-source-maps', '--expose-gc'],
+      execArgv: [...(sourceMaps ? ['--enable-source-maps'] : []), '--expose-gc'],
       timeout,
       killSignal: 'SIGKILL',
       ...(signal === undefined ? {} : { signal }),

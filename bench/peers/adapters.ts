@@ -5,24 +5,28 @@ import { classicLevel } from './adapters/classic-level.ts';
 import { floor } from './adapters/floor.ts';
 import { hypercore } from './adapters/hypercore.ts';
 import { lmdb } from './adapters/lmdb.ts';
-import { millrace, millraceMany } from './adapters/millrace.ts';
+import { millrace, millraceIn, millraceMany } from './adapters/millrace.ts';
 import { jetStream } from './adapters/nats.ts';
 import { rabbitMq } from './adapters/rabbitmq.ts';
 import { redis } from './adapters/redis.ts';
 import { rocksdbNative } from './adapters/rocksdb-native.ts';
 import type { Peer } from './peer.ts';
 
-export const PEERS: readonly Peer[] = [
-  floor,
-  millrace,
-  millraceMany,
-  lmdb,
-  betterSqlite3,
-  classicLevel,
-  asyncAppendOnlyLog,
-  hypercore,
-  rocksdbNative,
-  redis,
-  jetStream,
-  rabbitMq,
-];
+/** `against` is the checkout of another millrace build, if there is one. */
+export function allPeers(against: string | undefined): Peer[] {
+  return [
+    floor,
+    millrace,
+    ...(against === undefined ? [] : [millraceIn(against)]),
+    millraceMany,
+    lmdb,
+    betterSqlite3,
+    classicLevel,
+    asyncAppendOnlyLog,
+    hypercore,
+    rocksdbNative,
+    redis,
+    jetStream,
+    rabbitMq,
+  ];
+}

@@ -1,21 +1,22 @@
-/** What millrace has to reach beside the best engine that makes the same promise. */
+/** What millrace has to reach beside the best engine that makes the same promise, and beside another build. */
 import { figureLabel, formatValue } from '../format.ts';
 import { spreadOf } from '../statistics.ts';
 import type { Figure, Unit } from '../workload.ts';
+import { AGAINST } from './peer.ts';
 import type { PeerResults, PeerRow } from './results.ts';
 
 interface Budget {
   readonly workload: string;
   readonly figure: string;
-  /** `times best` is millrace's median divided by that of the best durable engine; `value` is millrace's alone. */
-  readonly subject: 'times best' | 'value';
+  /** The engine whose median millrace's is divided by. Default: the durable one that is best in this figure. */
+  readonly rival?: string;
   readonly bound: 'at least' | 'at most';
   readonly limit: number;
 }
 
 export interface JudgedBudget extends Budget {
   readonly unit: Unit;
-  /** Medians over the rounds; `best` is the best durable engine, and is there whatever the budget is about. */
+  /** Medians over the rounds; `best` is the engine that millrace is compared with. */
   readonly millrace?: number;
   readonly best?: { readonly peer: string; readonly value: number };
   readonly verdict: 'met' | 'missed' | 'not measured';
@@ -24,22 +25,27 @@ export interface JudgedBudget extends Budget {
 /** A promise for each record: what most users of streams write. `appendMany` is shown beside it and not judged. */
 const JUDGED = 'millrace';
 
+/** The least rate of each ingest, as a ratio. Its p99 latency must also be at most the lowest of any other engine. */
+const INGEST_RATIOS: Readonly<Record<string, number>> = {
+  'ingest-1k-4096': 3,
+  'ingest-random-4096': 1.6,
+  'ingest-100-4096': 3.5,
+  'ingest-1k-64': 2.5,
+  'streams-1000': 5,
+};
+const NO_WORSE = { rival: AGAINST, bound: 'at most', limit: 1 } as const;
+
 const BUDGETS: readonly Budget[] = [
-  { workload: 'ingest-1k-4096', figure: 'rate', subject: 'times best', bound: 'at least', limit: 3 },
-  { workload: 'ingest-100-4096', figure: 'rate', subject: 'times best', bound: 'at least', limit: 2 },
-  { workload: 'ingest-16k-4096', figure: 'rate', subject: 'times best', bound: 'at least', limit: 2.5 },
-  { workload: 'ingest-1k-64', figure: 'rate', subject: 'times best', bound: 'at least', limit: 1.3 },
-  { workload: 'ingest-1k-64', figure: 'ack p99', subject: 'value', bound: 'at most', limit: 1 },
-  { workload: 'ingest-1k-1', figure: 'ack p50', subject: 'times best', bound: 'at most', limit: 1 },
-  { workload: 'streams-1000', figure: 'rate', subject: 'times best', bound: 'at least', limit: 4 },
-  { workload: 'read-100', figure: 'scan', subject: 'times best', bound: 'at least', limit: 2 },
-  {
-    workload: 'ingest-1k-4096',
-    figure: 'processor time a million records',
-    subject: 'value',
-    bound: 'at most',
-    limit: 1,
-  },
+  ...Object.entries(INGEST_RATIOS).flatMap(([workload, limit]): Budget[] => [
+    { workload, figure: 'rate', bound: 'at least', limit },
+    { workload, figure: 'ack p99', bound: 'at most', limit: 1 },
+  ]),
+  { workload: 'read-1k', figure: 'scan', bound: 'at least', limit: 2.5 },
+  { workload: 'read-1k', figure: 'get p50', rival: 'lmdb', bound: 'at most', limit: 6 },
+  { workload: 'ingest-1k-1', figure: 'ack p50', ...NO_WORSE },
+  { workload: 'ingest-1k-4096', figure: 'peak memory', ...NO_WORSE },
+  { workload: 'ingest-1k-4096', figure: 'processor time a million records', ...NO_WORSE },
+  { workload: 'reopen', figure: 'time', ...NO_WORSE },
 ];
 
 /** One for each budget whose figure was asked for. */
@@ -57,21 +63,14 @@ export function isOwn(peer: string): boolean {
   return peer === 'floor' || peer.startsWith('millrace');
 }
 
-/** What the budget is about; `undefined` where something was not measured. */
-function judgedValue({ subject, millrace, best }: JudgedBudget): number | undefined {
-  if (subject === 'value') return millrace;
-  return millrace === undefined || best === undefined ? undefined : millrace / best.value;
-}
-
 /** Of `budgetCells`. */
-export const BUDGET_HEADING: readonly string[] = ['target', 'verdict', 'millrace', 'best durable engine', 'ratio'];
+export const BUDGET_HEADING: readonly string[] = ['target', 'verdict', 'millrace', 'compared with', 'ratio'];
 
 export function budgetCells(budget: JudgedBudget): string[] {
-  const { workload, figure, subject, bound, limit, unit, millrace, best, verdict } = budget;
+  const { workload, figure, rival = 'the best', bound, limit, unit, millrace, best, verdict } = budget;
   const sign = bound === 'at least' ? '>=' : '<=';
-  const wanted = subject === 'value' ? formatValue(limit, unit) : `${limit} x the best`;
   return [
-    `${workload} ${figureLabel(figure)} ${sign} ${wanted}`,
+    `${workload} ${figureLabel(figure)} ${sign} ${limit} x ${rival}`,
     verdict,
     millrace === undefined ? '-' : formatValue(millrace, unit),
     best === undefined ? '-' : `${best.peer} ${formatValue(best.value, unit)}`,
@@ -92,7 +91,7 @@ function judge(
   const millrace = medians.find(({ peer }) => peer === JUDGED)?.value;
   const sign = better === 'higher' ? -1 : 1;
   const [best] = medians
-    .filter(({ peer }) => rivals.has(peer))
+    .filter(({ peer }) => (budget.rival === undefined ? rivals.has(peer) : peer === budget.rival))
     .sort((left, right) => sign * (left.value - right.value));
   const judged: JudgedBudget = {
     ...budget,
@@ -101,8 +100,8 @@ function judge(
     ...(best === undefined ? {} : { best }),
     verdict: 'not measured',
   };
-  const value = judgedValue(judged);
-  if (value === undefined) return judged;
+  if (millrace === undefined || best === undefined) return judged;
+  const value = millrace / best.value;
   const meets = budget.bound === 'at least' ? value >= budget.limit : value <= budget.limit;
   return { ...judged, verdict: meets ? 'met' : 'missed' };
 }

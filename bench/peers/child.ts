@@ -3,17 +3,20 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { answer, jobOf } from '../processes.ts';
 import { KIB } from '../../src/limits/limits.ts';
-import { recordPool } from '../../src/cli/load/records.ts';
-import { PEERS } from './adapters.ts';
+import { allPeers } from './adapters.ts';
+import { type Corpus, poolOf } from './corpora.ts';
 import { Producer } from './ingest.ts';
 import type { Peer, PeerLog } from './peer.ts';
 import { processorSeconds } from './processor.ts';
 import { getMany, getOneByOne, scanAll } from './reading.ts';
+import type { RunLength } from './run-length.ts';
 
 export interface PeerJob {
   readonly peer: string;
   readonly step: 'ingest' | 'load' | 'load and die' | 'read' | 'reopen';
   readonly dir: string;
+  readonly against: string | undefined;
+  readonly corpus: Corpus;
   readonly recordBytes: number;
   readonly window: number;
   readonly streams: number;
@@ -21,6 +24,8 @@ export interface PeerJob {
   readonly records: number;
   /** Of an ingest, or of a load: it ends with whichever of both comes first. */
   readonly seconds: number;
+  /** Of a judged ingest, in place of both, or of a judged scan. */
+  readonly timed: RunLength | undefined;
   readonly reads: number;
 }
 
@@ -34,16 +39,17 @@ const MILLION = 1e6;
 const BLOCK_BYTES = 512;
 
 const job = jobOf<PeerJob>();
-const peer = PEERS.find(({ name }) => name === job.peer);
+const peer = allPeers(job.against).find(({ name }) => name === job.peer);
 if (peer === undefined) throw new Error(`unknown peer ${job.peer}`);
+await peer.load?.();
 await answer(await stepOf(job.step)(peer, job));
 
 function stepOf(step: PeerJob['step']): (peer: Peer, job: PeerJob) => Promise<PeerValues> {
   return { ingest, load, 'load and die': loadAndDie, read, reopen }[step];
 }
 
-async function ingest({ open, groups }: Peer, { dir, recordBytes, ...rest }: PeerJob): Promise<PeerValues> {
-  const producer = new Producer(recordPool(recordBytes));
+async function ingest({ open, groups }: Peer, { dir, corpus, recordBytes, ...rest }: PeerJob): Promise<PeerValues> {
+  const producer = new Producer(poolOf(corpus, recordBytes));
   const log = await open({ dir, recordBytes, ...rest, ...producer.answers });
   const limits = { ...rest, groups };
   await producer.run(log, {
@@ -52,7 +58,7 @@ async function ingest({ open, groups }: Peer, { dir, recordBytes, ...rest }: Pee
     seconds: rest.seconds * WARM_UP_SHARE,
   });
   const processorBefore = processorSeconds(log);
-  const { records, seconds, p50, p99 } = await producer.run(log, limits);
+  const { records, seconds, p50, p99 } = await producer.run(log, { ...limits, ...rest.timed });
   const processor = processorSeconds(log) - processorBefore;
   const peakBytes = process.resourceUsage().maxRSS * KIB + (log.server?.peakBytes() ?? 0);
   await log.close();
@@ -62,6 +68,8 @@ async function ingest({ open, groups }: Peer, { dir, recordBytes, ...rest }: Pee
     'ack p99': p99,
     'processor time a million records': processor / (records / MILLION),
     'peak memory': peakBytes,
+    records,
+    duration: seconds,
   });
 }
 
@@ -82,27 +90,27 @@ async function loadAndDie(peer: Peer, job: PeerJob): Promise<PeerValues> {
 
 async function fill(
   { open, groups }: Peer,
-  { dir, recordBytes, ...rest }: PeerJob,
+  { dir, corpus, recordBytes, ...rest }: PeerJob,
 ): Promise<{ log: PeerLog; records: number }> {
-  const producer = new Producer(recordPool(recordBytes));
+  const producer = new Producer(poolOf(corpus, recordBytes));
   const log = await open({ dir, recordBytes, ...rest, ...producer.answers });
   const { records } = await producer.run(log, { ...rest, groups });
   return { log, records };
 }
 
 async function read({ open, gets }: Peer, job: PeerJob): Promise<PeerValues> {
-  const { dir, streams, records, recordBytes, reads } = job;
-  const log = await open({ dir, streams, recordBytes, ...new Producer([]).answers });
+  const { records, recordBytes, reads } = job;
+  const log = await open({ ...job, ...new Producer([]).answers });
   const found = await log.count();
   if (found !== records) throw new Error(`found ${found} records, expected ${records}`);
   // Once to compile the code and to fill the page cache.
   await scanAll(log, records, recordBytes);
-  const scanned = await scanAll(log, records, recordBytes);
+  const scanned = await scanAll(log, records, recordBytes, job.timed);
   const single = gets === false ? {} : await getsOf(log, records, reads, recordBytes);
   await log.close();
   return known({
-    scan: records / scanned.seconds,
-    'scan processor time a million records': scanned.processorSeconds / (records / MILLION),
+    scan: scanned.records / scanned.seconds,
+    'scan processor time a million records': scanned.processorSeconds / (scanned.records / MILLION),
     ...single,
   });
 }
@@ -115,10 +123,10 @@ async function getsOf(log: PeerLog, records: number, reads: number, recordBytes:
 
 /** From nothing to a log that has given its last record and taken another one. */
 async function reopen({ open, groups, gets }: Peer, job: PeerJob): Promise<PeerValues> {
-  const { dir, streams, recordBytes } = job;
-  const producer = new Producer(recordPool(recordBytes));
+  const { corpus, streams, recordBytes } = job;
+  const producer = new Producer(poolOf(corpus, recordBytes));
   const begun = performance.now();
-  const log = await open({ dir, streams, recordBytes, ...producer.answers });
+  const log = await open({ ...job, ...producer.answers });
   const found = await log.count();
   if (found > 0 && gets !== false) await log.get(found - 1);
   await producer.run(log, { window: 1, groups, streams, records: 1, seconds: Infinity });

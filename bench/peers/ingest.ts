@@ -1,14 +1,12 @@
 /** The producer of the comparison: a closed loop with a window, in groups, the same for every peer. */
 import type { PeerLog, PeerOptions } from './peer.ts';
+import { isOver, type RunLength } from './run-length.ts';
 
-export interface IngestLimits {
+export interface IngestLimits extends RunLength {
   /** Records in flight. */
   readonly window: number;
   readonly groups: 1 | 2;
   readonly streams: number;
-  /** The run ends with whichever comes first. */
-  readonly records: number;
-  readonly seconds: number;
 }
 
 export interface Ingested {
@@ -106,11 +104,12 @@ export class Producer {
 
   #refill(): void {
     this.#measure();
-    const { window, groups, records, seconds } = this.#limits!;
+    const limits = this.#limits!;
+    const { window, groups, records } = limits;
     const groupSize = Math.ceil(window / groups);
     const elapsed = (performance.now() - this.#begun) / 1_000;
     const inFlight = this.#appended - this.#acknowledged;
-    const free = elapsed >= seconds ? 0 : Math.min(window - inFlight, records - this.#appended);
+    const free = isOver(limits, this.#appended, elapsed) ? 0 : Math.min(window - inFlight, records - this.#appended);
     if (free > 0) {
       this.#append(Math.min(free, groupSize));
       if (free > groupSize) this.#schedule();
@@ -120,8 +119,8 @@ export class Producer {
   }
 
   #append(count: number): void {
-    const mask = this.#pool.length - 1;
-    const values = Array.from({ length: count }, (_, index) => this.#pool[(this.#appended + index) & mask]!);
+    const pool = this.#pool;
+    const values = Array.from({ length: count }, (_, index) => pool[(this.#appended + index) % pool.length]!);
     const firstStream = this.#nextStream;
     this.#appended += count;
     this.#nextStream = (firstStream + count) % this.#limits!.streams;

@@ -4,15 +4,15 @@ import { join } from 'node:path';
 import { machineFacts, requireDisk } from '../../src/cli/machine.ts';
 import { makeDirectory } from '../options.ts';
 import { writeResults } from '../results.ts';
-import { PEERS } from './adapters.ts';
+import { allPeers } from './adapters.ts';
 import { parsePeerOptions, PEER_HELP, type PeerBenchOptions } from './options.ts';
 import { peerResultsText } from './output.ts';
 import { ensurePackages, installedVersion } from './packages.ts';
-import type { Peer } from './peer.ts';
+import { AGAINST, type Peer } from './peer.ts';
 import { type AbsentPeer, PEER_RESULTS_VERSION, type PeerDescription, type PeerResults } from './results.ts';
 import { runRounds } from './rounds.ts';
 import { absenceOf, programVersion } from './servers/program.ts';
-import { PEER_WORKLOADS } from './workloads.ts';
+import { ingestSeconds, JUDGED_WORKLOADS, lengthText, PEER_WORKLOADS, takesPart } from './workloads.ts';
 
 const EXIT_USAGE = 2;
 
@@ -26,8 +26,13 @@ try {
 }
 
 async function comparePeers(options: PeerBenchOptions, signal: AbortSignal): Promise<void> {
-  const asked = chosen(PEERS, options.peers);
-  const workloads = chosen(PEER_WORKLOADS, options.only);
+  const offered = PEER_WORKLOADS.filter(({ name }) => !options.judged || JUDGED_WORKLOADS.has(name));
+  const workloads = chosen(offered, options.only);
+  const all = allPeers(options.against);
+  const named = chosen(all, options.peers);
+  const asked = all
+    .filter((peer) => named.includes(peer) || peer.name === AGAINST)
+    .filter((peer) => workloads.some((workload) => takesPart(peer, workload, options)));
   ensurePackages();
   const absent = asked.flatMap(({ name, program }): AbsentPeer[] => {
     const reason = absenceOf(program);
@@ -48,7 +53,8 @@ async function comparePeers(options: PeerBenchOptions, signal: AbortSignal): Pro
       command: ['npm run bench:peers --', ...process.argv.slice(2)].join(' '),
       quick: options.quick,
       machine: machineFacts(dir),
-      seconds: options.seconds,
+      seconds: ingestSeconds(options),
+      lengths: lengthText(options),
       minutes: (Date.now() - started.getTime()) / 60_000,
       peers: descriptions,
       absent,
@@ -65,6 +71,7 @@ function describe({ name, packages, program, guarantee, durable }: Peer): PeerDe
   const versions = [
     ...packages.map((used) => `${used} ${installedVersion(used) ?? 'of an unknown version'}`),
     ...(program === undefined ? [] : [programVersion(program)]),
+    ...(name === AGAINST ? ['the checkout given to --against'] : []),
   ];
   return { name, versions: versions.join(', '), guarantee, durable };
 }

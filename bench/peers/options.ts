@@ -1,6 +1,9 @@
 /** What `npm run bench:peers` takes on its command line. */
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { BALLAST_DEFAULT, parseCount, parseSize, workingDirectory } from '../options.ts';
+import { entryIn } from './adapters/millrace.ts';
 
 export interface PeerBenchOptions {
   readonly quick: boolean;
@@ -10,8 +13,14 @@ export interface PeerBenchOptions {
   readonly peers: readonly string[];
   /** Of engines that acknowledge what is on disk; the others have one. */
   readonly rounds: number;
-  /** Of each ingest. */
-  readonly seconds: number;
+  /** Only the judged workloads. */
+  readonly judged: boolean;
+  /** The checkout of another millrace build. */
+  readonly against: string | undefined;
+  /** The time limit of every ingest, judged or not. */
+  readonly seconds: number | undefined;
+  /** The time limit of other engines in judged runs. */
+  readonly capSeconds: number;
   /** No round begins that would end later. */
   readonly minutes: number;
   readonly dir: string;
@@ -26,8 +35,12 @@ machine. Rounds are interleaved, and each run has its own process.
 
   --quick           smoke test with tiny sizes; its figures are meaningless
   --rounds <n>      rounds (default 3, quick 1); engines that acknowledge before syncing run only one
-  --seconds <n>     time limit for each ingest; loading data for reads takes up to four times as long
-                    (default 1, quick 0.15)
+  --judged          run only the judged workloads, each with the engines that can decide it, unless --peers is given
+  --against <dir>   also run the millrace build in this checkout, and judge regressions against it
+  --cap <n>         judged runs last at least 5 s and 1 GB or 5 million records; stop other engines after this many
+                    seconds (default 10)
+  --seconds <n>     time limit for every ingest, judged or not (default 1, quick 0.15, for those not judged);
+                    loading data for reads takes up to four times as long
   --minutes <n>     skip rounds that would probably end after this limit (default 25); the first always runs
   --only <names>    run workloads whose name contains one of these comma-separated names
   --peers <names>   run engines whose name contains one of these; the baseline is named floor
@@ -38,8 +51,7 @@ machine. Rounds are interleaved, and each run has its own process.
 
 const ROUNDS_DEFAULT = 3;
 const ROUNDS_QUICK = 1;
-const SECONDS_DEFAULT = 1;
-const SECONDS_QUICK = 0.15;
+const CAP_SECONDS_DEFAULT = 10;
 const MINUTES_DEFAULT = 25;
 
 /** Throws an error that says what is wrong. */
@@ -49,6 +61,9 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
     options: {
       quick: { type: 'boolean', default: false },
       rounds: { type: 'string' },
+      judged: { type: 'boolean', default: false },
+      against: { type: 'string' },
+      cap: { type: 'string' },
       seconds: { type: 'string' },
       minutes: { type: 'string' },
       only: { type: 'string', multiple: true, default: [] },
@@ -66,16 +81,29 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
     only: split(values.only),
     peers: split(values.peers),
     rounds: values.rounds === undefined ? (quick ? ROUNDS_QUICK : ROUNDS_DEFAULT) : parseCount('rounds', values.rounds),
-    seconds: parsePositive('seconds', values.seconds, quick ? SECONDS_QUICK : SECONDS_DEFAULT),
-    minutes: parsePositive('minutes', values.minutes, MINUTES_DEFAULT),
+    judged: values.judged,
+    against: parseCheckout(values.against),
+    seconds: parsePositive('seconds', values.seconds),
+    capSeconds: parsePositive('cap', values.cap) ?? CAP_SECONDS_DEFAULT,
+    minutes: parsePositive('minutes', values.minutes) ?? MINUTES_DEFAULT,
     dir: workingDirectory(values.dir),
     ballastBytes: parseSize('ballast', values.ballast, quick ? 0 : BALLAST_DEFAULT),
     help: values.help,
   };
 }
 
-function parsePositive(name: string, text: string | undefined, fallback: number): number {
-  const value = text === undefined ? fallback : Number(text);
+function parseCheckout(text: string | undefined): string | undefined {
+  if (text === undefined) return undefined;
+  const dir = resolve(text);
+  if (existsSync(entryIn(dir))) return dir;
+  throw new Error(
+    `--against must be a built millrace checkout, but ${entryIn(dir)} is missing: run npm run build there`,
+  );
+}
+
+function parsePositive(name: string, text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const value = Number(text);
   if (Number.isFinite(value) && value > 0) return value;
   throw new Error(`--${name} must be a positive number, got ${JSON.stringify(text)}`);
 }

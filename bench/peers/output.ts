@@ -4,10 +4,10 @@ import { machineText } from '../../src/cli/machine.ts';
 import { figureLabel, formatSpread, formatValue, peerLabel } from '../format.ts';
 import { spreadOf } from '../statistics.ts';
 import { BUDGET_HEADING, budgetCells, judgeBudgets } from './budgets.ts';
-import type { PeerDescription, PeerResults, PeerRow, PeerWorkloadResult } from './results.ts';
+import { lengthsOf, type PeerDescription, type PeerResults, type PeerRow, type PeerWorkloadResult } from './results.ts';
 
 export function peerResultsText(results: PeerResults): string {
-  const { peers, absent, workloads, machine, quick, seconds, minutes } = results;
+  const { peers, absent, workloads, machine, quick, minutes } = results;
   return [
     machineText(machine),
     table(
@@ -18,7 +18,8 @@ export function peerResultsText(results: PeerResults): string {
     ...workloads.map((workload) => workloadText(workload, peers)),
     ...budgetsText(results),
     'Median and range over the rounds. * marks engines that acknowledge before syncing: one round, not compared.',
-    `Each run ingests for at most ${seconds} s; ${minutes.toFixed(1)} minutes in total.`,
+    lengthsOf(results),
+    `${minutes.toFixed(1)} minutes in total.`,
     ...(quick ? ['This was a quick run: it is only a smoke test, and its figures are meaningless.'] : []),
     '',
   ].join('\n');

@@ -1,6 +1,9 @@
 /** What a peer is: an engine behind one interface, whichever it is. */
 import type { ServerProgram } from './servers/program.ts';
 
+/** The name of the other millrace build that `--against` adds. */
+export const AGAINST = 'millrace (other build)';
+
 export interface Peer {
   readonly name: string;
   /** Its packages, for their versions; none for what is part of this repository. */
@@ -19,6 +22,8 @@ export interface Peer {
   readonly gets?: boolean;
   /** More streams than this are not what it is made for. Default unlimited. */
   readonly streamsMax?: number;
+  /** Loads its code, before anything is timed. */
+  readonly load?: () => Promise<unknown>;
   readonly open: (options: PeerOptions) => Promise<PeerLog>;
 }
 
@@ -27,6 +32,8 @@ export interface PeerOptions {
   readonly dir: string;
   readonly streams: number;
   readonly recordBytes: number;
+  /** Records in flight at most. */
+  readonly window: number;
   /** `count` more records are acknowledged, in the order in which they were appended. May be called inside `append`. */
   readonly acknowledged: (count: number) => void;
   /** An append failed: the run is over. */

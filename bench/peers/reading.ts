@@ -2,32 +2,47 @@
 import { percentile } from '../statistics.ts';
 import type { PeerLog } from './peer.ts';
 import { processorSeconds } from './processor.ts';
+import { isOver, type RunLength } from './run-length.ts';
 
 /** A prime: goes through all records without an order that a cache could follow. */
 const STRIDE = 7_368_787;
 const WINDOW = 64;
 
 export interface Scanned {
+  readonly records: number;
   readonly seconds: number;
   readonly processorSeconds: number;
 }
 
-/** Reads every record once; throws unless all are there. */
-export async function scanAll(log: PeerLog, records: number, recordBytes: number): Promise<Scanned> {
+/** Reads every record, in whole passes until `length` is over, or once. Throws unless all are there. */
+export async function scanAll(
+  log: PeerLog,
+  records: number,
+  recordBytes: number,
+  length?: RunLength,
+): Promise<Scanned> {
   const processorBefore = processorSeconds(log);
   const begun = performance.now();
+  let scanned = 0;
+  let seconds: number;
+  do {
+    await scanOnce(log, records, recordBytes);
+    scanned += records;
+    seconds = (performance.now() - begun) / 1_000;
+  } while (length !== undefined && !isOver(length, scanned, seconds));
+  return { records: scanned, seconds, processorSeconds: processorSeconds(log) - processorBefore };
+}
+
+async function scanOnce(log: PeerLog, records: number, recordBytes: number): Promise<void> {
   let found = 0;
   let bytes = 0;
   await log.scan((value) => {
     found += 1;
     bytes += value.length;
   });
-  const seconds = (performance.now() - begun) / 1_000;
-  const processor = processorSeconds(log) - processorBefore;
   if (found !== records || bytes !== records * recordBytes) {
     throw new Error(`the scan found ${found} records with ${bytes} bytes after ${records} records were written`);
   }
-  return { seconds, processorSeconds: processor };
 }
 
 /** Records a second, 64 at a time; peers that answer at once are asked one after the other. */

@@ -43,13 +43,19 @@ export interface PeerResults {
   readonly command: string;
   readonly quick: boolean;
   readonly machine: Machine;
-  /** Of each ingest, at most. */
+  /** Of each ingest, at most, unless `lengths` says otherwise. */
   readonly seconds: number;
+  /** How long the runs were, as sentences. */
+  readonly lengths?: string;
   /** Of the whole comparison. */
   readonly minutes: number;
   readonly peers: readonly PeerDescription[];
   readonly absent: readonly AbsentPeer[];
   readonly workloads: readonly PeerWorkloadResult[];
+}
+
+export function lengthsOf({ lengths, seconds }: PeerResults): string {
+  return lengths ?? `Ingests last at most ${seconds} s.`;
 }
 
 /** Reads results of this version; throws an error that says what to do otherwise. */

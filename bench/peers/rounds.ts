@@ -36,7 +36,7 @@ export async function runRounds(
   signal: AbortSignal,
 ): Promise<Map<string, GrowingRow[]>> {
   const rows = new Map<string, GrowingRow[]>(workloads.map(({ name }) => [name, []]));
-  const first = firstRound(peers, workloads, rows);
+  const first = firstRound(options, peers, workloads, rows);
   const others = first.filter(({ peer }) => peer.durable);
   const ballast = new Ballast(dir, options.ballastBytes);
   const begun = performance.now();
@@ -66,13 +66,14 @@ export async function runRounds(
 
 /** Makes the rows as well. */
 function firstRound(
+  options: PeerBenchOptions,
   peers: readonly Peer[],
   workloads: readonly PeerWorkload[],
   rows: ReadonlyMap<string, GrowingRow[]>,
 ): Run[] {
   return workloads.flatMap((workload) =>
     peers
-      .filter((peer) => takesPart(peer, workload))
+      .filter((peer) => takesPart(peer, workload, options))
       .map((peer): Run => {
         const row: GrowingRow = { peer: peer.name, samples: {} };
         rows.get(workload.name)!.push(row);
@@ -99,7 +100,7 @@ async function valuesOf({ kind }: PeerWorkload, job: Omit<PeerJob, 'step'>, sign
   const step = async (name: PeerJob['step'], { records = job.records }: PeerValues = {}): Promise<PeerValues> => {
     const dies = name === 'load and die';
     const child = { ...job, records, step: name } satisfies PeerJob;
-    return (await runChild(ENTRY, child, { timeout: TIMEOUT, dies, signal })) as PeerValues;
+    return (await runChild(ENTRY, child, { timeout: TIMEOUT, dies, sourceMaps: false, signal })) as PeerValues;
   };
   switch (kind) {
     case 'ingest':

@@ -1,9 +1,12 @@
 /** What every peer has to do. */
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import type { Figure } from '../workload.ts';
+import { isOwn } from './budgets.ts';
 import type { PeerJob } from './child.ts';
+import { type Corpus, REAL_RECORD_BYTES } from './corpora.ts';
 import type { PeerBenchOptions } from './options.ts';
-import type { Peer } from './peer.ts';
+import { AGAINST, type Peer } from './peer.ts';
+import type { RunLength } from './run-length.ts';
 
 export type PeerWorkloadKind = 'ingest' | 'read' | 'reopen';
 
@@ -11,6 +14,8 @@ export interface PeerWorkload {
   readonly name: string;
   readonly what: string;
   readonly kind: PeerWorkloadKind;
+  /** Default `json`. */
+  readonly corpus?: Corpus;
   readonly recordBytes: number;
   readonly window: number;
   readonly streams: number;
@@ -19,14 +24,16 @@ export interface PeerWorkload {
   readonly figures: readonly Figure[];
 }
 
+const RECORDS: Figure = { name: 'records', unit: 'records', better: 'higher' };
 const INGEST_FIGURES: readonly Figure[] = [
   { name: 'rate', unit: 'records/s', better: 'higher' },
   { name: 'ack p50', unit: 'ms', better: 'lower' },
   { name: 'ack p99', unit: 'ms', better: 'lower' },
   { name: 'processor time a million records', unit: 'seconds', better: 'lower' },
   { name: 'peak memory', unit: 'bytes', better: 'lower' },
+  RECORDS,
+  { name: 'duration', unit: 'seconds', better: 'lower' },
 ];
-const RECORDS: Figure = { name: 'records', unit: 'records', better: 'higher' };
 const READ_FIGURES: readonly Figure[] = [
   { name: 'scan', unit: 'records/s', better: 'higher' },
   { name: 'scan processor time a million records', unit: 'seconds', better: 'lower' },
@@ -57,11 +64,36 @@ const READS = 20_000;
 /** A load ends after so many times the seconds of an ingest: slow engines are read with fewer records. */
 const LOAD_SHARE = 4;
 
+/** Of an ingest that is not judged. */
+const SECONDS = 1;
+const SECONDS_QUICK = 0.15;
+/** A judged run lasts at least this long, and moves these bytes or these records. */
+const JUDGED_MIN = { seconds: 5, bytes: 1e9, records: 5e6 };
+/** For a limit that is none: jobs travel as JSON, which has no infinity. */
+const UNLIMITED = Number.MAX_SAFE_INTEGER;
+
+const BESIDE_LOG = ['floor', 'lmdb', 'async-append-only-log'];
+const BESIDE_SQLITE = ['floor', 'lmdb', 'better-sqlite3'];
+/** The judged workloads, and the engines that `--judged` runs beside millrace: those that can decide a verdict. */
+export const JUDGED_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map([
+  ['ingest-1k-4096', ['floor', 'lmdb', AGAINST]],
+  ['ingest-random-4096', ['floor', 'lmdb']],
+  ['ingest-real-4096', BESIDE_LOG],
+  ['ingest-100-4096', BESIDE_LOG],
+  ['ingest-1k-64', BESIDE_SQLITE],
+  ['ingest-1k-1', [AGAINST]],
+  ['streams-1000', BESIDE_SQLITE],
+  ['read-1k', BESIDE_LOG],
+  ['reopen', [AGAINST]],
+]);
+
+const WIDE_INGEST = { kind: 'ingest', window: WIDE, streams: 1, bytes: INGEST_BYTES, figures: INGEST_FIGURES } as const;
+
 export const PEER_WORKLOADS: readonly PeerWorkload[] = [
   ...WINDOWS.flatMap((window) =>
     SIZES.map(({ label, text, bytes }): PeerWorkload => ({
       name: `ingest-${label}-${window}`,
-      what: `${text} records, ${window.toLocaleString('en-US')} in flight, one stream`,
+      what: `${text} JSON records, ${window.toLocaleString('en-US')} in flight, one stream`,
       kind: 'ingest',
       recordBytes: bytes,
       window,
@@ -71,14 +103,25 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
     })),
   ),
   {
+    ...WIDE_INGEST,
+    name: 'ingest-random-4096',
+    what: '1 KiB records of random bytes, 4,096 in flight, one stream',
+    corpus: 'random',
+    recordBytes: KIB,
+  },
+  {
+    ...WIDE_INGEST,
+    name: 'ingest-real-4096',
+    what: `real records from vega-datasets, ${REAL_RECORD_BYTES} B on average, 4,096 in flight, one stream`,
+    corpus: 'real',
+    recordBytes: REAL_RECORD_BYTES,
+  },
+  {
+    ...WIDE_INGEST,
     name: 'streams-1000',
     what: '1 KiB records to 1,000 streams round-robin, 4,096 in flight',
-    kind: 'ingest',
     recordBytes: KIB,
-    window: WIDE,
     streams: 1_000,
-    bytes: INGEST_BYTES,
-    figures: INGEST_FIGURES,
   },
   ...SIZES.slice(0, 2).map(({ label, text, bytes }): PeerWorkload => ({
     name: `read-${label}`,
@@ -102,28 +145,62 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
   },
 ];
 
-/** Whether a peer can do it at all. */
-export function takesPart(peer: Peer, { kind, streams }: PeerWorkload): boolean {
-  if (streams > (peer.streamsMax ?? Infinity)) return false;
-  return kind === 'ingest' || peer.reads;
+/** Whether a peer can do it at all, and is wanted: `--peers` overrides the choice that `--judged` makes. */
+export function takesPart(peer: Peer, { name, kind, streams }: PeerWorkload, options: PeerBenchOptions): boolean {
+  if (streams > (peer.streamsMax ?? Infinity) || (kind !== 'ingest' && !peer.reads)) return false;
+  if (!options.judged || options.peers.length > 0 || peer.name === 'millrace') return true;
+  return JUDGED_WORKLOADS.get(name)?.includes(peer.name) ?? false;
 }
 
 /** Everything of a job but its step. */
 export function jobFor(
   peer: Peer,
-  { kind, recordBytes, window, streams, bytes }: PeerWorkload,
+  workload: PeerWorkload,
   dir: string,
-  { quick, seconds }: Pick<PeerBenchOptions, 'quick' | 'seconds'>,
+  options: PeerBenchOptions,
 ): Omit<PeerJob, 'step'> {
-  const share = quick ? QUICK_SHARE : 1;
+  const { kind, corpus = 'json', recordBytes, window, streams, bytes } = workload;
+  const share = options.quick ? QUICK_SHARE : 1;
   return {
     peer: peer.name,
+    against: options.against,
     dir,
+    corpus,
     recordBytes,
     window,
     streams,
     records: Math.floor((bytes * share) / recordBytes),
-    seconds: kind === 'ingest' ? seconds : seconds * LOAD_SHARE,
+    seconds: ingestSeconds(options) * (kind === 'ingest' ? 1 : LOAD_SHARE),
+    timed: judgedLength(peer, workload, options),
     reads: Math.floor(READS * share),
   };
+}
+
+/** The time limit of an ingest that is not judged. */
+export function ingestSeconds({ seconds, quick }: PeerBenchOptions): number {
+  return seconds ?? (quick ? SECONDS_QUICK : SECONDS);
+}
+
+function judgedLength(peer: Peer, workload: PeerWorkload, options: PeerBenchOptions): RunLength | undefined {
+  const { name, window, recordBytes } = workload;
+  if (options.seconds !== undefined || !JUDGED_WORKLOADS.has(name)) return undefined;
+  const share = options.quick ? QUICK_SHARE : 1;
+  // One append at a time would take minutes to reach either size.
+  const records = window === 1 ? 0 : Math.min(JUDGED_MIN.records, JUDGED_MIN.bytes / recordBytes);
+  return {
+    records: UNLIMITED,
+    seconds: isOwn(peer.name) ? UNLIMITED : options.capSeconds * share,
+    enough: { records: Math.ceil(records * share), seconds: JUDGED_MIN.seconds * share },
+  };
+}
+
+/** How long the runs were, for the output. */
+export function lengthText(options: PeerBenchOptions): string {
+  const limit = `at most ${ingestSeconds(options)} s`;
+  if (options.quick || options.seconds !== undefined) return `Ingests last ${limit}, not the length that targets need.`;
+  const { seconds, bytes, records } = JUDGED_MIN;
+  return (
+    `Judged ingests and scans last at least ${seconds} s and, unless one append is in flight, ${bytes / 1e9} GB or ` +
+    `${records / 1e6} million records. Other engines stop at ${options.capSeconds} s. Other ingests last ${limit}.`
+  );
 }

@@ -3,7 +3,7 @@ import { type Machine, machineText } from '../../src/cli/machine.ts';
 import { type Cell, escape, htmlTable } from '../../src/report/html.ts';
 import { figureLabel, formatValue } from '../format.ts';
 import { BUDGET_HEADING, budgetCells, judgeBudgets, type JudgedBudget } from '../peers/budgets.ts';
-import type { PeerResults } from '../peers/results.ts';
+import { lengthsOf, type PeerResults } from '../peers/results.ts';
 import { type Results, verdictOf } from '../results.ts';
 
 type Run = Results | PeerResults;
@@ -49,8 +49,7 @@ function machineBlock(machine: Machine): string {
 }
 
 function startText(run: Run): string {
-  const duration =
-    run.kind === 'peers' ? `, ${run.minutes.toFixed(0)} minutes, ingest of ${run.seconds} s per run` : '';
+  const duration = run.kind === 'peers' ? `, ${run.minutes.toFixed(0)} minutes. ${lengthsOf(run)}` : '';
   return `${run.startedAt}${duration}`;
 }
 
@@ -60,7 +59,7 @@ function budgetSection(peers: PeerResults): string[] {
   const met = budgets.filter(({ verdict }) => verdict === 'met').length;
   const whats = new Map(peers.workloads.map(({ name, what }) => [name, what]));
   const cards = budgets
-    .filter(({ subject, figure }) => subject === 'times best' && (figure === 'rate' || figure === 'scan'))
+    .filter(({ figure }) => figure === 'rate' || figure === 'scan')
     .flatMap((budget) => card(budget, whats.get(budget.workload) ?? budget.workload));
   return [
     `<dl class="cards">${cards.join('')}</dl>`,

@@ -78,6 +78,16 @@ suite('the producer of the comparison', () => {
     }
   });
 
+  test('stops once it has done enough', async () => {
+    const producer = new Producer(pool);
+    const limits = { window: 4, groups: 1, streams: 1, records: Infinity, seconds: Infinity } as const;
+    const { records } = await producer.run(fakeLog(producer, true).log, {
+      ...limits,
+      enough: { records: 10, seconds: 0 },
+    });
+    assert.equal(records, 12);
+  });
+
   test('streams take turns across groups and runs', async () => {
     const producer = new Producer(pool);
     const { log, groups } = fakeLog(producer, true);

@@ -1,7 +1,12 @@
 /** millrace itself: with a promise for each record, and with a promise for each group. */
-import { open, type Stream } from '../../../src/index.ts';
-import type { Peer, PeerLog, PeerOptions } from '../peer.ts';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type * as Millrace from '../../../src/index.ts';
+import { QUEUED_BYTES_DEFAULT } from '../../../src/limits/limits.ts';
+import { AGAINST, type Peer, type PeerLog, type PeerOptions } from '../peer.ts';
 
+/** Of this build. The code is loaded on demand, so that no process pays in memory for a build that it does not run. */
+const CHECKOUT: string = join(import.meta.dirname, '..', '..', '..', '..');
 const GUARANTEE = 'on disk: the WAL is synced';
 
 export const millrace: Peer = {
@@ -11,7 +16,7 @@ export const millrace: Peer = {
   durable: true,
   groups: 1,
   reads: true,
-  open: (options) => openStore(options, appendEach),
+  ...buildIn(CHECKOUT, appendEach),
 };
 
 export const millraceMany: Peer = {
@@ -22,16 +27,38 @@ export const millraceMany: Peer = {
   groups: 2,
   reads: false,
   streamsMax: 1,
-  open: (options) => openStore(options, appendGroup),
+  ...buildIn(CHECKOUT, appendGroup),
 };
 
-type Append = (streams: readonly Stream[], options: PeerOptions) => PeerLog['append'];
+/** The build in another checkout, with a promise for each record. */
+export function millraceIn(checkout: string): Peer {
+  return { ...millrace, name: AGAINST, ...buildIn(checkout, appendEach) };
+}
 
-/** The window of the largest records, 64 MiB of values, waits whole while the ring is full. */
-const MAX_QUEUED_BYTES = 256 * 1024 * 1024;
+export function entryIn(checkout: string): string {
+  return join(checkout, 'dist', 'src', 'index.js');
+}
 
-async function openStore(options: PeerOptions, append: Append): Promise<PeerLog> {
-  const store = await open({ dir: options.dir, wal: { maxQueuedBytes: MAX_QUEUED_BYTES } });
+/** Default options, unless the window comes near the queue's limit: all of it waits while the ring is full. */
+export function openOptions({
+  dir,
+  window,
+  recordBytes,
+}: Pick<PeerOptions, 'dir' | 'window' | 'recordBytes'>): Millrace.OpenOptions {
+  const maxQueuedBytes = 2 * window * recordBytes;
+  return maxQueuedBytes > QUEUED_BYTES_DEFAULT ? { dir, wal: { maxQueuedBytes } } : { dir };
+}
+
+type Append = (streams: readonly Millrace.Stream[], options: PeerOptions) => PeerLog['append'];
+
+function buildIn(checkout: string, append: Append): Pick<Peer, 'load' | 'open'> {
+  const load = (): Promise<typeof Millrace> =>
+    import(pathToFileURL(entryIn(checkout)).href) as Promise<typeof Millrace>;
+  return { load, open: async (options) => openStore(await load(), options, append) };
+}
+
+async function openStore({ open }: typeof Millrace, options: PeerOptions, append: Append): Promise<PeerLog> {
+  const store = await open(openOptions(options));
   const names = Array.from({ length: options.streams }, (_, index) => `stream-${index}`);
   const streams = await Promise.all(names.map((name) => store.stream(name)));
   const first = streams[0]!;
@@ -48,7 +75,7 @@ async function openStore(options: PeerOptions, append: Append): Promise<PeerLog>
   };
 }
 
-function appendEach(streams: readonly Stream[], { acknowledged, failed }: PeerOptions): PeerLog['append'] {
+function appendEach(streams: readonly Millrace.Stream[], { acknowledged, failed }: PeerOptions): PeerLog['append'] {
   const done = (): void => {
     acknowledged(1);
   };
@@ -59,7 +86,7 @@ function appendEach(streams: readonly Stream[], { acknowledged, failed }: PeerOp
   };
 }
 
-function appendGroup(streams: readonly Stream[], { acknowledged, failed }: PeerOptions): PeerLog['append'] {
+function appendGroup(streams: readonly Millrace.Stream[], { acknowledged, failed }: PeerOptions): PeerLog['append'] {
   return (values) => {
     streams[0]!.appendMany(values).then(() => {
       acknowledged(values.length);

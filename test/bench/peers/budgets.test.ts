@@ -2,8 +2,9 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { budgetCells, judgeBudgets, type JudgedBudget } from '../../../bench/peers/budgets.ts';
 import { peerResultsText } from '../../../bench/peers/output.ts';
+import { AGAINST } from '../../../bench/peers/peer.ts';
 import { PEER_RESULTS_VERSION, type PeerResults } from '../../../bench/peers/results.ts';
-import { PEER_WORKLOADS } from '../../../bench/peers/workloads.ts';
+import { JUDGED_WORKLOADS, PEER_WORKLOADS } from '../../../bench/peers/workloads.ts';
 import { resultsOf } from '../fixture.ts';
 
 const NAME = 'ingest-1k-4096';
@@ -35,6 +36,15 @@ function judgedRate(rates: Readonly<Record<string, readonly number[]>>): JudgedB
   return judgeBudgets(ratesOf(rates)).find(({ figure }) => figure === 'rate')!;
 }
 
+/** The budget of one figure, with one sample for each engine. */
+function judgedFigure(name: string, figure: string, values: Readonly<Record<string, number>>): JudgedBudget {
+  const { what, figures } = PEER_WORKLOADS.find((workload) => workload.name === name)!;
+  const rows = Object.entries(values).map(([peer, value]) => ({ peer, samples: { [figure]: [value] } }));
+  const engines = Object.fromEntries(rows.map(({ peer }) => [peer, []]));
+  const results = ratesOf(engines, { workloads: [{ name, what, figures, rows }] });
+  return judgeBudgets(results).find((budget) => budget.figure === figure)!;
+}
+
 suite('budgets beside other engines', () => {
   test('are judged by the best of those that acknowledge what is on disk', () => {
     const judged = judgedRate({ floor: [900], millrace: [310], 'millrace appendMany': [800], slow: [50], fast: [100] });
@@ -42,6 +52,24 @@ suite('budgets beside other engines', () => {
     assert.equal(judged.verdict, 'met');
     assert.equal(judgedRate({ millrace: [310], 'early*': [300], fast: [100] }).verdict, 'met');
     assert.equal(judgedRate({ millrace: [290], 'early*': [10], fast: [100] }).verdict, 'missed');
+  });
+
+  test('hold the p99 to the lowest of any durable engine', () => {
+    assert.equal(judgedFigure(NAME, 'ack p99', { millrace: 5, floor: 1, a: 5, b: 9 }).verdict, 'met');
+    assert.equal(judgedFigure(NAME, 'ack p99', { millrace: 6, floor: 1, a: 5, b: 9 }).verdict, 'missed');
+  });
+
+  test('compare a get with lmdb, whichever engine is best', () => {
+    assert.equal(judgedFigure('read-1k', 'get p50', { millrace: 30, lmdb: 5, fast: 1 }).verdict, 'met');
+    assert.equal(judgedFigure('read-1k', 'get p50', { millrace: 31, lmdb: 5 }).verdict, 'missed');
+    assert.equal(judgedFigure('read-1k', 'get p50', { millrace: 1, fast: 1 }).verdict, 'not measured');
+  });
+
+  test('compare with another build only where they name it', () => {
+    assert.equal(judgedRate({ millrace: [310], [AGAINST]: [300], fast: [100] }).best?.peer, 'fast');
+    assert.equal(judgedFigure(NAME, 'peak memory', { millrace: 9, [AGAINST]: 9, lean: 1 }).verdict, 'met');
+    assert.equal(judgedFigure('reopen', 'time', { millrace: 10, [AGAINST]: 9, slow: 99 }).verdict, 'missed');
+    assert.equal(judgedFigure('reopen', 'time', { millrace: 10, slow: 99 }).verdict, 'not measured');
   });
 
   test('are judged by medians', () => {
@@ -63,7 +91,7 @@ suite('budgets beside other engines', () => {
     );
     const text = peerResultsText(results);
     assert.match(text, /ingest-1k-4096 rate >= 3 x the best +met +310\/s +fast 100\/s +3\.10x/);
-    assert.match(text, /1 of 2 targets met/);
+    assert.match(text, /1 of 4 targets met/);
     assert.match(text, /skipped remote: remote-server is not installed/);
   });
 
@@ -73,7 +101,8 @@ suite('budgets beside other engines', () => {
       { workloads: PEER_WORKLOADS.map(({ name, what, figures }) => ({ name, what, figures, rows: [] })) },
     );
     const judged = judgeBudgets(everything);
-    assert.equal(judged.length, 9);
+    assert.equal(judged.length, 16);
     for (const budget of judged) assert.equal(budgetCells(budget)[1], 'not measured');
+    for (const { workload, rival = 'lmdb' } of judged) assert.ok(JUDGED_WORKLOADS.get(workload)?.includes(rival));
   });
 });
