@@ -13,6 +13,7 @@ const WORDS_AT: number = CONTROL_BYTES / 2;
 const FLUSHED = 0;
 const OWNERS = 1;
 const USED_BYTES: number = OWNERS + SLOTS_MAX;
+const REUSED_BYTES: number = USED_BYTES + SLOTS_MAX;
 
 /** The part of an area that holds whole blocks, as indexes into the ring. */
 export interface Area {
@@ -21,6 +22,8 @@ export interface Area {
   readonly end: number;
   /** How far it may grow. */
   readonly limit: number;
+  /** Bytes of the filling that its flush need not compress again. */
+  readonly reusedBytes: number;
 }
 
 export class CompressedAreas {
@@ -31,7 +34,7 @@ export class CompressedAreas {
   readonly count: number;
 
   constructor(ring: SharedArrayBuffer, geometry: RingGeometry) {
-    this.#words = new BigInt64Array(ring, WORDS_AT, USED_BYTES + SLOTS_MAX);
+    this.#words = new BigInt64Array(ring, WORDS_AT, REUSED_BYTES + SLOTS_MAX);
     this.#start = ringBytes(geometry, false);
     this.#bytes = areaBytes(geometry);
     this.count = this.#bytes > 0 && ring.byteLength >= ringBytes(geometry, true) ? geometry.slots : 0;
@@ -54,6 +57,7 @@ export class CompressedAreas {
       if (this.#load(OWNERS + index) > flushed) continue;
       // In this order: who finds the new owner must not find the blocks of the last one.
       this.#store(USED_BYTES + index, 0);
+      this.#store(REUSED_BYTES + index, 0);
       this.#store(OWNERS + index, slotSequence + 1);
       return this.#area(index);
     }
@@ -61,7 +65,8 @@ export class CompressedAreas {
   }
 
   /** Writer: compressor. Publishes the area's bytes up to `end`. */
-  extend({ index, start }: Area, end: number): void {
+  extend({ index, start, reusedBytes }: Area, end: number, addedReusedBytes = 0): void {
+    this.#store(REUSED_BYTES + index, reusedBytes + addedReusedBytes);
     this.#store(USED_BYTES + index, end - start);
   }
 
@@ -72,7 +77,8 @@ export class CompressedAreas {
 
   #area(index: number): Area {
     const start = this.#start + index * this.#bytes;
-    return { index, start, end: start + this.#load(USED_BYTES + index), limit: start + this.#bytes };
+    const end = start + this.#load(USED_BYTES + index);
+    return { index, start, end, limit: start + this.#bytes, reusedBytes: this.#load(REUSED_BYTES + index) };
   }
 
   #load(word: number): number {

@@ -5,9 +5,9 @@
 import { MIB } from '../limits/limits.ts';
 
 /** Older blocks count less by a factor of e for so many bytes behind them. */
-const HORIZON_BYTES: number = 4 * MIB;
-/** Compression has to take no more than this share of the time without it. */
-const TIME_SHARE_MAX = 0.9;
+const HORIZON_BYTES: number = 8 * MIB;
+/** Data that keeps more of its size spares the disk too little. */
+const STORED_SHARE_MAX = 0.8;
 /** Bytes that the flush compresses again count so many times more: it competes for the same processors. */
 const REPEAT_PENALTY = 2;
 export const NANOSECONDS = 1e6;
@@ -17,7 +17,7 @@ export interface CompressedSample {
   readonly storedBytes: number;
   /** Raw bytes of the pieces that the flush can take as they are. */
   readonly reusedBytes: number;
-  /** Milliseconds. */
+  /** Milliseconds, including those in which other threads had the processor. */
   readonly took: number;
 }
 
@@ -37,11 +37,8 @@ export class CompressionCost {
 
   /** The disk cost above which compression pays; `Infinity` for data that shrinks too little. */
   get breakEven(): number {
-    const share = this.#storedBytes / this.#rawBytes;
-    // The disk takes each byte once raw and once compressed, or else twice compressed.
-    const diskBytes = TIME_SHARE_MAX * (1 + share);
-    if (2 * share >= diskBytes) return Infinity;
+    if (this.#storedBytes > STORED_SHARE_MAX * this.#rawBytes) return Infinity;
     const repeated = 1 - this.#reusedBytes / this.#rawBytes;
-    return (((this.#took * NANOSECONDS) / this.#rawBytes) * (1 + REPEAT_PENALTY * repeated)) / diskBytes;
+    return ((this.#took * NANOSECONDS) / this.#rawBytes) * (1 + REPEAT_PENALTY * repeated);
   }
 }

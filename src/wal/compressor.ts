@@ -96,7 +96,7 @@ class LaneCompressor {
     assert(blockEnd <= area.limit, 'areas and blocks are whole pages');
     this.#bytes.copyWithin(area.end, at, at + BLOCK_HEADER_BYTES);
     markCompressed(this.#view, area.end, storedBytes);
-    this.#areas.extend(area, blockEnd);
+    this.#areas.extend(area, blockEnd, reusedBytes);
   }
 
   /** Writes a piece to `to` unless it would end behind `limit`, and returns its end. `base` is that of its slot. */

@@ -6,7 +6,7 @@ import { blockBytes, blockSequenceAt, payloadBytesAt } from '../ring/block-forma
 import { CompressedAreas } from '../ring/compressed-areas.ts';
 import { type RingGeometry, slotBase } from '../ring/geometry.ts';
 import { type BlockPlace, HandoverWords } from '../ring/handover-words.ts';
-import { BACKLOG_BYTES, CompressionPolicy } from './compression-policy.ts';
+import { BACKLOG_BYTES, CompressionPolicy, type TimedWrite } from './compression-policy.ts';
 import { type CompressionState, countWrite } from './compression-state.ts';
 
 /** How the WAL writer reaches the compressor. */
@@ -86,10 +86,10 @@ export class Handover {
     return cursor.at < area.end && blockSequenceAt(this.#view, cursor.at) === block ? cursor.at : undefined;
   }
 
-  /** Blocks were written in `took` milliseconds; `storedBytes` only if they were compressed. */
-  wrote(blocks: number, rawBytes: number, storedBytes: number | undefined, took: number): void {
-    this.#policy?.wrote(rawBytes, storedBytes === undefined ? took : undefined);
-    countWrite(this.#link.state, blocks, rawBytes, storedBytes);
+  /** So many blocks were written, in so many bytes. */
+  wrote(blocks: number, bytes: number, write: TimedWrite): void {
+    this.#policy?.wrote(write);
+    countWrite(this.#link.state, blocks, write.rawBytes, write.isCompressed ? bytes : undefined);
   }
 
   /** No more blocks wait for the compressor than the one that it is at. */
@@ -105,7 +105,7 @@ export class Handover {
     if (this.#stopped || next.block < this.#passed || (policy !== undefined && closed - next.block < 2))
       return undefined;
     const words = this.#words;
-    if (policy?.begins(this.#waiting(next, closed, end), words.breakEven) === false) return undefined;
+    if (policy?.wouldBegin(this.#waiting(next, closed, end), words.breakEven) === false) return undefined;
     if (!words.served) {
       if (!this.#asked) this.#link.start();
       this.#asked = true;
@@ -116,7 +116,7 @@ export class Handover {
     words.next = first;
     words.wanted = true;
     this.#state = 'handed';
-    policy?.switched();
+    policy?.begin();
     this.#link.wake();
     return first.block;
   }
@@ -124,7 +124,6 @@ export class Handover {
   #takeBack(): void {
     this.#words.wanted = false;
     this.#state = 'returning';
-    this.#policy?.switched();
   }
 
   /** Bytes of the closed blocks from `next` on, counted up to a backlog. */

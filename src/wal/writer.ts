@@ -159,8 +159,8 @@ class LaneWriter implements WrittenLane {
     const begun = this.#now();
     this.#write(from, next.position, length);
     this.#next = behind;
-    const [blocks, rawBytes] = [behind.block - next.block, behind.position - next.position];
-    this.#handover?.wrote(blocks, rawBytes, isCompressed ? length : undefined, this.#now() - begun);
+    const rawBytes = behind.position - next.position;
+    this.#handover?.wrote(behind.block - next.block, length, { rawBytes, isCompressed, begun, ended: this.#now() });
     this.#words.publishDurable(behind.block);
     return length;
   }

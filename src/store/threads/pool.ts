@@ -9,6 +9,7 @@ import { MIB } from '../../limits/limits.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
 import { RequestCounts, type RequestTally } from '../../object/request-tally.ts';
+import { CompressedAreas } from '../../ring/compressed-areas.ts';
 import { FIRST_BLOCK_POSITION } from '../../ring/geometry.ts';
 import type { CopiedSegment } from '../../segment/copy.ts';
 import { flushHere } from './flush-here.ts';
@@ -40,6 +41,7 @@ export class WorkerPool implements JobRunner, CompactionRunner {
   readonly #turns = new JobTurns();
   /** Bytes of the log. */
   #flushedHere = 0;
+  #lastFlush: Promise<void> = Promise.resolve();
 
   /** `flushesAtOnce`: of one thread. */
   constructor(threads: number, rewriteThreads: number, flushesAtOnce = 1) {
@@ -53,10 +55,14 @@ export class WorkerPool implements JobRunner, CompactionRunner {
       this.#flushedHere = flushedHere;
       return this.#flushHere(job);
     }
-    return this.#turns.run(async () => {
-      if (!this.#flushes.hasThreads && !this.#turns.canStartThread) return this.#flushHere(job);
-      return unpackSegment(await this.#run<PackedSegment>(this.#flushes, job, 'flush'));
-    });
+    const run = (): Promise<FlushedSegment> =>
+      this.#turns.run(async () => {
+        if (!this.#flushes.hasThreads && !this.#turns.canStartThread) return this.#flushHere(job);
+        return unpackSegment(await this.#run<PackedSegment>(this.#flushes, job, 'flush'));
+      });
+    const flushed = mostlyCopies(job) ? this.#lastFlush.then(run) : run();
+    this.#lastFlush = Promise.allSettled([flushed]).then(() => undefined);
+    return flushed;
   }
 
   rewrite(job: RewriteJob): Promise<RewriteResult> {
@@ -104,6 +110,13 @@ export class CopyPool implements CopyRunner {
 
 function isUserCode({ module }: ObjectStoreDescriptor): boolean {
   return module !== DIRECTORY_MODULE && module !== S3_MODULE;
+}
+
+/** Whether the job mostly moves compressed blocks to the local disk, which a second thread would not make faster. */
+function mostlyCopies(job: FlushJob): boolean {
+  const areas = new CompressedAreas(job.ring, job.geometry);
+  const reused = job.slots.reduce((bytes, slot) => bytes + (areas.of(slot.slotSequence)?.reusedBytes ?? 0), 0);
+  return job.objects.module === DIRECTORY_MODULE && 2 * reused > logBytes(job);
 }
 
 function logBytes({ slots }: FlushJob): number {
