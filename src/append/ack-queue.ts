@@ -1,117 +1,114 @@
 /**
- * Who waits for which block. Appends settle in log order, so three parallel arrays and a cursor do: a record costs
- * three pushes and no object of its own.
+ * Who waits for which block. A block has one promise, and the promise of each append is derived from it: that takes no
+ * resolving functions, and reactions run in the order in which they were added, which is log order.
  */
-import { assert } from '../base/assert.ts';
+import { capture, capturedReject, capturedResolve } from '../base/promise-ends.ts';
 
 type Resolve = (offset: number) => void;
 type Reject = (error: unknown) => void;
+
+/** Consecutive appends that have promises already. They share one reaction. */
+interface Callbacks {
+  readonly resolves: Resolve[];
+  readonly rejects: Reject[];
+  readonly offsets: number[];
+}
+
+/** The appends whose last byte is in one block. */
+class BlockAcks {
+  readonly #durable = new Promise<number>(capture);
+  readonly resolve: Resolve = capturedResolve;
+  readonly reject: Reject = capturedReject;
+  readonly #offsets: number[] = [];
+  #taken = 0;
+  readonly #nextOffset = this.#take.bind(this);
+  #callbacks: Callbacks | undefined;
+
+  add(offset: number): Promise<number> {
+    this.#callbacks = undefined;
+    this.#offsets.push(offset);
+    return this.#durable.then(this.#nextOffset);
+  }
+
+  push(resolve: Resolve, reject: Reject, offset: number): void {
+    const { resolves, rejects, offsets } = (this.#callbacks ??= this.#newCallbacks());
+    resolves.push(resolve);
+    rejects.push(reject);
+    offsets.push(offset);
+  }
+
+  #take(): number {
+    return this.#offsets[this.#taken++] as number;
+  }
+
+  #newCallbacks(): Callbacks {
+    const callbacks: Callbacks = { resolves: [], rejects: [], offsets: [] };
+    const { resolves, rejects, offsets } = callbacks;
+    this.#durable.then(
+      () => {
+        for (let index = 0; index < offsets.length; index += 1) (resolves[index] as Resolve)(offsets[index] as number);
+      },
+      (error: unknown) => {
+        for (const reject of rejects) reject(error);
+      },
+    );
+    return callbacks;
+  }
+}
 
 /** A published block: what waits for it, and how far the log reaches once it is durable. */
 interface Mark {
   readonly nextBlock: number;
   readonly logEnd: number;
-  /** Entries that the block, or one before it, carries. */
-  readonly end: number;
+  readonly acks: BlockAcks | undefined;
 }
 
-/** Entries move to the front when so many before them are settled. */
-const COMPACT_AT = 16_384;
-/** Longer arrays are given back once few entries are left. */
-const ROOM_KEPT = 4 * COMPACT_AT;
-
 export class AckQueue {
-  /** The arrays stay, with nothing behind `#end`: growing anew for each window was a tenth of what an append left. */
-  #resolves: (Resolve | undefined)[] = [];
-  #rejects: (Reject | undefined)[] = [];
-  #offsets: number[] = [];
-  #settled = 0;
-  #end = 0;
-  #marks: Mark[] = [];
-  #firstMark = 0;
+  #open: BlockAcks | undefined;
+  readonly #marks: Mark[] = [];
 
-  /** Appends that wait. */
-  get length(): number {
-    return this.#end - this.#settled;
+  /** Resolves with `offset` when the block that is open now is durable. */
+  add(offset: number): Promise<number> {
+    return (this.#open ??= new BlockAcks()).add(offset);
   }
 
-  /** Adds an append whose last byte is in the block that is open now. */
+  /** As `add`, for an append that has its promise already. */
   push(resolve: Resolve, reject: Reject, offset: number): void {
-    const at = this.#end;
-    this.#resolves[at] = resolve;
-    this.#rejects[at] = reject;
-    this.#offsets[at] = offset;
-    this.#end = at + 1;
+    (this.#open ??= new BlockAcks()).push(resolve, reject, offset);
   }
 
   /** The open block was published: it carries all entries so far. */
   mark(nextBlock: number, logEnd: number): void {
-    this.#marks.push({ nextBlock, logEnd, end: this.#end });
+    this.#marks.push({ nextBlock, logEnd, acks: this.#open });
+    this.#open = undefined;
   }
 
   /** Whether a published block is not durable yet. */
   get hasMarks(): boolean {
-    return this.#firstMark < this.#marks.length;
+    return this.#marks.length > 0;
   }
 
   /**
-   * Resolves every append in blocks before `nextBlock`. Returns the log position up to which the log is durable;
-   * `undefined` when no published block became durable.
+   * Resolves every append in blocks before `nextBlock`, one microtask later. Returns the log position up to which the
+   * log is durable; `undefined` when no published block became durable.
    */
   settle(nextBlock: number): number | undefined {
     let logEnd: number | undefined;
-    let end = this.#settled;
-    while (this.#firstMark < this.#marks.length) {
-      const mark = this.#marks[this.#firstMark] as Mark;
+    let settled = 0;
+    for (const mark of this.#marks) {
       if (mark.nextBlock > nextBlock) break;
+      mark.acks?.resolve(0);
       logEnd = mark.logEnd;
-      end = mark.end;
-      this.#firstMark += 1;
+      settled += 1;
     }
-    const resolves = this.#resolves;
-    const offsets = this.#offsets;
-    for (let index = this.#settled; index < end; index += 1) (resolves[index] as Resolve)(offsets[index] as number);
-    resolves.fill(undefined, this.#settled, end);
-    this.#rejects.fill(undefined, this.#settled, end);
-    this.#settled = end;
-    this.#compact();
+    this.#marks.splice(0, settled);
     return logEnd;
   }
 
   /** Rejects everything that waits. */
   rejectAll(error: unknown): void {
-    const rejects = this.#rejects.slice(this.#settled, this.#end) as Reject[];
-    this.#resolves = [];
-    this.#rejects = [];
-    this.#offsets = [];
-    this.#marks = [];
-    this.#settled = 0;
-    this.#end = 0;
-    this.#firstMark = 0;
-    for (const reject of rejects) reject(error);
-  }
-
-  #compact(): void {
-    const settled = this.#settled;
-    if (settled < this.#end && settled < COMPACT_AT) return;
-    const left = this.#end - settled;
-    for (let index = 0; index < left; index += 1) {
-      this.#resolves[index] = this.#resolves[settled + index];
-      this.#rejects[index] = this.#rejects[settled + index];
-      this.#offsets[index] = this.#offsets[settled + index] as number;
-    }
-    this.#resolves.fill(undefined, left, this.#end);
-    this.#rejects.fill(undefined, left, this.#end);
-    if (this.#resolves.length > ROOM_KEPT && 4 * left < this.#resolves.length) {
-      for (const array of [this.#resolves, this.#rejects, this.#offsets]) array.length = left;
-    }
-    this.#end = left;
-    this.#marks = this.#marks.slice(this.#firstMark).map((mark) => ({ ...mark, end: mark.end - settled }));
-    this.#settled = 0;
-    this.#firstMark = 0;
-    assert(
-      this.#marks.every((mark) => mark.end >= 0),
-      'marks follow settled entries',
-    );
+    for (const { acks } of this.#marks.splice(0)) acks?.reject(error);
+    this.#open?.reject(error);
+    this.#open = undefined;
   }
 }

@@ -4,6 +4,7 @@
  * went.
  */
 import { assert, AssertionError } from '../base/assert.ts';
+import { capture, capturedReject, capturedResolve } from '../base/promise-ends.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { logPosition } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
@@ -49,6 +50,12 @@ export class CommitDurability implements Durability {
 
   get durableEnd(): number {
     return this.#durableEnd;
+  }
+
+  add(streamId: number, offset: number, splits?: GroupSplit[]): Promise<number> {
+    const promise = new Promise<number>(capture);
+    this.push(capturedResolve, capturedReject, streamId, offset, splits);
+    return promise;
   }
 
   push(

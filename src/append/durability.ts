@@ -16,6 +16,8 @@ export interface Durability {
    * Adds an append whose last byte is in the block that is open now. If its offsets may not be consecutive, `splits`
    * is filled, in order, before it resolves.
    */
+  add(streamId: number, offset: number, splits?: GroupSplit[]): Promise<number>;
+  /** As `add`, for an append that has its promise already. */
   push(
     resolve: (offset: number) => void,
     reject: (error: unknown) => void,
@@ -97,6 +99,10 @@ export class WalDurability implements Durability {
 
   get durableEnd(): number {
     return this.#durableEnd;
+  }
+
+  add(_streamId: number, offset: number): Promise<number> {
+    return this.#acks.add(offset);
   }
 
   push(resolve: (offset: number) => void, reject: (error: unknown) => void, _streamId: number, offset: number): void {

@@ -7,7 +7,6 @@ import { alignUp } from '../base/bytes.ts';
 import { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import { nextTick, queueMicrotask, setImmediate } from '../base/event-loop.ts';
-import { capture, capturedReject, capturedResolve } from '../base/promise-ends.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
 import type { LatencyHistogram } from '../metrics/latency-histogram.ts';
@@ -171,8 +170,7 @@ export class Lane {
     const offset = stream.nextOffset;
     if (this.#queue.length === 0 && this.#appender.append(stream, key, value, room, timestamp ?? this.#now)) {
       this.#latency.placed(this.#tick);
-      const promise = new Promise<number>(capture);
-      this.#durability.push(capturedResolve, capturedReject, stream.streamId, offset);
+      const promise = this.#durability.add(stream.streamId, offset);
       this.producer.offer(this.#elapsed);
       return promise;
     }
@@ -207,8 +205,7 @@ export class Lane {
     const index = this.#place(stream, group, 0);
     if (index < group.length) return this.#enqueue(stream, group, room, index, firstOffset, splits);
     this.#latency.placed(this.#tick);
-    const promise = new Promise<number>(capture);
-    this.#durability.push(capturedResolve, capturedReject, stream.streamId, firstOffset, splits);
+    const promise = this.#durability.add(stream.streamId, firstOffset, splits);
     this.producer.offer(this.#elapsed);
     return promise;
   }
