@@ -7,6 +7,8 @@ import { LatencyHistogram } from '../metrics/latency-histogram.ts';
 import type { Tick } from './queued-append.ts';
 import type { Settle } from './turn-queue.ts';
 
+const ignore = (): void => undefined;
+
 export class AppendLatency {
   readonly histogram: LatencyHistogram = new LatencyHistogram();
   readonly #clock: Clock;
@@ -36,16 +38,13 @@ export class AppendLatency {
     const appends = this.#appends;
     if (appends === 0) return;
     this.#appends = 0;
-    const resolve = (): void => {
-      this.histogram.record(this.#clock.monotonic() - start, appends);
-    };
-    this.#settleDurable({ resolve, reject: () => undefined });
+    this.#settleDurable({ resolve: this.timed(ignore, start, appends), reject: ignore });
   }
 
-  /** `resolve`, and the latency of what came at `since`. */
-  timed(resolve: (offset: number) => void, since: number): (offset: number) => void {
+  /** `resolve`, and the latency of the `appends` that came at `since`. */
+  timed(resolve: (offset: number) => void, since: number, appends = 1): (offset: number) => void {
     return (offset) => {
-      this.histogram.record(this.#clock.monotonic() - since);
+      this.histogram.record(this.#clock.monotonic() - since, appends);
       resolve(offset);
     };
   }

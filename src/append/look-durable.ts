@@ -5,31 +5,35 @@
  */
 import type { Clock } from '../base/clock.ts';
 import { setImmediate } from '../base/event-loop.ts';
+import type { LaneWords } from '../ring/lane-words.ts';
 import type { WaitDurable } from './durability.ts';
 
 /** A wait of so many milliseconds was short, and is not looked for longer. */
 const SHORT = 0.25;
 
-/** `hasProcessor`: whether looking keeps no other thread of the store from its work. */
+/** For one wait at a time. `hasProcessor`: whether looking keeps no other thread of the store from its work. */
 export function lookBeforeWaiting(clock: Clock, hasProcessor: () => boolean): WaitDurable {
   let wasShort = false;
+  let begun = 0;
+  // Created once: in the bundle, creating a named closure costs a call of `Object.defineProperty`.
+  const ended = (): void => {
+    wasShort = clock.monotonic() - begun < SHORT;
+  };
+  const lookSoon = (words: LaneWords, seen: number, resolve: (value: unknown) => void): void => {
+    setImmediate(() => {
+      ended();
+      if (words.durableBlocks(seen) > seen) resolve(undefined);
+      // Of a failure the thread hears by a message: to call the wait over would have it wait again, and hear nothing.
+      else if (wasShort && !words.failed && hasProcessor()) lookSoon(words, seen, resolve);
+      else resolve(words.waitDurable(seen));
+    });
+  };
   return (words, seen) => {
-    const begun = clock.monotonic();
-    const isDurable = (): boolean => words.durableBlocks(seen) > seen;
-    const ended = (): void => {
-      wasShort = clock.monotonic() - begun < SHORT;
-    };
+    begun = clock.monotonic();
     if (!wasShort || !hasProcessor()) return words.waitDurable(seen)?.then(ended);
-    if (isDurable()) return undefined;
+    if (words.durableBlocks(seen) > seen) return undefined;
     return new Promise((resolve) => {
-      const look = (): void => {
-        ended();
-        if (isDurable()) resolve(undefined);
-        // Of a failure the thread hears by a message: to call the wait over would have it wait again, and hear nothing.
-        else if (wasShort && !words.failed && hasProcessor()) setImmediate(look);
-        else resolve(words.waitDurable(seen));
-      };
-      setImmediate(look);
+      lookSoon(words, seen, resolve);
     });
   };
 }
