@@ -17,6 +17,9 @@ export interface Followed {
 
 const NOBODY: Followed = new Set<number>();
 
+/** Frames are indexed in batches: between two appends, copying records evicts the indexes from the CPU's cache. */
+const RECENT_FRAMES_MAX = 8_192;
+
 export class Memtable {
   readonly #geometry: RingGeometry;
   readonly #bytes: Uint8Array;
@@ -29,6 +32,9 @@ export class Memtable {
   readonly #followed: Followed;
   /** Of followed streams, the first frame that nobody was told to be durable: its log position. */
   readonly #untold = new Map<number, number>();
+  /** Stream, first offset and log position of the frames that are in no index yet. */
+  readonly #recent = new Float64Array(3 * RECENT_FRAMES_MAX);
+  #recentEnd = 0;
 
   constructor(ring: SharedArrayBuffer, geometry: RingGeometry, followed: Followed = NOBODY) {
     this.#followed = followed;
@@ -39,31 +45,31 @@ export class Memtable {
 
   /** Streams with unflushed frames. */
   get streamCount(): number {
+    this.#indexRecent();
     return this.#streams.size;
   }
 
   /** Streams with frames in a filling. */
   streamsIn(slotSequence: number): number {
+    this.#indexRecent();
     return this.#slots.get(slotSequence)?.length ?? 0;
   }
 
   /** Adds a frame with offsets that was just started at log position `position`. */
   add(streamId: number, firstOffset: number, position: number): void {
-    let index = this.#streams.get(streamId);
-    if (index === undefined) {
-      index = new StreamIndex(streamId);
-      this.#streams.set(streamId, index);
-    }
-    index.add(firstOffset, position);
-    const slotSequence = slotOf(position);
-    if (index.latestSlot !== slotSequence) this.#enlist(index, slotSequence);
+    if (this.#recentEnd === this.#recent.length) this.#indexRecent();
+    const at = this.#recentEnd;
+    this.#recent[at] = streamId;
+    this.#recent[at + 1] = firstOffset;
+    this.#recent[at + 2] = position;
+    this.#recentEnd = at + 3;
     if (this.#followed.size === 0 || this.#untold.has(streamId) || !this.#followed.has(streamId)) return;
     this.#untold.set(streamId, position);
   }
 
   /** Somebody follows the stream from now on, and has seen what lies before `durableEnd`. */
   follow(streamId: number, durableEnd: number): void {
-    const index = this.#streams.get(streamId);
+    const index = this.#indexOf(streamId);
     if (index === undefined || this.#untold.has(streamId) || !this.#followed.has(streamId)) return;
     const durable = index.countBefore(durableEnd);
     if (durable < index.length) this.#untold.set(streamId, index.position(durable));
@@ -84,19 +90,19 @@ export class Memtable {
 
   /** The stream goes on at `nextOffset`; the frame that says so lies at `position`. */
   truncate(streamId: number, nextOffset: number, position: number): void {
-    this.#streams.get(streamId)?.truncate(nextOffset);
+    this.#indexOf(streamId)?.truncate(nextOffset);
     this.#truncated.set(streamId, slotOf(position));
   }
 
   /** The stream starts at `firstOffset`, which no frame that is added later lies below. */
   trim(streamId: number, firstOffset: number): void {
-    const index = this.#streams.get(streamId);
+    const index = this.#indexOf(streamId);
     if (index !== undefined) index.logStart = Math.max(index.logStart, firstOffset);
   }
 
   /** Log position of the last frame that begins at or below `offset`; `undefined` when none does. */
   positionOf(streamId: number, offset: number): number | undefined {
-    const index = this.#streams.get(streamId);
+    const index = this.#indexOf(streamId);
     const frame = index?.floor(offset) ?? -1;
     return frame < 0 ? undefined : index?.position(frame);
   }
@@ -104,6 +110,29 @@ export class Memtable {
   /** Whether the stream, or any, has a truncation that is in no segment yet. */
   hasTruncations(streamId?: number): boolean {
     return streamId === undefined ? this.#truncated.size > 0 : this.#truncated.has(streamId);
+  }
+
+  #indexOf(streamId: number): StreamIndex | undefined {
+    this.#indexRecent();
+    return this.#streams.get(streamId);
+  }
+
+  #indexRecent(): void {
+    const recent = this.#recent;
+    const end = this.#recentEnd;
+    this.#recentEnd = 0;
+    for (let at = 0; at < end; at += 3) {
+      const streamId = recent[at] as number;
+      const position = recent[at + 2] as number;
+      let index = this.#streams.get(streamId);
+      if (index === undefined) {
+        index = new StreamIndex(streamId);
+        this.#streams.set(streamId, index);
+      }
+      index.add(recent[at + 1] as number, position);
+      const slotSequence = slotOf(position);
+      if (index.latestSlot !== slotSequence) this.#enlist(index, slotSequence);
+    }
   }
 
   #enlist(index: StreamIndex, slotSequence: number): void {
@@ -115,6 +144,7 @@ export class Memtable {
 
   /** The filling is in a segment: forgets its frames, and those of any older one. */
   dropThrough(slotSequence: number): void {
+    this.#indexRecent();
     for (const [sequence, members] of this.#slots) {
       if (sequence > slotSequence) continue;
       for (const index of members) {
@@ -130,6 +160,7 @@ export class Memtable {
 
   /** Forgets a deleted stream. */
   dropStream(streamId: number): void {
+    this.#indexRecent();
     this.#streams.delete(streamId);
     this.#truncated.delete(streamId);
     this.#untold.delete(streamId);
@@ -137,7 +168,7 @@ export class Memtable {
 
   /** First offset of the stream that is read from the memtable; `undefined` when it holds no frame. */
   firstOffset(streamId: number): number | undefined {
-    const index = this.#streams.get(streamId);
+    const index = this.#indexOf(streamId);
     return index === undefined || index.length === 0 ? undefined : Math.max(index.firstOffset(0), index.logStart);
   }
 
@@ -145,7 +176,7 @@ export class Memtable {
    * One past the last offset of the stream that lies before `durableEnd`, a log position; `undefined` when none does.
    */
   durableNextOffset(streamId: number, durableEnd: number): number | undefined {
-    const index = this.#streams.get(streamId);
+    const index = this.#indexOf(streamId);
     if (index === undefined) return undefined;
     const count = index.countBefore(durableEnd);
     if (count === 0) return undefined;
@@ -162,7 +193,7 @@ export class Memtable {
     stored: { readonly firstOffset: number; readonly nextOffset: number; readonly epoch: number },
     durableEnd: number,
   ): { records: number; userBytes: number } {
-    const index = this.#streams.get(streamId);
+    const index = this.#indexOf(streamId);
     const totals = { records: 0, userBytes: 0 };
     const durable = index?.countBefore(durableEnd) ?? 0;
     for (let frame = 0; index !== undefined && frame < durable; frame += 1) {
@@ -182,7 +213,7 @@ export class Memtable {
    * `undefined` when no durable frame reaches `offset`. A copy, because the slot is reused once it is flushed.
    */
   read(streamId: number, offset: number, durableEnd: number, maxBytes: number): Uint8Array | undefined {
-    const index = this.#streams.get(streamId);
+    const index = this.#indexOf(streamId);
     if (index === undefined) return undefined;
     const durable = index.countBefore(durableEnd);
     const frames: Uint8Array[] = [];
@@ -219,7 +250,7 @@ export class Memtable {
    * order, since timestamps set by callers need not be.
    */
   findTimestamp(streamId: number, timestamp: number, durableEnd: number): number | undefined {
-    const index = this.#streams.get(streamId);
+    const index = this.#indexOf(streamId);
     if (index === undefined) return undefined;
     const durable = index.countBefore(durableEnd);
     for (let frame = 0; frame < durable; frame += 1) {

@@ -1,0 +1,39 @@
+/** A memtable indexes frames in batches, which no caller can observe. */
+import assert from 'node:assert/strict';
+import { it } from 'node:test';
+import { Memtable } from '../../src/memtable/memtable.ts';
+import { allocateRing, logPosition } from '../../src/ring/geometry.ts';
+import { SMALL_RING } from '../support/stepped-lane.ts';
+
+const STREAMS = 7;
+
+/** Frames of one record each, round-robin, in the first filling. */
+function filled(frames: number): Memtable {
+  const memtable = new Memtable(allocateRing(SMALL_RING), SMALL_RING);
+  for (let frame = 0; frame < frames; frame += 1) {
+    memtable.add(1 + (frame % STREAMS), Math.floor(frame / STREAMS), logPosition(0, frame));
+  }
+  return memtable;
+}
+
+it('every frame is found after several batches without a lookup', () => {
+  const frames = 20_000;
+  const memtable = filled(frames);
+  for (let frame = 0; frame < frames; frame += 1) {
+    assert.equal(memtable.positionOf(1 + (frame % STREAMS), Math.floor(frame / STREAMS)), logPosition(0, frame));
+  }
+});
+
+it('streams are counted without an earlier lookup', () => {
+  assert.equal(filled(20).streamCount, STREAMS);
+  assert.equal(filled(20).streamsIn(0), STREAMS);
+});
+
+it('frames that were never looked up do not return after they are dropped', () => {
+  const flushed = filled(20);
+  flushed.dropThrough(0);
+  assert.equal(flushed.streamCount, 0);
+  const deleted = filled(20);
+  deleted.dropStream(1);
+  assert.equal(deleted.firstOffset(1), undefined);
+});
