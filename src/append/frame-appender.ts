@@ -6,7 +6,7 @@ import { assert } from '../base/assert.ts';
 import { FRAME_BYTES_TARGET } from '../limits/limits.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { RingProducer } from '../ring/producer.ts';
-import { alignUp, copyInto } from '../base/bytes.ts';
+import { alignUp } from '../base/bytes.ts';
 import {
   FRAME_ALIGNMENT,
   FRAME_HEADER_BYTES,
@@ -16,7 +16,7 @@ import {
 } from '../record/frame-format.ts';
 import { type FrameFacts, FrameMemory, finishFrame, writeRecord, writeTextRecord } from '../record/frame-writer.ts';
 import type { PackedValues } from '../record/packed-values.ts';
-import type { RecordValue } from '../record/record-input.ts';
+import type { RecordInput, RecordValue } from '../record/record-input.ts';
 import { publisherExtensionBytes, writePublisherExtension } from '../record/tracking-format.ts';
 import type { RefusalOwner } from './refused-ids.ts';
 import type { StagingCursor } from './staging-arena.ts';
@@ -115,6 +115,27 @@ export class FrameAppender {
     if (publisher !== undefined) this.#publishingId = publisher.publishingId;
     this.#write(stream, key, value, timestamp);
     return true;
+  }
+
+  /**
+   * Adds the byte values from `index` on to the open frame, for as long as they fit. Returns how many. The records
+   * are checked, and the one before them has just been appended with `timestamp`.
+   */
+  extend(records: readonly RecordInput[], index: number, timestamp: number): number {
+    const memory = this.#memory;
+    const delta = timestamp - this.#timestamp;
+    const limit = Math.min(this.#start + FRAME_BYTES_TARGET, this.#end + this.#producer.room) - FRAME_PADDING;
+    let end = this.#end;
+    let userBytes = 0;
+    let next = index;
+    for (; next < records.length; next += 1) {
+      const value = records[next];
+      if (!ArrayBuffer.isView(value) || end + recordBytes(0, value.length) > limit) break;
+      end = writeRecord(memory, end, null, value, delta);
+      userBytes += value.length;
+    }
+    this.#wrote(this.#stream, end, next - index, userBytes);
+    return next - index;
   }
 
   /**
@@ -298,7 +319,7 @@ function contentBytes(words: Int32Array, at: number): number {
 
 function copyRecords(target: FrameMemory, at: number, source: FrameMemory, from: number, bytes: number): void {
   if (bytes > WORD_COPY_BYTES_MAX) {
-    copyInto(target.bytes, at, new Uint8Array(source.view.buffer, from, bytes));
+    target.set(new Uint8Array(source.view.buffer, from, bytes), at);
     return;
   }
   for (let word = 0; word < bytes >>> 2; word += 1) {

@@ -102,7 +102,9 @@ class ListGroup implements RecordGroup {
             tag,
           );
       if (!fits) return index;
-      left -= stream.userBytes - before + RECORD_HEADER_BYTES;
+      const more = published === undefined && isBareValue(record) ? appender.extend(records, index + 1, now) : 0;
+      index += more;
+      left -= stream.userBytes - before + (1 + more) * RECORD_HEADER_BYTES;
       published?.placed(published.publishingIds[index] as number, stream.nextOffset - 1);
     }
     return index;

@@ -25,7 +25,7 @@ export function readUint64(view: DataView, position: number): number {
 
 /** Writes a non-negative safe integer as an unsigned 64-bit integer. */
 export function writeUint64(view: DataView, position: number, value: number): void {
-  view.setUint32(position, value % TWO_POW_32, true);
+  view.setUint32(position, value, true);
   view.setUint32(position + 4, Math.floor(value / TWO_POW_32), true);
 }
 
@@ -55,12 +55,12 @@ export function bytesEqual(left: Uint8Array, right: Uint8Array): boolean {
 const FILL_FROM_BYTES = 192;
 
 /**
- * Copies `source` to `at` in `target`, which may be shared memory. Where memory is shared, `set` moves words only if
+ * Copies `source` to `at` in `target`, which covers shared memory from its start. There, `set` moves words only if
  * both ends lie alike to 8 bytes, and single bytes otherwise: 340 ns instead of 63 ns for 1 KiB, 4.7 us instead of 1.0
  * us for 16 KiB. `fill` with a pattern of exactly that length is one `memcpy`: 130 ns and 1.2 us.
  */
 export function copyInto(target: Buffer, at: number, source: Uint8Array): void {
   const { length } = source;
-  if (length < FILL_FROM_BYTES || ((target.byteOffset + at - source.byteOffset) & 7) === 0) target.set(source, at);
+  if (length < FILL_FROM_BYTES || ((at - source.byteOffset) & 7) === 0) target.set(source, at);
   else target.fill(source, at, at + length);
 }

@@ -2,6 +2,7 @@
  * Writes frames into a buffer that the caller sized: one open frame at a time, extended record by record. The hot path
  * of an append runs here, so it works on typed arrays and numbers and allocates nothing.
  */
+import { isSharedArrayBuffer } from 'node:util/types';
 import { alignUp, copyInto, writeInt64, writeUint64 } from '../base/bytes.ts';
 import { ABSENT, FRAME_ALIGNMENT, FRAME_FIELD, FRAME_HEADER_BYTES, paddedRecord } from './frame-format.ts';
 import type { FrameKind } from './frame-format.ts';
@@ -11,11 +12,19 @@ export class FrameMemory {
   readonly bytes: Buffer;
   readonly words: Int32Array;
   readonly view: DataView;
+  readonly #isShared: boolean;
 
   constructor(buffer: ArrayBuffer | SharedArrayBuffer) {
     this.bytes = Buffer.from(buffer as ArrayBuffer);
     this.words = new Int32Array(buffer, 0, buffer.byteLength >>> 2);
     this.view = new DataView(buffer);
+    this.#isShared = isSharedArrayBuffer(buffer);
+  }
+
+  /** Copies `source` to `at` in the way that is fastest for this kind of memory. */
+  set(source: Uint8Array, at: number): void {
+    if (this.#isShared) copyInto(this.bytes, at, source);
+    else this.bytes.set(source, at);
   }
 }
 
@@ -79,11 +88,11 @@ export function writeRecord(
   words[word + 2] = timestampDelta;
   let end = at + 12;
   if (key !== null) {
-    copyInto(bytes, end, key);
+    memory.set(key, end);
     end += key.length;
   }
   if (value !== null) {
-    copyInto(bytes, end, value);
+    memory.set(value, end);
     end += value.length;
   }
   return padRecord(bytes, at, end);
@@ -108,7 +117,7 @@ export function writeTextRecord(
   const word = at >>> 2;
   let end = at + 12;
   if (key !== null) {
-    copyInto(bytes, end, key);
+    memory.set(key, end);
     end += key.length;
   }
   const valueBytes = bytes.write(value, end, 'utf8');

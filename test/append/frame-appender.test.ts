@@ -215,6 +215,20 @@ describe('an appender of frames', () => {
     );
   });
 
+  it('extends the open frame with byte values, up to other input or the size of a frame', () => {
+    const stream = newStream(1);
+    const large = Buffer.alloc(FRAME_BYTES_TARGET / 2, 'x');
+    const records = ['a', Buffer.from('b'), Buffer.from('cc'), 'd', large, large];
+    append(stream, 'a');
+    assert.equal(appender.extend(records, 1, NOW), 2);
+    assert.equal(appender.extend(records, 4, NOW), 1);
+    assert.deepEqual([stream.nextOffset, stream.userBytes], [4, 4 + large.length]);
+    assert.deepEqual(
+      closedFrames().map(({ values }) => values),
+      [['a', 'b', 'cc', String(large)]],
+    );
+  });
+
   it('writes frames without records between those with records', () => {
     const stream = newStream(1);
     append(stream, 'a');
