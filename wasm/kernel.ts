@@ -38,6 +38,18 @@ export interface ChunkKernel extends RingKernel, KernelMemory {
   join(input: number, length: number, parts: number, count: number, output: number): number;
   /** Restores one LZ4 block of at most `capacity` bytes; returns its bytes, or -1 when it is malformed. */
   decompress(input: number, length: number, output: number, capacity: number): number;
+  /**
+   * The same in steps: goes on until `wanted` bytes or more are restored, or the block ends, and returns the bytes
+   * restored so far. Two 32-bit words at `progress`, both 0 at first, say how many bytes were read and restored.
+   */
+  decompress_part(
+    input: number,
+    length: number,
+    output: number,
+    capacity: number,
+    progress: number,
+    wanted: number,
+  ): number;
 }
 
 export interface LineKernel extends KernelMemory {

@@ -345,60 +345,89 @@ static inline u32 long_length(u32 length, const u8 **at, const u8 *end) {
   return length;
 }
 
-static inline void copy_match(u8 *out, u32 distance, const u8 *end) {
+static inline __attribute__((always_inline)) void copy_match(u8 *out, u32 distance, const u8 *end) {
   if (distance >= 16) copy_wide(out, out - distance, end);
   else repeat(out, distance, end);
 }
 
 /* What a token tells of without more bytes. */
 #define SHORT_LITERALS (LENGTH_IN_TOKEN - 1)
-#define SHORT_MATCH (LENGTH_IN_TOKEN - 1 + MATCH_BYTES_MIN)
+/* A match with more bytes of length has at least so many. */
+#define LONG_MATCH (LENGTH_IN_TOKEN + MATCH_BYTES_MIN)
+/* The fast path copies so many bytes for a match, however short it is. */
+#define WIDE_MATCH 48
+/* The most that the fast path takes of a block, and gives: a token, literals, a distance and one byte of length. */
+#define FAST_INPUT_BYTES (1 + SHORT_LITERALS + DISTANCE_BYTES + 1)
+#define FAST_OUTPUT_BYTES (SHORT_LITERALS + WIDE_MATCH)
 
-/* Returns the bytes restored, at most `capacity`; -1 when the block is malformed. Nothing outside is read or written. */
-__attribute__((export_name("decompress"))) int32_t decompress(const u8 *input, u32 length, u8 *output, u32 capacity) {
-  const u8 *at = input, *end = input + length;
-  u8 *out = output, *limit = output + capacity;
-  while (at < end) {
-    u32 token = *at++;
-    u32 literals = token >> 4;
-    u32 matched = (token & LENGTH_IN_TOKEN) + MATCH_BYTES_MIN;
+/* How far a block was read, and how much of it is restored. Both 0 at first. */
+typedef struct {
+  u32 read, restored;
+} Progress;
+
+/*
+ * Goes on from `progress` until `wanted` bytes or more are restored, or the block ends. Returns the bytes restored so far,
+ * at most `capacity`; -1 when what it has read is malformed. Nothing outside is read or written.
+ */
+__attribute__((export_name("decompress_part"), noinline)) int32_t
+decompress_part(const u8 *input, u32 length, u8 *output, u32 capacity, Progress *progress, u32 wanted) {
+  const u8 *at = input + progress->read, *end = input + length;
+  u8 *out = output + progress->restored, *limit = output + capacity;
+  u32 fast_bytes = capacity > FAST_OUTPUT_BYTES ? capacity - FAST_OUTPUT_BYTES : 0;
+  const u8 *fast_end = length > FAST_INPUT_BYTES ? end - FAST_INPUT_BYTES : input;
+  const u8 *fast_limit = output + (wanted < fast_bytes ? wanted : fast_bytes);
+  for (;;) {
     /*
-     * Few literals, and neither end is near: most of all sequences. With branches of their own, though they do what those
-     * below do, JSON and source code are restored 1.2 times as fast.
+     * Few literals, and neither end is near: most of all sequences. Whether a match has a byte of length cannot be
+     * predicted, so that is arithmetic, and all but the longest matches are copied alike.
      */
-    if (literals <= SHORT_LITERALS && end - at > SHORT_LITERALS + DISTANCE_BYTES &&
-        limit - out >= SHORT_LITERALS + SHORT_MATCH) {
-      wasm_v128_store(out, wasm_v128_load(at));
+    while (at < fast_end && out < fast_limit) {
+      u32 token = *at, literals = token >> 4;
+      if (literals > SHORT_LITERALS) break;
+      wasm_v128_store(out, wasm_v128_load(at + 1));
       out += literals;
       at += literals;
-      u32 distance = load16(at);
-      at += DISTANCE_BYTES;
-      if (distance - 1 >= (u32)(out - output)) return -1;
-      if (matched <= SHORT_MATCH && distance >= 16) {
-        wasm_v128_store(out, wasm_v128_load(out - distance));
-        store16(out + 16, load16(out + 16 - distance));
+      u32 word = load32(at + 1), distance = (u16)word;
+      u32 is_long = ((token & LENGTH_IN_TOKEN) + 1) >> 4;
+      u32 matched = (token & LENGTH_IN_TOKEN) + MATCH_BYTES_MIN + ((u8)(word >> 16) & -is_long);
+      at += 1 + DISTANCE_BYTES + is_long;
+      if (distance > (u32)(out - output)) return -1;
+      if (__builtin_expect(matched <= WIDE_MATCH && distance >= 16, 1)) {
+        const u8 *match = out - distance;
+        for (int done = 0; done < WIDE_MATCH; done += 16) wasm_v128_store(out + done, wasm_v128_load(match + done));
       } else {
-        if (matched > SHORT_MATCH && (matched = long_length(matched, &at, end)) == 0) return -1;
-        if (matched > (u32)(limit - out)) return -1;
+        if (matched == LONG_MATCH + 255 && (matched = long_length(matched, &at, end)) == 0) return -1;
+        if (distance == 0 || matched > (u32)(limit - out)) return -1;
         copy_match(out, distance, out + matched);
       }
       out += matched;
-      continue;
     }
+    if (at >= end) return -1;
+    if ((u32)(out - output) >= wanted) break;
+    u32 token = *at++;
+    u32 literals = token >> 4;
+    u32 matched = (token & LENGTH_IN_TOKEN) + MATCH_BYTES_MIN;
     if (literals == LENGTH_IN_TOKEN && (literals = long_length(literals, &at, end)) == 0) return -1;
     if (literals > (u32)(end - at) || literals > (u32)(limit - out)) return -1;
     copy_wide(out, at, out + literals);
     out += literals;
     at += literals;
-    if (at == end) return (int32_t)(out - output);
+    if (at == end) break;
     if (end - at < DISTANCE_BYTES) return -1;
     u32 distance = load16(at);
     at += DISTANCE_BYTES;
     if (distance - 1 >= (u32)(out - output)) return -1;
-    if (matched > SHORT_MATCH && (matched = long_length(matched, &at, end)) == 0) return -1;
+    if (matched == LONG_MATCH && (matched = long_length(matched, &at, end)) == 0) return -1;
     if (matched > (u32)(limit - out)) return -1;
     copy_match(out, distance, out + matched);
     out += matched;
   }
-  return -1;
+  progress->read = (u32)(at - input);
+  return (int32_t)(progress->restored = (u32)(out - output));
+}
+
+/* Returns the bytes restored, at most `capacity`; -1 when the block is malformed. */
+__attribute__((export_name("decompress"))) int32_t decompress(const u8 *input, u32 length, u8 *output, u32 capacity) {
+  Progress progress = {0, 0};
+  return decompress_part(input, length, output, capacity, &progress, UINT32_MAX);
 }
