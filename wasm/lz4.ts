@@ -12,6 +12,9 @@ import { compressWithPackage, decompressWithPackage } from './lz4-package.ts';
 const MEMORY_BYTES_KEPT = 64 * 2 ** 20;
 const MEMORY_PAGE_BYTES = 65_536;
 const ALIGNMENT = 64;
+const PROGRESS_BYTES = 8;
+/** More than any block restores. */
+const TO_THE_END = 0xffff_ffff;
 
 let kernel: ChunkKernel | undefined;
 let unsupported = false;
@@ -66,4 +69,62 @@ export function decompressLz4Block(block: Uint8Array, rawBytes: number): Uint8Ar
   new Uint8Array(kernel.memory.buffer).set(block, input);
   const restored = kernel.decompress(input, length, output, rawBytes);
   return restored === rawBytes ? new Uint8Array(kernel.memory.buffer, output, rawBytes) : undefined;
+}
+
+/**
+ * Room for `bytes` in the kernel's memory, where `xxh64InKernel` and `decompressLz4Partly` need no copy of them. It is
+ * valid until any other call into this module. `undefined` where the kernel cannot run.
+ */
+export function kernelInput(bytes: number): Uint8Array | undefined {
+  const acquired = acquire(bytes);
+  return acquired && new Uint8Array(acquired.kernel.memory.buffer, acquired.input, bytes);
+}
+
+/** XXH64 of a part of `kernelInput`; `undefined` for bytes that lie elsewhere. */
+export function xxh64InKernel(bytes: Uint8Array): bigint | undefined {
+  if (kernel === undefined || !isInKernel(bytes)) return undefined;
+  return BigInt.asUintN(64, kernel.xxh64(bytes.byteOffset, bytes.length, 0n));
+}
+
+function isInKernel(bytes: Uint8Array): boolean {
+  return bytes.buffer === kernel?.memory.buffer;
+}
+
+/** Bytes that are restored from the front, as far as they are asked for. */
+export interface PartialBytes {
+  /** Of the full length. */
+  readonly bytes: Uint8Array;
+  /** Restores the first `wanted` bytes or more, at most all; returns how many are there, -1 for a malformed block. */
+  restore(wanted: number): number;
+}
+
+/**
+ * As `decompressLz4Block`, but only as far as `restore` is asked to go, until the next call into this module. The
+ * package cannot stop: it restores all at once.
+ */
+export function decompressLz4Partly(block: Uint8Array, rawBytes: number): PartialBytes | undefined {
+  // Before the memory grows, which empties every view of it.
+  const { length } = block;
+  const placed = isInKernel(block) ? block.byteOffset : undefined;
+  const acquired = acquire((placed ?? 0) + length + rawBytes + 2 * (KERNEL_SLACK_BYTES + ALIGNMENT) + PROGRESS_BYTES);
+  if (acquired === undefined) {
+    const bytes = decompressWithPackage(block, rawBytes);
+    return bytes && { bytes, restore: () => rawBytes };
+  }
+  const { kernel } = acquired;
+  const input = placed ?? acquired.input;
+  const output = aligned(input + length + KERNEL_SLACK_BYTES);
+  const progress = aligned(output + rawBytes + KERNEL_SLACK_BYTES);
+  const { buffer } = kernel.memory;
+  const memory = new Uint8Array(buffer).fill(0, progress, progress + PROGRESS_BYTES);
+  if (placed === undefined) memory.set(block, input);
+  return {
+    bytes: new Uint8Array(buffer, output, rawBytes),
+    restore: (wanted) => {
+      // Asking for the last byte also checks that the block ends there.
+      const goal = wanted < rawBytes ? wanted : TO_THE_END;
+      const restored = kernel.decompress_part(input, length, output, rawBytes, progress, goal);
+      return restored < Math.min(wanted, rawBytes) ? -1 : restored;
+    },
+  };
 }

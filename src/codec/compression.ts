@@ -2,7 +2,7 @@
  * Codecs by their id on disk. Compression always goes through here, so that no claimed size is believed before it has
  * been held against what the stored bytes can possibly hold.
  */
-import { compressLz4Block, decompressLz4Block } from '../../wasm/lz4.ts';
+import { compressLz4Block, decompressLz4Block, decompressLz4Partly } from '../../wasm/lz4.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { asOutOfMemory } from '../errors/out-of-memory.ts';
 import { CHUNK_RAW_BYTES_MAX } from '../limits/limits.ts';
@@ -19,6 +19,9 @@ export type Codec = (typeof CODEC)[keyof typeof CODEC];
 /** No LZ4 block expands further: each length byte adds at most 255. The constant covers what a token alone yields. */
 const LZ4_EXPANSION_MAX = 255;
 const LZ4_EXPANSION_EXTRA = 64;
+/** The least that is decompressed at once: smaller steps cost more in calls than they save. */
+const LAZY_STEP_BYTES = 2_048;
+const MALFORMED = 'the LZ4 block is malformed';
 
 export function isCodec(value: number): value is Codec {
   return value === CODEC.none || value === CODEC.lz4;
@@ -57,26 +60,53 @@ export function decompress(codec: Codec, bytes: Uint8Array, rawBytes: number, ta
 
 /** The same without a copy of the result: it is a view that the next call of this module may overwrite. */
 export function decompressForNow(codec: Codec, bytes: Uint8Array, rawBytes: number): Uint8Array {
+  checkSizes(codec, bytes, rawBytes);
+  return codec === CODEC.none ? bytes : decoded(bytes, rawBytes, decompressLz4Block);
+}
+
+/** Bytes of their full length, of which only what was reached can be read. */
+export interface LazyBytes {
+  readonly bytes: Uint8Array;
+  /** Makes the bytes in front of `end` readable. Throws what `decompress` does. */
+  readonly reach: (end: number) => void;
+}
+
+/** As `decompressForNow`, but only as far as the result is reached. What is malformed behind that goes unnoticed. */
+export function decompressLazily(codec: Codec, bytes: Uint8Array, rawBytes: number): LazyBytes {
+  checkSizes(codec, bytes, rawBytes);
+  if (codec === CODEC.none) return { bytes, reach: () => undefined };
+  const output = decoded(bytes, rawBytes, decompressLz4Partly);
+  let restored = 0;
+  const reach = (end: number): void => {
+    if (restored >= Math.min(end, rawBytes)) return;
+    restored = output.restore(Math.max(end, restored + LAZY_STEP_BYTES));
+    if (restored < 0) throw corruptBlock(codec, bytes, rawBytes, MALFORMED);
+  };
+  return { bytes: output.bytes, reach };
+}
+
+function checkSizes(codec: Codec, bytes: Uint8Array, rawBytes: number): void {
   if (!Number.isInteger(rawBytes) || rawBytes < 0 || rawBytes > CHUNK_RAW_BYTES_MAX) {
     throw corruptBlock(codec, bytes, rawBytes, `the size exceeds the chunk limit of ${CHUNK_RAW_BYTES_MAX} bytes`);
   }
   if (codec === CODEC.none) {
     if (bytes.length !== rawBytes)
       throw corruptBlock(codec, bytes, rawBytes, 'the sizes of an uncompressed chunk must be equal');
-    return bytes;
-  }
-  if (rawBytes > bytes.length * LZ4_EXPANSION_MAX + LZ4_EXPANSION_EXTRA) {
+  } else if (rawBytes > bytes.length * LZ4_EXPANSION_MAX + LZ4_EXPANSION_EXTRA) {
     throw corruptBlock(codec, bytes, rawBytes, 'LZ4 cannot expand that far');
   }
-  let output: Uint8Array | undefined;
+}
+
+function decoded<T>(bytes: Uint8Array, rawBytes: number, decode: (bytes: Uint8Array, raw: number) => T | undefined): T {
+  let output: T | undefined;
   let cause: unknown;
   try {
-    output = decompressLz4Block(bytes, rawBytes);
+    output = decode(bytes, rawBytes);
   } catch (error) {
     cause = error;
   }
   if (output === undefined) {
-    throw asOutOfMemory(cause) ?? corruptBlock(codec, bytes, rawBytes, 'the LZ4 block is malformed', cause);
+    throw asOutOfMemory(cause) ?? corruptBlock(CODEC.lz4, bytes, rawBytes, MALFORMED, cause);
   }
   return output;
 }

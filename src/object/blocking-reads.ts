@@ -24,6 +24,11 @@ export class BlockingReads {
     return false;
   }
 
+  /** The same, for a read that does not go through the thread pool otherwise. */
+  wouldTake(bytes: number): boolean {
+    return bytes <= BLOCKING_BYTES_MAX && this.#left === 0;
+  }
+
   /** How long a blocking read took, in milliseconds. */
   took(milliseconds: number): void {
     if (milliseconds <= SLOW_AFTER) {

@@ -112,6 +112,17 @@ export class DirectoryObjectStore implements ObjectStore {
     }
   }
 
+  readNow(key: string, position: number, into: Uint8Array): boolean {
+    if (!this.#blocking.wouldTake(into.length)) return false;
+    try {
+      checkRange(position, into.length);
+      const handle = this.#handles.now(this.#folders.pathOf(key));
+      return handle !== undefined && this.#readBlocking(handle, into, 0, position) === into.length;
+    } catch {
+      return false;
+    }
+  }
+
   async size(key: string): Promise<number | undefined> {
     try {
       const stat = this.#fileSystem.statSync(this.#folders.locate(key));
@@ -222,9 +233,13 @@ export class DirectoryObjectStore implements ObjectStore {
   #readSome(handle: FileHandle, target: Uint8Array, filled: number, position: number): number | Promise<number> {
     const length = target.length - filled;
     if (!this.#blocking.takes(length)) return handle.read(target, filled, length, position);
+    return this.#readBlocking(handle, target, filled, position);
+  }
+
+  #readBlocking(handle: FileHandle, target: Uint8Array, filled: number, position: number): number {
     const begun = this.#clock.monotonic();
     try {
-      return handle.readSync(target, filled, length, position);
+      return handle.readSync(target, filled, target.length - filled, position);
     } finally {
       this.#blocking.took(this.#clock.monotonic() - begun);
     }

@@ -4,18 +4,22 @@
  */
 import { dirname, join, sep } from 'node:path';
 import type { FileStat, FileSystem } from '../base/file-system.ts';
+import { lru } from '../base/lru.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { notPlain } from './object-errors.ts';
 import { checkObjectKey } from './object-key.ts';
 
 /** Folders remembered as checked. Forgetting one costs a few system calls, no more. */
 const REMEMBERED_FOLDERS_MAX = 1024;
+const REMEMBERED_PATHS_MAX = 64;
 
 export class FolderTree {
   readonly root: string;
   readonly #fileSystem: FileSystem;
   /** Folders known to be real directories whose entry in their parent is durable. */
   readonly #durable = new Set<string>();
+  /** By key: to check and join one takes as long as a short read. */
+  readonly #paths = lru<string, string>(REMEMBERED_PATHS_MAX);
 
   constructor(fileSystem: FileSystem, root: string) {
     this.#fileSystem = fileSystem;
@@ -24,8 +28,13 @@ export class FolderTree {
 
   /** The path of a key, without a look at the folders on the way: only to find what was opened by it. */
   pathOf(key: string): string {
-    checkObjectKey(key);
-    return join(this.root, key);
+    let path = this.#paths.get(key);
+    if (path === undefined) {
+      checkObjectKey(key);
+      path = join(this.root, key);
+      this.#paths.set(key, path);
+    }
+    return path;
   }
 
   /** The path of a key, after a check that every folder on the way is a directory or absent. */

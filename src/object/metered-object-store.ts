@@ -107,6 +107,14 @@ export class MeteredObjectStore implements ObjectStore {
     );
   }
 
+  /** Counts as a read if it succeeds. */
+  readNow(key: string, position: number, into: Uint8Array): boolean {
+    if (this.#inner.readNow?.(key, position, into) !== true) return false;
+    this.counters.read.calls += 1;
+    this.counters.read.bytes += into.length;
+    return true;
+  }
+
   size(key: string): Promise<number | undefined> {
     return metered(this.counters.size, () => this.#inner.size(key));
   }

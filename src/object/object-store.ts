@@ -68,6 +68,11 @@ export interface ObjectStore {
    * caller's again when the promise has settled.
    */
   read(key: string, position: number, length: number, signal?: AbortSignal, into?: Uint8Array): Promise<Uint8Array>;
+  /**
+   * Fills `into` with the bytes at `position` before it returns, if that takes no waiting, and says whether it did.
+   * After `false` the caller uses `read`, which also reports what went wrong. Never throws. Absent where reads wait.
+   */
+  readNow?(key: string, position: number, into: Uint8Array): boolean;
   /** Absent where a request costs nothing. */
   readonly stream?: StreamRead | undefined;
   /** Size in bytes; `undefined` when there is no such object. */

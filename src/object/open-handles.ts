@@ -61,6 +61,11 @@ export class OpenHandles {
     return this.#entries.has(path);
   }
 
+  /** The file if it is open already. It may be closed as soon as the caller yields. */
+  now(path: string): FileHandle | undefined {
+    return this.#entries.get(path)?.handle;
+  }
+
   /** Runs `read` with the file open. Rejects with the system's error when it cannot be opened. */
   async use<T>(path: string, read: (object: OpenObject) => Promise<T>): Promise<T> {
     if (this.#closed) throw new MillraceError('ERR_MILLRACE_CLOSED', 'the object store was closed');

@@ -11,7 +11,7 @@ import type { ObjectStore } from '../object/object-store.ts';
 import { type BatchOrigin, RecordBatch, type StreamRecord } from '../record/record-batch.ts';
 import { copyRecord, findRecord } from '../record/record-find.ts';
 import { BatchMemory } from '../record/record-index.ts';
-import { chunkBody, chunkBodyForNow, type StoredChunk } from '../segment/chunk-reader.ts';
+import { chunkBody, lazyChunkBody, type StoredChunk } from '../segment/chunk-reader.ts';
 import { streamChunks } from '../segment/chunk-stream.ts';
 import type { SegmentFooter } from '../segment/footer.ts';
 import { SEGMENT_HEADER_BYTES } from '../segment/format.ts';
@@ -27,6 +27,7 @@ const WHOLE_RUN_BYTES = 512 * 1024;
 const READERS_MAX = 64;
 /** Memory of a larger chunk is left to the collector: one large record must not take it for good. */
 const CHUNK_BYTES_RECYCLED_MAX: number = MIB;
+
 
 /** The chunks of a run from one of them on. */
 interface ScanStart {
@@ -112,10 +113,13 @@ export class SegmentAccess {
     offset: number,
   ): Promise<StreamRecord | undefined> {
     try {
-      const chunk = await reader.chunk(index, run.firstOffset, this.#chunkMemory);
+      // Nothing is awaited between such a read and the copy of its record, so reads share one memory.
+      const now = reader.chunkNow(index, run.firstOffset);
+      const chunk = now ?? (await reader.chunk(index, run.firstOffset, this.#chunkMemory));
       this.#cache.passed(name, chunk.header.rawBytes);
-      const record = findRecord(chunkBodyForNow(chunk), originOf(chunk), offset);
-      if (chunk.bytes.length <= CHUNK_BYTES_RECYCLED_MAX) this.#chunkMemory.recycle(chunk.bytes);
+      const { bytes, reach } = lazyChunkBody(chunk);
+      const record = findRecord(bytes, originOf(chunk), offset, reach);
+      if (now === undefined && chunk.bytes.length <= CHUNK_BYTES_RECYCLED_MAX) this.#chunkMemory.recycle(chunk.bytes);
       return record;
     } catch (error) {
       this.#cache.failed(name);
@@ -221,6 +225,7 @@ export class SegmentAccess {
     const source: SegmentSource = {
       size,
       read: (position, length, into) => this.#objects.read(objectKey, position, length, undefined, into),
+      readNow: this.#objects.readNow?.bind(this.#objects, objectKey),
     };
     return SegmentReader.open(source, { objectKey, storeId: this.#storeId });
   }

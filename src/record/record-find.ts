@@ -1,23 +1,38 @@
 /** One record among frames: a point read needs no index of all the others, and keeps nothing of them alive. */
 import { segmentFramesCorrupt, type BatchOrigin, type RecordBatch, type StreamRecord } from './record-batch.ts';
-import { FRAME_KIND } from './frame-format.ts';
+import { FRAME_BYTES_MIN, FRAME_HEADER_BYTES, FRAME_KIND } from './frame-format.ts';
 import { walkFrames } from './frame-reader.ts';
-import { type RecordPlace, walkRecords } from './record-walk.ts';
+import { contentBytes, type RecordPlace, walkRecords } from './record-walk.ts';
+
+/** Covers the padding of a record and the header behind it, of a frame or of a record. */
+const NEXT_HEADER_BYTES: number = FRAME_BYTES_MIN;
 
 /**
  * The record at `offset` among `bytes`, whole frames of one stream; `undefined` when they hold none. Key and value are
  * copies: `bytes` may be used again at once. Frames behind the record are not looked at. Throws
- * `ERR_MILLRACE_SEGMENT_CORRUPT` when a length in front of it does not fit.
+ * `ERR_MILLRACE_SEGMENT_CORRUPT` when a length in front of it does not fit. No byte is read before `reach` was called with
+ * a position behind it, so `bytes` may be decompressed on demand.
  */
-export function findRecord(bytes: Uint8Array, origin: BatchOrigin, offset: number): StreamRecord | undefined {
+export function findRecord(
+  bytes: Uint8Array,
+  origin: BatchOrigin,
+  offset: number,
+  reach?: (end: number) => void,
+): StreamRecord | undefined {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const corrupt = segmentFramesCorrupt(origin);
   let found: StreamRecord | undefined;
+  reach?.(NEXT_HEADER_BYTES);
   walkFrames(view, 0, bytes.byteLength, corrupt, (header, at) => {
     const delta = offset - origin.baseOffset - header.firstOffset;
-    if (delta >= header.offsetSpan) return true;
+    if (delta >= header.offsetSpan) {
+      reach?.(at + header.frameBytes + NEXT_HEADER_BYTES);
+      return true;
+    }
     if (delta < 0 || header.kind !== FRAME_KIND.records) return false;
+    reach?.(at + FRAME_HEADER_BYTES + header.extensionBytes + NEXT_HEADER_BYTES);
     walkRecords(view, at, header, corrupt, (place) => {
+      reach?.(place.contentAt + contentBytes(place) + NEXT_HEADER_BYTES);
       if (place.delta < delta) return true;
       if (place.delta === delta) found = recordAt(bytes, place, offset, header.epoch);
       return false;

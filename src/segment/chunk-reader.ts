@@ -1,8 +1,8 @@
 /** Reads one chunk that lies in memory. Nothing is believed before its lengths and its checksum were checked. */
 import { messageOf } from '../base/any-error.ts';
 import { viewOf } from '../base/bytes.ts';
-import { xxh64 } from '../codec/checksum.ts';
-import { type Codec, decompress, decompressForNow } from '../codec/compression.ts';
+import { type Codec, decompress, decompressLazily, type LazyBytes } from '../codec/compression.ts';
+import { xxh64InPlace } from '../codec/in-place.ts';
 import { asOutOfMemory } from '../errors/out-of-memory.ts';
 import {
   CHUNK_CHECKED_FROM,
@@ -78,7 +78,7 @@ export function checkedChunkHeader(bytes: Uint8Array, at: number, room: number, 
 export function verifiedChunk(bytes: Uint8Array, header: ChunkHeader, place: ChunkPlace): StoredChunk {
   const { objectKey, position, keyHash = objectKeyHash(objectKey) } = place;
   const checksum = viewOf(bytes).getBigUint64(CHUNK_FIELD.checksum, true);
-  const contentChecksum = xxh64(bytes.subarray(CHUNK_CHECKED_FROM));
+  const contentChecksum = xxh64InPlace(bytes.subarray(CHUNK_CHECKED_FROM));
   const found = contentChecksum ^ keyHash;
   if (checksum !== found) {
     const sums = `expected checksum ${checksum.toString(16)}, found ${found.toString(16)}`;
@@ -102,9 +102,17 @@ export function chunkBody(chunk: StoredChunk, target?: Uint8Array): Uint8Array {
   return restored(chunk, (codec, stored, rawBytes) => decompress(codec, stored, rawBytes, target));
 }
 
-/** The same for who is done with the body before another chunk is decoded, in whatever part of the thread: a view. */
-export function chunkBodyForNow(chunk: StoredChunk): Uint8Array {
-  return restored(chunk, decompressForNow);
+/** The same, only as far as it is reached: a view that is valid until this thread decodes another chunk. */
+export function lazyChunkBody(chunk: StoredChunk): LazyBytes {
+  const body = restored(chunk, decompressLazily);
+  const reach = (end: number): void => {
+    try {
+      body.reach(end);
+    } catch (error) {
+      throw bodyCorrupt(chunk, error);
+    }
+  };
+  return { bytes: body.bytes, reach };
 }
 
 /** Hands the body of a verified chunk, as it is stored, to `decode`, and says of which chunk its errors are. */
@@ -114,9 +122,13 @@ export function restored<T>(chunk: StoredChunk, decode: (codec: Codec, stored: U
   try {
     return decode(codec as Codec, stored, rawBytes);
   } catch (error) {
-    const why = `its body is not what the header says: ${messageOf(error)}`;
-    throw asOutOfMemory(error) ?? segmentCorrupt(chunk.objectKey, chunk.position, why, error);
+    throw bodyCorrupt(chunk, error);
   }
+}
+
+function bodyCorrupt(chunk: StoredChunk, error: unknown): Error {
+  const why = `its body is not what the header says: ${messageOf(error)}`;
+  return asOutOfMemory(error) ?? segmentCorrupt(chunk.objectKey, chunk.position, why, error);
 }
 
 /** The trailer of a verified chunk: a view. */

@@ -3,6 +3,7 @@
  * in memory is the footer. A reader of one run that knows its coordinate needs none of this: see `chunk-stream.ts`.
  */
 import type { SpareMemory } from '../base/spare-memory.ts';
+import { memoryInPlace } from '../codec/in-place.ts';
 import { KIB } from '../limits/limits.ts';
 import { type StoredChunk, readStoredChunk } from './chunk-reader.ts';
 import { streamChunks } from './chunk-stream.ts';
@@ -71,7 +72,18 @@ export class SegmentReader {
   async chunk(index: number, base = 0, memory?: SpareMemory): Promise<StoredChunk> {
     const { position, bytes } = this.footer.chunk(index);
     const into = memory?.buffer(bytes, Math.max(bytes, CHUNK_MEMORY_BYTES_MIN));
-    const stored = await readRange(this.#source, this.objectKey, position, bytes, into);
+    return this.#checked(await readRange(this.#source, this.objectKey, position, bytes, into), index, position, base);
+  }
+
+  /** The same without waiting, into `memoryInPlace`; `undefined` where the chunk is large or the source must wait. */
+  chunkNow(index: number, base: number): StoredChunk | undefined {
+    const { position, bytes } = this.footer.chunk(index);
+    if (this.#source.readNow === undefined || bytes > CHUNK_MEMORY_BYTES_MIN) return undefined;
+    const into = memoryInPlace(bytes);
+    return this.#source.readNow(position, into) ? this.#checked(into, index, position, base) : undefined;
+  }
+
+  #checked(stored: Uint8Array, index: number, position: number, base: number): StoredChunk {
     const { keyHash } = this.footer;
     const chunk = readStoredChunk(stored, 0, { objectKey: this.objectKey, keyHash, position, base });
     this.#checkIndexed(chunk, index);

@@ -6,6 +6,8 @@ export interface SegmentSource {
   readonly size: number;
   /** Reads exactly `length` bytes at `position`. `into`: memory of that length to use, which a source may ignore. */
   read(position: number, length: number, into?: Uint8Array): Promise<Uint8Array>;
+  /** Fills `into` at once if that takes no waiting, and says whether it did. */
+  readonly readNow?: ((position: number, into: Uint8Array) => boolean) | undefined;
 }
 
 /** Reads a range and holds the source to its contract. */
