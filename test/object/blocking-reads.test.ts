@@ -7,6 +7,7 @@ import { systemError } from '../../src/testing/disk/calls.ts';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
 import { BlockingReads } from '../../src/object/blocking-reads.ts';
 import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
+import { MeteredObjectStore } from '../../src/object/metered-object-store.ts';
 import { KIB } from '../../src/limits/limits.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
@@ -97,6 +98,38 @@ describe('a directory of objects', () => {
       files.failing = true;
       for (let index = 0; index < 40; index += 1) await store.read('a/b', 0, KIB).catch(() => undefined);
       assert.deepEqual([files.blocking, files.beside], [12, 49], 'a read that fails late counts as a slow one');
+    } finally {
+      await store.close();
+      directory.remove();
+    }
+  });
+
+  it('reads without waiting from files that are open, while reads are fast, and leaves errors to `read`', async () => {
+    const directory = temporaryDirectory();
+    const files = new CountingFiles();
+    const root = join(directory.path, 'objects');
+    const store = new MeteredObjectStore(new DirectoryObjectStore({ root, fileSystem: files, clock: files.clock }));
+    try {
+      const writer = await store.create('a/b');
+      await writer.write(Buffer.from('0123456789'));
+      await writer.commit();
+      const into = Buffer.alloc(4);
+      const now = (position: number, key = 'a/b'): boolean => store.readNow(key, position, into);
+      assert.equal(now(2), false, 'not open yet');
+      await store.read('a/b', 0, 1);
+      assert.deepEqual([now(2), into.toString()], [true, '2345']);
+      assert.deepEqual([now(7), now(-1), now(0, 'a/c'), now(0, 'a/../a/b')], [false, false, false, false]);
+      assert.deepEqual([store.counters.read.calls, store.counters.read.bytes], [2, 5]);
+      files.failing = true;
+      assert.equal(now(0), false);
+      files.failing = false;
+      files.readTime = SLOW;
+      assert.deepEqual([now(0), now(0)], [true, false]);
+      files.readTime = FAST;
+      for (let index = 0; index < 16; index += 1) await store.read('a/b', 0, 1);
+      assert.equal(now(0), true);
+      await store.delete(['a/b']);
+      assert.equal(now(0), false);
     } finally {
       await store.close();
       directory.remove();

@@ -92,6 +92,24 @@ describe('a batch of records', () => {
     );
   });
 
+  it('is searched for one record without a look at bytes that were not reached, or far behind the record', () => {
+    fc.assert(
+      fc.property(frames, (groups) => {
+        const { frames: encoded, expected } = encodeAll(groups, 0);
+        for (const [index, record] of expected.entries()) {
+          const bytes = Buffer.alloc(encoded.length, 0xee);
+          let reached = 0;
+          const reach = (end: number): void => {
+            reached = encoded.copy(bytes, 0, 0, Math.max(reached, end));
+          };
+          assert.deepEqual(findRecord(bytes, ORIGIN, record.offset, reach), record);
+          if (index === 0) assert.ok(reached < 400);
+        }
+      }),
+      { numRuns: 50 },
+    );
+  });
+
   it('is refused or read alike by a search for one record, whatever byte of its frames is changed', () => {
     fc.assert(
       fc.property(frames, fc.nat(), fc.nat(255), (groups, place, value) => {
