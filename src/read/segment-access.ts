@@ -28,7 +28,6 @@ const READERS_MAX = 64;
 /** Memory of a larger chunk is left to the collector: one large record must not take it for good. */
 const CHUNK_BYTES_RECYCLED_MAX: number = MIB;
 
-
 /** The chunks of a run from one of them on. */
 interface ScanStart {
   readonly position: number;
