@@ -19,7 +19,7 @@ export class FolderTree {
   /** Folders known to be real directories whose entry in their parent is durable. */
   readonly #durable = new Set<string>();
   /** By key: to check and join one takes as long as a short read. */
-  readonly #paths = lru<string, string>(REMEMBERED_PATHS_MAX);
+  readonly #paths = lru<string, { readonly path: string }>(REMEMBERED_PATHS_MAX);
 
   constructor(fileSystem: FileSystem, root: string) {
     this.#fileSystem = fileSystem;
@@ -28,11 +28,11 @@ export class FolderTree {
 
   /** The path of a key, without a look at the folders on the way: only to find what was opened by it. */
   pathOf(key: string): string {
-    let path = this.#paths.get(key);
+    let path = this.#paths.get(key)?.path;
     if (path === undefined) {
       checkObjectKey(key);
       path = join(this.root, key);
-      this.#paths.set(key, path);
+      this.#paths.set(key, { path });
     }
     return path;
   }

@@ -19,7 +19,9 @@ const contents = fc
     fc.array(fc.tuple(fc.nat(), fc.oneof(fc.constant(1), fc.nat(20)), fc.uint8Array()), { maxLength: 80, size: 'max' }),
   )
   .map(([words, uses]) =>
-    Buffer.concat(uses.flatMap(([word, times, noise]) => [...Array(times).fill(words[word % words.length]), noise])),
+    Buffer.concat(
+      uses.flatMap(([word, times, noise]) => [...Array<Uint8Array>(times).fill(words[word % words.length]!), noise]),
+    ),
   );
 const steps = fc.array(fc.nat(3_000), { maxLength: 20 });
 
@@ -112,9 +114,9 @@ describe('the kernel, in steps', () => {
           .fill(0, progress, input)
           .fill(GUARD, output - 4_096, end + 4_096)
           .set(block, input);
-        let [restored, wanted] = [0, 0];
+        let restored = 0;
         for (const stride of [...strides, 2 ** 31]) {
-          wanted = restored + stride;
+          const wanted = restored + stride;
           restored = kernel.decompress_part(input, block.length, output, capacity, progress, wanted);
           if (restored < 0 || new Uint32Array(memory.buffer, progress)[0] === block.length) break;
           assert.ok(restored >= wanted && restored <= capacity);
