@@ -10,8 +10,8 @@ const NEXT_HEADER_BYTES: number = FRAME_BYTES_MIN;
 /**
  * The record at `offset` among `bytes`, whole frames of one stream; `undefined` when they hold none. Key and value are
  * copies: `bytes` may be used again at once. Frames behind the record are not looked at. Throws
- * `ERR_MILLRACE_SEGMENT_CORRUPT` when a length in front of it does not fit. No byte is read before `reach` was called with
- * a position behind it, so `bytes` may be decompressed on demand.
+ * `ERR_MILLRACE_SEGMENT_CORRUPT` when a length in front of it does not fit. No byte is read before `reach` was called
+ * with a position behind it, so `bytes` may be decompressed on demand.
  */
 export function findRecord(
   bytes: Uint8Array,
