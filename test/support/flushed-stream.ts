@@ -6,17 +6,20 @@ import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import type { CommitRun } from '../../src/coordinator/coordinator.ts';
 import { type EmbeddedCoordinator, openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
+import { LoggedPieces } from '../../src/flush/logged-pieces.ts';
 import { RunWriter } from '../../src/flush/run-writer.ts';
 import { settleFrames } from '../../src/flush/stream-frames.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import { MeteredObjectStore } from '../../src/object/metered-object-store.ts';
 import { encodeTracking, type TrackingEntry } from '../../src/record/tracking-format.ts';
+import { CONTROL_BYTES } from '../../src/ring/geometry.ts';
 import { type DecodedChunk, decodeChunk } from '../../src/segment/chunk-reader.ts';
 import { SegmentWriter } from '../../src/segment/writer.ts';
 import { verifySegment } from '../../src/segment/verify.ts';
 import { SegmentAccess } from '../../src/read/segment-access.ts';
 import { type LoadedTracking, loadTracking } from '../../src/tracking/tracking-loader.ts';
 import { FrameLog } from './frame-log.ts';
+import { SMALL_RING } from './stepped-lane.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 
 const STORE_ID = new Uint8Array(16).fill(3);
@@ -67,7 +70,8 @@ export class FlushedStream {
       objectKey,
       createdAt: 0,
     });
-    const runWriter = new RunWriter(writer, this.log.bytes, this.log.view, false);
+    const noPieces = new LoggedPieces(new SharedArrayBuffer(CONTROL_BYTES), SMALL_RING, []);
+    const runWriter = new RunWriter(writer, this.log.bytes, this.log.view, false, noPieces);
     const run = await runWriter.write(STREAM_ID, settled, 'none', snapshot && encodeTracking(snapshot));
     assert.ok(run !== undefined, 'there is something to flush');
     const segment = await writer.finish();

@@ -8,14 +8,9 @@ export const WAL_BUGS: readonly PlantedBug[] = [
   {
     name: 'ack before sync',
     file: WRITER,
-    source: `    this.#write(base, writeStart, position - writeStart);
-    this.#position = position;
-    this.#nextBlock = block;
-    this.#words.publishDurable(block);`,
-    replacement: `    this.#words.publishDurable(block);
-    this.#write(base, writeStart, position - writeStart);
-    this.#position = position;
-    this.#nextBlock = block;`,
+    source: `    this.#write(from, next.position, length);`,
+    replacement: `    this.#words.publishDurable(behind.block);
+    this.#write(from, next.position, length);`,
     breaks: ACKNOWLEDGED,
     caughtBy: test('wal/writer', 'stops the lane for good: EIO on write'),
   },
@@ -68,8 +63,8 @@ export const WAL_BUGS: readonly PlantedBug[] = [
   {
     name: 'off by one at the end of a slot',
     file: WRITER,
-    source: `while (block < closed && position < end) {`,
-    replacement: `while (block < closed && position <= end) {`,
+    source: `block < writable && position < end;`,
+    replacement: `block < writable && position <= end;`,
     breaks: 'a write stays inside its slot',
     caughtBy: test('wal/writer', 'never lets a write cross from one slot into the next'),
   },
