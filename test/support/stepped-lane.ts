@@ -1,12 +1,14 @@
 /**
- * A lane without threads: the real producer, appender, WAL writer and recovery over slot files in memory, each moved by
- * hand. A crash is an exception out of the middle of a write, after which a new lane recovers from the same disk.
+ * A lane without threads: the real producer, appender, compressor, WAL writer and recovery over slot files in memory,
+ * each moved by hand. A crash is an exception out of the middle of a write, after which a new lane recovers from the
+ * same disk.
  */
 import { join } from 'node:path';
-import type { Clock } from '../../src/base/clock.ts';
+import { type Clock, ManualClock } from '../../src/base/clock.ts';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import type { FileSystem } from '../../src/base/file-system.ts';
 import { Memtable } from '../../src/memtable/memtable.ts';
+import { CompressedAreas } from '../../src/ring/compressed-areas.ts';
 import { Doorbell, allocateDoorbell } from '../../src/ring/doorbell.ts';
 import { allocateRing, type RingGeometry, slotIndexOf } from '../../src/ring/geometry.ts';
 import { type LaneStart, RingProducer, type SealedSlot } from '../../src/ring/producer.ts';
@@ -14,7 +16,11 @@ import { RecordBatch } from '../../src/record/record-batch.ts';
 import type { RecordValue } from '../../src/record/record-input.ts';
 import { valueRoom } from '../../src/record/record-input.ts';
 import { FRAME_KIND } from '../../src/record/frame-format.ts';
+import type { TrackingEntry } from '../../src/record/tracking-format.ts';
+import { frameContent } from '../../src/record/tracking-frames.ts';
 import { FrameAppender, type WritableStreamState } from '../../src/append/frame-appender.ts';
+import { type CompressionState, newCompressionState, type WalCompression } from '../../src/wal/compression-state.ts';
+import { Compressor } from '../../src/wal/compressor.ts';
 import { type RecoveredLane, type RecoveryInput, recoverLane, type StreamPosition } from '../../src/wal/recovery.ts';
 import { createSlotFiles, parseSlotFileName, rebuildSlotFiles, slotFileName } from '../../src/wal/slot-files.ts';
 import { WalWriter } from '../../src/wal/writer.ts';
@@ -34,6 +40,7 @@ export interface LaneSettings {
   /** Epoch by stream id, of what is flushed; that of a stream that is absent is 0. */
   readonly epochs: ReadonlyMap<number, number>;
   readonly salvage: boolean;
+  readonly compression: WalCompression;
   /** Where it goes on after a clean close. */
   readonly clean?: LaneStart;
   /** Times commits. */
@@ -47,6 +54,7 @@ const DEFAULTS: LaneSettings = {
   nextOffsets: new Map(),
   epochs: new Map(),
   salvage: false,
+  compression: 'never',
 };
 
 export function slotPath(slotIndex: number, lane = 0): string {
@@ -58,8 +66,8 @@ export async function recover(
   fileSystem: FileSystem,
   settings: Partial<LaneSettings> = {},
 ): Promise<{ recovered: RecoveredLane; ring: SharedArrayBuffer }> {
-  const { geometry, lane, flushed, nextOffsets, epochs, salvage, clean } = { ...DEFAULTS, ...settings };
-  const ring = allocateRing(geometry);
+  const { geometry, lane, flushed, nextOffsets, epochs, salvage, clean, compression } = { ...DEFAULTS, ...settings };
+  const ring = allocateRing(geometry, compression !== 'never');
   const stored = (streamId: number): StreamPosition => ({
     nextOffset: nextOffsets.get(streamId) ?? 0,
     epoch: epochs.get(streamId) ?? 0,
@@ -99,6 +107,12 @@ export class SteppedLane {
   readonly writer: WalWriter;
   readonly memtable: Memtable;
   readonly sealed: SealedSlot[] = [];
+  readonly doorbell: SharedArrayBuffer = allocateDoorbell();
+  readonly compressor: Compressor;
+  readonly compression: CompressionState;
+  readonly areas: CompressedAreas;
+  /** How often the WAL writer has asked for a compressor. */
+  compressorRequests = 0;
   readonly #closed: { readonly nextBlock: number; readonly logEnd: number }[] = [];
   readonly #appender: FrameAppender;
   readonly #streams = new Map<number, WritableStreamState>();
@@ -123,7 +137,7 @@ export class SteppedLane {
     this.recovered = recovered;
     this.ring = ring;
     const identity = { lane, storeId: STORE_ID };
-    const doorbell = new Doorbell(allocateDoorbell());
+    const doorbell = new Doorbell(this.doorbell);
     this.producer = new RingProducer(ring, geometry, identity, recovered.start, recovered.released, doorbell, {
       closing: () => {
         this.#appender.finish();
@@ -141,7 +155,15 @@ export class SteppedLane {
     }
     const nextOffsets = new Float64Array(64);
     for (const { streamId, nextOffset } of this.#streams.values()) nextOffsets[streamId] = nextOffset;
-    this.writer = new WalWriter({ fileSystem, directory: DIRECTORY, clock: settings.clock });
+    this.areas = new CompressedAreas(ring, geometry);
+    this.compression = newCompressionState(settings.compression);
+    this.compressor = new Compressor(settings.clock ?? new ManualClock(0));
+    this.compressor.add({ ring, geometry });
+    const start = (): void => {
+      this.compressorRequests += 1;
+    };
+    const compressor = { state: this.compression, start, wake: (): void => undefined };
+    this.writer = new WalWriter({ fileSystem, directory: DIRECTORY, clock: settings.clock, compressor });
     this.writer.addLane({ lane, ring, geometry, start: recovered.start, nextOffsets });
   }
 
@@ -179,19 +201,44 @@ export class SteppedLane {
 
   /** The stream goes on at `nextOffset` under the next epoch: a block of its own. */
   truncate(streamId: number, nextOffset: number): void {
-    const stream = this.stream(streamId);
-    stream.epoch += 1;
-    stream.nextOffset = nextOffset;
-    const { epoch } = stream;
-    if (!this.#appender.appendControl(stream, FRAME_KIND.truncation, nextOffset, epoch, new Uint8Array(0))) {
-      throw new Error('the ring is full');
-    }
+    if (!this.appendTruncation(streamId, nextOffset)) throw new Error('the ring is full');
     this.producer.closeBlock();
+  }
+
+  /** The same within the open block; false when the ring is full. */
+  appendTruncation(streamId: number, nextOffset: number): boolean {
+    const stream = this.stream(streamId);
+    const epoch = stream.epoch + 1;
+    if (!this.#appender.appendControl(stream, FRAME_KIND.truncation, nextOffset, epoch, new Uint8Array(0)))
+      return false;
+    Object.assign(stream, { nextOffset, epoch });
+    return true;
+  }
+
+  /** Writes a tracking frame into the open block; false when the ring is full. */
+  appendTracking(streamId: number, entry: TrackingEntry): boolean {
+    const stream = this.stream(streamId);
+    const { nextOffset, epoch } = stream;
+    return this.#appender.appendControl(stream, FRAME_KIND.tracking, nextOffset, epoch, frameContent([entry]));
+  }
+
+  /** One write, of what the compressor has passed on if it has the lane. Returns its bytes. */
+  write(): number {
+    const bytes = this.writer.step();
+    if (bytes > 0) return bytes;
+    while (this.compressor.step());
+    return this.writer.step();
   }
 
   /** Lets the WAL writer write everything that is closed. */
   drain(): void {
-    while (this.writer.step() > 0);
+    while (this.write() > 0);
+  }
+
+  /** Frees a filling and its area, as the commit of its flush does. */
+  release({ slotSequence }: SealedSlot): void {
+    this.areas.release(slotSequence);
+    this.producer.release(slotSequence);
   }
 
   seal(): SealedSlot {

@@ -10,6 +10,7 @@ import { loadChecksum } from '../../src/codec/checksum.ts';
 import { groupFrames } from '../../src/flush/slot-frames.ts';
 import type { LaneStart, SealedSlot } from '../../src/ring/producer.ts';
 import { readFrameHeader } from '../../src/record/frame-reader.ts';
+import type { WalCompression } from '../../src/wal/compression-state.ts';
 import { survivingPages } from '../../src/testing/disk/power-loss.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import {
@@ -47,9 +48,14 @@ class History {
   #records = 0;
   /** Crashes that left something to decide. */
   torn = 0;
+  readonly #compression: WalCompression;
+
+  constructor(compression: WalCompression) {
+    this.#compression = compression;
+  }
 
   async run(steps: readonly Step[]): Promise<void> {
-    this.#lane = await SteppedLane.open(this.#disk);
+    this.#lane = await SteppedLane.open(this.#disk, { compression: this.#compression });
     for (const step of steps) {
       if (step.do === 'append') this.#append(step.streamId, step.bytes);
       else if (step.do === 'close') this.#close();
@@ -97,7 +103,7 @@ class History {
   }
 
   #write(): void {
-    this.#running.writer.step();
+    this.#running.write();
     this.#acknowledge();
   }
 
@@ -114,7 +120,7 @@ class History {
     this.#unflushed.shift();
     this.#checkFlush(slot);
     this.#flushed = { slotSequence: slot.slotSequence, blockSequence: slot.lastBlock };
-    this.#running.producer.release(slot.slotSequence);
+    this.#running.release(slot);
   }
 
   /** What a flush walks is exactly what was acknowledged in the filling. */
@@ -143,7 +149,7 @@ class History {
     };
     let torn = false;
     try {
-      this.#running.writer.step();
+      this.#running.write();
     } catch {
       torn = true;
     }
@@ -154,7 +160,7 @@ class History {
 
   /** Recovers: all that was acknowledged, and of the rest at most the first `possible` blocks, each whole. */
   async #reopen(possible: number): Promise<void> {
-    const settings = { flushed: this.#flushed, nextOffsets: this.#flushedOffsets() };
+    const settings = { flushed: this.#flushed, nextOffsets: this.#flushedOffsets(), compression: this.#compression };
     const first = await recover(this.#disk, settings);
     const again = await recover(this.#disk, settings);
     assert.deepEqual(again.recovered, first.recovered, 'recovering twice gives the same');
@@ -219,16 +225,21 @@ const steps = fc.array(
 describe('a lane that keeps losing power', () => {
   before(loadChecksum);
 
-  it('brings back all that was acknowledged, and of the rest whole blocks in order', async () => {
-    let torn = 0;
-    await fc.assert(
-      fc.asyncProperty(steps, async (history) => {
-        const run = new History();
-        await run.run(history);
-        torn += run.torn;
-      }),
-      { numRuns: 300, includeErrorInReport: true },
-    );
-    assert.ok(torn > 100, `only ${torn} writes were torn`);
-  });
+  for (const [compression, numRuns] of [
+    ['never', 300],
+    ['always', 100],
+  ] as const) {
+    it(`brings back all that was acknowledged, and of the rest whole blocks in order: compression ${compression}`, async () => {
+      let torn = 0;
+      await fc.assert(
+        fc.asyncProperty(steps, async (history) => {
+          const run = new History(compression);
+          await run.run(history);
+          torn += run.torn;
+        }),
+        { numRuns, includeErrorInReport: true },
+      );
+      assert.ok(torn > numRuns / 3, `only ${torn} writes were torn`);
+    });
+  }
 });
