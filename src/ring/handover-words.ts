@@ -11,6 +11,7 @@ const WORDS_AT: number = CONTROL_BYTES / 4;
 const WORD_STRIDE = 16;
 
 const SERVED = 0 * WORD_STRIDE;
+const ASKED: number = SERVED + 1;
 const WANTED = 1 * WORD_STRIDE;
 const BUSY = 2 * WORD_STRIDE;
 const BLOCK = 3 * WORD_STRIDE;
@@ -41,8 +42,19 @@ export class HandoverWords {
   }
 
   set served(served: boolean) {
-    if (!served) this.#store(BUSY, 0);
+    if (!served) {
+      this.#store(BUSY, 0);
+      this.#store(ASKED, 0);
+    }
     this.#store(SERVED, Number(served));
+  }
+
+  /**
+   * Called by the WAL worker. Whether this is its first request for a compressor since the last one left: one may come
+   * and go between two writes.
+   */
+  ask(): boolean {
+    return Atomics.exchange(this.#words, ASKED, 1n) === 0n;
   }
 
   /** Writer: WAL worker. Whether the compressor may begin another block. */

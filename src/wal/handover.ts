@@ -30,7 +30,6 @@ export class Handover {
   #state: 'own' | 'handed' | 'returning' = 'own';
   /** One past the last block that the compressor has passed on. */
   #passed = 0;
-  #asked = false;
   #stopped = false;
   /** In the area of that filling, the first block that is not written yet. */
   #cursor = { slotSequence: -1, at: 0 };
@@ -107,11 +106,9 @@ export class Handover {
     const words = this.#words;
     if (policy?.wouldBegin(this.#waiting(next, closed, end), words.breakEven) === false) return undefined;
     if (!words.served) {
-      if (!this.#asked) this.#link.start();
-      this.#asked = true;
+      if (words.ask()) this.#link.start();
       return undefined;
     }
-    this.#asked = false;
     const first = policy === undefined ? next : this.#behind(next);
     words.next = first;
     words.wanted = true;

@@ -241,6 +241,20 @@ test('a drain waits for the block that the compressor is at', async () => {
   await pair.check();
 });
 
+test('a missing compressor is asked for once, and again after one has come and gone unused', async () => {
+  const pair = await Pair.open('always');
+  for (const requests of [1, 2]) {
+    pair.restart();
+    pair.lane.compressor.leave();
+    for (let write = 0; write < 2; write += 1) {
+      pair.close(1);
+      pair.lane.drain();
+    }
+    assert.equal(pair.lane.compressorRequests, requests);
+  }
+  await pair.check();
+});
+
 test('a compressor that nobody needs ends, and gives its lanes back', async () => {
   const { lane, words } = await Pair.open('auto');
   lane.compressor.leave();
