@@ -1,6 +1,7 @@
 /** All mutations. */
 import type { PlantedBug } from './bug.ts';
 import { COMPACTION_BUGS } from './bugs/compaction.ts';
+import { COMPRESSION_BUGS } from './bugs/compression.ts';
 import { COORDINATOR_BUGS } from './bugs/coordinator.ts';
 import { FLUSH_BUGS } from './bugs/flush.ts';
 import { OBJECT_BUGS } from './bugs/objects.ts';
@@ -12,6 +13,7 @@ import { WAL_BUGS } from './bugs/wal.ts';
 
 export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...WAL_BUGS,
+  ...COMPRESSION_BUGS,
   ...RING_BUGS,
   ...FLUSH_BUGS,
   ...SEGMENT_BUGS,
