@@ -132,7 +132,8 @@ test('an unknown value of wal.compression is refused by name', async (t) => {
 
 /** Runs `end` at the compressor's 40th write of a shared word, in the middle of a block. */
 const midway = (end: string): string =>
-  `const { store } = Atomics; let left = 40; Atomics.store = (...all) => { if (--left === 0) ${end}; return store(...all); };`;
+  `const { store } = Atomics; let left = 40;
+  Atomics.store = (...all) => { if (--left === 0) ${end}; return store(...all); };`;
 
 const FAILURES: readonly (readonly [name: string, source: string, errors: number])[] = [
   ['cannot start', `throw new Error('boo');`, 1],
