@@ -4,11 +4,16 @@ import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import { BLOCK_FIELD, blockBytes } from '../../src/coordinator/manifest/format.ts';
+import { loadChecksum } from '../../src/codec/checksum.ts';
+import { viewOf } from '../../src/base/bytes.ts';
 import { open } from '../../src/index.ts';
+import { findBlocks } from '../../src/wal/scan.ts';
+import { readSlotHeader } from '../../src/wal/slot-format.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { contentOf, contentOfManifest, contentOfStore } from './content.ts';
-import { copyGolden, filesBelow, goldenContent, goldenPath } from './fixtures.ts';
+import { copyGolden, filesBelow, goldenContent, goldenPath, readBytes } from './fixtures.ts';
 import { RECIPES } from './recipes.ts';
+import { compressedBlocksIn } from './wal-blocks.ts';
 
 /** What no test that changes every bit of a file can do without. */
 const FILE_BYTES_MAX = 64 * 1024;
@@ -60,7 +65,7 @@ suite('golden stores', () => {
     test(`what is written today holds the same: version ${version}, ${name}`, async (t) => {
       const dir = scratch(t, name);
       await make(dir, scratch(t, 'scratch'));
-      assert.equal(manifestVersion(dir), version);
+      assert.equal(compressedBlocksIn(dir) > 0 ? 3 : manifestVersion(dir), version);
       await assertHolds(name, dir, goldenContent(name, version));
     });
   }
@@ -75,6 +80,15 @@ suite('golden stores', () => {
       const expected = (goldenContent(name) as object[]).map((stream) => ({ ...stream, publishers: [] }));
       assert.deepEqual(JSON.parse(JSON.stringify(streams)), expected);
     }
+  });
+
+  test('of version 3 have a raw block between writes of several compressed ones', async () => {
+    await loadChecksum();
+    const image = readBytes(join(goldenPath('killed', 3), 'wal', 'lane-000-slot-000.wal'));
+    const blocks = findBlocks(image, { ...readSlotHeader(viewOf(image)), flushedFilling: 2 });
+    const kindOf = ({ stored, writeStart }: (typeof blocks)[number]): string =>
+      stored === undefined ? 'raw' : stored.position === writeStart ? 'first' : 'packed';
+    assert.deepEqual(blocks.map(kindOf), ['first', 'packed', 'packed', 'raw', 'first', 'packed', 'first']);
   });
 
   test('are small enough to have every bit changed', () => {

@@ -48,7 +48,7 @@ function ageManifestBlock(bytes: Uint8Array): void {
 function ageWalBlock(bytes: Uint8Array): void {
   const view = viewOf(bytes);
   const at = BLOCK_IN_FLIGHT;
-  view.setUint16(at + 12, NEWER, true);
+  view.setUint16(at + 12, ringBlock.BLOCK_VERSION_COMPRESSED + 1, true);
   const { slotSequence, writeStart } = ringBlock.readBlockHeader(view, at);
   const seed = ringBlock.blockSeed(slotSequence, at);
   ringBlock.sealBlock(view, at, writeStart, (from, to) => xxh64(bytes.subarray(from, to), seed));

@@ -9,6 +9,7 @@ import { open, type OpenOptions, type RecordInput, type Store } from '../../src/
 import { PLAIN } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { DIRECTORY, EVENTFUL, openOver } from '../coordinator/fixture.ts';
+import { makeCompressed } from './compressed-recipe.ts';
 
 /** Far from any age at which something happens by itself. */
 const NEVER = 3_600_000;
@@ -218,6 +219,7 @@ export const RECIPES: readonly Recipe[] = [
   { name: 'manifest', version: 1, holds: 'a manifest with every kind of row and event', make: makeManifest },
   { name: 'trimmed', version: 2, holds: 'a store that was killed with trims pending', make: makeTrimmed },
   { name: 'manifest', version: 2, holds: 'a manifest with pending trims as rows and events', make: makePendingTrims },
+  { name: 'killed', version: 3, holds: 'a store that was killed with compressed writes', make: makeCompressed },
 ];
 
 /** Sockets and locks of the process that has it open stay behind. */
