@@ -8,19 +8,20 @@ import { ReadOnlyFiles } from './read-only-files.ts';
 export const ROOT = '/store';
 
 /** A golden store, for readers. */
-export function goldenFiles(name: string): ReadOnlyFiles {
+export function goldenFiles(name: string, version?: number): ReadOnlyFiles {
   const files = new ReadOnlyFiles();
-  for (const file of filesBelow(goldenPath(name))) files.set(join(ROOT, file), goldenFile(name, file));
+  for (const file of filesBelow(goldenPath(name, version)))
+    files.set(join(ROOT, file), goldenFile(name, file, version));
   return files;
 }
 
 /** A golden store on a disk that can be written to. */
-export function goldenDisk(name: string): SimulatedDisk {
+export function goldenDisk(name: string, version?: number): SimulatedDisk {
   const disk = new SimulatedDisk();
-  for (const file of filesBelow(goldenPath(name))) disk.put(join(ROOT, file), goldenFile(name, file));
+  for (const file of filesBelow(goldenPath(name, version))) disk.put(join(ROOT, file), goldenFile(name, file, version));
   return disk;
 }
 
-export function goldenFile(name: string, file: string): Uint8Array {
-  return readBytes(join(goldenPath(name), file));
+export function goldenFile(name: string, file: string, version?: number): Uint8Array {
+  return readBytes(join(goldenPath(name, version), file));
 }

@@ -5,32 +5,30 @@
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { ManualClock } from '../../src/base/clock.ts';
-import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { FRAME_KIND } from '../../src/record/frame-format.ts';
 import { BLOCK_HEADER_BYTES } from '../../src/ring/block-format.ts';
-import { allocateRing, slotBase, slotIndexOf } from '../../src/ring/geometry.ts';
-import type { LaneStart } from '../../src/ring/producer.ts';
-import { readIdentity } from '../../src/store/directory/identity.ts';
-import { type RecoveredLane, type RecoveryInput, recoverLane, type StreamPosition } from '../../src/wal/recovery.ts';
+import { slotBase, slotIndexOf } from '../../src/ring/geometry.ts';
+import { type RecoveredLane, type RecoveryInput, recoverLane } from '../../src/wal/recovery.ts';
 import { findBlocks, type FoundBlock } from '../../src/wal/scan.ts';
-import { existingGeometry, slotFileName } from '../../src/wal/slot-files.ts';
+import { slotFileName } from '../../src/wal/slot-files.ts';
 import { SLOT_CHECKED_BYTES } from '../../src/wal/slot-format.ts';
 import { filesBelow, goldenPath } from '../golden/fixtures.ts';
 import { differs } from './damages.ts';
-import { goldenDisk, goldenFile, goldenFiles, ROOT } from './golden-files.ts';
+import { goldenFile } from './golden-files.ts';
+import { killedInput, WAL } from './killed-input.ts';
 import type { ReadOnlyFiles } from './read-only-files.ts';
 import { assertPlaced, assertReported, type Subject } from './subject.ts';
 
-const WAL = `${ROOT}/wal`;
 const HEADER_BYTES = SLOT_CHECKED_BYTES + 8;
-const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 
 /** Acknowledged frames of one block, each as text that holds all of it. */
 interface GoldenBlock {
   readonly slotIndex: number;
   readonly position: number;
   readonly end: number;
+  /** Its bytes in the file, which lie elsewhere when it is compressed. */
+  readonly stored: readonly [number, number];
+  readonly writeStart: number;
   readonly frames: readonly string[];
 }
 
@@ -46,36 +44,19 @@ class KilledLane {
     this.#bytes = new Uint8Array(input.ring);
   }
 
-  static async open(name: string): Promise<KilledLane> {
-    const files = goldenFiles(name);
-    const storeId = readIdentity(files, ROOT);
-    const geometry = existingGeometry(files, WAL, 0);
-    assert.ok(storeId !== undefined && geometry !== undefined);
-    const directory = join(ROOT, 'manifest');
-    const clock = new ManualClock(1);
-    const coordinator = await openEmbeddedCoordinator({ fileSystem: goldenDisk(name), directory, storeId, clock });
-    const stored = new Map<number, StreamPosition>();
-    for (const { streamId } of await coordinator.streams()) {
-      stored.set(streamId, await coordinator.streamTotals(streamId));
-    }
-    const [flushed = NOTHING_FLUSHED] = await coordinator.flushedSlots();
-    await coordinator.close();
-    const lane = new KilledLane(files, {
-      fileSystem: files,
-      directory: WAL,
-      storeId,
-      lane: 0,
-      geometry,
-      ring: allocateRing(geometry),
-      flushed,
-      stored: (streamId) => stored.get(streamId),
-    });
+  static async open(version: number): Promise<KilledLane> {
+    const input = await killedInput(version);
+    const lane = new KilledLane(input.fileSystem, input);
     await lane.#remember();
     return lane;
   }
 
   get slots(): number {
     return this.#input.geometry.slots;
+  }
+
+  get hasPackedBlocks(): boolean {
+    return this.#blocks.some(({ position, stored }) => stored[0] < position);
   }
 
   pathOf(slotIndex: number): string {
@@ -97,7 +78,7 @@ class KilledLane {
     const bytes = new Uint8Array(whole.length);
     bytes.set((damaged ?? bytes).subarray(0, whole.length));
     const intact = this.#blocks.map(
-      (block) => block.slotIndex !== slotIndex || !differs(whole, bytes, block.position, block.end),
+      (block) => block.slotIndex !== slotIndex || !differs(whole, bytes, ...block.stored),
     );
     const usable = damaged?.length === whole.length && !differs(whole, bytes, 0, HEADER_BYTES);
     try {
@@ -110,8 +91,7 @@ class KilledLane {
 
   async #checkOpening(path: string, usable: boolean, intact: readonly boolean[]): Promise<void> {
     const firstDamaged = intact.indexOf(false);
-    // Behind the last intact block there is no proof that anything was written.
-    const provable = firstDamaged >= 0 && firstDamaged < intact.lastIndexOf(true);
+    const provable = firstDamaged >= 0 && firstDamaged < this.#endOfLog(intact);
     let recovered: RecoveredLane;
     try {
       recovered = await this.#recover(false);
@@ -142,9 +122,23 @@ class KilledLane {
     }
     this.#assertFrames(
       recovered,
-      this.#blocks.filter((_, index) => intact[index]),
+      this.#blocks.slice(0, this.#endOfLog(intact)).filter((_, index) => intact[index]),
     );
     this.#assertStart(recovered);
+  }
+
+  /** Where damage begins that passes for a torn write: only an intact block of a later write proves otherwise. */
+  #endOfLog(intact: readonly boolean[]): number {
+    const lastIntact = intact.lastIndexOf(true);
+    const last = this.#blocks[lastIntact];
+    const torn = this.#blocks.findIndex(
+      ({ slotIndex, writeStart }, index) =>
+        !intact[index] &&
+        intact[index - 1] !== false &&
+        slotIndex === last?.slotIndex &&
+        writeStart === last.writeStart,
+    );
+    return torn < 0 ? lastIntact + 1 : torn;
   }
 
   #recover(salvage: boolean): Promise<RecoveredLane> {
@@ -194,28 +188,37 @@ class KilledLane {
         if (block.slotSequence === slotSequence && block.position < endPosition) blocks.push({ ...block, slotIndex });
       }
     }
-    this.#blocks = blocks.map(({ slotIndex, slotSequence, position, payloadBytes }) => {
+    this.#blocks = blocks.map((block) => {
+      const { slotIndex, slotSequence, position, payloadBytes, writeStart } = block;
+      const inFile = block.stored ?? block;
+      const stored = [inFile.position, inFile.position + BLOCK_HEADER_BYTES + inFile.payloadBytes] as const;
       const end = position + BLOCK_HEADER_BYTES + payloadBytes;
       const base = slotBase(geometry, slotSequence);
       const inside = frames.filter(({ at }) => at >= base + position && at < base + end);
-      return { slotIndex, position, end, frames: inside.map(({ at, header }) => this.#textOf(at, header.frameBytes)) };
+      const texts = inside.map(({ at, header }) => this.#textOf(at, header.frameBytes));
+      return { slotIndex, position, end, stored, writeStart, frames: texts };
     });
     assert.equal(
       this.#blocks.reduce((sum, block) => sum + block.frames.length, 0),
       frames.length,
     );
-    assert.ok(this.#blocks.length > 10 && fillings.length === 2, 'two fillings are in flight');
+    assert.ok(this.#blocks.length > 8 && fillings.length === 2, 'two fillings are in flight');
   }
 }
 
 export async function slotSubjects(): Promise<Subject[]> {
-  const lane = await KilledLane.open('killed');
+  const compressed = await KilledLane.open(3);
+  assert.ok(compressed.hasPackedBlocks, 'compressed blocks are in flight');
+  return [...subjectsOf(await KilledLane.open(1), 'killed'), ...subjectsOf(compressed, 'compressed')];
+}
+
+function subjectsOf(lane: KilledLane, name: string): Subject[] {
   const foreign = filesBelow(goldenPath('clean'))
     .filter((file) => file.endsWith('.wal'))
     .map((file) => goldenFile('clean', file));
   const all = Array.from({ length: lane.slots }, (_, slotIndex) => lane.bytesOf(slotIndex));
   return all.map((bytes, slotIndex) => ({
-    name: `killed/${slotFileName(0, slotIndex)}`,
+    name: `${name}/${slotFileName(0, slotIndex)}`,
     bytes,
     donors: [...all.filter((_, other) => other !== slotIndex), ...foreign],
     check: (damaged) => lane.check(slotIndex, damaged),
