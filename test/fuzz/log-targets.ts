@@ -4,22 +4,24 @@ import { join } from 'node:path';
 import { viewOf } from '../../src/base/bytes.ts';
 import { xxh64 } from '../../src/codec/checksum.ts';
 import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, blockSeed, readBlockHeader, sealBlock } from '../../src/ring/block-format.ts';
-import { allocateRing, FIRST_BLOCK_POSITION } from '../../src/ring/geometry.ts';
+import { FIRST_BLOCK_POSITION } from '../../src/ring/geometry.ts';
 import { groupFrames } from '../../src/flush/slot-frames.ts';
 import { settleFrames } from '../../src/flush/stream-frames.ts';
 import { hasLog, readIdentity } from '../../src/store/directory/identity.ts';
 import { recoveredStreams } from '../../src/store/recovery/recovered-streams.ts';
 import { parseCleanMark, CLEAN_BYTES } from '../../src/wal/clean-mark.ts';
+import { readPieces, PIECE_HEADER_BYTES } from '../../src/wal/compressed-block.ts';
 import { recoverLane } from '../../src/wal/recovery.ts';
-import { existingGeometry, slotFileName } from '../../src/wal/slot-files.ts';
+import { slotFileName } from '../../src/wal/slot-files.ts';
 import { SLOT_CHECKED_BYTES } from '../../src/wal/slot-format.ts';
-import { goldenFile, goldenFiles, ROOT } from '../bits/golden-files.ts';
+import { goldenFile, ROOT } from '../bits/golden-files.ts';
+import { killedInput, WAL } from '../bits/killed-input.ts';
+import { isCompressedBlock } from '../golden/wal-blocks.ts';
 import { ReadOnlyFiles } from '../bits/read-only-files.ts';
 import { type Field, fieldsAt } from './edits.ts';
 import { frameFields } from './record-targets.ts';
 import { assertRefusal, decoded, type Target } from './target.ts';
 
-const WAL = `${ROOT}/wal`;
 const PAGE = 4_096;
 const SLOT_FIELD = { magic: 0, version: 4, lane: 6, slotIndex: 8, slots: 12, slotBytes: 16, storeId: 24 };
 const WAL_BLOCK_FIELD = {
@@ -32,8 +34,10 @@ const WAL_BLOCK_FIELD = {
   position: 48,
   payloadBytes: 52,
   writeStart: 56,
-  reserved: 60,
+  home: 60,
 };
+/** Then the first bytes of its LZ4 block, one by one. */
+const PIECE_FIELD = { rawBytes: 0, storedBytes: 4, firstFrame: 8, lastFrame: 12, token: 16, length: 17 };
 
 const identity: Target = {
   name: 'identity',
@@ -75,10 +79,16 @@ function slotFields(bytes: Uint8Array): Field[] {
       bytes.length,
       at + BLOCK_HEADER_BYTES + view.getUint32(at + WAL_BLOCK_FIELD.payloadBytes, true),
     );
-    const frames = frameFields(bytes, at + BLOCK_HEADER_BYTES, end);
+    const isCompressed = isCompressedBlock(bytes.subarray(at));
+    const frames = isCompressed ? pieceFields(view, at) : frameFields(bytes, at + BLOCK_HEADER_BYTES, end);
     fields.push(...frames, ...frames);
   }
   return fields;
+}
+
+function pieceFields(view: DataView, block: number): Field[] {
+  const pieces = readPieces(view, block) ?? [];
+  return pieces.flatMap(({ at }) => fieldsAt(at - PIECE_HEADER_BYTES, PIECE_FIELD, PIECE_FIELD.length + 1));
 }
 
 function repairSlot(bytes: Uint8Array): void {
@@ -97,21 +107,14 @@ function repairSlot(bytes: Uint8Array): void {
 }
 
 /** Recovery of a whole lane in which one slot file is hostile, and what the flush makes of the result. */
-function slots(): Target {
-  const files = goldenFiles('killed');
-  const storeId = readIdentity(files, ROOT);
-  const geometry = existingGeometry(files, WAL, 0);
-  assert.ok(storeId !== undefined && geometry !== undefined);
-  const ring = allocateRing(geometry);
+async function slots(name: string, version: number, slotIndexes: readonly [number, number]): Promise<Target> {
+  const input = await killedInput(version);
+  const { fileSystem: files, geometry, ring } = input;
   const memory = new Uint8Array(ring);
-  const names = [0, 2].map((slot) => slotFileName(0, slot));
-  const originals = names.map((name) => goldenFile('killed', join('wal', name)));
+  const names = slotIndexes.map((slot) => slotFileName(0, slot));
+  const originals = names.map((file) => goldenFile('killed', join('wal', file), version));
   const recover = async (salvage: boolean): Promise<void> => {
-    const flushed = { slotSequence: 4, blockSequence: 46 };
-    const stored = (streamId: number): { nextOffset: number; epoch: number } | undefined =>
-      streamId > 3 ? undefined : { nextOffset: [0, 42, 48, 1][streamId] ?? 0, epoch: streamId === 1 ? 1 : 0 };
-    const input = { fileSystem: files, directory: WAL, storeId, lane: 0, geometry, ring, flushed, stored, salvage };
-    const { fillings, frames } = await recoverLane(input);
+    const { fillings, frames } = await recoverLane({ ...input, salvage });
     recoveredStreams(ring, frames);
     const view = new DataView(ring);
     for (const slot of fillings) {
@@ -119,13 +122,13 @@ function slots(): Target {
     }
   };
   return {
-    name: 'slot files',
+    name,
     samples: originals,
     fieldsOf: slotFields,
     repair: repairSlot,
     run: async (bytes) => {
       // The one of which more is left: an edit changes a little.
-      const index = bytes[8] === 2 ? 1 : 0;
+      const index = bytes[8] === slotIndexes[1] ? 1 : 0;
       const path = join(WAL, names[index] ?? '');
       files.set(path, bytes);
       try {
@@ -142,6 +145,6 @@ function slots(): Target {
   };
 }
 
-export function logTargets(): Target[] {
-  return [identity, cleanMark, slots()];
+export async function logTargets(): Promise<Target[]> {
+  return [identity, cleanMark, await slots('slot files', 1, [0, 2]), await slots('compressed slot files', 3, [0, 1])];
 }
