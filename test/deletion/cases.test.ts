@@ -1,4 +1,5 @@
 /** Histories that random ones reach too rarely for the gate. */
+import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StreamOptions } from '../../src/index.ts';
 import { type Batch, DAY, HOUR, MINUTE, type Name, type Step, YEAR } from './history.ts';
@@ -66,3 +67,17 @@ for (const [name, { steps, options }] of Object.entries(CASES)) {
     }
   });
 }
+
+test('a deleted value is erased from the gap behind a compressed write that is not flushed', async () => {
+  const streams = { plain: { deletionDeadline: 2 * HOUR }, keyed: {}, packed: {} };
+  const large = { count: 5, bytes: 20_000 };
+  const steps: Step[] = [
+    ...[append('plain', large), append('plain', large), flush, append('packed'), flush],
+    ...[{ do: 'trim', stream: 'plain', percent: 100 } as const, append('packed', { count: 2, bytes: 20_000 })],
+    append('packed', large),
+  ];
+  for (const by of ['compact', 'background'] as const) {
+    const history = { by, flushesLate: true, streams, steps, compression: ['always'] } as const;
+    assert.ok((await playHistory(history, { hasWal: true })) >= 4);
+  }
+});

@@ -1,9 +1,12 @@
 /** Deleted means gone and disk use stays bounded, over random histories with the embedded coordinator. */
+import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { checkHistories, playHistory } from './run.ts';
 
 test('with a WAL, any history erases what is overdue, keeps what is live, frees space and rests', async () => {
-  await checkHistories(30, (history) => playHistory(history, { hasWal: true }));
+  const compressedBlocks: number[] = [];
+  await checkHistories(30, async (history) => compressedBlocks.push(await playHistory(history, { hasWal: true })));
+  assert.ok(compressedBlocks.includes(0) && Math.max(...compressedBlocks) > 1, 'some histories compress the WAL');
 });
 
 test('without a WAL, any history erases what is overdue, keeps what is live, frees space and rests', async () => {

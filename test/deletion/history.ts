@@ -1,6 +1,6 @@
 /** Random histories of a store, as plain data that can be printed, shrunk and pasted into a test. */
 import fc from 'fast-check';
-import type { StreamOptions } from '../../src/index.ts';
+import type { StreamOptions, WalCompression } from '../../src/index.ts';
 
 export const MINUTE = 60_000;
 export const HOUR: number = 60 * MINUTE;
@@ -48,6 +48,8 @@ export interface History {
   readonly by: 'background' | 'compact';
   /** Whether the WAL is flushed only when it has to be. */
   readonly flushesLate: boolean;
+  /** Of the WAL: each process takes the next, in a circle. Default `'auto'`, which never compresses here. */
+  readonly compression?: readonly WalCompression[];
   /** What a stream is created with. */
   readonly streams: Readonly<Record<Name, StreamOptions>>;
   readonly steps: readonly Step[];
@@ -103,9 +105,10 @@ const step = weighted<Step>(
   [1, toggleClock],
 );
 
-export const anyHistory: fc.Arbitrary<History> = record({
+export const anyHistory: fc.Arbitrary<History> = record<Required<History>>({
   by: oneOf('compact', 'background'),
   flushesLate: fc.boolean(),
+  compression: oneOf<WalCompression[][]>(['auto'], ['auto'], ['always'], ['always', 'never', 'always']),
   streams: record({ plain: options, packed: options, keyed: options }),
   // Appends come first, so that the other steps have something to work on.
   steps: fc

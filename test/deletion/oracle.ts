@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import type { Random } from '../../src/base/random.ts';
 import type { StreamRecord } from '../../src/index.ts';
 import { DAY, MINUTE } from './history.ts';
+import { maskMarker } from './masked-marker.ts';
 import type { ModelRecord, ModelStream } from './model.ts';
 import type { Found, StoredFile } from './stored-bytes.ts';
 
@@ -23,6 +24,7 @@ export function valueOf(marker: string, bytes: number, random: Random): Buffer {
   for (let at = 0; at < bytes; at += STRIDE) {
     value.set(random.bytes(Math.min(STRIDE / 2, bytes - at)), at);
     value.write(marker, at);
+    if (bytes - at >= STRIDE / 2) maskMarker(marker, value.subarray(at + STRIDE / 4));
   }
   return value;
 }

@@ -26,7 +26,7 @@ export interface Backend {
 }
 
 /** Tries random histories, five times as many with a seed other than the gate's. Prints a failing one, shrunk. */
-export async function checkHistories(count: number, play: (history: History) => Promise<void>): Promise<void> {
+export async function checkHistories(count: number, play: (history: History) => Promise<unknown>): Promise<void> {
   // Shrinking has a budget, or a failure would end in the runner's timeout instead of a report.
   let attemptsLeft = Infinity;
   const property = fc.asyncProperty(anyHistory, async (history) => {
@@ -44,10 +44,11 @@ export async function checkHistories(count: number, play: (history: History) => 
   });
 }
 
-export async function playHistory(history: History, backend: Backend): Promise<void> {
+/** Resolves with the most compressed blocks that one process wrote. */
+export async function playHistory(history: History, backend: Backend): Promise<number> {
   const machine = new Machine(backend.connect);
   try {
-    await new Run(machine, history, backend).play();
+    return await new Run(machine, history, backend).play();
   } finally {
     machine.kill();
   }
@@ -72,18 +73,21 @@ class Run {
     this.#isShared = connect !== undefined;
   }
 
-  async play(): Promise<void> {
+  async play(): Promise<number> {
+    let compressedBlocks = 0;
     await this.#open();
     for (const step of this.#history.steps) {
       await this.#take(step);
       this.#allowRemovals();
       await this.#machine.finish(this.#subject.read(false));
+      compressedBlocks = Math.max(compressedBlocks, this.#subject.store.stats().wal?.compression.blocks ?? 0);
     }
     if (this.#wrongFrom !== undefined) this.#toggleClock();
     await this.#take({ do: 'pass', time: 'to the next deadline' });
     // Outlasts any age limit plus deadline, then the tombstones that those jobs kept, then the last wait for a merge.
     for (const time of [5 * DAY, 3 * DAY, HOUR]) await this.#pass(time);
     await this.#checkRest();
+    return compressedBlocks;
   }
 
   async #take(step: Step): Promise<void> {

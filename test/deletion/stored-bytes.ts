@@ -1,11 +1,16 @@
 /** What a disk holds, found without the store: no manifest, footer or checksum decides what is looked at. */
-import { type Codec, decompress } from '../../src/codec/compression.ts';
+import { PAGE_BYTES, viewOf } from '../../src/base/bytes.ts';
+import { CODEC, type Codec, decompress } from '../../src/codec/compression.ts';
+import { BLOCK_HEADER_BYTES, payloadBytesAt } from '../../src/ring/block-format.ts';
 import { CHUNK_FIELD, CHUNK_HEADER_BYTES } from '../../src/segment/chunk-format.ts';
 import type { SimulatedDisk } from '../../src/testing/index.ts';
+import { PIECE_HEADER_BYTES, pieceBytes } from '../../src/wal/compressed-block.ts';
+import { isCompressedBlock } from '../golden/wal-blocks.ts';
+import { maskedMarkersIn } from './masked-marker.ts';
 
 export interface Stored {
   readonly bytes: number;
-  /** The content as Latin-1, with chunk bodies decompressed. */
+  /** The content as Latin-1, with chunk bodies decompressed. Of a file, then its WAL pieces and masked markers. */
   readonly text: string;
 }
 
@@ -44,7 +49,31 @@ function unpack(path: string, content: Buffer): StoredFile {
     text += content.toString('latin1', copied, start + CHUNK_HEADER_BYTES) + body.text;
     copied = start + CHUNK_HEADER_BYTES + body.bytes;
   }
-  return { path, bytes: content.length, chunks, text: text + content.toString('latin1', copied) };
+  text += content.toString('latin1', copied);
+  const pieces = path.endsWith('.wal') ? piecesIn(content) : [];
+  return { path, bytes: content.length, chunks, text: [text, ...pieces, ...maskedMarkersIn(content)].join(' ') };
+}
+
+/** Of every compressed WAL block that still has its header, the pieces in front of the first that was overwritten. */
+function piecesIn(content: Buffer): string[] {
+  const pieces: string[] = [];
+  for (let block = 0; block + PAGE_BYTES <= content.length; block += PAGE_BYTES) {
+    if (!isCompressedBlock(content.subarray(block))) continue;
+    const end = block + BLOCK_HEADER_BYTES + payloadBytesAt(viewOf(content), block);
+    for (let at = block + BLOCK_HEADER_BYTES; at < end;) {
+      const [rawBytes, storedBytes] = [content.readUInt32LE(at), content.readUInt32LE(at + 4)];
+      if (storedBytes === 0 || rawBytes > content.length) break;
+      const stored = content.subarray(at + PIECE_HEADER_BYTES, at + PIECE_HEADER_BYTES + storedBytes);
+      at += pieceBytes(storedBytes);
+      try {
+        if (storedBytes < rawBytes)
+          pieces.push(Buffer.from(decompress(CODEC.lz4, stored, rawBytes)).toString('latin1'));
+      } catch {
+        break;
+      }
+    }
+  }
+  return pieces;
 }
 
 function bodyOf(chunk: Buffer): Stored | undefined {

@@ -25,6 +25,7 @@ export class Subject {
   readonly #options: Partial<OpenOptions>;
   readonly #random = new SeededRandom(1);
   #serial = 0;
+  #opens = 0;
 
   constructor(machine: Machine, history: History, options: Partial<OpenOptions>) {
     this.#machine = machine;
@@ -35,7 +36,11 @@ export class Subject {
   async open(): Promise<void> {
     const isManual = this.#history.by === 'compact';
     this.#opened.clear();
-    this.store = await this.#machine.open({ ...this.#options, ...(isManual && { compaction: { deleteGrace: 0 } }) });
+    const { wal } = this.#options;
+    const { compression: modes = [] } = this.#history;
+    const compression = modes[this.#opens++ % modes.length] ?? 'auto';
+    const options = { ...this.#options, wal: typeof wal === 'object' && { ...wal, compression } };
+    this.store = await this.#machine.open({ ...options, ...(isManual && { compaction: { deleteGrace: 0 } }) });
     if (isManual) this.store.pauseCompaction();
     // Size retention removes whole runs, so only the store can say when a record dies of it.
     this.store.on('trim', ({ stream, firstOffset }) => this.#retained(stream, firstOffset));
