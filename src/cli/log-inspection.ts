@@ -107,7 +107,7 @@ async function lookOnce(view: LogView): Promise<Look> {
   const slots: SlotContents[] = [];
   for (let slotIndex = 0; slotIndex < geometry.slots; slotIndex += 1) {
     const path = join(paths.wal, slotFileName(lane, slotIndex));
-    const place = { lane, slotIndex, geometry, storeId };
+    const place = { lane, slotIndex, geometry, storeId, flushedFilling: flushed.slotSequence };
     const matters = depth === 'everything' || mayHoldUnflushed(fileSystem, path, flushed.slotSequence);
     slots.push(matters ? await readSlot(fileSystem, path, place) : NOTHING_READ);
   }

@@ -5,7 +5,7 @@ import type { FileHandle, FileSystem } from '../base/file-system.ts';
 import { readFileAtSync } from '../base/whole-file.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { MIB } from '../limits/limits.ts';
-import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, readBlockHeader } from '../ring/block-format.ts';
+import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, BLOCK_VERSION_COMPRESSED, readBlockHeader } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry } from '../ring/geometry.ts';
 import type { VerifyProblem } from '../store/maintenance/verify.ts';
 import { walkBlock } from '../wal/expand.ts';
@@ -21,6 +21,8 @@ export interface SlotPlace {
   readonly slotIndex: number;
   readonly geometry: RingGeometry;
   readonly storeId: Uint8Array;
+  /** Blocks of this filling and of older ones are not looked at, as in recovery. */
+  readonly flushedFilling: number;
 }
 
 export interface SlotContents {
@@ -49,13 +51,15 @@ export function mayHoldUnflushed(fileSystem: FileSystem, path: string, flushed: 
 /** Reads a slot file. Never throws for damage: the judgement is in `problem`. */
 export async function readSlot(fileSystem: FileSystem, path: string, place: SlotPlace): Promise<SlotContents> {
   const image = await readImage(fileSystem, path, place.geometry.slotBytes);
-  const row = decide(FILE_TABLE, factsOf(image, fileSystem.statSync(path) !== undefined, place));
+  const facts = factsOf(image, fileSystem.statSync(path) !== undefined, place);
+  const blocks = image === undefined ? [] : findBlocks(image, place);
+  const versionKnown = facts.versionKnown && blocks.every(({ version }) => version <= BLOCK_VERSION_COMPRESSED);
+  const row = decide(FILE_TABLE, { ...facts, versionKnown });
   if (row.then !== 'use' || image === undefined) {
     const what = row.then === 'use' ? 'damaged' : row.then;
     const problem = { where: `wal/${basename(path)}`, problem: `${PROBLEMS[what]} (${row.label})` };
     return { blocks: [], records: new Map(), problem };
   }
-  const blocks = findBlocks(image, place);
   const records = new Map(blocks.map((block) => [block, recordsOf(image, block)]));
   return { blocks, records, problem: undefined };
 }

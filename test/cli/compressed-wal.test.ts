@@ -1,9 +1,12 @@
 /** The commands that read WAL files, on the golden store that was killed with compressed blocks. */
 import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, suite, test, type TestContext } from 'node:test';
+import { loadChecksum } from '../../src/codec/checksum.ts';
 import type { FoundBlock } from '../../src/wal/scan.ts';
 import { copyGolden } from '../golden/fixtures.ts';
+import { ageWalBlock } from '../golden/wal-blocks.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { CliHost } from './cli-process.ts';
 import { flipByte } from './damage.ts';
@@ -40,9 +43,9 @@ suite('a WAL with compressed blocks', () => {
       blocks.map(({ version, records }) => `${version}: ${records}`),
       ['2: 6', '2: 2', '2: 4', '1: 1', '2: 4', '2: 2', '2: 2'],
     );
-    const { frames, payloadBytes, stored } = blocks[1]!;
+    const { frames } = blocks[1]!;
     assert.deepEqual(new Set(frames.map(({ streamId }) => streamId)), new Set([1, 2]));
-    assert.match(await host.succeed(['dump', slot]), new RegExp(` ${payloadBytes} .* ${stored?.payloadBytes}$`, 'm'));
+    assert.match(await host.succeed(['dump', slot]), / 18,152 .* 4,808$/m);
   });
 
   test('verify counts the records that recover then finds', async (t) => {
@@ -51,6 +54,20 @@ suite('a WAL with compressed blocks', () => {
     assert.deepEqual([report['problems'], report['unflushedRecords']], [[], UNFLUSHED]);
     assert.match(await host.succeed(['recover', store]), new RegExp(`^${UNFLUSHED} records recovered`));
     assert.match(await host.succeed(['verify', store]), /^intact: /);
+  });
+
+  test('one of a newer version is named as such, and is no problem once it is flushed', async (t) => {
+    await loadChecksum();
+    const [unflushed, flushed] = [killedStore(t), killedStore(t)];
+    await host.succeed(['recover', flushed.store]);
+    for (const { slot } of [unflushed, flushed]) {
+      const bytes = readFileSync(slot);
+      ageWalBlock(bytes);
+      writeFileSync(slot, bytes);
+      assert.match((await host.run(['dump', slot])).stdout, /block at 4096: version 3 is newer/);
+    }
+    assert.match((await host.run(['verify', unflushed.store])).stdout, /slot-000.wal: written by a newer millrace/);
+    assert.match(await host.succeed(['verify', flushed.store]), /^intact: /);
   });
 
   test('a corrupt one inside a write is reported, and a salvage loses only its records', async (t) => {

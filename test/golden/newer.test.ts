@@ -13,7 +13,6 @@ import {
   blockSeed,
 } from '../../src/coordinator/manifest/format.ts';
 import { open, type OpenOptions } from '../../src/index.ts';
-import * as ringBlock from '../../src/ring/block-format.ts';
 import { SLOT_CHECKED_BYTES } from '../../src/wal/slot-format.ts';
 import { repairFooter } from '../segment/fixture.ts';
 import { FOOTER_FIELD, TAIL_BYTES, TAIL_FIELD } from '../../src/segment/format.ts';
@@ -21,11 +20,11 @@ import { coded, collect } from '../support/test-store.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { contentOfStore } from './content.ts';
 import { copyGolden, filesBelow, goldenContent } from './fixtures.ts';
+import { ageWalBlock } from './wal-blocks.ts';
 
 const NEWER = 2;
-/** Where a golden store has a segment's first chunk, and a block that is in flight. */
+/** Where a golden store has a segment's first chunk. */
 const FIRST_CHUNK = 64;
-const BLOCK_IN_FLIGHT = 4_096;
 
 interface NewerFile {
   readonly what: string;
@@ -43,15 +42,6 @@ function ageManifestBlock(bytes: Uint8Array): void {
   view.setUint16(BLOCK_FIELD.version, BLOCK_VERSION_MAX + 1, true);
   const end = BLOCK_HEADER_BYTES + view.getUint32(BLOCK_FIELD.payloadBytes, true);
   view.setBigUint64(BLOCK_FIELD.checksum, xxh64(bytes.subarray(BLOCK_CHECKED_FROM, end), blockSeed(0)), true);
-}
-
-function ageWalBlock(bytes: Uint8Array): void {
-  const view = viewOf(bytes);
-  const at = BLOCK_IN_FLIGHT;
-  view.setUint16(at + 12, ringBlock.BLOCK_VERSION_COMPRESSED + 1, true);
-  const { slotSequence, writeStart } = ringBlock.readBlockHeader(view, at);
-  const seed = ringBlock.blockSeed(slotSequence, at);
-  ringBlock.sealBlock(view, at, writeStart, (from, to) => xxh64(bytes.subarray(from, to), seed));
 }
 
 function footerPosition(bytes: Uint8Array): number {

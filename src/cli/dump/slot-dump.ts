@@ -3,6 +3,7 @@ import { viewOf } from '../../base/bytes.ts';
 import { xxh64 } from '../../codec/checksum.ts';
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import { SLOT_BYTES_MAX } from '../../limits/limits.ts';
+import { BLOCK_VERSION_COMPRESSED } from '../../ring/block-format.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
 import type { FrameHeader } from '../../record/frame-reader.ts';
 import { walkBlock } from '../../wal/expand.ts';
@@ -50,7 +51,9 @@ async function dump(input: InputFile, options: DumpOptions): Promise<FileDump> {
   }
   const image = await input.read(0, input.size);
   const header = readSlotHeader(viewOf(image));
-  const blocks = findBlocks(image, header).map((block) => describeBlock(image, block));
+  const found = findBlocks(image, header);
+  const isNewer = ({ version }: FoundBlock): boolean => version > BLOCK_VERSION_COMPRESSED;
+  const blocks = found.filter((block) => !isNewer(block)).map((block) => describeBlock(image, block));
   const { storeId, checksum, lane, slotIndex, slots, slotBytes, version } = header;
   const store = Buffer.from(storeId).toString('hex');
   return {
@@ -69,7 +72,7 @@ async function dump(input: InputFile, options: DumpOptions): Promise<FileDump> {
       checksum: checksum.toString(16).padStart(16, '0'),
       blocks: blocks.map((block) => (options.frames ? block : { ...block, frames: block.frames.length })),
     },
-    problems: headerProblems(header, image),
+    problems: [...headerProblems(header, image), ...found.filter(isNewer).map(newerProblem)],
   };
 }
 
@@ -80,6 +83,10 @@ function headerProblems(header: SlotHeader, image: Uint8Array): string[] {
     problems.push(`version ${header.version} is newer than the supported ${SLOT_VERSION}`);
   if (header.slotBytes !== image.length) problems.push(`expected ${header.slotBytes} bytes, found ${image.length}`);
   return problems;
+}
+
+function newerProblem({ position, version }: FoundBlock): string {
+  return `block at ${position}: version ${version} is newer than the supported ${BLOCK_VERSION_COMPRESSED}`;
 }
 
 function describeBlock(image: Uint8Array, block: FoundBlock): BlockDump {
