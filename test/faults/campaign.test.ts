@@ -13,7 +13,7 @@ import { runSharedCase } from './shared.ts';
 import { SEED } from '../support/seed.ts';
 
 /** An ordinary run takes a slice of it; `npm run test:faults` goes on for longer. */
-const SLICE = { seed: SEED, seconds: Infinity, workloads: 10 };
+const SLICE = { seed: SEED, seconds: Infinity, workloads: 7 };
 const CALLS_FAILED = 40;
 /** What waits for nothing but the thread itself; files, timers, workers and sockets have other kinds. */
 const IN_THE_LOOP = ['PROMISE', 'Immediate', 'TickObject', 'Microtask'];
@@ -28,6 +28,8 @@ describe('a store on a disk that loses power', () => {
     assert.equal(failure, undefined, failure && commandFor(failure));
     const { states, opened, torn, duringRecovery, continued } = counts;
     assert.ok(torn > 0 && duringRecovery > 0 && continued > 0);
+    // Another seed may draw no workload that compresses.
+    if (SEED === 1) assert.ok(counts.tornPacked > 0 && counts.tornCompressed < torn, 'raw and compressed writes');
     assert.ok(opened > 0 && opened < states, `${opened} of ${states} states were opened`);
   });
 

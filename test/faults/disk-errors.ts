@@ -96,13 +96,13 @@ class FaultyCalls {
 
 /** Resolves with how many calls could have failed; rejects with what is wrong. */
 export async function runFaultCase({ seed, workload, plan, rings }: FaultCase): Promise<number> {
-  const { mode, direct } = workload;
+  const { mode, direct, compression } = workload;
   const random = new SeededRandom(seed);
   const time = new SimulatedTime();
   const disk = new SimulatedDisk({ direct, now: () => time.now() });
   const faulty = new FaultyCalls(plan, time);
   disk.onCall = faulty.onCall;
-  const worker = new Worker({ disk, time, mode, seed: random.uint32(), rings }, new Oracle());
+  const worker = new Worker({ disk, time, mode, compression, seed: random.uint32(), rings }, new Oracle());
   try {
     const isOpen = await attempt(() => worker.open());
     if (isOpen) await work(worker, workload);

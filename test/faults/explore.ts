@@ -59,6 +59,9 @@ export interface Counts {
   continued: number;
   /** Of the states, those that differ from another of the same moment only in how a write to the log was torn. */
   torn: number;
+  /** Of those, the write was compressed; and of those, it held several blocks. */
+  tornCompressed: number;
+  tornPacked: number;
   workloads: number;
   /** Workloads during which a call of the disk failed. */
   failedCalls: number;
@@ -77,6 +80,8 @@ export function newCounts(): Counts {
     parts: 0,
     continued: 0,
     torn: 0,
+    tornCompressed: 0,
+    tornPacked: 0,
     workloads: 0,
     failedCalls: 0,
     sharedRecords: 0,
@@ -107,13 +112,13 @@ export interface ExploreOptions {
 
 /** Rejects with what is wrong. */
 export async function explore(options: ExploreOptions): Promise<void> {
-  const { workload, seed, counts } = options;
-  const { mode, direct } = workload;
+  const { workload, seed, counts, rings } = options;
+  const { mode, direct, compression } = workload;
   const random = new SeededRandom(seed);
   const time = new SimulatedTime();
   counts.workloads += 1;
   const begin = (disk: SimulatedDisk, slots: number, oracle: Oracle): Worker => {
-    const worker = new Worker({ disk, time, mode, seed: random.uint32(), rings: options.rings, slots }, oracle);
+    const worker = new Worker({ disk, time, mode, compression, seed: random.uint32(), rings, slots }, oracle);
     disk.onCall = options.onCall;
     disk.onStep = ({ operation, path, position }) => {
       const during = `${operation} ${path} ${position ?? ''}`;
@@ -228,6 +233,8 @@ async function tryTears(judging: Judging, torn: TornWrite, left: Loss): Promise<
     if (isLate()) return;
     counts.states += 1;
     counts.torn += 1;
+    if (torn.compressedBlocks > 0) counts.tornCompressed += 1;
+    if (torn.compressedBlocks > 1) counts.tornPacked += 1;
     const outcome = outcomes.get(search);
     if (outcome !== undefined && decisions.below(TEARS_REPEATED) > 0) continue;
     const loss = { ...left, isKill: false, remains: torn.on(left.remains) };

@@ -6,12 +6,14 @@ import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import type { FileHandle, FileStat, FileSystem, OpenMode } from '../../src/base/file-system.ts';
 import { systemError } from '../../src/testing/disk/calls.ts';
 import type { FileNode, Nodes, Page } from '../../src/testing/disk/nodes.ts';
+import { isCompressedBlock } from '../golden/wal-blocks.ts';
 import { filesIn, LOG } from './footprint.ts';
 
-/** Memory of a ring, and the pages that were read into it last. A recovery changes none of them. */
+/** Memory of a ring, and the pages that were read into it last. A recovery changes only compressed slots. */
 export class RingMemory {
   readonly ring: SharedArrayBuffer;
-  readonly #held: Page[];
+  /** `null`: unknown. */
+  readonly #held: (Page | null)[];
 
   constructor(bytes: number) {
     this.ring = new SharedArrayBuffer(bytes);
@@ -30,6 +32,7 @@ export class RingMemory {
       if (page === undefined) target.fill(0, index * PAGE_BYTES, (index + 1) * PAGE_BYTES);
       else target.set(page, index * PAGE_BYTES);
     }
+    if (file.pages.some((page) => page && isCompressedBlock(page))) this.#held.fill(null, first, first + count);
     return true;
   }
 }

@@ -8,7 +8,7 @@ import { BLOCK_KIND } from '../../src/coordinator/manifest/format.ts';
 import { loadManifest } from '../../src/coordinator/manifest/manifest.ts';
 import { writeSnapshot } from '../../src/coordinator/manifest/snapshot-writer.ts';
 import type { State } from '../../src/coordinator/state/state.ts';
-import { blockBytes, readBlockHeader } from '../../src/ring/block-format.ts';
+import { BLOCK_HEADER_BYTES, blockBytes, payloadBytesAt } from '../../src/ring/block-format.ts';
 import { CONTROL_BYTES, FIRST_BLOCK_POSITION, type RingGeometry, slotBase } from '../../src/ring/geometry.ts';
 import type { LaneStart } from '../../src/ring/producer.ts';
 import { readIdentity } from '../../src/store/directory/identity.ts';
@@ -121,10 +121,7 @@ class LogRecovery {
   }
 }
 
-/**
- * All that a lane gives to whoever opens it. Its blocks are whole: their checksums stand for them, and for the frames
- * that they hold.
- */
+/** All that a lane gives to whoever opens it. A block that was expanded has no checksum to stand for its frames. */
 function digestOfLane(
   { start, released, fillings, frames, unusableFiles, report }: RecoveredLane,
   geometry: RingGeometry,
@@ -139,8 +136,8 @@ function digestOfLane(
   for (const { slotSequence, endPosition } of fillings) {
     const base = slotBase(geometry, slotSequence);
     for (let position = FIRST_BLOCK_POSITION; position < endPosition;) {
-      const { checksum, payloadBytes } = readBlockHeader(view, base + position);
-      parts.push(checksum);
+      const payloadBytes = payloadBytesAt(view, base + position);
+      parts.push(xxh64(new Uint8Array(ring, base + position + BLOCK_HEADER_BYTES, payloadBytes)));
       position += blockBytes(payloadBytes);
     }
   }

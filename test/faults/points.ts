@@ -9,10 +9,10 @@ import { settle, Worker } from './worker.ts';
 
 /** The steps of the disk in a workload without crashes. */
 export async function pointsOf(seed: number): Promise<CrashPoint[]> {
-  const { mode, direct, steps } = workloadOf(seed);
+  const { mode, direct, steps, compression } = workloadOf(seed);
   const time = new SimulatedTime();
   const disk = new SimulatedDisk({ direct, now: () => time.now() });
-  const worker = new Worker({ disk, time, mode, seed, rings: new RingSupply() }, new Oracle());
+  const worker = new Worker({ disk, time, mode, compression, seed, rings: new RingSupply() }, new Oracle());
   const points: CrashPoint[] = [];
   disk.onStep = () => {
     const { oracle, slots } = worker;

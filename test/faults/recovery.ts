@@ -7,6 +7,7 @@ import type { DiskReads } from '../../src/testing/disk/reads.ts';
 import { type DiskSnapshot, SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { type RingSupply, SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
+import { WAL_COMPRESSION_MODES } from '../../src/wal/compression-state.ts';
 import { checkStore, type Floor, lookAt, type SeenStore } from './check.ts';
 import type { Oracle } from './oracle.ts';
 import type { Mode } from './steps.ts';
@@ -111,8 +112,9 @@ class Recovery {
   }
 
   open(): Promise<Store> {
-    const { mode, point } = this.#options;
-    return this.settle(openIn(this.#environment, optionsFor(mode, point.slots)));
+    const { mode, point, seed } = this.#options;
+    const compression = WAL_COMPRESSION_MODES[seed % WAL_COMPRESSION_MODES.length];
+    return this.settle(openIn(this.#environment, optionsFor(mode, point.slots, compression)));
   }
 
   settle<T>(promise: Promise<T>): Promise<T> {

@@ -1,11 +1,20 @@
 /** What a workload does to a store, as plain data: drawn from a seed, and taken apart when a failure is shrunk. */
 import type { Random } from '../../src/base/random.ts';
-import type { StreamOptions } from '../../src/index.ts';
+import type { StreamOptions, WalCompression } from '../../src/index.ts';
+
+/** An append in a backlog. `noise`: the share of its value that does not compress, in hundredths. */
+export interface NoisyAppend {
+  readonly stream: string;
+  readonly size: number;
+  readonly noise: number;
+}
 
 export type Step =
   /** Several appends at once; `wait`: until they are acknowledged. */
   | { readonly do: 'append'; readonly stream: string; readonly sizes: readonly number[]; readonly wait: boolean }
   | { readonly do: 'appendMany'; readonly stream: string; readonly sizes: readonly number[]; readonly wait: boolean }
+  /** The appends of each block come in a tick of their own, and the WAL writes only after the last. */
+  | { readonly do: 'backlog'; readonly blocks: readonly (readonly NoisyAppend[])[]; readonly wait: boolean }
   /** Ids that follow the last one; `again`: with the last two before them once more. */
   | {
       readonly do: 'publish';
@@ -44,6 +53,8 @@ export interface Workload {
   /** Whether the disk offers direct I/O. */
   readonly direct: boolean;
   readonly steps: readonly Step[];
+  /** Of the WAL. Each opening takes one of them. */
+  readonly compression: readonly WalCompression[];
 }
 
 /** The first is for publishers alone, the last is compacted by key. */
@@ -53,11 +64,32 @@ const PLAIN: readonly string[] = ['plain', 'other'];
 const ALL: readonly string[] = [PUBLISHED, KEYED, ...PLAIN];
 
 const SIZES: readonly number[] = [0, 1, 20, 100, 700, 3_000, 9_000];
+/** The flush reuses what was compressed of the largest. */
+const BACKLOG_SIZES: readonly number[] = [20, 700, 3_000, 3_000, 9_000, 17_000];
 
 export function drawWorkload(random: Random, length: number): Workload {
   const mode = random.below(4) === 0 ? 'diskless' : 'local';
   const direct = random.below(4) > 0;
-  return { mode, direct, steps: Array.from({ length }, () => drawStep(random, mode)) };
+  const steps = Array.from({ length }, () => drawStep(random, mode));
+  if (mode === 'diskless' || random.below(2) === 0) return { mode, direct, steps, compression: ['auto'] };
+  const compression = ['always', 'always', 'always', 'always', 'auto', 'never'] as const;
+  return { mode, direct, steps: steps.map((step) => forCompression(random, step)), compression };
+}
+
+/** Makes backlogs of some appends, and sets deadlines, so that the gaps behind compressed writes are erased. */
+function forCompression(random: Random, step: Step): Step {
+  if (step.do === 'configure') return { ...step, options: { ...step.options, deletionDeadline: 60_000 } };
+  if (step.do !== 'appendMany' && (step.do !== 'append' || random.below(3) > 0)) return step;
+  const pick = <T>(from: readonly T[]): T => from[random.below(from.length)] as T;
+  const blocks = Array.from({ length: 2 + random.below(3) }, () => {
+    const noise = pick([0, 30, 30, 60, 100]);
+    return Array.from({ length: 1 + random.below(3) }, () => ({
+      stream: pick(PLAIN),
+      size: pick(BACKLOG_SIZES),
+      noise,
+    }));
+  });
+  return { do: 'backlog', blocks, wait: step.wait };
 }
 
 function drawStep(random: Random, mode: Mode): Step {

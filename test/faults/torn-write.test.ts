@@ -13,7 +13,8 @@ import { KILL, recover } from './recovery.ts';
 import { TornWrite } from './torn-write.ts';
 import { workloadOf } from './campaign.ts';
 
-const SEED = 3;
+/** Its workload has raw writes, and compressed ones of several blocks. */
+const SEED = 11;
 const MOST = 150;
 
 describe('a write to the log that is torn', () => {
@@ -43,10 +44,12 @@ describe('a write to the log that is torn', () => {
     const { mode } = workloadOf(SEED);
     const rings = new RingSupply();
     let repeated = 0;
+    const compressedBlocks: number[] = [];
     for (const point of await pointsOf(SEED)) {
       const { snapshot } = point;
       const torn = TornWrite.at(snapshot.nodes);
       if (torn === undefined) continue;
+      compressedBlocks.push(torn.compressedBlocks);
       const known = new KnownDisks({ opened: () => undefined, recovered: () => undefined });
       const recovery = { mode, point, seed: SEED, rings };
       const left = new Losses(snapshot.nodes).after(KILL);
@@ -62,5 +65,6 @@ describe('a write to the log that is torn', () => {
       }
     }
     assert.ok(repeated > 0);
+    assert.ok(compressedBlocks.includes(0) && Math.max(...compressedBlocks) > 1);
   });
 });

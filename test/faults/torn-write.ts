@@ -28,6 +28,8 @@ interface Sector {
 }
 
 export class TornWrite {
+  /** Of the blocks that it writes. */
+  readonly compressedBlocks: number;
   readonly #path: string;
   readonly #number: number;
   readonly #file: FileNode;
@@ -58,6 +60,8 @@ export class TornWrite {
     const whole = findBlocks(this.#image, this.#identity);
     this.#sectors.forEach((_, index) => this.#choose(index, OLD));
     const gone = findBlocks(this.#image, this.#identity);
+    const { unsynced } = file;
+    this.compressedBlocks = whole.filter(({ stored }) => stored && unsynced.has(stored.position / PAGE_BYTES)).length;
     this.#from = this.#endInFront(whole);
     this.#searched = this.#image.subarray(0, this.#endBehind([...whole, ...gone]));
   }
@@ -116,7 +120,8 @@ export class TornWrite {
     let found = '';
     const torn = new Set<number>();
     const noteTorn = (slotSequence: number): void => void torn.add(slotSequence);
-    for (const { position, payloadBytes } of findBlocks(this.#searched, this.#identity, noteTorn, this.#from)) {
+    for (const block of findBlocks(this.#searched, this.#identity, noteTorn, this.#from)) {
+      const { position, payloadBytes } = block.stored ?? block;
       const end = position + BLOCK_HEADER_BYTES + payloadBytes;
       const from = this.#before[position / SECTOR_BYTES];
       // Its content by what it is made of, not by its checksum, which might not have been looked at.
@@ -129,7 +134,8 @@ export class TornWrite {
   #endInFront(blocks: readonly FoundBlock[]): number {
     const first = this.#sectors[0]?.position ?? 0;
     let from = FIRST_BLOCK_POSITION;
-    for (const { position, payloadBytes } of blocks) {
+    for (const block of blocks) {
+      const { position, payloadBytes } = block.stored ?? block;
       const end = position + blockBytes(payloadBytes);
       if (position !== from || end > first) break;
       from = end;
@@ -137,11 +143,11 @@ export class TornWrite {
     return from;
   }
 
-  /** The end of the write, and of blocks that begin in it. */
+  /** The end of the write, and of blocks that begin in it: expanded, or the search would refuse them. */
   #endBehind(blocks: readonly FoundBlock[]): number {
     const last = this.#sectors.at(-1)?.position ?? 0;
-    const ends = blocks.flatMap(({ position, payloadBytes }) =>
-      position <= last ? [position + blockBytes(payloadBytes)] : [],
+    const ends = blocks.flatMap(({ position, payloadBytes, stored }) =>
+      (stored?.position ?? position) <= last ? [position + blockBytes(payloadBytes)] : [],
     );
     return Math.max(PAGE_BYTES * (Math.floor(last / PAGE_BYTES) + 1), ...ends);
   }

@@ -2,15 +2,23 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { SeededRandom } from '../../src/base/random.ts';
-import { isMillraceError, type OpenOptions, type Store, type Stream, type StreamOptions } from '../../src/index.ts';
+import {
+  isMillraceError,
+  type OpenOptions,
+  type Store,
+  type Stream,
+  type StreamOptions,
+  type WalCompression,
+} from '../../src/index.ts';
 import { openIn } from '../../src/store/open/open.ts';
 import { configOf } from '../../src/stream/stream-options.ts';
 import { type RingSupply, SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import type { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import type { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { CONSUMERS, contentOf, PUBLISHER } from './check.ts';
+import { HeldWal } from './held-wal.ts';
 import { Deed, type ModelRecord, type Oracle, type StreamHistory } from './oracle.ts';
-import { KEYED, type Mode, type Step } from './steps.ts';
+import { KEYED, type Mode, type Step, type Workload } from './steps.ts';
 
 export const DIRECTORY = '/store';
 const SLOT_BYTES = 64 * 1024;
@@ -21,9 +29,9 @@ const TIMERS_MAX = 2_000;
 /** Answers that say that nothing was done. */
 const REFUSALS = ['ERR_MILLRACE_OFFSET_OUT_OF_RANGE', 'ERR_MILLRACE_STREAM_NOT_FOUND'] as const;
 
-export function optionsFor(mode: Mode, slots: number): OpenOptions {
+export function optionsFor(mode: Mode, slots: number, compression: WalCompression = 'auto'): OpenOptions {
   const common = { dir: DIRECTORY, compaction: false } as const;
-  if (mode === 'local') return { ...common, wal: { slots, slotBytes: SLOT_BYTES } };
+  if (mode === 'local') return { ...common, wal: { slots, slotBytes: SLOT_BYTES, compression } };
   return { ...common, wal: false, diskless: { slots, slotBytes: SLOT_BYTES } };
 }
 
@@ -31,6 +39,7 @@ export interface WorkerOptions {
   readonly disk: SimulatedDisk;
   readonly time: SimulatedTime;
   readonly mode: Mode;
+  readonly compression: Workload['compression'];
   readonly seed: number;
   readonly rings: RingSupply;
   /** Slots to open with. Default 2. */
@@ -59,6 +68,7 @@ export class Worker {
   oracle: Oracle;
   readonly #options: WorkerOptions;
   readonly #random: SeededRandom;
+  readonly #wal = new HeldWal();
   #slots: number;
   #store: Store | undefined;
   #pending: Promise<unknown>[] = [];
@@ -72,7 +82,14 @@ export class Worker {
     const { disk, time, seed, rings } = options;
     this.#random = new SeededRandom(seed);
     this.#slots = options.slots ?? 2;
-    this.environment = new SimulatedEnvironment({ fileSystem: disk, time, seed: this.#random.uint32(), rings });
+    const { schedule } = this.#wal;
+    this.environment = new SimulatedEnvironment({
+      fileSystem: disk,
+      time,
+      seed: this.#random.uint32(),
+      rings,
+      schedule,
+    });
   }
 
   /** The store while it is open. */
@@ -85,8 +102,9 @@ export class Worker {
   }
 
   async open(): Promise<Store> {
-    const { mode, time } = this.#options;
-    this.#store = await settle(time, openIn(this.environment, optionsFor(mode, this.#slots)));
+    const { mode, time, compression } = this.#options;
+    const chosen = compression.length > 1 ? compression[this.#random.below(compression.length)] : compression[0];
+    this.#store = await settle(time, openIn(this.environment, optionsFor(mode, this.#slots, chosen)));
     return this.#store;
   }
 
@@ -146,6 +164,8 @@ export class Worker {
       await assert.rejects(this.#settle(second), { code: 'ERR_MILLRACE_LOCKED' });
     } else if (step.do === 'readBeside') {
       await this.#readBeside();
+    } else if (step.do === 'backlog') {
+      await this.#backlog(step);
     } else {
       const work = step.do === 'flush' ? store.flush() : store.compact({ force: true });
       const noted = work.catch((error: unknown) => {
@@ -154,6 +174,20 @@ export class Worker {
       if (step.wait) await this.#settle(noted);
       else this.#pending.push(noted);
     }
+  }
+
+  async #backlog({ blocks, wait }: Extract<Step, { do: 'backlog' }>): Promise<void> {
+    const streams = new Map<string, { stream: Stream; history: StreamHistory }>();
+    for (const { stream } of blocks.flat()) streams.set(stream, await this.#streamOf(stream));
+    const ticks = blocks.map((appends) => (): void => {
+      for (const { stream: name, size, noise } of appends) {
+        const { stream, history } = streams.get(name)!;
+        const done = this.#append(stream, history, [size], noise);
+        this.#pending.push(done.catch((error: unknown) => (this.failure ??= error as Error)));
+      }
+    });
+    await this.#wal.backlog(ticks);
+    if (wait) await this.quiesce();
   }
 
   /** A reader of another process sees records at their offsets, each as it was appended, some of them or all. */
@@ -247,12 +281,13 @@ export class Worker {
     });
   }
 
-  #append(stream: Stream, history: StreamHistory, sizes: readonly number[]): Promise<unknown> {
+  #append(stream: Stream, history: StreamHistory, sizes: readonly number[], noise = 0): Promise<unknown> {
     const { oracle } = this;
     const records = sizes.map((size): ModelRecord => {
       const keyed = history.name === KEYED;
       this.#values += 1;
-      const text = `${this.#options.seed}.${this.#values} `.padEnd(size, 'x');
+      const noisy = Buffer.from(this.#random.bytes(Math.floor((size * noise * 3) / 400))).toString('base64');
+      const text = `${this.#options.seed}.${this.#values} ${noisy}`.padEnd(size, 'x');
       return {
         key: keyed ? `key ${this.#random.below(4)}` : null,
         value: keyed && this.#random.below(8) === 0 ? null : text,
