@@ -7,7 +7,8 @@ import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import type { Random } from '../../src/base/random.ts';
-import { open, type WalOptions } from '../../src/index.ts';
+import { open, type WalCompression, type WalOptions } from '../../src/index.ts';
+import { compressedBlocksIn } from '../golden/wal-blocks.ts';
 import type { Task } from './child.ts';
 import type { CuttableDisk } from './cuttable-disk.ts';
 import type { Content, Expectation } from './expectation.ts';
@@ -35,6 +36,7 @@ export interface RoundOptions {
   /** Name of the workload. */
   readonly workload: string;
   readonly moment: Moment;
+  readonly compression: WalCompression;
   /** Waits for the moment however slow the machine is, and fails if it never comes. Default false. */
   readonly byProgress?: boolean;
   readonly weapon: Weapon;
@@ -54,15 +56,16 @@ export interface Death {
   readonly counts: OperationCounts | undefined;
 }
 
-/** Throws an assertion error when the store is not what it has to be. */
-export async function killRound(options: RoundOptions): Promise<Death> {
+/** Throws an assertion error when the store is not what it has to be. `compressed`: its WAL held such blocks. */
+export async function killRound(options: RoundOptions): Promise<Death & { readonly compressed: boolean }> {
   const { dir, scratch, random, expectation, disk } = options;
   const workload = workloadNamed(options.workload);
   const reader = workload.reader === true && disk === undefined ? ReaderBeside.start(dir) : undefined;
-  const death = await workUntilKilled(options);
+  const ending = await workUntilKilled(options);
   await reader?.stop();
   disk?.unmount();
   disk?.mount();
+  const death = { ...ending, compressed: options.compression === 'always' && compressedBlocksIn(dir) > 0 };
   const copy = join(scratch, 'copy');
   // The first process may have been killed before it made anything.
   const copied = random.below(3) === 0 && existsSync(dir);
@@ -90,9 +93,9 @@ function checkRetained(again: ReadonlyMap<string, Content>, found: ReadonlyMap<s
 }
 
 /** Now and then the next process wants another ring. */
-function walOptions({ random, workload }: RoundOptions): WalOptions {
+function walOptions({ random, workload, compression }: RoundOptions): WalOptions {
   const another = random.below(workloadNamed(workload).births === true ? 2 : 5) === 0;
-  return { ...(another ? GEOMETRIES[random.below(GEOMETRIES.length)] : {}), flushInterval: 20 };
+  return { ...(another ? GEOMETRIES[random.below(GEOMETRIES.length)] : {}), flushInterval: 20, compression };
 }
 
 function workUntilKilled(options: RoundOptions): Promise<Death> {

@@ -10,7 +10,7 @@ import { CuttableDisk } from './cuttable-disk.ts';
 import { Expectation } from './expectation.ts';
 import type { FileSystemName } from './image-mounts.ts';
 import { chooseWeapon, isTimed, type Moment, progressMoment, randomMoment, type Weapon, WORK_MAX } from './moment.ts';
-import { WORKLOADS, workloadNamed } from './workloads.ts';
+import { compressionOf, WORKLOADS, workloadNamed } from './workloads.ts';
 
 /** A store is thrown away after so many at most, so that checking it stays quick. */
 const KILLS_PER_STORE = 15;
@@ -40,6 +40,8 @@ export interface CampaignFigures {
   readonly kills: number;
   /** Of those, at a file operation. */
   readonly atOperations: number;
+  /** Of the kills, those that left compressed blocks in the WAL. */
+  readonly compressed: number;
   /** Records that were acknowledged, and found again. */
   readonly records: number;
   /** The operation that a process of each workload is killed at next, where that goes one by one. */
@@ -75,7 +77,7 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignFig
   const workloads = options.workloads ?? shuffled(Object.keys(WORKLOADS), random);
   const end = performance.now() + 1_000 * seconds;
   const sweeps = new Map(workloads.map((name) => [name, everyMoment(every ?? 1)]));
-  let figures: CampaignFigures = { kills: 0, atOperations: 0, records: 0, operation: every ?? 1 };
+  let figures: CampaignFigures = { kills: 0, atOperations: 0, compressed: 0, records: 0, operation: every ?? 1 };
   const directory = temporaryDirectory();
   const disk = power === undefined ? undefined : new CuttableDisk(directory.path, power);
   const isDone = (): boolean => figures.kills >= most || (performance.now() >= end && figures.records > 0);
@@ -98,13 +100,15 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignFig
       const what = `${workload}, seed ${seed}, kill ${figures.kills + 1}, ${JSON.stringify(moment)}, ${dir}`;
       const where = disk === undefined ? {} : { disk };
       const shared = { dir, scratch: directory.path, random, workload, moment, weapon, expectation, ...where };
-      const death = await killRound({ ...shared, byProgress }).catch((cause: unknown) => {
+      const compression = compressionOf(seed + number + round);
+      const death = await killRound({ ...shared, byProgress, compression }).catch((cause: unknown) => {
         throw new Error(what, { cause });
       });
       const operation = 'rule' in moment ? moment.rule.first : figures.operation;
       const atOperations = figures.atOperations + (death.by === 'operation' ? 1 : 0);
       if (isWhole(moment, death)) counts.set(workload, death.counts);
-      figures = { kills: figures.kills + 1, atOperations, records: records + expectation.records, operation };
+      const [kills, compressed] = [figures.kills + 1, figures.compressed + Number(death.compressed)];
+      figures = { kills, atOperations, compressed, records: records + expectation.records, operation };
       progress?.(figures);
     }
     rmSync(dir, { recursive: true, force: true });

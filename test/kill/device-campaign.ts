@@ -26,6 +26,11 @@ export interface DeviceFailure {
   readonly appends: number;
 }
 
+export interface DeviceFigures {
+  readonly records: number;
+  readonly compressedBlocks: number;
+}
+
 /** Without an end: of one workload, or of any. */
 export function* anyFailure(
   fileSystem: FileSystemName,
@@ -45,8 +50,8 @@ export function* anyFailure(
   }
 }
 
-/** Throws unless the store stops, reads on, and has all that was acknowledged once the disk is repaired: so many. */
-export async function failDevice({ fileSystem, workload, seed, appends }: DeviceFailure): Promise<number> {
+/** Throws unless the store stops, reads on, and has all that was acknowledged once the disk is repaired. */
+export async function failDevice({ fileSystem, workload, seed, appends }: DeviceFailure): Promise<DeviceFigures> {
   await loadChecksum();
   const directory = temporaryDirectory();
   const disk = new FailingDisk(directory.path, fileSystem);
@@ -75,7 +80,7 @@ export async function failDevice({ fileSystem, workload, seed, appends }: Device
     assert.ok(expectation.records > 0);
     disk.repair();
     await checkStore(workload, dir, expectation);
-    return expectation.records;
+    return { records: expectation.records, compressedBlocks: survival.compressedBlocks };
   } finally {
     await failing?.catch(() => undefined);
     disk.remove();

@@ -161,6 +161,7 @@ interface Outcome {
   readonly failed: number | undefined;
   readonly stopped: boolean;
   readonly counts: OperationCounts;
+  readonly compressedBlocks: number;
 }
 
 async function faultRound(
@@ -182,8 +183,9 @@ async function faultRound(
   }
   await checkStore(workload, dir, expectation);
   const counts = faults.counts();
-  if (failed < 0) return { failed: undefined, stopped: false, counts };
-  return { failed: failed + 1, stopped: survival.append !== 'appended', counts };
+  const { compressedBlocks } = survival;
+  if (failed < 0) return { failed: undefined, stopped: false, counts, compressedBlocks };
+  return { failed: failed + 1, stopped: survival.append !== 'appended', counts, compressedBlocks };
 }
 
 type Calls = ReturnType<Faults['calls']>;

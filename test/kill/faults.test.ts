@@ -25,6 +25,7 @@ test('a store whose log fails has to refuse appends, whoever is the first to hea
     merge: 'merged',
     read: 'read',
     close: 'closed',
+    compressedBlocks: 0,
     descriptors: 0,
   } as const;
   checkStopped({ ...survival, append: 'ERR_MILLRACE_WRITE_FAILED' }, calls);
@@ -40,12 +41,15 @@ test('a process whose disk fails stops, keeps reading, and leaves all that it wa
   const random = new SeededRandom(SEED);
   // Only the recovery of a torn manifest truncates a file.
   const kinds = FAULT_KINDS.filter(({ operation }) => operation !== 'truncate');
+  let compressed = 0;
   for (const [index, kind] of kinds.entries()) {
     // After the store's creation, each step of which `test/store/writer/fail-stop.test.ts` fails.
     const first = { write: 40, sync: 25, open: 20, rename: 8 }[kind.operation as string] ?? 4;
     const rule = ruleOf(kind, first + random.below(first), random.below(2) === 0);
     const workload = FAULT_WORKLOADS[index % FAULT_WORKLOADS.length]!;
-    const { failed } = await failOperation(workload, rule, random.uint32());
+    const { failed, compressedBlocks } = await failOperation(workload, rule, random.uint32());
     assert.ok(failed !== undefined, `${workload} never reached ${JSON.stringify(rule)}`);
+    compressed += compressedBlocks;
   }
+  assert.ok(compressed > 0, 'some processes wrote compressed blocks');
 });

@@ -102,17 +102,20 @@ async function failDevices(fileSystem: FileSystemName): Promise<void> {
   const seed = values.seed ?? Date.now() % 2 ** 32;
   console.log(`seed ${seed}`);
   const end = performance.now() + 1_000 * values.seconds;
-  const figures = { failures: 0, records: 0 };
+  const figures = { failures: 0, records: 0, compressedBlocks: 0 };
   for (const failure of anyFailure(fileSystem, new SeededRandom(seed), workload)) {
     if (figures.failures >= (values.kills ?? Infinity) || performance.now() >= end) break;
-    figures.records += await failDevice(failure).catch((cause: unknown) => {
+    const { records, compressedBlocks } = await failDevice(failure).catch((cause: unknown) => {
       throw new Error(JSON.stringify(failure), { cause });
     });
     figures.failures += 1;
+    figures.records += records;
+    figures.compressedBlocks += compressedBlocks;
   }
-  const { failures, records } = figures;
+  const { failures, records, compressedBlocks } = figures;
   console.log(
-    `${failures} device failures, ${records} acknowledged records: each store stopped, and no record was lost`,
+    `${failures} device failures, ${compressedBlocks} compressed blocks, ${records} acknowledged records: ` +
+      `each store stopped, and no record was lost`,
   );
 }
 
@@ -149,9 +152,9 @@ async function probe(fileSystem?: FileSystemName): Promise<void> {
 async function run(power?: FileSystemName): Promise<void> {
   const seed = values.seed ?? Date.now() % 2 ** 32;
   console.log(`seed ${seed}`);
-  const told = ({ kills, atOperations, records, operation }: CampaignFigures): string =>
+  const told = ({ kills, atOperations, compressed, records, operation }: CampaignFigures): string =>
     `${kills} kills, ${atOperations} of them at a file operation${isEvery ? ` (up to ${operation})` : ''}, ` +
-    `${records} acknowledged records`;
+    `${compressed} with compressed blocks, ${records} acknowledged records`;
   const figures = await runCampaign({
     seed,
     weapon,

@@ -9,7 +9,8 @@ for (const power of ['ext4', 'xfs'] satisfies FileSystemName[]) {
   const skip = whyNoImageMounts(power) ?? false;
   test(`a power cut on ${power} loses nothing that was told before it`, { skip }, async () => {
     const options = { seed: SEED, seconds: Infinity, kills: 6, killsPerStore: 2, byProgress: true, power };
-    const { records } = await runCampaign(options);
+    const { records, compressed } = await runCampaign(options);
     assert.ok(records > 0);
+    assert.ok(compressed > 0, 'power cuts left compressed blocks');
   });
 }

@@ -14,7 +14,7 @@ import { readWhole } from './reading.ts';
 import { report } from './reports.ts';
 import { Sampler } from './sampler.ts';
 import { valuesOf } from './values.ts';
-import { openOptions, ownedNames, producedNames, sharedNames, workloadNamed } from './workloads.ts';
+import { compressionOf, openOptions, ownedNames, producedNames, sharedNames, workloadNamed } from './workloads.ts';
 
 export interface Trial extends Task {
   readonly options?: Pick<OpenOptions, 'compaction'>;
@@ -43,6 +43,8 @@ export interface Survival {
   readonly read: string;
   /** How closing ended: `closed`, or the code of its error. */
   readonly close: string;
+  /** Blocks that it wrote compressed. */
+  readonly compressedBlocks: number;
   /** Descriptors left behind. */
   readonly descriptors: number;
 }
@@ -154,7 +156,8 @@ if (process.argv[1] === import.meta.filename) {
   await loadChecksum();
   const trial = JSON.parse(process.argv[2] ?? '') as Trial;
   replaceWorker();
-  const { dir, wal } = trial;
+  const { dir } = trial;
+  const wal = { ...trial.wal, compression: compressionOf(trial.seed) };
   // What the first worker leaves open belongs to the process, not to the store.
   const before = descriptors();
   let store: Store | undefined;
@@ -165,7 +168,7 @@ if (process.argv[1] === import.meta.filename) {
   } catch (error) {
     errors = [codeOf(error)];
   }
-  let left = { append: 'not open', merge: 'not open', read: 'not open', close: 'not open' };
+  let left = { append: 'not open', merge: 'not open', read: 'not open', close: 'not open', compressedBlocks: 0 };
   if (store !== undefined) {
     report({ type: 'open' });
     const sampler = trial.sampled === true ? new Sampler(store, report) : undefined;
@@ -174,7 +177,8 @@ if (process.argv[1] === import.meta.filename) {
     const append = await appendOnce(store, 'stream-0', `${trial.seed}.last`);
     const merge = await outcome(store.compact({ force: true }), 'merged');
     const read = await outcome(readAll(store, trial), 'read');
-    left = { append, merge, read, close: await outcome(store.close(), 'closed') };
+    const compressedBlocks = store.stats().wal?.compression.blocks ?? 0;
+    left = { append, merge, read, compressedBlocks, close: await outcome(store.close(), 'closed') };
   }
   report({ type: 'survived', errors, ...left, descriptors: await descriptorsLeft(before) });
 }

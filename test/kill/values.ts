@@ -2,6 +2,7 @@
  * Records that tell what they are: which append they belong to, where in it, and how large they have to be. A reader
  * needs no list of what was written to find a record torn, doubled or out of place.
  */
+import { createHash } from 'node:crypto';
 import { xxh64 } from '../../src/codec/checksum.ts';
 
 export interface RecordMark {
@@ -15,15 +16,21 @@ export interface RecordMark {
 }
 
 const SIZES = [0, 1, 20, 100, 300, 1_000, 3_000];
+/** Far more than LZ4 looks back, so that parts of it do not compress. */
+const NOISE: string = createHash('shake256', { outputLength: 768 * 1024 }).digest('base64');
 
-function paddingOf(append: string, index: number): number {
+function paddingOf(append: string, index: number): string {
   const hash = Number(xxh64(Buffer.from(`${append} ${index}`)) & 0xffffffn);
-  return SIZES[hash % SIZES.length] as number;
+  const size = SIZES[hash % SIZES.length] as number;
+  // A hundred appends in a row are alike, so that whole blocks are all noise, half noise, or none.
+  const noise = (size * Number(xxh64(Buffer.from(append.slice(0, -2))) % 3n)) >> 1;
+  const from = hash % (NOISE.length - noise);
+  return NOISE.slice(from, from + noise).padEnd(size, 'x');
 }
 
 export function valueOf({ append, index, count, publishingId }: RecordMark): string {
   const head = `${append} ${index} ${count} ${publishingId ?? '-'} `;
-  return head + 'x'.repeat(paddingOf(append, index));
+  return head + paddingOf(append, index);
 }
 
 /** The values of one append. */

@@ -1,5 +1,5 @@
 /** The kinds of work that processes are killed in, each with the threads and files that a program has. */
-import type { OpenOptions, Retention, StreamOptions } from '../../src/index.ts';
+import type { OpenOptions, Retention, StreamOptions, WalCompression } from '../../src/index.ts';
 
 /** What goes on in a process, each in a loop of its own. */
 export type ActorName = 'append' | 'group' | 'publish' | 'store-offsets' | 'flush' | 'trim' | 'compact' | 'follow';
@@ -122,6 +122,11 @@ export function producedNames({ produced }: Workload): string[] {
 /** Of shared and produced streams. */
 export function streamOptions({ retention }: Workload): StreamOptions {
   return retention === undefined ? {} : { retention };
+}
+
+/** Every other seed compresses all that it can. The process that checks its store has the default. */
+export function compressionOf(seed: number): WalCompression {
+  return seed % 2 === 1 ? 'always' : seed % 4 === 0 ? 'auto' : 'never';
 }
 
 /** How the store of a workload is opened, by the process that is killed and by the one that checks. */
