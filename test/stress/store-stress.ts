@@ -12,6 +12,7 @@ import { assertStamped, stamped } from './stamped.ts';
 
 export interface StressOptions {
   readonly dir: string;
+  /** Odd ones compress the WAL. */
   readonly seed: number;
   readonly seconds: number;
   /** Continues until this many records are acknowledged. Default 1. */
@@ -23,6 +24,7 @@ export interface StressFigures {
   readonly read: number;
   readonly segments: number;
   readonly compactions: number;
+  readonly compressedBlocks: number;
 }
 
 const STREAMS = 6;
@@ -52,7 +54,8 @@ interface Lane {
 /** Goes on beyond its time until something was appended, flushed and read. Rejects with what is wrong. */
 export async function runStress({ dir, seed, seconds, records = 1 }: StressOptions): Promise<StressFigures> {
   await loadChecksum();
-  const store = await open({ dir, wal: WAL, compaction: COMPACTION });
+  const compression = seed % 2 === 1 ? 'always' : 'auto';
+  const store = await open({ dir, wal: { ...WAL, compression }, compaction: COMPACTION });
   const stress = new Stress(store, seed, performance.now() + 1_000 * seconds, records);
   try {
     return await stress.run(dir);
@@ -266,12 +269,13 @@ class Stress {
       assert.equal(records, nextOffset - firstOffset, 'records are counted exactly');
     }
     assert.deepEqual((await this.#store.verify()).problems, []);
-    const { flush, compaction } = this.#store.stats();
+    const { wal, flush, compaction } = this.#store.stats();
     return {
       appended: this.#appended,
       read: this.#read,
       segments: flush?.segments ?? 0,
       compactions: Object.values(compaction?.jobs ?? {}).reduce((sum, jobs) => sum + jobs, 0),
+      compressedBlocks: wal?.compression.blocks ?? 0,
     };
   }
 }

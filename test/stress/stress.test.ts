@@ -9,7 +9,10 @@ import { SEED } from '../support/seed.ts';
 test('appends, readers, flushes, retention, trims and compaction at once: every value is whole and in its place', async (t) => {
   const directory = temporaryDirectory();
   t.after(() => directory.remove());
-  const figures = await runStress({ dir: join(directory.path, 'store'), seed: SEED, seconds: 0, records: 3_000 });
-  t.diagnostic(JSON.stringify(figures));
-  assert.ok(figures.appended > 0 && figures.read > 0 && figures.segments > 0);
+  for (const seed of [SEED, SEED + 1]) {
+    const figures = await runStress({ dir: join(directory.path, `store-${seed}`), seed, seconds: 0, records: 2_000 });
+    t.diagnostic(JSON.stringify(figures));
+    assert.ok(figures.appended > 0 && figures.read > 0 && figures.segments > 0);
+    if (seed % 2 === 1) assert.ok(figures.compressedBlocks > 0);
+  }
 });
