@@ -13,12 +13,12 @@ interface CachedBatch {
   readonly bytes: number;
 }
 
-export class BatchCache {
-  readonly #batches: LRUCache<string, CachedBatch>;
+export class BatchCache<Name extends string | number> {
+  readonly #batches: LRUCache<Name, CachedBatch>;
   /** Bytes of chunks that were read and not kept, for as long as the cache would hold them. */
-  readonly #passed: LRUCache<string, number>;
+  readonly #passed: LRUCache<Name, number>;
   /** Chunks whose first read is in progress. */
-  readonly #reading = new Set<string>();
+  readonly #reading = new Set<Name>();
   readonly #grown: ((bytes: number) => void) | undefined;
 
   /** `grown` is called with each change of the bytes held, negative when they shrink. */
@@ -28,29 +28,29 @@ export class BatchCache {
     this.#passed = lru(maxBytes, { weigh: (bytes) => bytes });
   }
 
-  get(name: string): RecordBatch | undefined {
+  get(name: Name): RecordBatch | undefined {
     return this.#batches.get(name)?.batch;
   }
 
   /** Whether a chunk that is not here was asked for lately. If not, it is now: `passed` or `failed` follows. */
-  wasAskedFor(name: string): boolean {
+  wasAskedFor(name: Name): boolean {
     if (this.#reading.delete(name) || this.#passed.delete(name)) return true;
     this.#reading.add(name);
     return false;
   }
 
   /** A chunk of so many bytes was read and not kept. */
-  passed(name: string, bytes: number): void {
+  passed(name: Name, bytes: number): void {
     // Otherwise somebody else has asked for it meanwhile, and keeps it.
     if (this.#reading.delete(name)) this.#passed.set(name, bytes);
   }
 
   /** A chunk could not be read. */
-  failed(name: string): void {
+  failed(name: Name): void {
     this.#reading.delete(name);
   }
 
-  keep(name: string, batch: RecordBatch, bytes: number): void {
+  keep(name: Name, batch: RecordBatch, bytes: number): void {
     assert(!this.#batches.has(name), 'a batch is kept once');
     const before = this.#batches.calculatedSize;
     this.#batches.set(name, { batch, bytes });

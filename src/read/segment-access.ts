@@ -25,6 +25,8 @@ import { lru } from '../base/lru.ts';
 const WHOLE_RUN_BYTES = 512 * 1024;
 /** Footers kept open. */
 const READERS_MAX = 64;
+/** Objects whose cached chunks can be found; the chunks of others age out. */
+const NAMED_OBJECTS_MAX = 4_096;
 /** Memory of a larger chunk is left to the collector: one large record must not take it for good. */
 const CHUNK_BYTES_RECYCLED_MAX: number = MIB;
 
@@ -49,9 +51,12 @@ export class SegmentAccess {
   /** Of point reads. */
   readonly #chunkMemory = new SpareMemory();
   readonly #readers = lru<string, Promise<SegmentReader>>(READERS_MAX);
-  readonly #cache: BatchCache;
+  readonly #cache: BatchCache<number>;
+  /** Chunks are named by numbers, which are looked up faster than strings: that of each object's first chunk. */
+  readonly #firstNames = lru<string, number>(NAMED_OBJECTS_MAX);
+  #nextName = 0;
   /** Batches on their way: those who miss the same one wait together. */
-  readonly #loading = new Map<string, Promise<RecordBatch>>();
+  readonly #loading = new Map<number, Promise<RecordBatch>>();
   /** The last answer of `countBelow`: it stays the same until the log start moves. */
   #counted: { readonly name: string; readonly records: number } | undefined;
 
@@ -94,7 +99,7 @@ export class SegmentAccess {
     if (entry === undefined) throw missingRun(run);
     const index = reader.footer.chunkForOffset(entry, entry.relative ? offset - run.firstOffset : offset);
     if (index === undefined) return undefined;
-    const name = `${run.objectKey}:${index}`;
+    const name = this.#firstNameOf(reader) + index;
     const cached = this.#cache.get(name) ?? this.#loading.get(name);
     if (cached !== undefined) return copyRecord(await cached, offset);
     if (!this.#cache.wasAskedFor(name)) return this.#findAlone(name, reader, index, run, offset);
@@ -103,9 +108,18 @@ export class SegmentAccess {
     return copyRecord(await loading, offset);
   }
 
+  #firstNameOf({ objectKey, footer }: SegmentReader): number {
+    let first = this.#firstNames.get(objectKey);
+    if (first === undefined) {
+      this.#firstNames.set(objectKey, (first = this.#nextName));
+      this.#nextName += footer.chunks;
+    }
+    return first;
+  }
+
   /** Out of a chunk that is not kept: its memory is used again, and the one record is copied. */
   async #findAlone(
-    name: string,
+    name: number,
     reader: SegmentReader,
     index: number,
     run: FoundRun,
@@ -126,7 +140,7 @@ export class SegmentAccess {
     }
   }
 
-  async #load(name: string, reader: SegmentReader, index: number, run: FoundRun): Promise<RecordBatch> {
+  async #load(name: number, reader: SegmentReader, index: number, run: FoundRun): Promise<RecordBatch> {
     try {
       const chunk = await reader.chunk(index, run.firstOffset);
       const batch = batchOf(chunk, 0, run.endOffset);

@@ -65,3 +65,16 @@ test('without the kernel, the packages hash and decompress the chunk', () => {
   const printed = execFileSync(process.execPath, ['--input-type=module', '--eval', program], { encoding: 'utf8' });
   assert.equal(printed.trim(), 'true true');
 });
+
+test('cached chunks of different objects are told apart', async (t) => {
+  const store = await openStore(t);
+  const stream = await store.stream('a');
+  const values = ['a', 'b', 'c'];
+  for (const value of values) {
+    await stream.append(value);
+    await store.flush();
+  }
+  for (let round = 0; round < 3; round += 1) {
+    for (const [offset, value] of values.entries()) assert.equal(String((await stream.get(offset))?.value), value);
+  }
+});

@@ -2,7 +2,7 @@
 import type { FindLimits, FoundRun, FoundRuns, StreamTotals } from '../coordinator.ts';
 import { type Mutable, small } from '../../record/run-columns.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
-import type { PendingTrim, StreamRow } from '../state/rows.ts';
+import type { ObjectRow, PendingTrim, StreamRow } from '../state/rows.ts';
 import { ObjectCounts } from '../state/object-counts.ts';
 import { logStartOf } from '../state/pending-trims.ts';
 import { isDense } from '../state/run-links.ts';
@@ -25,6 +25,15 @@ export function foundRun(state: State, row: number, key?: string): FoundRun {
   return run;
 }
 
+/** Keys of the objects that were read: formatting and hashing one anew costs a point read a microsecond or two. */
+const keys = new WeakMap<ObjectRow, string>();
+
+function rememberedKey(object: ObjectRow): string {
+  let key = keys.get(object);
+  if (key === undefined) keys.set(object, (key = keyOf(object)));
+  return key;
+}
+
 export function findRuns(state: State, stream: StreamRow, fromOffset: number, limits: FindLimits): FoundRuns {
   const { nextOffset } = stream;
   const firstOffset = logStartOf(stream);
@@ -36,7 +45,7 @@ export function findRuns(state: State, stream: StreamRow, fromOffset: number, li
     if (state.runs.get(row, RUN.endOffset) === state.runs.get(row, RUN.firstOffset)) continue;
     if (found.length > 0 && bytes >= limits.maxBytes) break;
     bytes += state.runs.get(row, RUN.byteLength);
-    found.push(foundRun(state, row));
+    found.push(foundRun(state, row, rememberedKey(state.object(state.runs.get(row, RUN.objectNumber)))));
   }
   return { firstOffset, nextOffset, epoch: stream.epoch, runs: found };
 }
