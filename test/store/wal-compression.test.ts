@@ -91,7 +91,7 @@ test("'never' compresses nothing, and recovers a WAL that is compressed", async 
 test("'auto' is the default, and starts the compressor when the policy asks for it", async (t) => {
   const folder = new StoreFolder(t);
   const policy = `(await import(${moduleUrl('src/wal/compression-policy')})).CompressionPolicy.prototype`;
-  precede(t, folder, `Object.assign(${policy}, { begins: () => true, ends: () => false });`);
+  precede(t, folder, `Object.assign(${policy}, { wouldBegin: () => true, ends: () => false });`);
   const store = await folder.open({ wal: { ...SMALL_WAL, slots: 4 } });
   const stream = await store.stream('a');
   let records = 0;

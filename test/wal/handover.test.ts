@@ -112,9 +112,9 @@ class Pair {
 /** Until the test ends, `wants` says whether blocks are to be compressed. */
 function decide(t: TestContext, wants: () => boolean): void {
   const { prototype } = CompressionPolicy;
-  const { begins, ends } = Object.getOwnPropertyDescriptors(prototype);
-  Object.assign(prototype, { begins: wants, ends: () => !wants() });
-  t.after(() => Object.defineProperties(prototype, { begins, ends }));
+  const { wouldBegin, ends } = Object.getOwnPropertyDescriptors(prototype);
+  Object.assign(prototype, { wouldBegin: wants, ends: () => !wants() });
+  t.after(() => Object.defineProperties(prototype, { wouldBegin, ends }));
 }
 
 /** Runs `scenario` for each gate of one step of the compressor, which it gets as `step`. */

@@ -1,0 +1,82 @@
+import assert from 'node:assert/strict';
+import { suite, test } from 'node:test';
+import { KIB, MIB } from '../../src/limits/limits.ts';
+import { CompressionCost } from '../../src/wal/compression-cost.ts';
+import { CompressionPolicy } from '../../src/wal/compression-policy.ts';
+
+const BACKLOG = MIB;
+
+/** A policy and its clock. Costs are nanoseconds per byte. */
+class Disk {
+  readonly policy = new CompressionPolicy();
+  #now = 0;
+
+  write(count: number, { cost = 2, idle = 0, rawBytes = MIB, isCompressed = false } = {}): this {
+    for (let index = 0; index < count; index += 1) {
+      const begun = this.#now + idle;
+      this.#now = begun + (cost * rawBytes) / 1e6;
+      this.policy.wrote({ rawBytes, isCompressed, begun, ended: this.#now });
+    }
+    return this;
+  }
+
+  /** Begins compressing, and returns the MiB that are written until it ends. */
+  compress(breakEven: (written: number) => number, waiting = BACKLOG): number {
+    this.policy.begin();
+    let written = 0;
+    for (; !this.policy.ends(waiting, breakEven(written)); written += 1) this.write(1, { isCompressed: true });
+    return written;
+  }
+}
+
+suite('automatic WAL compression', () => {
+  test('begins under a backlog on a busy disk that is slower than the compressor', () => {
+    const { policy } = new Disk().write(16);
+    assert.equal(policy.wouldBegin(BACKLOG, 1), true);
+    assert.equal(policy.wouldBegin(64 * KIB, 1), false);
+    assert.equal(policy.wouldBegin(BACKLOG, 3), false);
+  });
+
+  test('is not tried on a disk that is fast, often idle, or measured by small writes only', () => {
+    for (const disk of [{ cost: 0.4 }, { idle: 1 }, { cost: 30, rawBytes: 64 * KIB }]) {
+      assert.equal(new Disk().write(2_000, disk).policy.wouldBegin(BACKLOG, 0), false, JSON.stringify(disk));
+    }
+  });
+
+  test('does not count the pauses between bursts as idle time', () => {
+    assert.equal(new Disk().write(8).write(1, { idle: 1_000 }).write(7).policy.wouldBegin(BACKLOG, 1), true);
+  });
+
+  test('ends when the queue is shallow, and begins again with the next backlog', () => {
+    const disk = new Disk().write(16);
+    const written = disk.compress(() => 1, 4 * KIB);
+    assert.equal(written, 7);
+    assert.equal(disk.policy.wouldBegin(BACKLOG, 1), true);
+  });
+
+  test('outlasts a slow start and slow moments, until the disk is due to be measured again', () => {
+    const disk = new Disk().write(16);
+    const written = disk.compress((mebibytes) => (mebibytes % 100 < 20 ? 4 : 1));
+    assert.equal(written, 1_024);
+    assert.equal(disk.policy.wouldBegin(BACKLOG, 1), false);
+    assert.equal(disk.write(16).policy.wouldBegin(BACKLOG, 1), true);
+  });
+
+  test('ends when it does not pay, and is tried again ever more rarely', () => {
+    const disk = new Disk().write(16);
+    for (const pause of [128, 256, 512]) {
+      assert.ok(disk.compress(() => Infinity) <= 32);
+      assert.equal(disk.write(pause - 1).policy.wouldBegin(BACKLOG, Infinity), false);
+      assert.equal(disk.write(1).policy.wouldBegin(BACKLOG, Infinity), true);
+    }
+  });
+
+  test('needs a slower disk for bytes that the flush compresses again, and never pays for random ones', () => {
+    const breakEven = (storedBytes: number, reusedBytes: number): number => {
+      const cost = new CompressionCost();
+      cost.note({ rawBytes: 1e6, storedBytes, reusedBytes, took: 1 });
+      return cost.breakEven;
+    };
+    assert.deepEqual([breakEven(25e4, 1e6), breakEven(25e4, 0), breakEven(1e6, 1e6)], [1, 3, Infinity]);
+  });
+});
