@@ -120,7 +120,8 @@ export class Producer {
 
   #append(count: number): void {
     const pool = this.#pool;
-    const values = Array.from({ length: count }, (_, index) => pool[(this.#appended + index) % pool.length]!);
+    const values: Buffer[] = [];
+    for (let index = 0; index < count; index += 1) values.push(pool[(this.#appended + index) % pool.length]!);
     const firstStream = this.#nextStream;
     this.#appended += count;
     this.#nextStream = (firstStream + count) % this.#limits!.streams;

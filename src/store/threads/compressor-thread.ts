@@ -4,6 +4,7 @@
  */
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
+import { limitedAddressSpace } from '../../base/address-space.ts';
 import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
 import { Doorbell } from '../../ring/doorbell.ts';
 import { HandoverWords } from '../../ring/handover-words.ts';
@@ -43,6 +44,8 @@ export class CompressorThread {
   start(): void {
     this.#restarts = this.#worker !== undefined;
     if (this.#ended || this.#worker !== undefined) return;
+    // Its memories would take address space that a flush cannot do without.
+    if (this.#data.state.mode === 'auto' && limitedAddressSpace() !== undefined) return;
     try {
       this.#worker = this.#spawn();
     } catch (error) {
