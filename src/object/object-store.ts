@@ -70,7 +70,8 @@ export interface ObjectStore {
   read(key: string, position: number, length: number, signal?: AbortSignal, into?: Uint8Array): Promise<Uint8Array>;
   /**
    * Fills `into` with the bytes at `position` before it returns, if that takes no waiting, and says whether it did.
-   * After `false` the caller uses `read`, which also reports what went wrong. Never throws. Absent where reads wait.
+   * After `false` the caller uses `read`, which also reports what went wrong. Never throws. Only the built-in
+   * directory store is asked.
    */
   readNow?(key: string, position: number, into: Uint8Array): boolean;
   /** Absent where a request costs nothing. */

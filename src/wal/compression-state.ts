@@ -1,4 +1,5 @@
 /** What the threads of a store share about the compression of its WAL, for all lanes. */
+import { limitedAddressSpace } from '../base/address-space.ts';
 import { allocateDoorbell } from '../ring/doorbell.ts';
 
 export const WAL_COMPRESSION_MODES = ['auto', 'always', 'never'] as const;
@@ -14,7 +15,7 @@ export interface WalCompressionStats {
   readonly active: boolean;
   /** Blocks that were written compressed. */
   readonly blocks: number;
-  /** Bytes that they would have taken uncompressed. */
+  /** Bytes that they would have taken uncompressed, in whole pages. */
   readonly rawBytes: number;
   /** Bytes that they took. */
   readonly storedBytes: number;
@@ -34,6 +35,11 @@ const BLOCKS = 1;
 const RAW_BYTES = 2;
 const STORED_BYTES = 3;
 const COUNTERS = 4;
+
+/** Areas and a compressor would take limited address space that a flush cannot do without. */
+export function mayCompress(mode: WalCompression): boolean {
+  return mode === 'always' || (mode === 'auto' && limitedAddressSpace() === undefined);
+}
 
 export function newCompressionState(mode: WalCompression): CompressionState {
   const counters = new BigInt64Array(new SharedArrayBuffer(COUNTERS * BigInt64Array.BYTES_PER_ELEMENT));

@@ -24,14 +24,20 @@ test('a filling keeps its area until its flush is committed, and the next owner 
           const area = areas.take(next);
           assert.equal(area?.index ?? -1, free, 'the first free one');
           assert.equal(area?.end, area?.start);
-          if (area !== undefined) areas.extend(area, area.start + next + 1);
+          if (area !== undefined) areas.extend(area, area.start + next + 1, next);
           if (area !== undefined) owners[free] = next;
         }
         if (step !== 'release') next += 1;
         for (let filling = flushed + 1; filling < next; filling += 1) {
           const index = owners.indexOf(filling);
           const start = ringBytes(GEOMETRY, false) + index * GEOMETRY.slotBytes;
-          const expected = { index, start, end: start + filling + 1, limit: start + GEOMETRY.slotBytes };
+          const expected = {
+            index,
+            start,
+            end: start + filling + 1,
+            limit: start + GEOMETRY.slotBytes,
+            reusedBytes: filling,
+          };
           assert.deepEqual(reader.of(filling), index < 0 ? undefined : expected);
           if (index >= 0) assert.deepEqual(areas.take(filling), expected);
         }

@@ -5,6 +5,7 @@ import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart } from '../../ring/producer.ts';
 import type { Compression } from '../../record/stream-config.ts';
 import { takeCleanMark } from '../../wal/clean-mark.ts';
+import { mayCompress } from '../../wal/compression-state.ts';
 import { recoverLane, type RecoveredLane, type RecoveryReport, type StreamPosition } from '../../wal/recovery.ts';
 import { createSlotFiles, existingGeometry, rebuildSlotFiles } from '../../wal/slot-files.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
@@ -63,7 +64,7 @@ export async function recoverLog(base: OpenedBase, lane: number, geometry: RingG
   const { environment, settings, paths, storeId, coordinator } = base;
   const { fileSystem } = environment;
   const place = { fileSystem, directory: paths.wal, storeId, lane };
-  const ring = environment.allocateRing(geometry, settings.wal.compression !== 'never');
+  const ring = environment.allocateRing(geometry, mayCompress(settings.wal.compression));
   const stored = await positionsOf(coordinator);
   const flushed = (await coordinator.flushedSlots()).find((slot) => slot.lane === lane) ?? NOTHING_FLUSHED;
   const clean = takeCleanMark(place, flushed)?.start;

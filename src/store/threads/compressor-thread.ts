@@ -4,7 +4,6 @@
  */
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
-import { limitedAddressSpace } from '../../base/address-space.ts';
 import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
 import { Doorbell } from '../../ring/doorbell.ts';
 import { HandoverWords } from '../../ring/handover-words.ts';
@@ -22,8 +21,6 @@ export class CompressorThread {
   readonly #onError: (error: unknown) => void;
   readonly #lanes: CompressedLane[] = [];
   #worker: Worker | undefined;
-  /** It was asked for while the last one was ending. */
-  #restarts = false;
   #ended = false;
 
   /** `onError`: it has failed, and is not started again. */
@@ -32,9 +29,8 @@ export class CompressorThread {
     this.#onError = onError;
   }
 
-  /** Before the WAL worker gets the lane. */
+  /** Before the lane's first append. */
   add({ ring, geometry }: CompressedLane): void {
-    if (this.#lanes.some((lane) => lane.ring === ring)) return;
     const lane = { ring, geometry };
     this.#lanes.push(lane);
     if (this.#worker !== undefined) this.#send(lane);
@@ -42,10 +38,7 @@ export class CompressorThread {
   }
 
   start(): void {
-    this.#restarts = this.#worker !== undefined;
     if (this.#ended || this.#worker !== undefined) return;
-    // Its memories would take address space that a flush cannot do without.
-    if (this.#data.state.mode === 'auto' && limitedAddressSpace() !== undefined) return;
     try {
       this.#worker = this.#spawn();
     } catch (error) {
@@ -74,7 +67,6 @@ export class CompressorThread {
       this.#worker = undefined;
       for (const { ring } of this.#lanes) new HandoverWords(ring).served = false;
       new Doorbell(this.#data.doorbell).ring();
-      if (this.#restarts) this.start();
     });
     worker.unref();
     return worker;

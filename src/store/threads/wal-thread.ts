@@ -86,9 +86,9 @@ export class WalThread implements WalRunner {
     else this.#worker?.unref();
   }
 
-  addLane(lane: LaneAssignment): Promise<void> {
+  async addLane(lane: LaneAssignment): Promise<void> {
+    await this.#ask({ type: 'add-lane', lane }, this.#adding);
     this.#compressor?.add(lane);
-    return this.#ask({ type: 'add-lane', lane }, this.#adding);
   }
 
   erase(lanes: readonly LaneErasure[]): Promise<void> {

@@ -20,7 +20,7 @@ import type { Followers } from '../../read/followers.ts';
 import { Lane } from '../../append/lane.ts';
 import { lookBeforeWaiting } from '../../append/look-durable.ts';
 import { writeCleanMark } from '../../wal/clean-mark.ts';
-import { type CompressionState, newCompressionState } from '../../wal/compression-state.ts';
+import { type CompressionState, mayCompress, newCompressionState } from '../../wal/compression-state.ts';
 import type { RecoveredLane } from '../../wal/recovery.ts';
 import type { CutSnapshots } from '../../tracking/cut-tracking.ts';
 import { recordBytesLimit } from '../config/geometry.ts';
@@ -171,7 +171,7 @@ export class LocalWriter implements StoreWriter {
   }
 
   get #compresses(): boolean {
-    return this.compression.mode !== 'never';
+    return mayCompress(this.compression.mode);
   }
 
   /** The own filling goes whole, appends under way included: its tracking snapshots are as of its end. */
