@@ -88,7 +88,10 @@ export interface OvertakenMessage {
 export interface ErrorMessage {
   /** 32 hexadecimal digits. */
   readonly storeId: string;
-  /** `writer`: no more appends until the store is opened again. `flush`, `compaction`: the attempt is repeated. */
+  /**
+   * `writer`: no more appends until the store is opened again. `compressor`: the WAL is written uncompressed until
+   * then. `flush`, `compaction`: the attempt is repeated.
+   */
   readonly where: 'writer' | 'compressor' | 'flush' | 'compaction';
   /** A `MillraceError`, but for mistakes of programming. */
   readonly error: unknown;

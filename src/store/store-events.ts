@@ -49,7 +49,7 @@ const EVENTS: { readonly [Name in keyof Messages]?: keyof StoreEvents } = {
 };
 
 /** Those that tell of an error, by where it was. */
-const FAILURES: { readonly [Where in ErrorMessage['where']]: keyof StoreEvents } = {
+const FAILURES: { readonly [Where in ErrorMessage['where']]?: keyof StoreEvents } = {
   writer: 'failed',
   flush: 'flushFailed',
   compaction: 'compactionFailed',

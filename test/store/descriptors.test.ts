@@ -21,6 +21,11 @@ import { run } from '../support/child-processes.ts';
 import { coded, numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
 const CHILD: string = join(import.meta.dirname, 'descriptors-process.js');
+/** Node opens many of the unbundled modules at once: loaded in two parts, they fit the limit. */
+const PRELOAD: readonly string[] = [
+  '--import',
+  new URL('../../src/store/writer/local-writer.js', import.meta.url).href,
+];
 const NO_PAUSES: Timers = { ...systemTimers, sleep: () => Promise.resolve() };
 const OPENING: readonly string[] = ['open', 'create', 'list', 'syncDirectory'];
 const skip = process.platform === 'win32' ? 'Windows has no ulimit' : false;
@@ -35,7 +40,7 @@ for (const [scenario, behaviour] of Object.entries({
 })) {
   test(behaviour, { skip }, async (t) => {
     const { dir } = new StoreFolder(t);
-    await run('sh', ['-c', 'ulimit -n 128; exec "$@"', 'sh', process.execPath, CHILD, scenario, dir], 0);
+    await run('sh', ['-c', 'ulimit -n 128; exec "$@"', 'sh', process.execPath, ...PRELOAD, CHILD, scenario, dir], 0);
   });
 }
 
