@@ -11,7 +11,7 @@ function batch(): RecordBatch {
 }
 
 /** As a point read does. Returns whether the chunk was there. */
-function ask(cache: BatchCache, name: string, bytes: number): boolean {
+function ask(cache: BatchCache<string>, name: string, bytes: number): boolean {
   if (cache.get(name) !== undefined) return true;
   if (cache.wasAskedFor(name)) cache.keep(name, batch(), bytes);
   else cache.passed(name, bytes);
@@ -19,19 +19,19 @@ function ask(cache: BatchCache, name: string, bytes: number): boolean {
 }
 
 test('a chunk is there from the third time on that it is asked for', () => {
-  const cache = new BatchCache(MAX_BYTES);
+  const cache = new BatchCache<string>(MAX_BYTES);
   assert.deepEqual([ask(cache, 'a', 10), ask(cache, 'a', 10), ask(cache, 'a', 10)], [false, false, true]);
 });
 
 test('reads here and there push out nothing that others come back to', () => {
-  const cache = new BatchCache(MAX_BYTES);
+  const cache = new BatchCache<string>(MAX_BYTES);
   for (const _ of [1, 2]) ask(cache, 'a', 50);
   for (let index = 0; index < 1_000; index += 1) ask(cache, `once ${index}`, 50);
   assert.equal(ask(cache, 'a', 50), true);
 });
 
 test('what was asked for longer ago than the cache reaches back is forgotten', () => {
-  const cache = new BatchCache(MAX_BYTES);
+  const cache = new BatchCache<string>(MAX_BYTES);
   ask(cache, 'a', 50);
   ask(cache, 'b', 50);
   ask(cache, 'c', 50);
@@ -40,7 +40,7 @@ test('what was asked for longer ago than the cache reaches back is forgotten', (
 });
 
 test('a chunk that could not be read, or that somebody keeps meanwhile, is not remembered as read', () => {
-  const cache = new BatchCache(MAX_BYTES);
+  const cache = new BatchCache<string>(MAX_BYTES);
   assert.equal(cache.wasAskedFor('a'), false);
   cache.failed('a');
   assert.equal(cache.wasAskedFor('a'), false);
@@ -50,7 +50,7 @@ test('a chunk that could not be read, or that somebody keeps meanwhile, is not r
 });
 
 test('a chunk larger than the cache is never kept', () => {
-  const cache = new BatchCache(MAX_BYTES);
+  const cache = new BatchCache<string>(MAX_BYTES);
   for (let index = 0; index < 5; index += 1) assert.equal(ask(cache, 'a', MAX_BYTES + 1), false);
 });
 
@@ -58,7 +58,7 @@ test('the cache holds no more bytes than it may, and of those it may hold the la
   const asked = fc.array(fc.tuple(fc.nat(12), fc.integer({ min: 1, max: 40 })), { maxLength: 200 });
   fc.assert(
     fc.property(asked, (calls) => {
-      const cache = new BatchCache(MAX_BYTES);
+      const cache = new BatchCache<string>(MAX_BYTES);
       const sizes = new Map<string, number>();
       let kept: string[] = [];
       for (const [number, size] of calls) {
@@ -83,7 +83,7 @@ test('the cache holds no more bytes than it may, and of those it may hold the la
 });
 
 test('a chunk that two have read at once counts once', () => {
-  const cache = new BatchCache(MAX_BYTES);
+  const cache = new BatchCache<string>(MAX_BYTES);
   for (let round = 0; round < 10; round += 1) {
     const name = `read twice ${round}`;
     cache.wasAskedFor(name);
