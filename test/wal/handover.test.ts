@@ -3,7 +3,7 @@
  * interleave the two in one thread, one runs at a gate between two shared accesses of the other.
  */
 import assert from 'node:assert/strict';
-import { before, test, type TestContext } from 'node:test';
+import { before, test } from 'node:test';
 import fc from 'fast-check';
 import { ManualClock } from '../../src/base/clock.ts';
 import { SeededRandom } from '../../src/base/random.ts';
@@ -12,10 +12,10 @@ import { Doorbell } from '../../src/ring/doorbell.ts';
 import { HandoverWords } from '../../src/ring/handover-words.ts';
 import type { LaneStart } from '../../src/ring/producer.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
-import { CompressionPolicy } from '../../src/wal/compression-policy.ts';
 import { compressionStats, type WalCompression } from '../../src/wal/compression-state.ts';
 import { runCompressor } from '../../src/wal/compressor-loop.ts';
 import { installGates } from '../ring/interleaving/gate.ts';
+import { decide } from '../support/compression-decisions.ts';
 import {
   DIRECTORY,
   NOTHING_FLUSHED,
@@ -107,14 +107,6 @@ class Pair {
     const { ring, recovered } = await recover(this.#disk, { flushed, nextOffsets: new Map([[1, next]]) });
     assert.deepEqual(recoveredText(ring, recovered).get(1) ?? [], this.#lines.slice(next));
   }
-}
-
-/** Until the test ends, `wants` says whether blocks are to be compressed. */
-function decide(t: TestContext, wants: () => boolean): void {
-  const { prototype } = CompressionPolicy;
-  const { wouldBegin, ends } = Object.getOwnPropertyDescriptors(prototype);
-  Object.assign(prototype, { wouldBegin: wants, ends: () => !wants() });
-  t.after(() => Object.defineProperties(prototype, { wouldBegin, ends }));
 }
 
 /** Runs `scenario` for each gate of one step of the compressor, which it gets as `step`. */
