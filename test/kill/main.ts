@@ -124,16 +124,21 @@ async function loseWorkers(): Promise<void> {
   console.log(`seed ${seed}`);
   const end = performance.now() + 1_000 * values.seconds;
   let losses = 0;
-  await blockThread(10_000, seed);
+  let { compressedBlocks } = await blockThread(10_000, seed);
   const deaths = values.every ? everyDeath(values.from) : anyDeath(new SeededRandom(seed));
   for (const death of deaths) {
     if (performance.now() >= end && losses > 0) break;
-    const happened = await loseWorker(death, death.call).catch((cause: unknown) => {
+    const survival = await loseWorker(death, death.call).catch((cause: unknown) => {
       throw new Error(JSON.stringify(death), { cause });
     });
-    if (happened) losses += 1;
+    if (survival === undefined) continue;
+    losses += 1;
+    compressedBlocks += survival.compressedBlocks;
   }
-  console.log(`a thread was blocked for 10 s, and ${losses} workers were terminated mid-job: nothing was lost`);
+  console.log(
+    `a thread was blocked for 10 s, and ${losses} workers were terminated mid-job, ` +
+      `${compressedBlocks} compressed blocks: nothing was lost`,
+  );
 }
 
 async function probe(fileSystem?: FileSystemName): Promise<void> {

@@ -17,6 +17,8 @@ export interface Sample {
   readonly p99?: number;
   /** Records that the store's own thread appended since the last sample. */
   readonly appended: number;
+  /** Blocks that it has written compressed so far. */
+  readonly compressedBlocks: number;
   /** Slots that hold records which are in no segment yet, of those of all rings. */
   readonly slotsInUse: number;
   readonly slots: number;
@@ -73,7 +75,7 @@ export class Sampler {
 
   async #take(): Promise<void> {
     const starts = await this.#starts();
-    const { objects, ring, producers, appends } = this.#store.stats();
+    const { objects, ring, producers, appends, wal } = this.#store.stats();
     const { counts } = appends?.latency ?? { counts: NO_COUNTS };
     const since = counts.map((count, bucket) => count - (this.#counts[bucket] ?? 0));
     this.#counts = counts;
@@ -92,6 +94,7 @@ export class Sampler {
       descriptors: readdirSync('/proc/self/fd').length,
       ...(p50 === undefined || p99 === undefined ? {} : { p50, p99 }),
       appended,
+      compressedBlocks: wal?.compression.blocks ?? 0,
       slotsInUse: rings.reduce((sum, { slotsInUse }) => sum + slotsInUse, 0),
       slots: rings.reduce((sum, { slots }) => sum + slots, 0),
       objects: objects.objects.committed,

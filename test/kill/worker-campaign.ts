@@ -10,7 +10,7 @@ import { checkStore } from './campaign-round.ts';
 import { Expectation } from './expectation.ts';
 import { survive } from './survival.ts';
 import type { Survival } from './survivor.ts';
-import { workloadNamed } from './workloads.ts';
+import { compressionOf, workloadNamed } from './workloads.ts';
 
 type Death = Omit<Mortality, 'ended'>;
 
@@ -57,8 +57,8 @@ export function* anyDeath(random: Random): Generator<Death, never> {
   }
 }
 
-/** One process that loses a worker. Resolves with whether it came to that. */
-export async function loseWorker(death: Death, seed: number): Promise<boolean> {
+/** One process that loses a worker. Resolves with `undefined` if it did not come to that. */
+export async function loseWorker(death: Death, seed: number): Promise<Survival | undefined> {
   await loadChecksum();
   const directory = temporaryDirectory();
   const workloads = death.worker === 'wal' ? WORKLOADS.wal : WORKLOADS[death.job === 'rewrite' ? 'rewrite' : 'flush'];
@@ -78,7 +78,7 @@ export async function loseWorker(death: Death, seed: number): Promise<boolean> {
   else assert.deepEqual(survival.errors, []);
   await checkStore(workload, dir, expectation);
   directory.remove();
-  return happened;
+  return happened ? survival : undefined;
 }
 
 const DIED = 'ERR_MILLRACE_WORKER_DIED';
@@ -115,6 +115,7 @@ export async function blockThread(milliseconds: number, seed: number): Promise<S
   assert.deepEqual([survival.append, survival.close], ['appended', 'closed']);
   // Leases are short here: a machine that does much else may let one end in the last merge, too.
   assert.match(survival.merge, /^merged$|LEASE_LOST|CONFLICT/);
+  if (compressionOf(seed) === 'always') assert.ok(survival.compressedBlocks > 0, 'it wrote compressed blocks');
   await checkStore(workload, dir, expectation);
   rmSync(directory.path, { recursive: true });
   return survival;

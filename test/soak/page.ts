@@ -26,9 +26,11 @@ function summary(result: SoakResult): string {
   const endings = Object.entries(ENDINGS).map(([ending, name]) => {
     return `${lives.filter((life) => life.ending === ending).length} ${name}`;
   });
+  const compressedBlocks = lives.reduce((sum, life) => sum + life.compressedBlocks, 0);
   const outcome = failure === undefined ? 'nothing was lost, torn or doubled' : 'it went wrong';
   return (
     `${lives.length} processes in ${short(seconds / 60)} minutes (${endings.join(', ')}), ` +
+    `${compressedBlocks.toLocaleString('en-US')} compressed blocks, ` +
     `${records.toLocaleString('en-US')} acknowledged records: ${outcome}`
   );
 }

@@ -1,5 +1,6 @@
 /** What a soak has seen, as plain data. */
 import type { Machine } from '../../src/cli/machine.ts';
+import type { WalCompression } from '../../src/index.ts';
 import type { Sample } from '../kill/sampler.ts';
 
 /** How a process ends: SIGKILL, by closing its store, or by closing it once the disk was full. */
@@ -26,6 +27,9 @@ export interface Life {
   readonly checkedAt: number;
   /** Records acknowledged by its end, in all. */
   readonly records: number;
+  readonly compression: WalCompression;
+  /** Blocks that it wrote compressed; if it was killed, until its last sample. */
+  readonly compressedBlocks: number;
   /** Codes of the errors that it met; empty when it was killed. */
   readonly errors: readonly string[];
   /** With `full`: whether the store could be opened while the disk was, or the code of the error. */

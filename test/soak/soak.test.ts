@@ -33,6 +33,7 @@ function soakOf(grown: (over: number, age: number) => Partial<SoakSample>, failu
         descriptors: Math.round(plus('descriptors', 60)),
         ...(age % 7 === 0 ? {} : { p50: plus('p50', 2), p99: plus('p99', 20) }),
         appended: around(5_000),
+        compressedBlocks: age,
         slotsInUse: 2,
         slots: 8,
         objects: Math.round(plus('objects', 60)),
@@ -47,7 +48,8 @@ function soakOf(grown: (over: number, age: number) => Partial<SoakSample>, failu
     const endedAt = startedAt + LIFE_SECONDS - 1;
     const checker = { descriptors: 21, residentBytes: 200 * MIB };
     const ending = ENDINGS[life % 3] ?? 'kill';
-    lives.push({ ending, startedAt, endedAt, checkedAt: endedAt + 1, records: life, errors: [], checker });
+    const written = { records: life, compression: 'always', compressedBlocks: LIFE_SECONDS - 1 } as const;
+    lives.push({ ending, startedAt, endedAt, checkedAt: endedAt + 1, ...written, errors: [], checker });
   }
   return {
     seed: 1,

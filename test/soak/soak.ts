@@ -15,7 +15,7 @@ import { Expectation } from '../kill/expectation.ts';
 import type { Sample } from '../kill/sampler.ts';
 import { live } from '../kill/survival.ts';
 import { codeOf, type Survival } from '../kill/survivor.ts';
-import { workloadNamed } from '../kill/workloads.ts';
+import { compressionOf, workloadNamed } from '../kill/workloads.ts';
 import { directoryUsage } from './directory-usage.ts';
 import { nextLife, type PlannedLife } from './plan.ts';
 import type { Life, SoakResult, SoakSample } from './result.ts';
@@ -96,6 +96,7 @@ class Soak {
       progress?.(life);
     }
     await this.#checkLeftovers();
+    this.#checkCompression();
   }
 
   async #live(planned: PlannedLife): Promise<Life> {
@@ -103,6 +104,7 @@ class Soak {
     const { ending, seconds } = planned;
     const startedAt = this.seconds;
     const work = 1_000 * seconds;
+    const seed = this.#random.uint32();
     const kill = new AbortController();
     const interrupt = (): void => kill.abort();
     interrupted?.addEventListener('abort', interrupt);
@@ -111,7 +113,7 @@ class Soak {
       trial: {
         dir: this.#dir,
         workload: WORKLOAD,
-        seed: this.#random.uint32(),
+        seed,
         wal: WAL,
         options: { compaction: COMPACTION },
         // The others are ended from outside, or end by themselves.
@@ -136,12 +138,15 @@ class Soak {
     const openedFull = ending === 'full' ? await this.#openFull() : undefined;
     room.free();
     await checkStore(WORKLOAD, this.#dir, this.#expectation);
+    const sample = this.samples.findLast(({ life }) => life === this.lives.length);
     return {
       ending,
       startedAt,
       endedAt,
       checkedAt: this.seconds,
       records: this.records,
+      compression: compressionOf(seed),
+      compressedBlocks: (survival ?? sample)?.compressedBlocks ?? 0,
       errors: survival?.errors ?? [],
       ...(openedFull === undefined ? {} : { openedFull }),
       checker: { descriptors: descriptors(), residentBytes: process.memoryUsage().rss },
@@ -167,6 +172,14 @@ class Soak {
       assert.doesNotMatch(code, /^uncoded/);
       return code;
     }
+  }
+
+  /** A process without a sample may have ended before its compressor started. */
+  #checkCompression(): void {
+    const sampled = new Set(this.samples.map(({ life }) => life));
+    const lives = this.lives.filter(({ compression }, number) => compression === 'always' && sampled.has(number));
+    const isCovered = lives.length === 0 || lives.some(({ compressedBlocks }) => compressedBlocks > 0);
+    assert.ok(isCovered, "processes with wal.compression 'always' write compressed blocks");
   }
 
   /** Nothing is left of all who were killed. */

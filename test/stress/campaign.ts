@@ -18,12 +18,15 @@ const end = performance.now() + 1_000 * options.seconds;
 while (performance.now() < end) {
   const directory = temporaryDirectory();
   const seconds = Math.min(ROUND_SECONDS, (end - performance.now()) / 1_000);
-  const { appended, read, segments, compactions } = await runStress({
+  const { appended, read, segments, compactions, compressedBlocks } = await runStress({
     dir: join(directory.path, 'store'),
     seed,
     seconds,
   });
-  console.log(`seed ${seed}: ${appended} appended, ${read} read, ${segments} segments, ${compactions} compactions`);
+  console.log(
+    `seed ${seed}: ${appended} appended, ${read} read, ${segments} segments, ${compactions} compactions, ` +
+      `${compressedBlocks} compressed blocks`,
+  );
   directory.remove();
   seed += 1;
 }
