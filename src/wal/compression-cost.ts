@@ -1,6 +1,6 @@
 /**
  * How slow a disk has to be for compression before the WAL to pay, judged by the latest blocks of a lane. Costs are
- * nanoseconds per uncompressed byte. `docs/decisions/wal.md` has the model.
+ * nanoseconds per uncompressed byte. `docs/threads.md` has the rules.
  */
 import { MIB } from '../limits/limits.ts';
 
@@ -21,6 +21,11 @@ export interface CompressedSample {
   readonly took: number;
 }
 
+/** What compression costs in all, when the flush reuses only a share of the bytes. */
+export function withRepeats(compressorCost: number, reusedShare: number): number {
+  return compressorCost * (1 + REPEAT_PENALTY * (1 - reusedShare));
+}
+
 export class CompressionCost {
   #rawBytes = 0;
   #storedBytes = 0;
@@ -38,7 +43,6 @@ export class CompressionCost {
   /** The disk cost above which compression pays; `Infinity` for data that shrinks too little. */
   get breakEven(): number {
     if (this.#storedBytes > STORED_SHARE_MAX * this.#rawBytes) return Infinity;
-    const repeated = 1 - this.#reusedBytes / this.#rawBytes;
-    return ((this.#took * NANOSECONDS) / this.#rawBytes) * (1 + REPEAT_PENALTY * repeated);
+    return withRepeats((this.#took * NANOSECONDS) / this.#rawBytes, this.#reusedBytes / this.#rawBytes);
   }
 }

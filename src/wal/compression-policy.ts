@@ -4,30 +4,36 @@
  */
 import { backoff } from '../base/backoff.ts';
 import { GIB, KIB, MIB } from '../limits/limits.ts';
-import { NANOSECONDS } from './compression-cost.ts';
+import { NANOSECONDS, withRepeats } from './compression-cost.ts';
 
 /** So much waits for the disk in a backlog. */
 export const BACKLOG_BYTES: number = 768 * KIB;
 /** The queue is shallow again after so many writes in a row with less than this waiting. */
 const SHALLOW_BYTES: number = 256 * KIB;
 const SHALLOW_WRITES = 8;
-/** The disk is measured over so many bytes. */
+/** The disk is judged again after so many bytes. */
 const SAMPLE_BYTES: number = 16 * MIB;
+/** Each sample counts so much less than the one after it: one stall does not start the compressor. */
+const SAMPLE_DECAY = 0.75;
 /** Compression ends when it has lost so many bytes more than it has won: cold code or a busy moment does not end it. */
 const LOST_BYTES_MAX: number = 32 * MIB;
-/** The compressor wins while it takes less than this share of the disk's time. */
+/** The compressor wins while it takes less than this share of the time of raw writes. */
 const TIME_SHARE_MAX = 0.9;
 /** The disk is the bottleneck when raw writes take this share of the time. */
-const BUSY_SHARE_MIN = 0.85;
+const BUSY_SHARE_MIN = 0.75;
 /** A longer wait for the next write, in milliseconds, lies between two bursts and is not counted. */
 const PAUSE_MAX = 20;
-/** A disk that costs less is faster than the compressor, whatever the data. */
-const DISK_COST_MIN = 0.6;
+/** What the compressor is expected to cost on a processor of its own. */
+const COMPRESSOR_COST = 0.6;
+/** Added for each share of the time that the disk idles: it waits for a processor then, as the compressor would. */
+const IDLE_COST = 5;
 /** The disk or the data may change, so compression that did not pay is tried again, after more bytes each time. */
 const RETRY_BYTES_FIRST: number = 128 * MIB;
 const RETRY_BYTES_MAX: number = 4 * GIB;
 /** After so many compressed bytes, the disk is measured again. */
 const COMPRESSED_BYTES_MAX: number = GIB;
+
+const NO_SAMPLES = { bytes: 0, busy: 0, idle: 0 };
 
 export interface TimedWrite {
   /** Of its blocks when they are not compressed. */
@@ -39,9 +45,11 @@ export interface TimedWrite {
 }
 
 export class CompressionPolicy {
-  /** Of the last sample of raw writes; 0 while the disk is not the bottleneck. */
+  /** Of the latest raw writes and the waits between them; 0 while the disk is not the bottleneck. */
   #diskCost = 0;
-  #sample = { bytes: 0, busy: 0, idle: 0 };
+  #expectedCost = COMPRESSOR_COST;
+  #samples = NO_SAMPLES;
+  #sample = { ...NO_SAMPLES };
   #lastEnded = -Infinity;
   /** Written since compression last began or ended. */
   #bytes = 0;
@@ -62,16 +70,20 @@ export class CompressionPolicy {
     sample.bytes += rawBytes;
     sample.busy += ended - begun;
     if (idle <= PAUSE_MAX) sample.idle += idle;
-    if (sample.bytes < SAMPLE_BYTES) return;
-    const isBottleneck = sample.busy >= BUSY_SHARE_MIN * (sample.busy + sample.idle);
-    this.#diskCost = isBottleneck ? (sample.busy * NANOSECONDS) / sample.bytes : 0;
-    this.#sample = { bytes: 0, busy: 0, idle: 0 };
+    if (sample.bytes >= SAMPLE_BYTES) this.#judgeDisk();
   }
 
-  /** Whether compression begins. `waiting`: bytes that are closed and not written. */
-  wouldBegin(waiting: number, breakEven: number): boolean {
-    if (waiting < BACKLOG_BYTES || this.#diskCost < DISK_COST_MIN) return false;
-    return this.#wins(breakEven) || this.#bytes >= backoff(this.#failedTrials - 1, RETRY_BYTES_FIRST, RETRY_BYTES_MAX);
+  /**
+   * Whether compression begins. `waiting`: bytes that are closed and not written. `reusedShare`: how much of them the
+   * flush would not compress again. That takes a pass over their frames, so a refusal lasts until the next sample.
+   */
+  wouldBegin(waiting: number, breakEven: number, reusedShare: () => number): boolean {
+    if (waiting < BACKLOG_BYTES || !this.#wins(this.#expectedCost)) return false;
+    const isDue = this.#bytes >= backoff(this.#failedTrials - 1, RETRY_BYTES_FIRST, RETRY_BYTES_MAX);
+    if (!isDue && !this.#wins(breakEven)) return false;
+    if (this.#wins(withRepeats(this.#expectedCost, reusedShare()))) return true;
+    this.#diskCost = 0;
+    return false;
   }
 
   begin(): void {
@@ -85,11 +97,26 @@ export class CompressionPolicy {
     this.#shallowWrites = waiting < SHALLOW_BYTES ? this.#shallowWrites + 1 : 0;
     this.#lostBytes = Math.max(0, this.#lostBytes + (this.#wins(breakEven) ? -1 : 1) * this.#lastBytes);
     if (this.#bytes >= RETRY_BYTES_FIRST) this.#failedTrials = 0;
-    if (this.#bytes >= COMPRESSED_BYTES_MAX) this.#diskCost = 0;
+    if (this.#bytes >= COMPRESSED_BYTES_MAX) this.#forgetDisk();
     else if (this.#lostBytes >= LOST_BYTES_MAX) this.#failedTrials += 1;
     else if (this.#shallowWrites < SHALLOW_WRITES) return false;
     this.#bytes = 0;
     return true;
+  }
+
+  #judgeDisk(): void {
+    const summed = (part: keyof typeof NO_SAMPLES): number => SAMPLE_DECAY * this.#samples[part] + this.#sample[part];
+    const [bytes, busy, idle] = [summed('bytes'), summed('busy'), summed('idle')];
+    this.#samples = { bytes, busy, idle };
+    this.#sample = { ...NO_SAMPLES };
+    const busyShare = busy / (busy + idle);
+    this.#diskCost = busyShare >= BUSY_SHARE_MIN ? ((busy + idle) * NANOSECONDS) / bytes : 0;
+    this.#expectedCost = COMPRESSOR_COST + IDLE_COST * (1 - busyShare);
+  }
+
+  #forgetDisk(): void {
+    this.#diskCost = 0;
+    this.#samples = NO_SAMPLES;
   }
 
   #wins(breakEven: number): boolean {

@@ -5,7 +5,7 @@
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import { giveBackChunkMemory, type ChunkMemory, takeChunkMemory } from '../codec/chunk-memory.ts';
-import { COMPRESSED_SHARE_MAX, REUSED_PIECE_BYTES_MIN } from '../limits/limits.ts';
+import { COMPRESSED_SHARE_MAX } from '../limits/limits.ts';
 import { BLOCK_HEADER_BYTES, blockBytes, markCompressed, payloadBytesAt } from '../ring/block-format.ts';
 import { type Area, CompressedAreas } from '../ring/compressed-areas.ts';
 import { type RingGeometry, slotBase } from '../ring/geometry.ts';
@@ -15,7 +15,7 @@ import { FRAME_FIELD } from '../record/frame-format.ts';
 import { followSlot } from './block-cursor.ts';
 import { PIECE_HEADER_BYTES, pieceBytes, writePieceHeader } from './compressed-block.ts';
 import { CompressionCost } from './compression-cost.ts';
-import { type PlannedPiece, planPieces } from './piece-plan.ts';
+import { type PlannedPiece, planPieces, reusedBytesOf } from './piece-plan.ts';
 
 /** What the compressor needs of a lane: plain data that survives `postMessage`. */
 export interface CompressedLane {
@@ -78,17 +78,16 @@ class LaneCompressor {
     const payload = area.end + BLOCK_HEADER_BYTES;
     const memory = takeChunkMemory();
     let end = payload;
-    let reusedBytes = 0;
     try {
       for (const piece of pieces) {
         end = this.#addPiece(memory, piece, at - position, end, area.limit);
         if (end > area.limit) return;
-        if (piece.isPure && piece.bytes >= REUSED_PIECE_BYTES_MIN) reusedBytes += piece.bytes;
       }
     } finally {
       giveBackChunkMemory(memory);
     }
     const storedBytes = end - payload;
+    const reusedBytes = reusedBytesOf(pieces);
     this.#cost.note({ rawBytes, storedBytes, reusedBytes, took: this.#clock.monotonic() - begun });
     this.handover.breakEven = this.#cost.breakEven;
     if (storedBytes >= rawBytes * COMPRESSED_SHARE_MAX) return;

@@ -2,12 +2,13 @@
  * The WAL worker's side of compression for one lane: hands it to the compressor and takes it back as the policy says,
  * and finds the blocks that came back compressed. It compresses nothing itself.
  */
-import { blockBytes, blockSequenceAt, payloadBytesAt } from '../ring/block-format.ts';
+import { BLOCK_HEADER_BYTES, blockBytes, blockSequenceAt, payloadBytesAt } from '../ring/block-format.ts';
 import { CompressedAreas } from '../ring/compressed-areas.ts';
 import { type RingGeometry, slotBase } from '../ring/geometry.ts';
 import { type BlockPlace, HandoverWords } from '../ring/handover-words.ts';
 import { BACKLOG_BYTES, CompressionPolicy, type TimedWrite } from './compression-policy.ts';
 import { type CompressionState, countWrite } from './compression-state.ts';
+import { planPieces, reusedBytesOf } from './piece-plan.ts';
 
 /** How the WAL writer reaches the compressor. */
 export interface CompressorLink {
@@ -104,7 +105,9 @@ export class Handover {
     if (this.#stopped || next.block < this.#passed || (policy !== undefined && closed - next.block < 2))
       return undefined;
     const words = this.#words;
-    if (policy?.wouldBegin(this.#waiting(next, closed, end), words.breakEven) === false) return undefined;
+    const waiting = this.#waiting(next, closed, end);
+    const reusedShare = this.#reusedShare.bind(this, next, waiting);
+    if (policy?.wouldBegin(waiting, words.breakEven, reusedShare) === false) return undefined;
     if (!words.served) {
       if (words.ask()) this.#link.start();
       return undefined;
@@ -130,6 +133,17 @@ export class Handover {
       place = this.#behind(place);
     }
     return place.position - next.position;
+  }
+
+  /** How much of the blocks in `bytes` from `next` on the flush would not compress again. */
+  #reusedShare(next: BlockPlace, bytes: number): number {
+    let reusedBytes = 0;
+    for (let place = next; place.position < next.position + bytes; place = this.#behind(place)) {
+      const at = slotBase(this.#geometry, place.slotSequence) + place.position;
+      const payload = at + BLOCK_HEADER_BYTES;
+      reusedBytes += reusedBytesOf(planPieces(this.#view, payload, payload + payloadBytesAt(this.#view, at)));
+    }
+    return reusedBytes / bytes;
   }
 
   #behind({ block, slotSequence, position }: BlockPlace): BlockPlace {

@@ -37,6 +37,11 @@ export function planPieces(view: DataView, from: number, to: number): PlannedPie
   return [...pure, ...mixed];
 }
 
+/** Bytes of the pieces that the flush can take as they are. */
+export function reusedBytesOf(pieces: readonly PlannedPiece[]): number {
+  return pieces.reduce((sum, { isPure, bytes }) => (isPure && bytes >= REUSED_PIECE_BYTES_MIN ? sum + bytes : sum), 0);
+}
+
 function byStream(view: DataView, from: number, to: number): Iterable<Frames> {
   const streams = new Map<number, Frames>();
   for (let at = from; at < to;) {

@@ -5,6 +5,7 @@ import { CompressionCost } from '../../src/wal/compression-cost.ts';
 import { CompressionPolicy } from '../../src/wal/compression-policy.ts';
 
 const BACKLOG = MIB;
+const allReused = (): number => 1;
 
 /** A policy and its clock. Costs are nanoseconds per byte. */
 class Disk {
@@ -32,42 +33,69 @@ class Disk {
 suite('automatic WAL compression', () => {
   test('begins under a backlog on a busy disk that is slower than the compressor', () => {
     const { policy } = new Disk().write(16);
-    assert.equal(policy.wouldBegin(BACKLOG, 1), true);
-    assert.equal(policy.wouldBegin(64 * KIB, 1), false);
-    assert.equal(policy.wouldBegin(BACKLOG, 3), false);
+    assert.equal(policy.wouldBegin(BACKLOG, 1, allReused), true);
+    assert.equal(policy.wouldBegin(64 * KIB, 1, allReused), false);
+    assert.equal(policy.wouldBegin(BACKLOG, 3, allReused), false);
   });
 
   test('is not tried on a disk that is fast, often idle, or measured by small writes only', () => {
     for (const disk of [{ cost: 0.4 }, { idle: 1 }, { cost: 30, rawBytes: 64 * KIB }]) {
-      assert.equal(new Disk().write(2_000, disk).policy.wouldBegin(BACKLOG, 0), false, JSON.stringify(disk));
+      assert.equal(new Disk().write(2_000, disk).policy.wouldBegin(BACKLOG, 0, allReused), false, JSON.stringify(disk));
     }
   });
 
   test('does not count the pauses between bursts as idle time', () => {
-    assert.equal(new Disk().write(8).write(1, { idle: 1_000 }).write(7).policy.wouldBegin(BACKLOG, 1), true);
+    assert.equal(new Disk().write(8).write(1, { idle: 1_000 }).write(7).policy.wouldBegin(BACKLOG, 1, allReused), true);
+  });
+
+  test('is not tried after one stall of a fast disk, but when the disk stays slow', () => {
+    const disk = new Disk().write(256, { cost: 0.4 }).write(16, { cost: 1.2 });
+    assert.equal(disk.policy.wouldBegin(BACKLOG, 0, allReused), false);
+    assert.equal(disk.write(32, { cost: 1.2 }).policy.wouldBegin(BACKLOG, 0, allReused), true);
+  });
+
+  test('needs a slower disk the more it waits for processors', () => {
+    const begins = (cost: number, idle: number): boolean =>
+      new Disk().write(64, { cost, idle }).policy.wouldBegin(BACKLOG, 0, allReused);
+    assert.deepEqual([begins(1, 0), begins(1, 0.25), begins(2, 0.5)], [true, false, true]);
+  });
+
+  test('goes on while it beats the raw writes and the waits between them', () => {
+    const written = (breakEven: number): number => new Disk().write(64, { idle: 0.5 }).compress(() => breakEven);
+    assert.equal(written(2.1), 1_024);
+    assert.ok(written(2.4) <= 32);
+  });
+
+  test('is tried for bytes that the flush compresses again only on a much slower disk', (t) => {
+    const noneReused = t.mock.fn(() => 0);
+    const disk = new Disk().write(16, { cost: 1.5 });
+    for (let asked = 0; asked < 5; asked += 1) assert.equal(disk.policy.wouldBegin(BACKLOG, 0, noneReused), false);
+    assert.equal(noneReused.mock.callCount(), 1, 'frames are looked at once for each sample');
+    assert.equal(disk.write(16, { cost: 1.5 }).policy.wouldBegin(BACKLOG, 0, allReused), true);
+    assert.equal(new Disk().write(16, { cost: 4 }).policy.wouldBegin(BACKLOG, 0, noneReused), true);
   });
 
   test('ends when the queue is shallow, and begins again with the next backlog', () => {
     const disk = new Disk().write(16);
     const written = disk.compress(() => 1, 4 * KIB);
     assert.equal(written, 7);
-    assert.equal(disk.policy.wouldBegin(BACKLOG, 1), true);
+    assert.equal(disk.policy.wouldBegin(BACKLOG, 1, allReused), true);
   });
 
   test('outlasts a slow start and slow moments, until the disk is due to be measured again', () => {
     const disk = new Disk().write(16);
     const written = disk.compress((mebibytes) => (mebibytes % 100 < 20 ? 4 : 1));
     assert.equal(written, 1_024);
-    assert.equal(disk.policy.wouldBegin(BACKLOG, 1), false);
-    assert.equal(disk.write(16).policy.wouldBegin(BACKLOG, 1), true);
+    assert.equal(disk.policy.wouldBegin(BACKLOG, 1, allReused), false);
+    assert.equal(disk.write(16).policy.wouldBegin(BACKLOG, 1, allReused), true);
   });
 
   test('ends when it does not pay, and is tried again ever more rarely', () => {
     const disk = new Disk().write(16);
     for (const pause of [128, 256, 512]) {
       assert.ok(disk.compress(() => Infinity) <= 32);
-      assert.equal(disk.write(pause - 1).policy.wouldBegin(BACKLOG, Infinity), false);
-      assert.equal(disk.write(1).policy.wouldBegin(BACKLOG, Infinity), true);
+      assert.equal(disk.write(pause - 1).policy.wouldBegin(BACKLOG, Infinity, allReused), false);
+      assert.equal(disk.write(1).policy.wouldBegin(BACKLOG, Infinity, allReused), true);
     }
   });
 

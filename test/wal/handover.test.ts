@@ -148,6 +148,27 @@ test('no block is written while it is with the compressor', async () => {
   await pair.check();
 });
 
+test('the policy learns how much of the waiting blocks the flush would reuse', async (t) => {
+  const tenths: number[] = [];
+  decide(t, (_waiting, _breakEven, reusedShare) => {
+    tenths.push(Math.round(10 * reusedShare!()));
+    return false;
+  });
+  for (const streamsByBlock of [
+    [1, 1],
+    [1, 10],
+    [10, 10],
+  ]) {
+    const { lane } = await Pair.open('auto');
+    for (const streams of streamsByBlock) {
+      for (let record = 0; record < 20; record += 1) assert.ok(lane.append(1 + (record % streams), 'v'.repeat(1_150)));
+      lane.producer.closeBlock();
+    }
+    lane.writer.step();
+  }
+  assert.deepEqual(tenths, [10, 5, 0]);
+});
+
 test('a lane that is taken back waits for the block that the compressor is at', async (t) => {
   let wants = true;
   decide(t, () => wants);
