@@ -5,6 +5,7 @@
 import { join } from 'node:path';
 import { messageOf } from '../base/any-error.ts';
 import { bytesEqual, PAGE_BYTES } from '../base/bytes.ts';
+import { isShortage } from '../base/descriptors.ts';
 import type { FileHandle } from '../base/file-system.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { ADVICE } from '../errors/advice.ts';
@@ -90,8 +91,7 @@ export interface RecoveredLane {
 /** Recovers a lane whose slot files exist. Throws a coded error that names file and position. */
 export async function recoverLane(input: RecoveryInput): Promise<RecoveredLane> {
   const { flushed, geometry, clean } = input;
-  const slots: LoadedSlot[] = [];
-  for (let index = 0; index < geometry.slots; index += 1) slots.push(await loadSlot(input, index));
+  const slots = await loadSlots(input);
   const fillings = fillingsOf(
     slots.map(({ blocks }) => blocks),
     flushed.slotSequence,
@@ -148,6 +148,16 @@ interface LoadedSlot {
   /** Fillings that headers without a valid checksum name. */
   readonly torn: readonly number[];
   readonly usable: boolean;
+}
+
+/** Reads all files at once. Throws the error of the first that failed, when no read is under way any more. */
+async function loadSlots(input: RecoveryInput): Promise<LoadedSlot[]> {
+  const loading = Array.from({ length: input.geometry.slots }, (_, index) => loadSlot(input, index));
+  for (const result of await Promise.allSettled(loading)) {
+    // Opening is repeated after a shortage of descriptors, which therefore must not hide a failed sync.
+    if (result.status === 'rejected' && !isShortage(result.reason)) throw result.reason;
+  }
+  return Promise.all(loading);
 }
 
 /** Reads one file into its slot of the ring and finds its valid blocks. */

@@ -177,6 +177,25 @@ describe('a slot file', () => {
     assert.equal(failing.openHandles, 0);
   });
 
+  it('is read while the others are', async () => {
+    const log = new RecordingFileSystem(disk);
+    await recover(log);
+    const operations = log.calls.map(({ operation }) => operation);
+    assert.ok(operations.lastIndexOf('read') < operations.indexOf('sync'), operations.join());
+  });
+
+  it('reports its failed sync, though another lacked a descriptor', async () => {
+    const failing = new RecordingFileSystem(disk);
+    failing.on('open', ({ path }) => {
+      if (path === slotPath(0)) throw systemError('EMFILE');
+    });
+    failing.on('sync', ({ path }) => {
+      if (path === slotPath(2)) throw systemError('EIO');
+    });
+    await assert.rejects(recover(failing), { code: 'ERR_MILLRACE_READ_FAILED', message: /slot-002\.wal: EIO/ });
+    assert.equal(failing.openHandles, 0);
+  });
+
   it('is read whole when reads come back short', async () => {
     const hasty = new RecordingFileSystem(disk);
     hasty.on('read', () => 1000);
