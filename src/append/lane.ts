@@ -145,9 +145,10 @@ export class Lane {
     return this.#queue.bytes;
   }
 
-  /** Whether appends wait for room in the ring, or will as soon as the next slot is full. */
+  /** Asked as a flush begins: whether appends wait for room in the ring, soon will, or would outrun a gentle flush. */
   get isPressed(): boolean {
-    return this.#queue.bytes > 0 || this.producer.slotsInUse >= this.#options.geometry.slots - 1;
+    const { slotsInUse, slotUsedBytes } = this.producer;
+    return this.#queue.bytes > 0 || slotsInUse >= this.#options.geometry.slots - 1 || slotUsedBytes >= MIB;
   }
 
   /** Why the lane takes no more appends; `undefined` while it does. */

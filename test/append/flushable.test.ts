@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { before, test } from 'node:test';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
+import { MIB } from '../../src/limits/limits.ts';
 import { logPosition } from '../../src/ring/geometry.ts';
 import { openIn } from '../../src/store/open/open.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
@@ -71,6 +72,16 @@ test('a lane that fails in the middle of a burst takes nothing from a filling th
   wal.lane.fail(new MillraceError('ERR_MILLRACE_WRITE_FAILED', 'the disk is gone'));
   await wal.turn();
   assert.equal(await stateOf(flushable), 'resolved');
+});
+
+test('a lane that is a MiB into its next slot is pressed, though the ring has room', async () => {
+  const wal = await SteppedWal.open({ geometry: { slots: 4, slotBytes: 2 * MIB } });
+  append(wal, 54);
+  assert.deepEqual([wal.sealed.length, wal.lane.isPressed], [1, false]);
+  append(wal, 26);
+  assert.deepEqual([wal.sealed.length, wal.lane.isPressed], [1, true]);
+  await wal.turn();
+  await wal.write();
 });
 
 test('a store writes all of a burst to its log before it writes a segment', async (t) => {
