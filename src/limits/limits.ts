@@ -30,7 +30,7 @@ export const RING_BYTES_MAX: number = 2 * GIB;
  * both might have more runs than a segment takes. The ring has two slots left for appends then
  * (docs/decisions/flush.md).
  */
-export const HELD_STREAMS_MIN = 1_000;
+export const HELD_STREAMS_MIN = 3_000;
 export const HELD_STREAMS_MAX = 100_000;
 export const HELD_SLOTS_MIN = 4;
 
