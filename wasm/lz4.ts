@@ -120,7 +120,7 @@ export function decompressLz4Partly(block: Uint8Array, rawBytes: number): Partia
   if (placed === undefined) memory.set(block, input);
   return {
     bytes: new Uint8Array(buffer, output, rawBytes),
-    restore: (wanted) => {
+    restore(wanted) {
       // Asking for the last byte also checks that the block ends there.
       const goal = wanted < rawBytes ? wanted : TO_THE_END;
       const restored = kernel.decompress_part(input, length, output, rawBytes, progress, goal);

@@ -77,12 +77,15 @@ export function decompressLazily(codec: Codec, bytes: Uint8Array, rawBytes: numb
   if (codec === CODEC.none) return { bytes, reach: () => undefined };
   const output = decoded(bytes, rawBytes, decompressLz4Partly);
   let restored = 0;
-  const reach = (end: number): void => {
-    if (restored >= Math.min(end, rawBytes)) return;
-    restored = output.restore(Math.max(end, restored + LAZY_STEP_BYTES));
-    if (restored < 0) throw corruptBlock(codec, bytes, rawBytes, MALFORMED);
+  return {
+    bytes: output.bytes,
+    // A method: in the bundle, creating a named arrow function costs a call of `Object.defineProperty`.
+    reach(end) {
+      if (restored >= Math.min(end, rawBytes)) return;
+      restored = output.restore(Math.max(end, restored + LAZY_STEP_BYTES));
+      if (restored < 0) throw corruptBlock(codec, bytes, rawBytes, MALFORMED);
+    },
   };
-  return { bytes: output.bytes, reach };
 }
 
 function checkSizes(codec: Codec, bytes: Uint8Array, rawBytes: number): void {

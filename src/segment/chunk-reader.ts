@@ -105,14 +105,16 @@ export function chunkBody(chunk: StoredChunk, target?: Uint8Array): Uint8Array {
 /** The same, only as far as it is reached: a view that is valid until this thread decodes another chunk. */
 export function lazyChunkBody(chunk: StoredChunk): LazyBytes {
   const body = restored(chunk, decompressLazily);
-  const reach = (end: number): void => {
-    try {
-      body.reach(end);
-    } catch (error) {
-      throw bodyCorrupt(chunk, error);
-    }
+  return {
+    bytes: body.bytes,
+    reach(end) {
+      try {
+        body.reach(end);
+      } catch (error) {
+        throw bodyCorrupt(chunk, error);
+      }
+    },
   };
-  return { bytes: body.bytes, reach };
 }
 
 /** Hands the body of a verified chunk, as it is stored, to `decode`, and says of which chunk its errors are. */

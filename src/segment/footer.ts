@@ -100,9 +100,8 @@ export class SegmentFooter {
 
   /** The run whose first chunk lies at `byteOffset`, as a coordinate names it. */
   findRunAt(byteOffset: number): FooterRun | undefined {
-    const at = (index: number): number => readUint64(this.#view, this.#runAt(index) + RUN_FIELD.byteOffset);
-    const index = partition(0, this.runs, (candidate) => at(candidate) < byteOffset);
-    return index < this.runs && at(index) === byteOffset ? this.run(index) : undefined;
+    const index = partition(0, this.runs, (candidate) => this.#byteOffsetAt(candidate) < byteOffset);
+    return index < this.runs && this.#byteOffsetAt(index) === byteOffset ? this.run(index) : undefined;
   }
 
   /** A chunk by its index in the segment: a run's chunks are `firstChunk` and the ones that follow. */
@@ -153,6 +152,10 @@ export class SegmentFooter {
 
   #streamAt(index: number): number {
     return this.#view.getUint32(this.#runAt(index) + RUN_FIELD.streamId, true);
+  }
+
+  #byteOffsetAt(index: number): number {
+    return readUint64(this.#view, this.#runAt(index) + RUN_FIELD.byteOffset);
   }
 
   #chunkAt(index: number): number {
