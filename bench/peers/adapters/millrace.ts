@@ -35,8 +35,9 @@ export function millraceIn(checkout: string): Peer {
   return { ...millrace, name: AGAINST, ...buildIn(checkout, appendEach) };
 }
 
+/** The bundle, as the package has it: loading hundreds of modules in each thread would count as the engine's time. */
 export function entryIn(checkout: string): string {
-  return join(checkout, 'dist', 'src', 'index.js');
+  return join(checkout, 'dist', 'bundle', 'index.js');
 }
 
 /** Default options, unless the window comes near the queue's limit: all of it waits while the ring is full. */
