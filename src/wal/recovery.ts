@@ -5,7 +5,6 @@
 import { join } from 'node:path';
 import { messageOf } from '../base/any-error.ts';
 import { bytesEqual, PAGE_BYTES } from '../base/bytes.ts';
-import { isShortage } from '../base/descriptors.ts';
 import type { FileHandle } from '../base/file-system.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { ADVICE } from '../errors/advice.ts';
@@ -25,6 +24,8 @@ import { type LanePlace, slotFileName } from './slot-files.ts';
 import { readSlotHeader, SLOT_CHECKED_BYTES, SLOT_MAGIC, SLOT_VERSION, writeSlotHeader } from './slot-format.ts';
 
 const READ_BYTES: number = 8 * MIB;
+/** As many as libuv has threads by default. */
+const FILES_AT_ONCE = 4;
 /** So many power losses in a row may tear the first write of a filling; a header further away is damaged itself. */
 const TORN_FILLINGS_MAX: number = 2 ** 20;
 
@@ -142,6 +143,9 @@ function nextFilling(
   return torn.reduce((last, slotSequence) => Math.max(last, slotSequence), newest) + 1;
 }
 
+/** The loading of the slots in front of one. */
+type Earlier = readonly Promise<unknown>[];
+
 /** What a slot file gave. */
 interface LoadedSlot {
   readonly blocks: readonly FoundBlock[];
@@ -150,22 +154,27 @@ interface LoadedSlot {
   readonly usable: boolean;
 }
 
-/** Reads all files at once. Throws the error of the first that failed, when no read is under way any more. */
+/** Reads several files at once. Throws the error of the lowest slot, when no read is under way any more. */
 async function loadSlots(input: RecoveryInput): Promise<LoadedSlot[]> {
-  const loading = Array.from({ length: input.geometry.slots }, (_, index) => loadSlot(input, index));
-  for (const result of await Promise.allSettled(loading)) {
-    // Opening is repeated after a shortage of descriptors, which therefore must not hide a failed sync.
-    if (result.status === 'rejected' && !isShortage(result.reason)) throw result.reason;
+  const loading: Promise<LoadedSlot>[] = [];
+  for (let index = 0; index < input.geometry.slots; index += 1) {
+    loading.push(loadSlot(input, index, [...loading]));
+    if (loading.length % FILES_AT_ONCE === 0) await allOf(loading);
   }
+  return allOf(loading);
+}
+
+async function allOf(loading: readonly Promise<LoadedSlot>[]): Promise<LoadedSlot[]> {
+  await Promise.allSettled(loading);
   return Promise.all(loading);
 }
 
 /** Reads one file into its slot of the ring and finds its valid blocks. */
-async function loadSlot(input: RecoveryInput, slotIndex: number): Promise<LoadedSlot> {
+async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlier): Promise<LoadedSlot> {
   const path = join(input.directory, slotFileName(input.lane, slotIndex));
   const base = slotBase(input.geometry, slotIndex);
   const image = new Uint8Array(input.ring, base, input.geometry.slotBytes);
-  const row = decide(FILE_TABLE, await readInto(input, path, slotIndex, image));
+  const row = decide(FILE_TABLE, await readInto(input, path, slotIndex, image, earlier));
   const usable = row.then === 'use';
   if (!usable && !(row.then === 'damaged' && input.salvage)) throw fileError(path, row.label, row.then);
   if (!usable) restoreHeader(input, slotIndex, image);
@@ -200,11 +209,17 @@ const NOTHING_KNOWN: FileFacts = {
   placed: false,
 };
 
-async function readInto(input: RecoveryInput, path: string, slotIndex: number, image: Uint8Array): Promise<FileFacts> {
+async function readInto(
+  input: RecoveryInput,
+  path: string,
+  slotIndex: number,
+  image: Uint8Array,
+  earlier: Earlier,
+): Promise<FileFacts> {
   const stat = input.fileSystem.statSync(path);
   if (stat === undefined) return NOTHING_KNOWN;
   if (stat.kind !== 'file') return { ...NOTHING_KNOWN, present: true };
-  await readImage(input, path, image);
+  await readImage(input, path, image, earlier);
   const header = readSlotHeader(new DataView(image.buffer, image.byteOffset, PAGE_BYTES));
   const checked = xxh64(image.subarray(0, SLOT_CHECKED_BYTES)) === header.checksum;
   return {
@@ -226,11 +241,14 @@ async function readImage(
   { fileSystem, salvage, clean }: RecoveryInput,
   path: string,
   image: Uint8Array,
+  earlier: Earlier,
 ): Promise<void> {
   let file: FileHandle | undefined;
   try {
     file = await fileSystem.open(path, { access: 'write' });
     await readFully(file, clean === undefined ? image : image.subarray(0, PAGE_BYTES), salvage);
+    // A failed sync is reported only once, so the error of another file must not hide it.
+    await Promise.all(earlier);
     // What is read here is served to readers: it must not vanish in a later power loss because a killed process left
     // it in the page cache only. Of a clean log nothing is.
     if (clean === undefined) await file.sync();

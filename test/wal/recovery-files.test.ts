@@ -177,23 +177,24 @@ describe('a slot file', () => {
     assert.equal(failing.openHandles, 0);
   });
 
-  it('is read while the others are', async () => {
+  it('is read together with three others at most', async () => {
     const log = new RecordingFileSystem(disk);
-    await recover(log);
-    const operations = log.calls.map(({ operation }) => operation);
-    assert.ok(operations.lastIndexOf('read') < operations.indexOf('sync'), operations.join());
+    const settings = { lane: 1, geometry: { ...SMALL_RING, slots: 10 } };
+    await createSlotFiles({ fileSystem: disk, directory: DIRECTORY, storeId: STORE_ID, lane: 1 }, settings.geometry);
+    const open: number[] = [];
+    log.on('read', () => void open.push(log.openHandles));
+    await recover(log, settings);
+    assert.equal(Math.max(...open), 4);
   });
 
-  it('reports its failed sync, though another lacked a descriptor', async () => {
+  it('is not synced when the error of an earlier one would hide a failure', async () => {
     const failing = new RecordingFileSystem(disk);
     failing.on('open', ({ path }) => {
-      if (path === slotPath(0)) throw systemError('EMFILE');
+      if (path === slotPath(1)) throw systemError('EACCES');
     });
-    failing.on('sync', ({ path }) => {
-      if (path === slotPath(2)) throw systemError('EIO');
-    });
-    await assert.rejects(recover(failing), { code: 'ERR_MILLRACE_READ_FAILED', message: /slot-002\.wal: EIO/ });
-    assert.equal(failing.openHandles, 0);
+    await assert.rejects(recover(failing), { code: 'ERR_MILLRACE_READ_FAILED', message: /slot-001\.wal: EACCES/ });
+    const synced = failing.calls.filter(({ operation }) => operation === 'sync').map(({ path }) => path);
+    assert.deepEqual([synced, failing.openHandles], [[slotPath(0)], 0]);
   });
 
   it('is read whole when reads come back short', async () => {
