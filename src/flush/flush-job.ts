@@ -42,7 +42,7 @@ export interface FlushJob {
   readonly logStarts?: ReadonlyMap<number, number> | undefined;
   /** The coordinator assigns offsets: those in the frames are counted by this process. */
   readonly relative: boolean;
-  /** Nobody waits for its memory yet: it writes in small pieces, between which the log has its turn. */
+  /** Ingest is light: it writes in small pieces, between which the log has its turn. */
   readonly gentle: boolean;
 }
 

@@ -56,7 +56,7 @@ export interface FlushOptions {
   readonly compression: () => ReadonlyMap<number, Compression>;
   /** The coordinator assigns offsets: there is no WAL whose slots a commit would release. */
   readonly relative: boolean;
-  /** Whether appends to the lane wait for what is being flushed, or soon will. Default always. */
+  /** Whether appends to the lane wait for what is being flushed, or would outrun a gentle flush. Default always. */
   readonly isPressed?: (lane: number) => boolean;
   /** Publishers in a filling whose offsets the coordinator assigns. Default none. */
   readonly claims?: (slot: SealedSlot) => LocalClaims;

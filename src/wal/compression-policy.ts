@@ -11,10 +11,9 @@ export const BACKLOG_BYTES: number = 768 * KIB;
 /** The queue is shallow again after so many writes in a row with less than this waiting. */
 const SHALLOW_BYTES: number = 256 * KIB;
 const SHALLOW_WRITES = 8;
-/** The disk is judged again after so many bytes. */
-const SAMPLE_BYTES: number = 16 * MIB;
-/** Each sample counts so much less than the one after it: one stall does not start the compressor. */
-const SAMPLE_DECAY = 0.75;
+/** The disk is judged by the median of so many samples, which one stall does not move. */
+const SAMPLES = 7;
+const SAMPLE_BYTES: number = 8 * MIB;
 /** Compression ends when it has lost so many bytes more than it has won: cold code or a busy moment does not end it. */
 const LOST_BYTES_MAX: number = 32 * MIB;
 /** The compressor wins while it takes less than this share of the time of raw writes. */
@@ -33,24 +32,25 @@ const RETRY_BYTES_MAX: number = 4 * GIB;
 /** After so many compressed bytes, the disk is measured again. */
 const COMPRESSED_BYTES_MAX: number = GIB;
 
-const NO_SAMPLES = { bytes: 0, busy: 0, idle: 0 };
-
 export interface TimedWrite {
   /** Of its blocks when they are not compressed. */
   readonly rawBytes: number;
   readonly isCompressed: boolean;
-  /** On the monotonic clock. */
-  readonly begun: number;
-  readonly ended: number;
+  /** Milliseconds that it took. */
+  readonly busy: number;
+  /** Milliseconds since the previous write of any lane ended. */
+  readonly idle: number;
 }
 
 export class CompressionPolicy {
-  /** Of the latest raw writes and the waits between them; 0 while the disk is not the bottleneck. */
+  /** Of raw writes and the waits between them; 0 while the disk is not the bottleneck. */
   #diskCost = 0;
   #expectedCost = COMPRESSOR_COST;
-  #samples = NO_SAMPLES;
-  #sample = { ...NO_SAMPLES };
-  #lastEnded = -Infinity;
+  #sample = { bytes: 0, busy: 0, idle: 0 };
+  /** The latest ones, oldest first. */
+  readonly #samples: { readonly cost: number; readonly busyShare: number }[] = [];
+  /** Asked for once in each sample. */
+  #reusedShare: number | undefined;
   /** Written since compression last began or ended. */
   #bytes = 0;
   #shallowWrites = 0;
@@ -59,31 +59,27 @@ export class CompressionPolicy {
   /** In a row. */
   #failedTrials = 0;
 
-  wrote({ rawBytes, isCompressed, begun, ended }: TimedWrite): void {
-    const idle = begun - this.#lastEnded;
-    this.#lastEnded = ended;
+  wrote({ rawBytes, isCompressed, busy, idle }: TimedWrite): void {
     this.#bytes += rawBytes;
     this.#lastBytes = rawBytes;
     // A small write tells more of the disk's latency than of its bandwidth.
     if (isCompressed || rawBytes < SHALLOW_BYTES) return;
     const sample = this.#sample;
     sample.bytes += rawBytes;
-    sample.busy += ended - begun;
+    sample.busy += busy;
     if (idle <= PAUSE_MAX) sample.idle += idle;
     if (sample.bytes >= SAMPLE_BYTES) this.#judgeDisk();
   }
 
   /**
    * Whether compression begins. `waiting`: bytes that are closed and not written. `reusedShare`: how much of them the
-   * flush would not compress again. That takes a pass over their frames, so a refusal lasts until the next sample.
+   * flush would not compress again, which takes a pass over their frames.
    */
   wouldBegin(waiting: number, breakEven: number, reusedShare: () => number): boolean {
     if (waiting < BACKLOG_BYTES || !this.#wins(this.#expectedCost)) return false;
     const isDue = this.#bytes >= backoff(this.#failedTrials - 1, RETRY_BYTES_FIRST, RETRY_BYTES_MAX);
     if (!isDue && !this.#wins(breakEven)) return false;
-    if (this.#wins(withRepeats(this.#expectedCost, reusedShare()))) return true;
-    this.#diskCost = 0;
-    return false;
+    return this.#wins(withRepeats(this.#expectedCost, (this.#reusedShare ??= reusedShare())));
   }
 
   begin(): void {
@@ -105,21 +101,28 @@ export class CompressionPolicy {
   }
 
   #judgeDisk(): void {
-    const summed = (part: keyof typeof NO_SAMPLES): number => SAMPLE_DECAY * this.#samples[part] + this.#sample[part];
-    const [bytes, busy, idle] = [summed('bytes'), summed('busy'), summed('idle')];
-    this.#samples = { bytes, busy, idle };
-    this.#sample = { ...NO_SAMPLES };
-    const busyShare = busy / (busy + idle);
-    this.#diskCost = busyShare >= BUSY_SHARE_MIN ? ((busy + idle) * NANOSECONDS) / bytes : 0;
+    const { bytes, busy, idle } = this.#sample;
+    const samples = this.#samples;
+    this.#sample = { bytes: 0, busy: 0, idle: 0 };
+    this.#reusedShare = undefined;
+    samples.push({ cost: ((busy + idle) * NANOSECONDS) / bytes, busyShare: busy / (busy + idle) });
+    if (samples.length > SAMPLES) samples.shift();
+    const busyShare = median(samples.map((sample) => sample.busyShare));
+    this.#diskCost = busyShare >= BUSY_SHARE_MIN ? median(samples.map(({ cost }) => cost)) : 0;
     this.#expectedCost = COMPRESSOR_COST + IDLE_COST * (1 - busyShare);
   }
 
   #forgetDisk(): void {
     this.#diskCost = 0;
-    this.#samples = NO_SAMPLES;
+    this.#samples.length = 0;
   }
 
   #wins(breakEven: number): boolean {
     return breakEven < TIME_SHARE_MAX * this.#diskCost;
   }
+}
+
+/** Of `SAMPLES` values, of which missing ones count as 0. */
+function median(values: number[]): number {
+  return values.sort((left, right) => right - left)[SAMPLES >> 1] ?? 0;
 }

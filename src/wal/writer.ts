@@ -65,6 +65,11 @@ interface Batch {
   readonly behind: BlockPlace;
 }
 
+/** Of any lane, on the monotonic clock. */
+interface LastWrite {
+  ended: number;
+}
+
 /** One lane: a cursor over its blocks, and its files. */
 class LaneWriter implements WrittenLane {
   readonly #assignment: LaneAssignment;
@@ -77,6 +82,7 @@ class LaneWriter implements WrittenLane {
   readonly #checksum: RangeChecksum;
   readonly #account: StreamAccount;
   readonly #eraser: SlotEraser;
+  readonly #lastWrite: LastWrite;
   readonly #files: SlotWriteHandle[] = [];
   /** By slot index: the filling last written since the lane was added, and what it takes of the file. */
   readonly #written: { readonly slotSequence: number; readonly ranges: FileRange[] }[] = [];
@@ -84,7 +90,13 @@ class LaneWriter implements WrittenLane {
   /** The first block that is not written. */
   #next: BlockPlace;
 
-  constructor(assignment: LaneAssignment, target: WalTarget, account: StreamAccount, eraser: SlotEraser) {
+  constructor(
+    assignment: LaneAssignment,
+    target: WalTarget,
+    account: StreamAccount,
+    eraser: SlotEraser,
+    lastWrite: LastWrite,
+  ) {
     this.#assignment = assignment;
     this.#target = target;
     this.#words = new LaneWords(assignment.ring);
@@ -94,6 +106,7 @@ class LaneWriter implements WrittenLane {
     this.#checksum = checksumOfRanges(this.#bytes, assignment.memory);
     this.#account = account;
     this.#eraser = eraser;
+    this.#lastWrite = lastWrite;
     const { ring, geometry, start } = assignment;
     this.#handover = Handover.of(ring, geometry, target.compressor);
     this.#next = { block: start.blockSequence, slotSequence: start.slotSequence, position: FIRST_BLOCK_POSITION };
@@ -160,7 +173,9 @@ class LaneWriter implements WrittenLane {
     this.#write(from, next.position, length);
     this.#next = behind;
     const rawBytes = behind.position - next.position;
-    this.#handover?.wrote(behind.block - next.block, length, { rawBytes, isCompressed, begun, ended: this.#now() });
+    const idle = begun - this.#lastWrite.ended;
+    const busy = (this.#lastWrite.ended = this.#now()) - begun;
+    this.#handover?.wrote(behind.block - next.block, length, { rawBytes, isCompressed, busy, idle });
     this.#words.publishDurable(behind.block);
     return length;
   }
@@ -227,7 +242,7 @@ class LaneWriter implements WrittenLane {
   }
 
   #now(): number {
-    return this.#handover === undefined ? 0 : (this.#target.clock?.monotonic() ?? 0);
+    return this.#target.clock?.monotonic() ?? 0;
   }
 
   #write(from: number, position: number, length: number): void {
@@ -255,6 +270,7 @@ class LaneWriter implements WrittenLane {
 export class WalWriter {
   readonly #target: WalTarget;
   readonly #lanes: LaneWriter[] = [];
+  readonly #lastWrite: LastWrite = { ended: -Infinity };
   readonly #commitTime = new CommitTime();
   readonly #eraser: SlotEraser;
   /** One for all lanes: a stream may move from lane to lane, and goes on where it ended. */
@@ -270,7 +286,7 @@ export class WalWriter {
 
   addLane(assignment: LaneAssignment): LaneWriter {
     this.#account ??= new StreamAccount(assignment.nextOffsets);
-    const lane = new LaneWriter(assignment, this.#target, this.#account, this.#eraser);
+    const lane = new LaneWriter(assignment, this.#target, this.#account, this.#eraser, this.#lastWrite);
     this.#lanes.push(lane);
     try {
       lane.open();

@@ -7,17 +7,13 @@ import { CompressionPolicy } from '../../src/wal/compression-policy.ts';
 const BACKLOG = MIB;
 const allReused = (): number => 1;
 
-/** A policy and its clock. Costs are nanoseconds per byte. */
+/** A policy and its disk. Costs are nanoseconds per byte. */
 class Disk {
   readonly policy = new CompressionPolicy();
-  #now = 0;
 
   write(count: number, { cost = 2, idle = 0, rawBytes = MIB, isCompressed = false } = {}): this {
-    for (let index = 0; index < count; index += 1) {
-      const begun = this.#now + idle;
-      this.#now = begun + (cost * rawBytes) / 1e6;
-      this.policy.wrote({ rawBytes, isCompressed, begun, ended: this.#now });
-    }
+    const write = { rawBytes, isCompressed, busy: (cost * rawBytes) / 1e6, idle };
+    for (let index = 0; index < count; index += 1) this.policy.wrote(write);
     return this;
   }
 
@@ -32,7 +28,7 @@ class Disk {
 
 suite('automatic WAL compression', () => {
   test('begins under a backlog on a busy disk that is slower than the compressor', () => {
-    const { policy } = new Disk().write(16);
+    const { policy } = new Disk().write(32);
     assert.equal(policy.wouldBegin(BACKLOG, 1, allReused), true);
     assert.equal(policy.wouldBegin(64 * KIB, 1, allReused), false);
     assert.equal(policy.wouldBegin(BACKLOG, 3, allReused), false);
@@ -45,13 +41,14 @@ suite('automatic WAL compression', () => {
   });
 
   test('does not count the pauses between bursts as idle time', () => {
-    assert.equal(new Disk().write(8).write(1, { idle: 1_000 }).write(7).policy.wouldBegin(BACKLOG, 1, allReused), true);
+    assert.equal(new Disk().write(32, { idle: 1_000 }).policy.wouldBegin(BACKLOG, 1, allReused), true);
   });
 
   test('is not tried after one stall of a fast disk, but when the disk stays slow', () => {
-    const disk = new Disk().write(256, { cost: 0.4 }).write(16, { cost: 1.2 });
+    assert.equal(new Disk().write(8, { cost: 1_000 }).policy.wouldBegin(BACKLOG, 0, allReused), false);
+    const disk = new Disk().write(256, { cost: 0.4 }).write(8, { cost: 1_000 });
     assert.equal(disk.policy.wouldBegin(BACKLOG, 0, allReused), false);
-    assert.equal(disk.write(32, { cost: 1.2 }).policy.wouldBegin(BACKLOG, 0, allReused), true);
+    assert.equal(disk.write(24, { cost: 1.2 }).policy.wouldBegin(BACKLOG, 0, allReused), true);
   });
 
   test('needs a slower disk the more it waits for processors', () => {
@@ -68,30 +65,31 @@ suite('automatic WAL compression', () => {
 
   test('is tried for bytes that the flush compresses again only on a much slower disk', (t) => {
     const noneReused = t.mock.fn(() => 0);
-    const disk = new Disk().write(16, { cost: 1.5 });
+    const disk = new Disk().write(32, { cost: 1.5 });
     for (let asked = 0; asked < 5; asked += 1) assert.equal(disk.policy.wouldBegin(BACKLOG, 0, noneReused), false);
     assert.equal(noneReused.mock.callCount(), 1, 'frames are looked at once for each sample');
-    assert.equal(disk.write(16, { cost: 1.5 }).policy.wouldBegin(BACKLOG, 0, allReused), true);
-    assert.equal(new Disk().write(16, { cost: 4 }).policy.wouldBegin(BACKLOG, 0, noneReused), true);
+    assert.equal(disk.write(32, { cost: 1.5 }).policy.wouldBegin(BACKLOG, 0, allReused), true);
+    assert.equal(new Disk().write(32, { cost: 4 }).policy.wouldBegin(BACKLOG, 0, noneReused), true);
   });
 
   test('ends when the queue is shallow, and begins again with the next backlog', () => {
-    const disk = new Disk().write(16);
+    const disk = new Disk().write(32);
     const written = disk.compress(() => 1, 4 * KIB);
     assert.equal(written, 7);
     assert.equal(disk.policy.wouldBegin(BACKLOG, 1, allReused), true);
   });
 
   test('outlasts a slow start and slow moments, until the disk is due to be measured again', () => {
-    const disk = new Disk().write(16);
+    const disk = new Disk().write(32);
     const written = disk.compress((mebibytes) => (mebibytes % 100 < 20 ? 4 : 1));
     assert.equal(written, 1_024);
     assert.equal(disk.policy.wouldBegin(BACKLOG, 1, allReused), false);
-    assert.equal(disk.write(16).policy.wouldBegin(BACKLOG, 1, allReused), true);
+    assert.equal(disk.write(8).policy.wouldBegin(BACKLOG, 1, allReused), false);
+    assert.equal(disk.write(24).policy.wouldBegin(BACKLOG, 1, allReused), true);
   });
 
   test('ends when it does not pay, and is tried again ever more rarely', () => {
-    const disk = new Disk().write(16);
+    const disk = new Disk().write(32);
     for (const pause of [128, 256, 512]) {
       assert.ok(disk.compress(() => Infinity) <= 32);
       assert.equal(disk.write(pause - 1).policy.wouldBegin(BACKLOG, Infinity, allReused), false);

@@ -6,6 +6,7 @@ import { loadChecksum } from '../../src/codec/checksum.ts';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
 import { MIB, WRITE_BYTES_MAX } from '../../src/limits/limits.ts';
 import { FIRST_BLOCK_POSITION, slotBase } from '../../src/ring/geometry.ts';
+import { CompressionPolicy } from '../../src/wal/compression-policy.ts';
 import { findBlocks } from '../../src/wal/scan.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { systemError } from '../../src/testing/disk/calls.ts';
@@ -209,6 +210,30 @@ describe('a WAL writer', () => {
     assert.equal(durableBlocks(other), 1);
     const { recovered, ring } = await recover(disk, { lane: 1 });
     assert.deepEqual([...recoveredText(ring, recovered)], [[2, ['0:of lane 1']]]);
+  });
+
+  it('does not count the write of one lane as idle time of another', async (t) => {
+    const clock = new ManualClock(0);
+    const lane = await SteppedLane.open(disk, { compression: 'auto', clock });
+    const other = await SteppedLane.open(disk, { compression: 'auto', lane: 1 });
+    const { ring, recovered } = other;
+    lane.writer.addLane({
+      lane: 1,
+      ring,
+      geometry: SMALL_RING,
+      start: recovered.start,
+      nextOffsets: new Float64Array(4),
+    });
+    const wrote = t.mock.method(CompressionPolicy.prototype, 'wrote');
+    disk.on('write', () => clock.advance(5));
+    for (let round = 0; round < 2; round += 1) {
+      lane.block(1, 'of lane 0');
+      other.block(2, 'of lane 1');
+      clock.advance(1);
+      lane.writer.step();
+    }
+    const times = wrote.mock.calls.map(({ arguments: [{ idle, busy }] }) => `${idle}+${busy}`);
+    assert.deepEqual(times, ['Infinity+5', '0+5', '1+5', '0+5']);
   });
 
   it('marks every lane as failed together', async () => {
