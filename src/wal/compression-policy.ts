@@ -11,7 +11,7 @@ export const BACKLOG_BYTES: number = 768 * KIB;
 /** The queue is shallow again after so many writes in a row with less than this waiting. */
 const SHALLOW_BYTES: number = 256 * KIB;
 const SHALLOW_WRITES = 8;
-/** The disk is judged by the median of so many samples, which one stall does not move. */
+/** The disk is judged by so many samples: its median cost, and the busy share that all but one have reached. */
 const SAMPLES = 7;
 const SAMPLE_BYTES: number = 8 * MIB;
 /** Compression ends when it has lost so many bytes more than it has won: cold code or a busy moment does not end it. */
@@ -107,8 +107,10 @@ export class CompressionPolicy {
     this.#reusedShare = undefined;
     samples.push({ cost: ((busy + idle) * NANOSECONDS) / bytes, busyShare: busy / (busy + idle) });
     if (samples.length > SAMPLES) samples.shift();
-    const busyShare = median(samples.map((sample) => sample.busyShare));
-    this.#diskCost = busyShare >= BUSY_SHARE_MIN ? median(samples.map(({ cost }) => cost)) : 0;
+    const reached = (figure: 'cost' | 'busyShare', count: number): number =>
+      samples.map((sample) => sample[figure]).sort((left, right) => right - left)[count - 1] ?? 0;
+    const busyShare = reached('busyShare', SAMPLES - 1);
+    this.#diskCost = busyShare >= BUSY_SHARE_MIN ? reached('cost', (SAMPLES + 1) / 2) : 0;
     this.#expectedCost = COMPRESSOR_COST + IDLE_COST * (1 - busyShare);
   }
 
@@ -120,9 +122,4 @@ export class CompressionPolicy {
   #wins(breakEven: number): boolean {
     return breakEven < TIME_SHARE_MAX * this.#diskCost;
   }
-}
-
-/** Of `SAMPLES` values, of which missing ones count as 0. */
-function median(values: number[]): number {
-  return values.sort((left, right) => right - left)[SAMPLES >> 1] ?? 0;
 }

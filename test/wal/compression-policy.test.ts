@@ -28,7 +28,7 @@ class Disk {
 
 suite('automatic WAL compression', () => {
   test('begins under a backlog on a busy disk that is slower than the compressor', () => {
-    const { policy } = new Disk().write(32);
+    const { policy } = new Disk().write(48);
     assert.equal(policy.wouldBegin(BACKLOG, 1, allReused), true);
     assert.equal(policy.wouldBegin(64 * KIB, 1, allReused), false);
     assert.equal(policy.wouldBegin(BACKLOG, 3, allReused), false);
@@ -41,7 +41,7 @@ suite('automatic WAL compression', () => {
   });
 
   test('does not count the pauses between bursts as idle time', () => {
-    assert.equal(new Disk().write(32, { idle: 1_000 }).policy.wouldBegin(BACKLOG, 1, allReused), true);
+    assert.equal(new Disk().write(48, { idle: 1_000 }).policy.wouldBegin(BACKLOG, 1, allReused), true);
   });
 
   test('is not tried after one stall of a fast disk, but when the disk stays slow', () => {
@@ -57,6 +57,12 @@ suite('automatic WAL compression', () => {
     assert.deepEqual([begins(1, 0), begins(1, 0.25), begins(2, 0.5)], [true, false, true]);
   });
 
+  test('is not tried on a disk that is busy only in half of the samples', () => {
+    const disk = new Disk();
+    for (let round = 0; round < 8; round += 1) disk.write(8, { idle: 2 }).write(8);
+    assert.equal(disk.policy.wouldBegin(BACKLOG, 0, allReused), false);
+  });
+
   test('goes on while it beats the raw writes and the waits between them', () => {
     const written = (breakEven: number): number => new Disk().write(64, { idle: 0.5 }).compress(() => breakEven);
     assert.equal(written(2.1), 1_024);
@@ -65,31 +71,31 @@ suite('automatic WAL compression', () => {
 
   test('is tried for bytes that the flush compresses again only on a much slower disk', (t) => {
     const noneReused = t.mock.fn(() => 0);
-    const disk = new Disk().write(32, { cost: 1.5 });
+    const disk = new Disk().write(48, { cost: 1.5 });
     for (let asked = 0; asked < 5; asked += 1) assert.equal(disk.policy.wouldBegin(BACKLOG, 0, noneReused), false);
     assert.equal(noneReused.mock.callCount(), 1, 'frames are looked at once for each sample');
-    assert.equal(disk.write(32, { cost: 1.5 }).policy.wouldBegin(BACKLOG, 0, allReused), true);
-    assert.equal(new Disk().write(32, { cost: 4 }).policy.wouldBegin(BACKLOG, 0, noneReused), true);
+    assert.equal(disk.write(48, { cost: 1.5 }).policy.wouldBegin(BACKLOG, 0, allReused), true);
+    assert.equal(new Disk().write(48, { cost: 4 }).policy.wouldBegin(BACKLOG, 0, noneReused), true);
   });
 
   test('ends when the queue is shallow, and begins again with the next backlog', () => {
-    const disk = new Disk().write(32);
+    const disk = new Disk().write(48);
     const written = disk.compress(() => 1, 4 * KIB);
     assert.equal(written, 7);
     assert.equal(disk.policy.wouldBegin(BACKLOG, 1, allReused), true);
   });
 
   test('outlasts a slow start and slow moments, until the disk is due to be measured again', () => {
-    const disk = new Disk().write(32);
+    const disk = new Disk().write(48);
     const written = disk.compress((mebibytes) => (mebibytes % 100 < 20 ? 4 : 1));
     assert.equal(written, 1_024);
     assert.equal(disk.policy.wouldBegin(BACKLOG, 1, allReused), false);
     assert.equal(disk.write(8).policy.wouldBegin(BACKLOG, 1, allReused), false);
-    assert.equal(disk.write(24).policy.wouldBegin(BACKLOG, 1, allReused), true);
+    assert.equal(disk.write(40).policy.wouldBegin(BACKLOG, 1, allReused), true);
   });
 
   test('ends when it does not pay, and is tried again ever more rarely', () => {
-    const disk = new Disk().write(32);
+    const disk = new Disk().write(48);
     for (const pause of [128, 256, 512]) {
       assert.ok(disk.compress(() => Infinity) <= 32);
       assert.equal(disk.write(pause - 1).policy.wouldBegin(BACKLOG, Infinity, allReused), false);
