@@ -207,6 +207,23 @@ export interface ObjectDescription {
   readonly jobId: number | undefined;
 }
 
+/**
+ * Which streams are listed: those that meet every condition. With `prefix`, `after` or `limit` they come in name order,
+ * by UTF-16 code units as `<` compares strings; otherwise by ascending id.
+ */
+export interface StreamFilter {
+  /** Only names that begin with this. */
+  readonly prefix?: string | undefined;
+  /** Only names behind this one, which need not exist. */
+  readonly after?: string | undefined;
+  /** At most this many. Default unlimited. */
+  readonly limit?: number | undefined;
+  /** Only these; ids of no stream are left out. */
+  readonly streamIds?: readonly number[] | undefined;
+  /** Only streams with a setting that differs from its default. */
+  readonly configured?: true | undefined;
+}
+
 /** Which objects are listed. */
 export interface ObjectFilter {
   /** Default `committed`. */
@@ -275,8 +292,11 @@ export interface Coordinator {
   deleteStream(streamId: number): Promise<boolean>;
   /** The stream of that name; `undefined` when there is none. */
   findStream(name: string): Promise<StreamDescription | undefined>;
-  /** All streams, by ascending id. */
-  streams(): Promise<StreamDescription[]>;
+  /**
+   * The streams that pass the filter; without one all, by ascending id. A coordinator that ignores the filter works,
+   * but each page of a listing then costs all streams.
+   */
+  streams(filter?: StreamFilter): Promise<StreamDescription[]>;
 
   /** Makes `count` keys, in ascending order, that were never used and never will be again. */
   reserveObjects(count: number): Promise<Reservation>;

@@ -43,6 +43,7 @@ import {
   type PublisherMark,
   type Reservation,
   type RetentionResult,
+  type StreamFilter,
   type StreamTotals,
   type TrackedOffsets,
   type Trimmed,
@@ -68,6 +69,7 @@ import {
   findRuns,
   findTrackingRuns,
   listOffsets,
+  listStreams,
   pendingTrims,
   streamTotals,
 } from './queries/stream-queries.ts';
@@ -149,8 +151,8 @@ export class EmbeddedCoordinator implements Coordinator {
     });
   }
 
-  streams(): Promise<StreamDescription[]> {
-    return this.#ledger.read((state) => [...state.streams.values()].map(describeStream));
+  streams(filter: StreamFilter = {}): Promise<StreamDescription[]> {
+    return this.#ledger.read((state) => listStreams(state, filter));
   }
 
   reserveObjects(count: number): Promise<Reservation> {

@@ -1,5 +1,6 @@
 /** Questions about streams and their runs. They judge nothing, and change nothing but what is counted for the next. */
-import type { FindLimits, FoundRun, FoundRuns, StreamTotals } from '../coordinator.ts';
+import type { FindLimits, FoundRun, FoundRuns, StreamFilter, StreamTotals } from '../coordinator.ts';
+import { applyFilter } from '../select-streams.ts';
 import { type Mutable, small } from '../../record/run-columns.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
 import type { ObjectRow, PendingTrim, StreamRow } from '../state/rows.ts';
@@ -13,6 +14,11 @@ import { indexBeyond, trackingAnchor } from '../state/stream-runs.ts';
 
 export function describeStream({ streamId, name, config }: StreamRow): StreamDescription {
   return { streamId, name, config };
+}
+
+export function listStreams(state: State, filter: StreamFilter): StreamDescription[] {
+  const named = filter.streamIds && [...new Set(filter.streamIds)].flatMap((id) => state.streams.get(id) ?? []);
+  return applyFilter(named ?? state.streams.values(), filter).map(describeStream);
 }
 
 /** `key`: that of the run's object, where it is known. */
