@@ -1,6 +1,6 @@
 /** One slot file of the write-ahead log, read as a whole and judged by recovery's table. */
 import { basename } from 'node:path';
-import { bytesEqual, viewOf } from '../base/bytes.ts';
+import { bytesEqual, PAGE_BYTES, viewOf } from '../base/bytes.ts';
 import type { FileHandle, FileSystem } from '../base/file-system.ts';
 import { readFileAtSync } from '../base/whole-file.ts';
 import { xxh64 } from '../codec/checksum.ts';
@@ -11,7 +11,7 @@ import type { VerifyProblem } from '../store/maintenance/verify.ts';
 import { walkBlock } from '../wal/expand.ts';
 import { decide, FILE_TABLE, type FileDecision, type FileFacts } from '../wal/recovery-table.ts';
 import { findBlocks, type FoundBlock } from '../wal/scan.ts';
-import { readSlotHeader, SLOT_CHECKED_BYTES, SLOT_MAGIC, SLOT_VERSION } from '../wal/slot-format.ts';
+import { fitsHeader, isSoundHeader, readSlotHeader, SLOT_VERSION_GROWING } from '../wal/slot-format.ts';
 
 const READ_BYTES: number = 8 * MIB;
 
@@ -64,10 +64,10 @@ export async function readSlot(fileSystem: FileSystem, path: string, place: Slot
   return { blocks, records, problem: undefined };
 }
 
-/** The whole file; `undefined` when there is none of that size. */
+/** The whole file; `undefined` when there is none that fits a slot of `bytes`. */
 async function readImage(fileSystem: FileSystem, path: string, bytes: number): Promise<Uint8Array | undefined> {
   const stat = fileSystem.statSync(path);
-  if (stat?.kind !== 'file' || stat.size !== bytes) return undefined;
+  if (stat?.kind !== 'file' || stat.size < PAGE_BYTES || stat.size > bytes) return undefined;
   const file = await fileSystem.open(path, { access: 'read' });
   try {
     return await readFully(file, bytes);
@@ -76,11 +76,12 @@ async function readImage(fileSystem: FileSystem, path: string, bytes: number): P
   }
 }
 
-async function readFully(file: FileHandle, bytes: number): Promise<Uint8Array | undefined> {
+/** Reads to the end as it is after the header was read: the file may be growing. */
+async function readFully(file: FileHandle, bytes: number): Promise<Uint8Array> {
   const image = new Uint8Array(bytes);
   for (let position = 0; position < bytes;) {
     const count = await file.read(image, position, Math.min(READ_BYTES, bytes - position), position);
-    if (count === 0) return undefined;
+    if (count === 0) return image.subarray(0, position);
     position += count;
   }
   return image;
@@ -94,14 +95,15 @@ function factsOf(image: Uint8Array | undefined, present: boolean, place: SlotPla
   return {
     present,
     storeBorn: true,
-    headerValid: header.magic === SLOT_MAGIC && xxh64(image.subarray(0, SLOT_CHECKED_BYTES)) === header.checksum,
-    versionKnown: header.version <= SLOT_VERSION,
+    headerValid: isSoundHeader(image, xxh64),
+    versionKnown: header.version <= SLOT_VERSION_GROWING,
     sameStore: bytesEqual(header.storeId, place.storeId),
     placed:
       header.lane === place.lane &&
       header.slotIndex === place.slotIndex &&
       header.slots === place.geometry.slots &&
-      header.slotBytes === image.length,
+      header.slotBytes === place.geometry.slotBytes &&
+      fitsHeader(header, image.length),
   };
 }
 

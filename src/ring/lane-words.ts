@@ -18,6 +18,7 @@ const DURABLE_BLOCKS = 1 * WORD_STRIDE;
 const FAILED = 2 * WORD_STRIDE;
 const COMMIT_TIME = 3 * WORD_STRIDE;
 const SLOT_ENDS = 4 * WORD_STRIDE;
+const SLOT_LIMITS = SLOT_ENDS + WORD_STRIDE * SLOTS_MAX;
 
 const TWO_POW_32 = 2 ** 32;
 const MICROSECONDS = 1_000;
@@ -43,7 +44,7 @@ export class LaneWords {
   readonly #words: Int32Array;
 
   constructor(ring: SharedArrayBuffer) {
-    this.#words = new Int32Array(ring, 0, SLOT_ENDS + WORD_STRIDE * SLOTS_MAX);
+    this.#words = new Int32Array(ring, 0, SLOT_LIMITS + WORD_STRIDE * SLOTS_MAX);
   }
 
   /** Sets both counters to the sequence of the next block, before any other thread sees the ring. */
@@ -133,6 +134,17 @@ export class LaneWords {
     const ahead = (word - slotSequence) & (FILLINGS - 1);
     if (pages === 0 || ahead >= FILLINGS / 2) return NOT_ENDED;
     return ahead === 0 ? pages * PAGE_BYTES : RECYCLED;
+  }
+
+  /** Writer: the store's thread. The size that the slot's file should not outgrow; rounded down to pages. */
+  publishSlotLimit(slotIndex: number, bytes: number): void {
+    Atomics.store(this.#words, SLOT_LIMITS + slotIndex * WORD_STRIDE, Math.floor(bytes / PAGE_BYTES));
+  }
+
+  /** Readers: producer, WAL worker. At most `slotBytes`, as where nobody sets one. */
+  slotLimit(slotIndex: number, slotBytes: number): number {
+    const pages = Atomics.load(this.#words, SLOT_LIMITS + slotIndex * WORD_STRIDE);
+    return pages > 0 ? Math.min(pages * PAGE_BYTES, slotBytes) : slotBytes;
   }
 }
 

@@ -137,6 +137,8 @@ export class RingProducer {
     assert(FIRST_BLOCK_POSITION + needed <= this.geometry.slotBytes, 'no block of the ring is that large');
     if (this.#slotOpen && this.#position + needed > this.#slotLimit) this.sealSlot();
     if (!this.#slotOpen && !this.#openSlot()) return -1;
+    // The first block of a filling may exceed the limit of its slot.
+    this.#slotLimit = Math.max(this.#slotLimit, alignUp(this.#position + needed, PAGE_BYTES));
     this.#blockStart = this.#position;
     this.#position += BLOCK_HEADER_BYTES;
     this.#offerAt = this.#blockStart + BLOCK_BYTES_OFFERED;
@@ -229,7 +231,8 @@ export class RingProducer {
   #openSlot(): boolean {
     if (this.#slotSequence - this.geometry.slots > this.#released) return false;
     this.#base = slotBase(this.geometry, this.#slotSequence);
-    this.#slotLimit = this.#base + this.geometry.slotBytes;
+    const slotIndex = slotIndexOf(this.geometry, this.#slotSequence);
+    this.#slotLimit = this.#base + this.words.slotLimit(slotIndex, this.geometry.slotBytes);
     this.#position = this.#base + FIRST_BLOCK_POSITION;
     this.#slotOpen = true;
     return true;

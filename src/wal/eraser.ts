@@ -85,7 +85,7 @@ export class SlotEraser {
   *#eraseSlot(lane: LaneErasure, slotIndex: number, least: number): Generator<void, void> {
     const path = this.#pathOf(lane, slotIndex);
     for (let done = Infinity; ;) {
-      const zeroFrom = this.#zeroFrom.get(path) ?? lane.geometry.slotBytes;
+      const zeroFrom = this.#zeroFrom.get(path) ?? this.#pagesEnd(path, lane.geometry);
       const unused = unusedBelow(this.#needed(lane, slotIndex), Math.min(done, zeroFrom));
       const { to } = unused;
       const from = Math.max(to - STEP_BYTES, least, unused.from);
@@ -95,6 +95,12 @@ export class SlotEraser {
       done = from;
       yield;
     }
+  }
+
+  /** Erasure never extends a file. Only zeros lie in a part of a page that interrupted growth has left. */
+  #pagesEnd(path: string, { slotBytes }: RingGeometry): number {
+    const size = Math.min(this.#fileSystem.statSync(path)?.size ?? slotBytes, slotBytes);
+    return size - (size % PAGE_BYTES);
   }
 
   #needed({ lane, flushed }: LaneErasure, slotIndex: number): readonly FileRange[] {

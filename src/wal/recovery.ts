@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { messageOf } from '../base/any-error.ts';
 import { bytesEqual, PAGE_BYTES } from '../base/bytes.ts';
-import type { FileHandle } from '../base/file-system.ts';
+import type { FileHandle, FileStat } from '../base/file-system.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -21,7 +21,7 @@ import { decide, FILE_TABLE, type FileFacts } from './recovery-table.ts';
 import { type LostRange, type LostTruncation, Salvage, type SalvagedFrame } from './salvage.ts';
 import { findBlocks, type FoundBlock } from './scan.ts';
 import { type LanePlace, slotFileName } from './slot-files.ts';
-import { readSlotHeader, SLOT_CHECKED_BYTES, SLOT_MAGIC, SLOT_VERSION, writeSlotHeader } from './slot-format.ts';
+import { fitsHeader, isSoundHeader, readSlotHeader, SLOT_VERSION_GROWING, writeSlotHeader } from './slot-format.ts';
 
 const READ_BYTES: number = 8 * MIB;
 /** As many as libuv has threads by default. */
@@ -174,7 +174,8 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   const path = join(input.directory, slotFileName(input.lane, slotIndex));
   const base = slotBase(input.geometry, slotIndex);
   const image = new Uint8Array(input.ring, base, input.geometry.slotBytes);
-  const row = decide(FILE_TABLE, await readInto(input, path, slotIndex, image, earlier));
+  const stat = input.fileSystem.statSync(path);
+  const row = decide(FILE_TABLE, await readInto(input, path, stat, slotIndex, image, earlier));
   const usable = row.then === 'use';
   if (!usable && !(row.then === 'damaged' && input.salvage)) throw fileError(path, row.label, row.then);
   if (!usable) restoreHeader(input, slotIndex, image);
@@ -182,7 +183,10 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   const isHere = (slotSequence: number): boolean => slotIndexOf(input.geometry, slotSequence) === slotIndex;
   const torn = new Set<number>();
   const identity = { lane: input.lane, storeId: input.storeId, flushedFilling: input.flushed.slotSequence };
-  const found = findBlocks(image, identity, (slotSequence) => torn.add(slotSequence));
+  // The rest of the slot stays untouched, and takes no memory. A truncated file is salvaged as if it ended in zeros.
+  const found = findBlocks(usable ? image.subarray(0, stat?.size) : image, identity, (slotSequence) =>
+    torn.add(slotSequence),
+  );
   const blocks = found.filter(({ slotSequence }) => isHere(slotSequence));
   if (blocks.some(({ version }) => version > BLOCK_VERSION_COMPRESSED)) throw fileError(path, 'F4', 'too-new');
   return {
@@ -212,24 +216,23 @@ const NOTHING_KNOWN: FileFacts = {
 async function readInto(
   input: RecoveryInput,
   path: string,
+  stat: FileStat | undefined,
   slotIndex: number,
   image: Uint8Array,
   earlier: Earlier,
 ): Promise<FileFacts> {
-  const stat = input.fileSystem.statSync(path);
   if (stat === undefined) return NOTHING_KNOWN;
   if (stat.kind !== 'file') return { ...NOTHING_KNOWN, present: true };
-  await readImage(input, path, image, earlier);
+  await readImage(input, path, image.subarray(0, stat.size), earlier);
   const header = readSlotHeader(new DataView(image.buffer, image.byteOffset, PAGE_BYTES));
-  const checked = xxh64(image.subarray(0, SLOT_CHECKED_BYTES)) === header.checksum;
   return {
     present: true,
     storeBorn: true,
-    headerValid: header.magic === SLOT_MAGIC && checked,
-    versionKnown: header.version <= SLOT_VERSION,
+    headerValid: isSoundHeader(image, xxh64),
+    versionKnown: header.version <= SLOT_VERSION_GROWING,
     sameStore: bytesEqual(header.storeId, input.storeId),
     placed:
-      stat.size === image.length &&
+      fitsHeader(header, stat.size) &&
       header.lane === input.lane &&
       header.slotIndex === slotIndex &&
       header.slots === input.geometry.slots &&

@@ -7,12 +7,14 @@ import { allocatePages } from '../base/page-memory.ts';
 import { readFileAtSync, replaceFile, writeWhole } from '../base/whole-file.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { isDiskFull, shortWrite, writeFailure } from '../errors/write-failure.ts';
-import { MIB } from '../limits/limits.ts';
+import { KIB, MIB } from '../limits/limits.ts';
 import { geometryProblem, type RingGeometry, slotBase } from '../ring/geometry.ts';
 import { readSlotHeader, SLOT_CHECKED_BYTES, SLOT_MAGIC, writeSlotHeader } from './slot-format.ts';
 
 const NAME = /^lane-(\d{3})-slot-(\d{3})\.wal$/;
 const BIRTH_WRITE_BYTES: number = 4 * MIB;
+/** What a file starts with: 63 commits of one page. */
+const FIRST_FILE_BYTES: number = 256 * KIB;
 
 /** Where the log of a lane lies, and whose it is. */
 export interface LanePlace {
@@ -84,33 +86,35 @@ export function openForWriting(fileSystem: FileSystem, path: string, headerPage:
 }
 
 /**
- * Creates the slot files that are missing. Each is written whole with zeros: overwriting written blocks needs no
- * journal (0.12 ms a sync instead of 0.25).
+ * Creates the slot files that are missing, with `bytes` or the size of a slot, whichever is less. Each is written whole
+ * with zeros: overwriting written blocks needs no journal (0.12 ms a sync instead of 0.25).
  */
 export async function createSlotFiles(
   { fileSystem, directory, storeId, lane }: LanePlace,
   { slots, slotBytes }: RingGeometry,
+  bytes: number = FIRST_FILE_BYTES,
 ): Promise<void> {
+  const fileBytes = Math.min(bytes, slotBytes);
   const present = new Set(fileSystem.listSync(directory));
   let created = false;
   let memory: Uint8Array | undefined;
   for (let slotIndex = 0; slotIndex < slots; slotIndex += 1) {
     const name = slotFileName(lane, slotIndex);
     if (present.has(name)) continue;
-    memory ??= allocatePages(PAGE_BYTES + Math.min(BIRTH_WRITE_BYTES, slotBytes - PAGE_BYTES));
+    memory ??= allocatePages(PAGE_BYTES + Math.min(BIRTH_WRITE_BYTES, fileBytes - PAGE_BYTES));
     const [head, zeros] = [memory.subarray(0, PAGE_BYTES), memory.subarray(PAGE_BYTES)];
-    writeSlotHeader(viewOf(head), { lane, slotIndex, slots, slotBytes, storeId }, xxh64);
-    await writeSlotFile(fileSystem, join(directory, name), slotBytes, (at) => (at === 0 ? head : zeros));
+    writeSlotHeader(viewOf(head), { lane, slotIndex, slots, slotBytes, storeId, fileBytes }, xxh64);
+    await writeSlotFile(fileSystem, join(directory, name), fileBytes, (at) => (at === 0 ? head : zeros));
     created = true;
   }
   if (created) fileSystem.syncDirectorySync(directory);
 }
 
 /** As `createSlotFiles`, for a lane whose mark says that it holds nothing. A full disk leaves it without files. */
-export async function createEmptyLane(place: LanePlace, geometry: RingGeometry): Promise<void> {
+export async function createEmptyLane(place: LanePlace, geometry: RingGeometry, bytes?: number): Promise<void> {
   const { fileSystem, directory, lane } = place;
   try {
-    await createSlotFiles(place, geometry);
+    await createSlotFiles(place, geometry, bytes);
   } catch (error) {
     if (!isDiskFull(error)) throw error;
     for (const name of fileSystem.listSync(directory)) {

@@ -69,14 +69,17 @@ export class WalService {
     this.#erasure = this.#writer.erase(lanes);
   }
 
-  /** Writes what is closed, once, and takes a step of an erasure. Returns whether there may be more to do. */
+  /**
+   * Writes what is closed, once, or else grows a file, and takes a step of an erasure. Returns whether there may be more
+   * to do.
+   */
   step(): boolean {
-    let bytes = 0;
+    let wrote = false;
     this.#attempt(() => {
-      bytes = this.#writer.step();
+      wrote = this.#writer.step() > 0 || this.#writer.growAhead();
       if (this.#erasure !== undefined) this.#stepErasure(this.#erasure);
     });
-    return bytes > 0 || (this.#erasure !== undefined && !this.#ended);
+    return wrote || (this.#erasure !== undefined && !this.#ended);
   }
 
   /** Fails if the lock or a slot file is gone. Called when idle too, as the main thread may be too busy to poll. */

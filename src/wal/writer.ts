@@ -25,8 +25,9 @@ import { StreamAccount } from './account.ts';
 import { followSlot } from './block-cursor.ts';
 import { CommitTime } from './commit-time.ts';
 import { type FileRange, type LaneErasure, SlotEraser, type WrittenLane } from './eraser.ts';
+import { GrowingFile } from './growing-file.ts';
 import { type CompressorLink, Handover } from './handover.ts';
-import { openForWriting, slotFileName, type SlotWriteHandle } from './slot-files.ts';
+import { slotFileName, type SlotWriteHandle } from './slot-files.ts';
 import type { FenceData } from '../base/fence.ts';
 import { isShortage } from '../base/descriptors.ts';
 
@@ -83,7 +84,7 @@ class LaneWriter implements WrittenLane {
   readonly #account: StreamAccount;
   readonly #eraser: SlotEraser;
   readonly #lastWrite: LastWrite;
-  readonly #files: SlotWriteHandle[] = [];
+  readonly #files: GrowingFile[] = [];
   /** By slot index: the filling last written since the lane was added, and what it takes of the file. */
   readonly #written: { readonly slotSequence: number; readonly ranges: FileRange[] }[] = [];
   readonly #handover: Handover | undefined;
@@ -117,14 +118,7 @@ class LaneWriter implements WrittenLane {
     const { geometry, lane } = this.#assignment;
     for (let index = 0; index < geometry.slots; index += 1) {
       const path = join(this.#target.directory, slotFileName(lane, index));
-      const base = slotBase(geometry, index);
-      try {
-        this.#files.push(
-          openForWriting(this.#target.fileSystem, path, this.#bytes.subarray(base, base + FIRST_BLOCK_POSITION)),
-        );
-      } catch (error) {
-        throw writeFailure(path, error);
-      }
+      this.#files.push(new GrowingFile(this.#target.fileSystem, path, this.#assignment, index));
     }
   }
 
@@ -132,7 +126,7 @@ class LaneWriter implements WrittenLane {
     return this.#assignment.lane;
   }
 
-  handleOf(slotIndex: number): SlotWriteHandle {
+  handleOf(slotIndex: number): GrowingFile {
     const handle = this.#files[slotIndex];
     assert(handle !== undefined, 'slot files are open');
     return handle;
@@ -164,11 +158,13 @@ class LaneWriter implements WrittenLane {
     if (closed === this.#next.block) return 0;
     const { geometry } = this.#assignment;
     const next = (this.#next = followSlot(this.#words, geometry, this.#next));
-    const ended = this.#words.slotEnd(slotIndexOf(geometry, next.slotSequence), next.slotSequence);
+    const slotIndex = slotIndexOf(geometry, next.slotSequence);
+    const ended = this.#words.slotEnd(slotIndex, next.slotSequence);
     const end = ended === NOT_ENDED ? geometry.slotBytes : ended;
     const writable = this.#handover?.writable(next, closed, end) ?? closed;
     if (writable === next.block) return 0;
     const { from, length, isCompressed, behind } = this.#batch(writable, end);
+    this.handleOf(slotIndex).cover(behind.position, this.#words.slotLimit(slotIndex, geometry.slotBytes));
     const begun = this.#now();
     this.#write(from, next.position, length);
     this.#next = behind;
@@ -178,6 +174,16 @@ class LaneWriter implements WrittenLane {
     this.#handover?.wrote(behind.block - next.block, length, { rawBytes, isCompressed, busy, idle });
     this.#words.publishDurable(behind.block);
     return length;
+  }
+
+  /** One step of growth of the file that is being filled. Returns whether one was due. Throws as `step` does. */
+  growAhead(): boolean {
+    const { geometry } = this.#assignment;
+    const { slotSequence, position } = this.#next;
+    const slotIndex = slotIndexOf(geometry, slotSequence);
+    // Until its first write, the file may hold a filling that awaits its flush.
+    if (position === FIRST_BLOCK_POSITION || this.#words.slotEnd(slotIndex, slotSequence) !== NOT_ENDED) return false;
+    return this.handleOf(slotIndex).growAhead(position, this.#words.slotLimit(slotIndex, geometry.slotBytes));
   }
 
   /** Whether closed blocks wait for the compressor. */
@@ -311,6 +317,17 @@ export class WalWriter {
       throw error;
     }
     return bytes;
+  }
+
+  /** One step of growth, for a moment without commits. Returns whether one was due. */
+  growAhead(): boolean {
+    if (this.#failure !== undefined) throw this.#failure.error;
+    try {
+      return this.#lanes.some((lane) => lane.growAhead());
+    } catch (error) {
+      this.#failure = { error };
+      throw error;
+    }
   }
 
   /** Writes all that is closed. It waits only for a block that the compressor is at. */

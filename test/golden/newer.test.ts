@@ -13,7 +13,7 @@ import {
   blockSeed,
 } from '../../src/coordinator/manifest/format.ts';
 import { open, type OpenOptions } from '../../src/index.ts';
-import { SLOT_CHECKED_BYTES } from '../../src/wal/slot-format.ts';
+import { SLOT_CHECKED_BYTES, SLOT_VERSION_GROWING } from '../../src/wal/slot-format.ts';
 import { repairFooter } from '../segment/fixture.ts';
 import { FOOTER_FIELD, TAIL_BYTES, TAIL_FIELD } from '../../src/segment/format.ts';
 import { coded, collect } from '../support/test-store.ts';
@@ -85,7 +85,7 @@ const FILES: readonly NewerFile[] = [
     store: 'killed',
     file: 'lane-000-slot-000.wal',
     age: (bytes) => {
-      viewOf(bytes).setUint16(4, NEWER, true);
+      viewOf(bytes).setUint16(4, SLOT_VERSION_GROWING + 1, true);
       viewOf(bytes).setBigUint64(SLOT_CHECKED_BYTES, xxh64(bytes.subarray(0, SLOT_CHECKED_BYTES)), true);
     },
   },

@@ -9,10 +9,11 @@ import type { FrameHeader } from '../../record/frame-reader.ts';
 import { walkBlock } from '../../wal/expand.ts';
 import { findBlocks, type FoundBlock } from '../../wal/scan.ts';
 import {
+  fitsHeader,
+  isSoundHeader,
   readSlotHeader,
-  SLOT_CHECKED_BYTES,
   SLOT_MAGIC,
-  SLOT_VERSION,
+  SLOT_VERSION_GROWING,
   type SlotHeader,
 } from '../../wal/slot-format.ts';
 import type { Dumper, DumpOptions, DumpTable, FileDump } from './file-dump.ts';
@@ -54,7 +55,7 @@ async function dump(input: InputFile, options: DumpOptions): Promise<FileDump> {
   const found = findBlocks(image, header);
   const isNewer = ({ version }: FoundBlock): boolean => version > BLOCK_VERSION_COMPRESSED;
   const blocks = found.filter((block) => !isNewer(block)).map((block) => describeBlock(image, block));
-  const { storeId, checksum, lane, slotIndex, slots, slotBytes, version } = header;
+  const { storeId, checksum, lane, slotIndex, slots, slotBytes, fileBytes, version } = header;
   const store = Buffer.from(storeId).toString('hex');
   return {
     facts: [
@@ -62,13 +63,13 @@ async function dump(input: InputFile, options: DumpOptions): Promise<FileDump> {
       ['version', version],
       ['lane', lane],
       ['slot', `${slotIndex} of ${slots}`],
-      ['bytes', slotBytes],
+      ['bytes', fileBytes === slotBytes ? slotBytes : `${fileBytes} of ${slotBytes}`],
       ['blocks', blocks.length],
     ],
     tables: [blockTable(blocks), ...(options.frames ? [frameTable(blocks)] : [])],
     json: {
       storeId: store,
-      ...{ version, lane, slotIndex, slots, slotBytes },
+      ...{ version, lane, slotIndex, slots, slotBytes, fileBytes },
       checksum: checksum.toString(16).padStart(16, '0'),
       blocks: blocks.map((block) => (options.frames ? block : { ...block, frames: block.frames.length })),
     },
@@ -78,10 +79,10 @@ async function dump(input: InputFile, options: DumpOptions): Promise<FileDump> {
 
 function headerProblems(header: SlotHeader, image: Uint8Array): string[] {
   const problems: string[] = [];
-  if (xxh64(image.subarray(0, SLOT_CHECKED_BYTES)) !== header.checksum) problems.push('header checksum mismatch');
-  if (header.version > SLOT_VERSION)
-    problems.push(`version ${header.version} is newer than the supported ${SLOT_VERSION}`);
-  if (header.slotBytes !== image.length) problems.push(`expected ${header.slotBytes} bytes, found ${image.length}`);
+  if (!isSoundHeader(image, xxh64)) problems.push('header checksum mismatch');
+  if (header.version > SLOT_VERSION_GROWING)
+    problems.push(`version ${header.version} is newer than the supported ${SLOT_VERSION_GROWING}`);
+  if (!fitsHeader(header, image.length)) problems.push(`expected ${header.fileBytes} bytes, found ${image.length}`);
   return problems;
 }
 

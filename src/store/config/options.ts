@@ -40,8 +40,8 @@ export interface WalOptions {
    */
   readonly slotBytes?: number;
   /**
-   * Milliseconds until records are flushed though their slot is not full, or waits for the next one as those of a
-   * thousand streams do. Default 10,000.
+   * Milliseconds until records are flushed though their slot is not full, or waits for the next one as those of
+   * thousands of streams do. Default 10,000.
    */
   readonly flushInterval?: number;
   /** Bytes of appends that may wait while the ring is full. Default 64 MiB. */
@@ -52,6 +52,11 @@ export interface WalOptions {
    * flush compresses.
    */
   readonly compression?: WalCompression;
+  /**
+   * Gives the WAL files of all lanes the size of their slots before they are used. By default they start small and grow
+   * ahead of the appends, which slows the first burst.
+   */
+  readonly preallocate?: boolean;
 }
 
 /** What `open` takes. */
@@ -101,7 +106,7 @@ export interface Settings {
   readonly dir: string | undefined;
   readonly readOnly: boolean;
   readonly salvage: boolean;
-  readonly wal: Required<Pick<WalOptions, 'flushInterval' | 'maxQueuedBytes' | 'compression'>>;
+  readonly wal: Required<Pick<WalOptions, 'flushInterval' | 'maxQueuedBytes' | 'compression' | 'preallocate'>>;
   /** How to do without a WAL; `undefined` with one. */
   readonly diskless: DisklessSettings | undefined;
   /** As given; see `chooseGeometry`. */
@@ -135,7 +140,14 @@ const OPTION_NAMES = new Set([
   'compaction',
 ]);
 const TRACKING_OPTION_NAMES = new Set(['budget', 'maxInterval']);
-const WAL_OPTION_NAMES = new Set(['slots', 'slotBytes', 'flushInterval', 'maxQueuedBytes', 'compression']);
+const WAL_OPTION_NAMES = new Set([
+  'slots',
+  'slotBytes',
+  'flushInterval',
+  'maxQueuedBytes',
+  'compression',
+  'preallocate',
+]);
 
 /** Checks options; throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option and its range. */
 export function settingsOf(input: string | OpenOptions): Settings {
@@ -159,6 +171,7 @@ export function settingsOf(input: string | OpenOptions): Settings {
       flushInterval: whole('wal.flushInterval', flushInterval, FLUSH_INTERVAL_DEFAULT, 1, 2 ** 31 - 1),
       maxQueuedBytes: whole('wal.maxQueuedBytes', maxQueuedBytes, QUEUED_BYTES_DEFAULT, 0, Number.MAX_SAFE_INTEGER),
       compression: compressionGiven(given),
+      preallocate: flag('wal.preallocate', given.preallocate),
     },
     geometry: geometryGiven(given),
     diskless: disklessGiven(options),

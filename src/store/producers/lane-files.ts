@@ -22,6 +22,8 @@ export interface LaneFiles {
   readonly start: LaneStart | undefined;
   /** Whether its blocks may be compressed. */
   readonly hasAreas: boolean;
+  /** Whether new files get the size of their slots. */
+  readonly preallocate: boolean;
 }
 
 /** Makes the files that are missing, and the ring that they are the image of. Rejects with a coded error. */
@@ -43,7 +45,7 @@ async function make(files: LaneFiles): Promise<ServedLane> {
   if (files.start === undefined) {
     // Says, should a crash come between the files, that those that are there hold nothing and the rest can be made.
     writeCleanMark(place, { start, flushed });
-    await createEmptyLane(place, geometry);
+    await createEmptyLane(place, geometry, files.preallocate ? geometry.slotBytes : undefined);
     takeCleanMark(place, flushed);
   }
   const ring = allocateRing(geometry, files.hasAreas);

@@ -21,6 +21,7 @@ import { Lane } from '../../append/lane.ts';
 import { lookBeforeWaiting } from '../../append/look-durable.ts';
 import { writeCleanMark } from '../../wal/clean-mark.ts';
 import { type CompressionState, mayCompress, newCompressionState } from '../../wal/compression-state.ts';
+import { type LaneRing, limitGrowth } from '../../wal/growing-file.ts';
 import type { RecoveredLane } from '../../wal/recovery.ts';
 import type { CutSnapshots } from '../../tracking/cut-tracking.ts';
 import { recordBytesLimit } from '../config/geometry.ts';
@@ -84,6 +85,8 @@ export class LocalWriter implements StoreWriter {
   /** Set once a WAL file is gone while the rest of the store is in place: the ring may hold the only copy. */
   #logLoss: MillraceError | undefined;
   readonly #started = new Signal();
+  /** Lanes whose files may grow: they share the free room. */
+  #lanes = 1;
   #closing = false;
   /** End of the last filling that was sealed here, as a log position. */
   #sealedEnd = 0;
@@ -104,6 +107,7 @@ export class LocalWriter implements StoreWriter {
       committed: (slot, _segment, _answer, { lane, ...memory }) => {
         new CompressedAreas(memory.ring, memory.geometry).release(slot.slotSequence);
         this.erasure.committed(lane, slot);
+        this.#limitGrowth(memory);
         if (lane === LANE) this.lane.release(slot.slotSequence);
         else this.producers.released(lane, slot);
         this.onCommitted();
@@ -151,6 +155,7 @@ export class LocalWriter implements StoreWriter {
 
   #startWal(logFence: FenceData | undefined): void {
     const { walDirectory, fence } = this.#options;
+    this.#limitGrowth(this.#options);
     fence?.onLost((error) => this.fail(error));
     const observer: WalObserver = {
       ready: (mode) => {
@@ -168,6 +173,11 @@ export class LocalWriter implements StoreWriter {
     };
     const compression = this.#compresses ? this.compression : undefined;
     this.#wal.start(walDirectory, [assignmentOf(this.#options, logFence)], observer, compression);
+  }
+
+  #limitGrowth(lane: LaneRing): void {
+    const { environment, walDirectory } = this.#options;
+    limitGrowth(lane, (environment.freeBytes?.(walDirectory) ?? Infinity) / this.#lanes);
   }
 
   get #compresses(): boolean {
@@ -342,7 +352,7 @@ export class LocalWriter implements StoreWriter {
   #producersHost(): ProducersHost {
     const { settings, storeId, followers, geometry } = this.#options;
     const fileSystem = this.#walFileSystem;
-    const { maxQueuedBytes, flushInterval } = settings.wal;
+    const { maxQueuedBytes, flushInterval, preallocate } = settings.wal;
     return {
       own: () => this.lane,
       flush: this.flush,
@@ -352,8 +362,10 @@ export class LocalWriter implements StoreWriter {
       storeId,
       maxRecordBytes: (shape) => Math.min(this.#options.maxRecordBytes, recordBytesLimit(shape)),
       serve: async (lane, shape, start) => {
-        const hasAreas = this.#compresses;
-        const served = await makeLane({ ...this.#options, fileSystem, lane, geometry: shape, start, hasAreas });
+        const files = { ...this.#options, fileSystem, hasAreas: this.#compresses, preallocate };
+        const served = await makeLane({ ...files, lane, geometry: shape, start });
+        this.#lanes += 1;
+        this.#limitGrowth(served);
         // The account of the WAL worker is one for all lanes.
         await this.#wal.addLane({
           ...served,

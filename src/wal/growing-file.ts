@@ -1,0 +1,128 @@
+/**
+ * A slot file that grows towards the size of its slot. Zeros are made durable before the header counts them and before
+ * a block goes there: commits then overwrite, which needs no journal, and recovery can tell a truncated file.
+ */
+import { join } from 'node:path';
+import { assert } from '../base/assert.ts';
+import { viewOf } from '../base/bytes.ts';
+import type { FileHandle, FileSystem } from '../base/file-system.ts';
+import { allocatePages } from '../base/page-memory.ts';
+import { writeWholeSync } from '../base/whole-file.ts';
+import { xxh64 } from '../codec/checksum.ts';
+import { isDiskFull, writeFailure } from '../errors/write-failure.ts';
+import { MIB, WRITE_BYTES_MAX } from '../limits/limits.ts';
+import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase, slotIndexOf } from '../ring/geometry.ts';
+import { LaneWords } from '../ring/lane-words.ts';
+import type { SealedSlot } from '../ring/producer.ts';
+import { type LanePlace, openForWriting, slotFileName, type SlotWriteHandle, type WriteMode } from './slot-files.ts';
+import { readSlotHeader, writeSlotHeader } from './slot-format.ts';
+
+/** A commit waits for at most one step of growth that it does not need. */
+const STEP_BYTES: number = MIB;
+
+/** Never written, so it takes no physical memory. */
+let zeros: Uint8Array | undefined;
+
+/** The memory of a lane. */
+export interface LaneRing {
+  readonly ring: SharedArrayBuffer;
+  readonly geometry: RingGeometry;
+}
+
+export class GrowingFile implements SlotWriteHandle {
+  readonly file: FileHandle;
+  readonly mode: WriteMode;
+  /** The header page, in the ring. */
+  readonly #header: Uint8Array;
+  #bytes: number;
+
+  /** Opens a file whose header recovery has read into the ring. Throws a coded error. */
+  constructor(fileSystem: FileSystem, path: string, lane: LaneRing, slotIndex: number) {
+    this.#header = headerPage(lane, slotIndex);
+    this.#bytes = readSlotHeader(viewOf(this.#header)).fileBytes;
+    try {
+      ({ file: this.file, mode: this.mode } = openForWriting(fileSystem, path, this.#header));
+    } catch (error) {
+      throw writeFailure(path, error);
+    }
+  }
+
+  /** Makes room for a write up to `end`, and for some more within `limit`. */
+  cover(end: number, limit: number): void {
+    if (end > this.#bytes) this.grow(Math.max(end, Math.min(end + Math.min(end, STEP_BYTES), limit)));
+  }
+
+  /** One step towards twice what a filling uses up to `end`, or one full write more. False when none is due. */
+  growAhead(end: number, limit: number): boolean {
+    if (this.#bytes >= Math.min(end + Math.min(end, WRITE_BYTES_MAX), limit)) return false;
+    this.grow(Math.min(this.#bytes + Math.min(this.#bytes, STEP_BYTES), limit));
+    return true;
+  }
+
+  /** Keeps the bytes in front of `kept`. After it throws, the file must not be written again. */
+  grow(bytes: number, kept = 0): void {
+    const header = readSlotHeader(viewOf(this.#header));
+    assert(bytes > this.#bytes && bytes <= header.slotBytes, 'a file grows within its slot');
+    try {
+      this.#writeZeros(Math.max(this.#bytes, kept), bytes);
+      // Also after direct writes: a new size is in the journal, which only a sync checks.
+      this.file.syncSync();
+      writeSlotHeader(viewOf(this.#header), { ...header, fileBytes: bytes }, xxh64);
+      writeWholeSync(this.file, this.#header, 0);
+      if (this.mode === 'buffered') this.file.syncSync();
+    } catch (error) {
+      throw writeFailure(this.file.path, error);
+    }
+    this.#bytes = bytes;
+  }
+
+  #writeZeros(from: number, to: number): void {
+    zeros ??= allocatePages(WRITE_BYTES_MAX);
+    try {
+      for (let at = from; at < to; at += zeros.length) writeWholeSync(this.file, zeros.subarray(0, to - at), at);
+    } catch (error) {
+      // The manifest needs that room for a trim or a deletion.
+      if (isDiskFull(writeFailure(this.file.path, error))) this.file.truncateSync(from);
+      throw error;
+    }
+  }
+}
+
+/** Gives the files of a recovered lane the size of their slots, before it is written. Throws a coded error. */
+export function preallocate(place: LanePlace, lane: LaneRing, fillings: readonly SealedSlot[]): void {
+  const { geometry } = lane;
+  for (const [index, bytes] of fileSizes(lane).entries()) {
+    if (bytes === geometry.slotBytes) continue;
+    const path = join(place.directory, slotFileName(place.lane, index));
+    const growing = new GrowingFile(place.fileSystem, path, lane, index);
+    try {
+      const filling = fillings.find(({ slotSequence }) => slotIndexOf(geometry, slotSequence) === index);
+      growing.grow(geometry.slotBytes, filling?.endPosition);
+    } finally {
+      growing.file.closeSync();
+    }
+  }
+}
+
+/**
+ * Keeps a lane's files within half of the room that they and `freeBytes` make up, since its flushes need room too. Its
+ * producer then seals slots early, and waits for a flush sooner.
+ */
+export function limitGrowth(lane: LaneRing, freeBytes: number): void {
+  const { slots, slotBytes } = lane.geometry;
+  const sizes = fileSizes(lane);
+  const share = sizes.reduce((sum, bytes) => sum + bytes, freeBytes) / (2 * slots);
+  const words = new LaneWords(lane.ring);
+  for (const [index, bytes] of sizes.entries())
+    words.publishSlotLimit(index, Math.min(Math.max(bytes, share), slotBytes));
+}
+
+/** Only a hint while the WAL worker serves the lane. */
+function fileSizes(lane: LaneRing): number[] {
+  const { slots } = lane.geometry;
+  return Array.from({ length: slots }, (_, index) => readSlotHeader(viewOf(headerPage(lane, index))).fileBytes);
+}
+
+function headerPage({ ring, geometry }: LaneRing, slotIndex: number): Uint8Array {
+  return new Uint8Array(ring, slotBase(geometry, slotIndex), FIRST_BLOCK_POSITION);
+}
