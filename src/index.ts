@@ -10,6 +10,7 @@ export { restore } from './store/backup/restore.ts';
 export type { RestoreOptions, RestoreReport } from './store/backup/restore.ts';
 export type { BackupOptions, BackupReport } from './backup/backup.ts';
 export type { Store } from './store/store.ts';
+export type { ListStreamsOptions } from './store/stream-listing.ts';
 export type { StoreEvents } from './store/store-events.ts';
 export type { OpenOptions, WalOptions } from './store/config/options.ts';
 export type { WalCompression, WalCompressionStats } from './wal/compression-state.ts';

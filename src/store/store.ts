@@ -7,6 +7,7 @@ import type { Announcer } from '../base/channels.ts';
 import type { BackupOptions, BackupReport } from '../backup/backup.ts';
 import type { CompactRequest, CompactSummary } from '../compaction/agent.ts';
 import type { Coordinator, ObjectDescription, ObjectFilter } from '../coordinator/coordinator.ts';
+import { selectStreams } from '../coordinator/select-streams.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { checkProgress, invalid } from '../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
@@ -34,6 +35,7 @@ import { statsOf } from './collect-stats.ts';
 import type { StoreStats } from './stats/stats.ts';
 import { emitLater, emitMessages, type StoreEvents } from './store-events.ts';
 import { streamContext } from './stream-context.ts';
+import { type ListStreamsOptions, streamFilterOf } from './stream-listing.ts';
 import { Trimming } from './maintenance/trimming.ts';
 import { Upkeep } from './maintenance/upkeep.ts';
 import { type VerifyOptions, verifyStore, type VerifyReport } from './maintenance/verify.ts';
@@ -128,8 +130,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   /**
    * A lane of its own for another thread, which appends to streams that it holds for as long: send it with
-   * `postMessage(handle, handle.transferList)`, and take it over there with `attachProducer(handle)`. Each takes a ring
-   * of memory, and as much disk. `ERR_MILLRACE_UNSUPPORTED` without a WAL.
+   * `postMessage(handle, handle.transferList)`, and take it over there with `attachProducer(handle)`. Each has its own
+   * ring and WAL files, which grow with its load. `ERR_MILLRACE_UNSUPPORTED` without a WAL.
    */
   async producer(options: ProducerOptions = {}): Promise<ProducerHandle> {
     this.#check();
@@ -138,11 +140,27 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', 'producer threads are not supported in a store without a WAL');
   }
 
-  /** All streams, by name. */
-  async streams(): Promise<StreamDescription[]> {
+  /**
+   * Streams in the order of their names; by default all. For the next page, pass the last name as `after`. A page
+   * costs its length, however many streams the store has.
+   */
+  async streams(options: ListStreamsOptions = {}): Promise<StreamDescription[]> {
     this.#check();
-    const streams = await this.#parts.coordinator.streams();
+    const streams = await selectStreams(this.#parts.coordinator, streamFilterOf(options));
     return streams.sort((left, right) => (left.name < right.name ? -1 : 1));
+  }
+
+  /** @internal How many streams there are now; the count in `stats()` may be a second old. */
+  async streamCount(): Promise<number> {
+    this.#check();
+    return (await this.#parts.coordinator.stats()).streams;
+  }
+
+  /** @internal Names by stream id. Deleted streams are left out. */
+  async streamNames(streamIds: readonly number[]): Promise<Map<number, string>> {
+    this.#check();
+    const streams = await selectStreams(this.#parts.coordinator, { streamIds });
+    return new Map(streams.map(({ streamId, name }) => [streamId, name]));
   }
 
   /** Deletes a stream and its records. Returns false when there is none of that name. */
@@ -370,7 +388,7 @@ async function tellTrim(
   streamId: number,
   firstOffset: number,
 ): Promise<void> {
-  const streams = await coordinator.streams().catch(() => []);
-  const stream = streams.find((known) => known.streamId === streamId)?.name;
+  const streams = await selectStreams(coordinator, { streamIds: [streamId] }).catch(() => []);
+  const stream = streams[0]?.name;
   if (stream !== undefined) announcer.tell('trim', () => ({ stream, firstOffset }));
 }
