@@ -39,7 +39,7 @@ export const ROUTES: readonly Route[] = [
   guarded('getMetrics', 'GET', '/metrics', getMetrics),
   guarded('getStats', 'GET', '/v1/stats', getStats),
   guarded('getOverview', 'GET', '/v1/overview', getOverview, ['since']),
-  guarded('listStreams', 'GET', '/v1/streams', listStreams, ['after', 'contains', 'details', 'limit']),
+  guarded('listStreams', 'GET', '/v1/streams', listStreams, ['prefix', 'after', 'contains', 'details', 'limit']),
   guarded('getStream', 'GET', STREAM, getStream),
   guarded('putStream', 'PUT', STREAM, putStream),
   guarded('patchStream', 'PATCH', STREAM, patchStream),

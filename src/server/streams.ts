@@ -2,6 +2,7 @@
 import { MillraceError } from '../errors/millrace-error.ts';
 import { STREAM_NAME_BYTES_MAX } from '../limits/limits.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
+import { streamPages } from '../store/stream-listing.ts';
 import type { Stream } from '../stream/stream.ts';
 import { objectOf } from './body.ts';
 import { streamOf } from './context.ts';
@@ -13,15 +14,12 @@ const LIST_MAX = 1_000;
 /** Counts cost a look at each stream. */
 const DETAILS_MAX = 100;
 
-/** `after`: names behind this one. `details`: with counts, and what consumers have left to read. */
+/** `prefix`, `after`, `contains`: which names. `details`: with counts, and what consumers have left to read. */
 export async function listStreams(exchange: Exchange): Promise<void> {
-  const { store } = exchange.context;
   const details = exchange.queryFlag('details');
   const limit = exchange.queryNumber('limit', LIST_DEFAULT, 1, details ? DETAILS_MAX : LIST_MAX);
-  const after = exchange.query('after') ?? '';
-  const contains = exchange.query('contains') ?? '';
-  const all = await store.streams();
-  const rest = all.filter(({ name }) => name > after && name.includes(contains));
+  // One more than the page tells whether there is a next one.
+  const rest = await exchange.patiently(firstMatches(exchange, limit + 1));
   const page = rest.slice(0, limit);
   const streams = details
     ? await Promise.all(page.map(({ name }) => detailsOf(exchange, name)))
@@ -29,9 +27,25 @@ export async function listStreams(exchange: Exchange): Promise<void> {
   exchange.json({
     // One that was deleted meanwhile is not there any more.
     streams: streams.filter((stream) => stream !== undefined),
-    total: all.length,
+    total: await exchange.context.store.streamCount(),
     ...(rest.length > limit ? { next: page.at(-1)?.name } : {}),
   });
+}
+
+/** Only `contains` has no index: it reads names until it has enough, or the client has gone. */
+async function firstMatches(exchange: Exchange, limit: number): Promise<StreamDescription[]> {
+  const { store } = exchange.context;
+  const range = { prefix: exchange.query('prefix'), after: exchange.query('after') };
+  const contains = exchange.query('contains') ?? '';
+  if (contains === '') return store.streams({ ...range, limit });
+  const { gone } = exchange;
+  const matches: StreamDescription[] = [];
+  for await (const page of streamPages(store, range)) {
+    gone.throwIfAborted();
+    matches.push(...page.filter(({ name }) => name.includes(contains)));
+    if (matches.length >= limit) break;
+  }
+  return matches;
 }
 
 async function detailsOf(exchange: Exchange, name: string): Promise<object | undefined> {
