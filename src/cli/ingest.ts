@@ -99,7 +99,7 @@ async function streamOf(
   settings: StreamSettings,
   make: boolean,
 ): Promise<Stream | undefined> {
-  const known = (await store.streams()).find((stream) => stream.name === name);
+  const known = await store.findStream(name);
   if (known === undefined && !make) return undefined;
   return store.stream(name, streamOptionsOf(settings, known?.config));
 }

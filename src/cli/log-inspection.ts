@@ -8,7 +8,9 @@ import type { FileSystem } from '../base/file-system.ts';
 import { NodeFileSystem } from '../base/node-file-system.ts';
 import { systemRandom } from '../base/random.ts';
 import { loadChecksum } from '../codec/checksum.ts';
+import type { Coordinator } from '../coordinator/coordinator.ts';
 import { openEmbeddedCoordinator } from '../coordinator/embedded-coordinator.ts';
+import { selectStreams } from '../coordinator/select-streams.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
 import { slotIndexOf } from '../ring/geometry.ts';
 import type { LaneStart } from '../ring/producer.ts';
@@ -94,10 +96,26 @@ interface Look {
 }
 
 async function lookOnce(view: LogView): Promise<Look> {
+  const coordinator = await openEmbeddedCoordinator({
+    fileSystem: view.fileSystem,
+    directory: view.paths.manifest,
+    storeId: view.storeId,
+    clock: systemClock,
+    random: systemRandom,
+    readOnly: true,
+  });
+  try {
+    return await lookWith(view, coordinator);
+  } finally {
+    await coordinator.close();
+  }
+}
+
+async function lookWith(view: LogView, coordinator: Coordinator): Promise<Look> {
   const { fileSystem, paths, storeId, depth, lane } = view;
   const none: Look = { geometry: undefined, unflushed: new Map(), blocks: 0, files: [], damages: [] };
   // Before the slots: what is flushed while they are read must not look lost.
-  const { flushed, names } = await settledState(view);
+  const flushed = (await coordinator.flushedSlots()).find((slot) => slot.lane === lane) ?? NOTHING_FLUSHED;
   const isThere = fileSystem.statSync(paths.wal)?.kind === 'directory';
   const geometry = isThere ? existingGeometry(fileSystem, paths.wal, lane) : undefined;
   if (geometry === undefined) {
@@ -119,47 +137,28 @@ async function lookOnce(view: LogView): Promise<Look> {
   const files = slots.flatMap(({ problem }) => (problem === undefined ? [] : [problem]));
   return {
     geometry,
-    unflushed: recordsByName(walk, slots, names),
+    unflushed: await recordsByName(walk, slots, coordinator),
     blocks: walk.blocks.length,
     files,
     damages: walk.damages,
   };
 }
 
-/** What the manifest says of the log, and the names of the streams. */
-async function settledState(view: LogView): Promise<{ flushed: LaneStart; names: ReadonlyMap<number, string> }> {
-  const coordinator = await openEmbeddedCoordinator({
-    fileSystem: view.fileSystem,
-    directory: view.paths.manifest,
-    storeId: view.storeId,
-    clock: systemClock,
-    random: systemRandom,
-    readOnly: true,
-  });
-  try {
-    const flushed = (await coordinator.flushedSlots()).find(({ lane }) => lane === view.lane) ?? NOTHING_FLUSHED;
-    const streams = await coordinator.streams();
-    return { flushed, names: new Map(streams.map(({ streamId, name }) => [streamId, name])) };
-  } finally {
-    await coordinator.close();
-  }
-}
-
 /** Records of deleted streams have no name, and will have no segment. */
-function recordsByName(
+async function recordsByName(
   walk: LogWalk,
   slots: readonly SlotContents[],
-  names: ReadonlyMap<number, string>,
-): Map<string, number> {
-  const totals = new Map<string, number>();
+  coordinator: Coordinator,
+): Promise<Map<string, number>> {
+  const totals = new Map<number, number>();
   for (const block of walk.blocks) {
     const slot = slots.find(({ records }) => records.has(block));
     for (const [streamId, records] of slot?.records.get(block) ?? []) {
-      const name = names.get(streamId);
-      if (name !== undefined) totals.set(name, (totals.get(name) ?? 0) + records);
+      totals.set(streamId, (totals.get(streamId) ?? 0) + records);
     }
   }
-  return totals;
+  const streams = await selectStreams(coordinator, { streamIds: [...totals.keys()] });
+  return new Map(streams.map(({ streamId, name }) => [name, totals.get(streamId) ?? 0]));
 }
 
 function sumsByName(entries: readonly (readonly [string, number])[]): Map<string, number> {

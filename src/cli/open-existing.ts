@@ -50,7 +50,8 @@ async function openAsMade(options: DirectoryOptions): Promise<Store | undefined>
 
 /** The stream of that name. Throws `ERR_MILLRACE_STREAM_NOT_FOUND` instead of making one. */
 export async function existingStream(store: Store, name: string): Promise<Stream> {
-  if ((await store.streams()).some((stream) => stream.name === name)) return store.stream(name);
+  const stream = await store.findStream(name);
+  if (stream !== undefined) return stream;
   throw new MillraceError(
     'ERR_MILLRACE_STREAM_NOT_FOUND',
     `there is no stream ${JSON.stringify(name)}: "millrace ls" lists the streams`,

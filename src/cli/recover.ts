@@ -56,7 +56,7 @@ async function recover(dir: string, { salvage, objects, json }: RecoverOptions):
   let lostTruncations: readonly LostCut[];
   try {
     report = store.stats().recovery;
-    const nameOf = await streamNames(store);
+    const nameOf = await streamNames(store, [...(report?.lost ?? []), ...(report?.lostTruncations ?? [])]);
     lost = (report?.lost ?? []).map(({ streamId, ...range }) => ({ stream: nameOf(streamId), ...range }));
     lostTruncations = (report?.lostTruncations ?? []).map(({ streamId, nextOffset }) => {
       return { stream: nameOf(streamId), nextOffset };
@@ -87,7 +87,10 @@ async function recover(dir: string, { salvage, objects, json }: RecoverOptions):
   }
 }
 
-async function streamNames(store: Store): Promise<(streamId: number) => string> {
-  const names = new Map((await store.streams()).map(({ streamId, name }) => [streamId, name]));
+async function streamNames(
+  store: Store,
+  losses: readonly { readonly streamId: number }[],
+): Promise<(streamId: number) => string> {
+  const names = await store.streamNames([...new Set(losses.map(({ streamId }) => streamId))]);
   return (streamId) => names.get(streamId) ?? `stream ${streamId}`;
 }

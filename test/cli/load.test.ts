@@ -78,12 +78,14 @@ suite('millrace load', () => {
     assert.ok(!existsSync(dir));
   });
 
-  test('a store with other streams is left alone', async () => {
-    const fixture = await storeWith({ orders: ['a'] });
-    const { code, stderr } = await runCli(['load', fixture.store, ...short, '--remove']);
-    assert.equal(code, 2);
-    assert.match(stderr, /ERR_MILLRACE_INVALID_ARGUMENT: .* holds the stream "orders".*: use another directory/);
-    assert.ok(existsSync(fixture.store));
-    fixture.remove();
-  });
+  for (const other of ['audit', 'orders']) {
+    test(`a store with the stream ${other} is left alone`, async () => {
+      const fixture = await storeWith({ 'load-00000': [], 'load-\uffff': [], [other]: ['a'] });
+      const { code, stderr } = await runCli(['load', fixture.store, ...short, '--remove']);
+      assert.equal(code, 2);
+      assert.match(stderr, new RegExp(`INVALID_ARGUMENT: .* holds the stream "${other}".*: use another directory`));
+      assert.ok(existsSync(fixture.store));
+      fixture.remove();
+    });
+  }
 });

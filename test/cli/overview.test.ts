@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, suite, test } from 'node:test';
 import type { StreamInfo } from '../../src/index.ts';
+import { numbered } from '../support/test-store.ts';
 import { CliHost } from './cli-process.ts';
 import { storeWith, withStore } from './store-fixture.ts';
 
@@ -25,6 +26,40 @@ suite('ls', () => {
     assert.match(first ?? '', /^a +0 +0 +0 +0 B/);
     assert.match(second ?? '', /^b +2 +0 +2 +6 B/);
     assert.deepEqual(rest, ['']);
+    fixture.remove();
+  });
+
+  test('takes a prefix and pages, and names the next page beside the listing', async () => {
+    const fixture = await storeWith({ a: [], 'b 1': [], "b's": [], b2: [], c: [] });
+    const ls = ['ls', fixture.store, '--prefix', 'b', '--limit'];
+    const page = async (...args: string[]): Promise<unknown[]> => {
+      const text = await host.succeed([...ls, ...args, '--json']);
+      const { streams, next } = JSON.parse(text) as { streams: StreamInfo[]; next?: string };
+      return [streams.map(({ name }) => name), next];
+    };
+    assert.deepEqual(await page('2'), [['b 1', "b's"], "b's"]);
+    assert.deepEqual(await page('2', '--after', "b's"), [['b2'], undefined]);
+    assert.deepEqual(await page('3'), [['b 1', "b's", 'b2'], undefined]);
+    assert.deepEqual(await page('3', '--after', 'b2'), [[], undefined]);
+    const { code, stdout, stderr } = await host.run([...ls, '2']);
+    assert.match(stdout, /^stream .*\nb 1 .*\nb's .*\n$/);
+    assert.deepEqual([code, stderr], [0, "millrace: note: more streams follow: continue with --after 'b'\\''s'\n"]);
+    assert.equal((await host.run([...ls, '0'])).code, 2);
+    fixture.remove();
+  });
+
+  test('a list that is printed in pieces is one JSON object, or one table', async () => {
+    const fixture = await storeWith({});
+    const names = numbered(10_001, 's', 10_000);
+    await withStore({ dir: fixture.store }, (store) => Promise.all(names.map((name) => store.stream(name))));
+    const text = await host.succeed(['ls', fixture.store, '--json', '--limit', '2001']);
+    const { streams, next } = JSON.parse(text) as { streams: StreamInfo[]; next?: string };
+    assert.deepEqual([streams.map(({ name }) => name), next], [names.slice(0, 2_001), names[2_000]]);
+    const lines = (await host.succeed(['ls', fixture.store])).split('\n');
+    assert.deepEqual(
+      lines.map((line) => line.split(' ')[0]),
+      ['stream', ...names, ''],
+    );
     fixture.remove();
   });
 

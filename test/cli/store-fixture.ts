@@ -1,4 +1,4 @@
-/** Small stores for the command line: with its defaults a store takes 128 MiB of log. */
+/** Small stores for the command line. */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';

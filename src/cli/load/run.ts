@@ -7,6 +7,7 @@ import type { Store } from '../../store/store.ts';
 import type { Stream } from '../../stream/stream.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
+import { STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import { machineFacts } from '../machine.ts';
 import { Follower } from './follower.ts';
 import { type Segment, segmentsOf } from './profile.ts';
@@ -63,7 +64,10 @@ function openOptionsOf({ dir, eagerCompaction, slots, slotBytes }: LoadSettings)
 
 /** A mistyped path must not fill somebody's store with records that say nothing. */
 async function refuseOthers(store: Store, dir: string): Promise<void> {
-  const other = (await store.streams()).find(({ name }) => !name.startsWith(STREAM_PREFIX));
+  // Names with the prefix are adjacent: any other is the first of all, or follows the last that they can be.
+  const after = STREAM_PREFIX + '\uffff'.repeat(STREAM_NAME_BYTES_MAX);
+  const candidates = [...(await store.streams({ limit: 1 })), ...(await store.streams({ after, limit: 1 }))];
+  const other = candidates.find(({ name }) => !name.startsWith(STREAM_PREFIX));
   if (other === undefined) return;
   throw new MillraceError(
     'ERR_MILLRACE_INVALID_ARGUMENT',
