@@ -68,6 +68,63 @@ async function textOf(page: Page, selector: string): Promise<string> {
   return (await page.textContent(selector)) ?? '';
 }
 
+/** 120 streams `order-100` to `order-219`, between two others: three pages. */
+async function crowded(t: TestContext): Promise<ServedStore> {
+  const client = await served(t);
+  await Promise.all(['audit', ...numbered(120, 'order-', 100), 'user-7'].map((name) => client.store.stream(name)));
+  return client;
+}
+
+async function expectRows(page: Page, first: string, last: string): Promise<void> {
+  await page.waitForSelector(`#streams:has(tr:first-child[data-key="${first}"]) tr:last-child[data-key="${last}"]`);
+}
+
+/** Resolves after `count` refreshes have begun. */
+async function refreshes(page: Page, count: number): Promise<void> {
+  for (let done = 0; done < count; done += 1) await page.waitForRequest(/v1\/overview/);
+}
+
+suite('dashboard: many streams', { skip: reason }, () => {
+  test('searches by prefix and pages both ways, by keyboard alone', async (t) => {
+    const { page, errors } = await openPage(t, (await crowded(t)).server.url, { viewport: NARROW });
+    const focused = (): Promise<string> => page.evaluate<string>('document.activeElement.id');
+    await expectRows(page, 'audit', 'order-148');
+    await page.focus('#filter');
+    await page.keyboard.type('order-');
+    await expectRows(page, 'order-100', 'order-149');
+    for (const key of ['Tab', 'Tab', 'Enter']) await page.keyboard.press(key);
+    await expectRows(page, 'order-150', 'order-199');
+    await expectAccessible(page, 'a page in the middle');
+    assert.equal(await page.evaluate<number>('document.documentElement.scrollWidth'), NARROW.width);
+    await page.keyboard.press('Enter');
+    await expectRows(page, 'order-200', 'order-219');
+    assert.deepEqual([await textOf(page, '#streams-page'), await focused()], ['Page 3', 'streams-previous']);
+    await page.keyboard.press('Enter');
+    await expectRows(page, 'order-150', 'order-199');
+    for (const key of ['Shift+Tab', 'Enter']) await page.keyboard.press(key);
+    await expectRows(page, 'order-100', 'order-149');
+    assert.deepEqual([await textOf(page, '#streams-count'), await focused()], ['122', 'streams-next']);
+    assert.deepEqual(errors, []);
+  });
+
+  test('a refresh lists one page, and does not repeat a search that scans', async (t) => {
+    const client = await crowded(t);
+    const listings = t.mock.method(client.store, 'streams');
+    const { page } = await openPage(t, client.server.url);
+    await expectRows(page, 'audit', 'order-148');
+    await page.fill('#filter', 'order-21');
+    await expectRows(page, 'order-210', 'order-219');
+    assert.deepEqual([...new Set(listings.mock.calls.map(({ arguments: [options] }) => options?.limit))], [51]);
+    await page.check('#filter-anywhere');
+    await page.fill('#filter', 'r-7');
+    await expectRows(page, 'user-7', 'user-7');
+    assert.ok(await page.isVisible('#streams-paused'));
+    listings.mock.resetCalls();
+    await refreshes(page, 2);
+    assert.equal(listings.mock.callCount(), 0);
+  });
+});
+
 suite('dashboard', { skip: reason }, () => {
   test('shows the store as it is, and follows what is appended', async (t) => {
     const client = await filled(t);
@@ -80,7 +137,7 @@ suite('dashboard', { skip: reason }, () => {
     await (await client.store.stream('orders')).appendMany(numbered(35));
     await row.getByText('100', { exact: true }).waitFor();
     await page.fill('#filter', 'nothing');
-    await page.getByText('No stream has “nothing” in its name.').waitFor();
+    await page.getByText('No stream name starts with “nothing”.').waitFor();
     assert.deepEqual(errors, []);
   });
 

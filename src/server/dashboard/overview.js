@@ -107,7 +107,7 @@ function drawDisk({ objects, ring, wal }) {
     ['Live', bytes(objects.liveBytes), 'one'],
     ['Dead, until rewritten', bytes(dead), 'two'],
     ['Pending deletion', bytes(objects.deletingBytes), 'three'],
-    ...(log === 0 ? [] : [['WAL, preallocated', bytes(log), 'none']]),
+    ...(log === 0 ? [] : [['WAL, at most', bytes(log), 'none']]),
     ['Total', bytes(total)],
   ]);
 }

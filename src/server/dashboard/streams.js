@@ -10,47 +10,64 @@ const LABELS = ['records', 'records/s', 'size', 'stored'];
 export const addressOf = (name) => `#/streams/${encodeURIComponent(name)}`;
 
 export class StreamList {
-  #after = '';
-  #contains = '';
-  #next;
-  /** Next offset and time of the last look at each stream, for rates. */
+  #text = '';
+  /** Whether the text may be anywhere in a name. The server has to scan for that, so it is asked once a page. */
+  #isScan = false;
+  /** The `after` of every page up to this one, without the first. */
+  #trail = [];
+  /** Set once the page has arrived; `next` is the `after` of the following one. */
+  #shown;
+  /** Next offset and time of the last look at each stream of the page, for rates. */
   #seen = new Map();
 
   constructor() {
     let timer;
     byId('filter').addEventListener('input', () => {
       clearTimeout(timer);
-      timer = setTimeout(() => this.#turn('', byId('filter').value.trim()), 150);
+      timer = setTimeout(() => this.#search(), 150);
     });
-    byId('streams-first').addEventListener('click', () => this.#turn('', this.#contains));
-    byId('streams-next').addEventListener('click', () => this.#turn(this.#next ?? '', this.#contains));
+    byId('filter-anywhere').addEventListener('change', () => this.#search());
+    byId('streams-first').addEventListener('click', () => this.#turn([]));
+    byId('streams-previous').addEventListener('click', () => this.#turn(this.#trail.slice(0, -1)));
+    byId('streams-next').addEventListener('click', () => {
+      // Where the next page starts is known only once this one has arrived.
+      if (this.#shown?.next !== undefined) this.#turn([...this.#trail, this.#shown.next]);
+    });
   }
 
-  #turn(after, contains) {
-    this.#after = after;
-    this.#contains = contains;
+  #search() {
+    const isAnywhere = byId('filter-anywhere').checked;
+    byId('filter').placeholder = isAnywhere ? 'Name contains' : 'Name starts with';
+    this.#text = byId('filter').value;
+    this.#isScan = isAnywhere && this.#text !== '';
+    this.#turn([]);
+  }
+
+  #turn(trail) {
+    this.#trail = trail;
+    this.reset();
     document.dispatchEvent(new Event('refresh'));
   }
 
   /** What was seen a while ago says nothing of the rate now. */
   reset() {
     this.#seen.clear();
+    this.#shown = undefined;
   }
 
   async refresh(isCurrent) {
+    if (!isCurrent() || (this.#isScan && this.#shown !== undefined)) return;
     const query = new URLSearchParams({ details: 'true', limit: String(PAGE) });
-    if (this.#after !== '') query.set('after', this.#after);
-    if (this.#contains !== '') query.set('contains', this.#contains);
+    if (this.#text !== '') query.set(this.#isScan ? 'contains' : 'prefix', this.#text);
+    if (this.#trail.length > 0) query.set('after', this.#trail.at(-1));
     const { streams, total, next } = await getJson(`/v1/streams?${query}`);
     if (!isCurrent()) return;
-    this.#next = next;
+    this.#shown = { next };
     setText(byId('streams-count'), count(total));
-    byId('streams-pager').hidden = this.#after === '' && next === undefined;
-    byId('streams-first').disabled = this.#after === '';
-    byId('streams-next').disabled = next === undefined;
+    byId('streams-paused').hidden = !this.#isScan;
     byId('streams-empty').hidden = streams.length > 0;
-    const none = this.#contains === '' ? 'No streams yet.' : `No stream has “${this.#contains}” in its name.`;
-    setText(byId('streams-empty'), none);
+    setText(byId('streams-empty'), this.#emptyText());
+    drawPager(this.#trail.length, next !== undefined);
     const now = performance.now();
     setRows(
       byId('streams'),
@@ -63,12 +80,30 @@ export class StreamList {
     );
   }
 
+  #emptyText() {
+    if (this.#trail.length > 0) return 'No more streams.';
+    if (this.#text === '') return 'No streams yet.';
+    return this.#isScan ? `No stream has “${this.#text}” in its name.` : `No stream name starts with “${this.#text}”.`;
+  }
+
   #rate({ name, nextOffset }, now) {
     const before = this.#seen.get(name);
     this.#seen.set(name, { nextOffset, at: now });
     if (before === undefined || now === before.at) return undefined;
     return Math.max(0, (nextOffset - before.nextOffset) / (now - before.at)) * 1_000;
   }
+}
+
+function drawPager(pagesBefore, hasNext) {
+  const [first, previous, next] = ['first', 'previous', 'next'].map((name) => byId(`streams-${name}`));
+  const focused = [first, previous, next].find((button) => button === document.activeElement);
+  first.disabled = pagesBefore === 0;
+  previous.disabled = pagesBefore === 0;
+  next.disabled = !hasNext;
+  byId('streams-pager').hidden = pagesBefore === 0 && !hasNext;
+  setText(byId('streams-page'), `Page ${count(pagesBefore + 1)}`);
+  // A disabled button takes no keys.
+  if (focused?.disabled) [next, previous, byId('filter')].find((control) => !control.disabled).focus();
 }
 
 function makeRow({ name }) {
