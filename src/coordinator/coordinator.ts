@@ -164,6 +164,16 @@ export interface RetentionResult {
   readonly more: boolean;
 }
 
+/** What the configs of all streams amount to. */
+export interface StreamRules {
+  /** The shortest `deletionDeadline`; `Infinity` without one. */
+  readonly shortestDeadline: number;
+  /** Changes whenever the config of an existing stream does. */
+  readonly reconfigurations: number;
+  /** The config that every stream has; `undefined` when they may differ. */
+  readonly sharedConfig: StreamConfig | undefined;
+}
+
 /** What becomes of an object, from the reservation of its key until it is forgotten. */
 export type ObjectState =
   /** The key is handed out; the object may or may not be in the store. */
@@ -358,6 +368,13 @@ export interface Coordinator {
    * with offsets goes by age only.
    */
   enforceRetention(streamId?: number, limits?: { readonly maxRuns?: number }): Promise<RetentionResult>;
+  /**
+   * The ids of the streams of which `enforceRetention` may trim `runs`, or whose oldest `records` may be past
+   * `retention.maxAge`. Optional, like `streamRules`: without them, timers list the configured streams.
+   */
+  dueStreams?(unit: 'runs' | 'records'): Promise<number[]>;
+  /** Sums up the configs of all streams, at a cost that does not grow with their number. */
+  streamRules?(): Promise<StreamRules>;
   /**
    * Moves the high watermark down to `nextOffset` (or leaves it) under an epoch higher than the stream's: later runs
    * become dead, a run across it ends there. Asking again with the stream's own epoch and watermark changes nothing.

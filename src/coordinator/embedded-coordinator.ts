@@ -14,7 +14,7 @@ import { findStreamRow } from './commands/decision.ts';
 import { claimJob, releaseJob, renewJob } from './commands/job-commands.ts';
 import { abortObject, advanceFlushed, confirmDeleted, expire, reserveObjects } from './commands/object-commands.ts';
 import { storeOffsets, trackedOffsets } from './commands/offset-commands.ts';
-import { enforceRetention } from './commands/retention.ts';
+import { enforceRetention, streamsWithExcessRuns } from './commands/retention.ts';
 import {
   configureStream,
   createStream,
@@ -44,6 +44,7 @@ import {
   type Reservation,
   type RetentionResult,
   type StreamFilter,
+  type StreamRules,
   type StreamTotals,
   type TrackedOffsets,
   type Trimmed,
@@ -55,6 +56,7 @@ import type { Ledger } from './ledger.ts';
 import { PauseMark } from './manifest/pause-mark.ts';
 import { imageOf, type StateImage } from './manifest/image.ts';
 import { NONCE_BYTES } from './object-key.ts';
+import { streamRules, streamsWithExpiredRecords } from './queries/due-queries.ts';
 import {
   classifyKey,
   cutRuns,
@@ -231,6 +233,30 @@ export class EmbeddedCoordinator implements Coordinator {
 
   enforceRetention(streamId?: number, limits: { readonly maxRuns?: number } = {}): Promise<RetentionResult> {
     return this.#ledger.change((state) => enforceRetention(state, streamId, limits));
+  }
+
+  dueStreams(unit: 'runs' | 'records'): Promise<number[]> {
+    return this.#ledger.read((state, now) =>
+      unit === 'runs' ? [...streamsWithExcessRuns(state, now)] : streamsWithExpiredRecords(state, now),
+    );
+  }
+
+  streamRules(): Promise<StreamRules> {
+    return this.#ledger.read(streamRules);
+  }
+
+  /** For recovery: looks up where a stream's runs end, without a promise. Valid until the next change. */
+  streamEnds(): Promise<(streamId: number) => Pick<FoundRuns, 'nextOffset' | 'epoch'> | undefined> {
+    return this.#ledger.read((state) => (streamId: number) => state.streams.get(streamId));
+  }
+
+  /** The high watermarks, indexed by stream id. */
+  watermarks(): Promise<Float64Array> {
+    return this.#ledger.read((state) => {
+      const watermarks = new Float64Array(state.nextStreamId);
+      for (const { streamId, nextOffset } of state.streams.values()) watermarks[streamId] = nextOffset;
+      return watermarks;
+    });
   }
 
   truncateStream(truncation: Truncation): Promise<void> {

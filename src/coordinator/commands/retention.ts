@@ -4,6 +4,7 @@ import type { StateEvent } from '../state/event.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import type { State } from '../state/state.ts';
+import { indexBy } from '../state/stream-index.ts';
 import { checkInteger } from './checks.ts';
 import { decide, findStreamRow, type Decision } from './decision.ts';
 import { dyingRuns } from './stream-commands.ts';
@@ -18,12 +19,14 @@ export function enforceRetention(
 ): Decision<RetentionResult> {
   const { maxRuns = RETENTION_RUNS_DEFAULT } = limits;
   checkInteger(maxRuns, 'maxRuns', 1);
-  const targets = streamId === undefined ? state.streams.values() : [findStreamRow(state, streamId)];
+  const targets = streamId === undefined ? streamsWithExcessRuns(state, state.now) : [streamId];
   const events: StateEvent[] = [];
   const streams: (Trimmed & { readonly streamId: number })[] = [];
   let budget = maxRuns;
   let more = false;
-  for (const stream of targets) {
+  for (const target of targets) {
+    if (more) break;
+    const stream = findStreamRow(state, target);
     const { runs, taken, done } = expiredRuns(state, stream, budget);
     more ||= !done;
     budget -= taken;
@@ -35,6 +38,22 @@ export function enforceRetention(
     streams.push({ streamId: stream.streamId, ...dyingRuns(state, stream, firstOffset) });
   }
   return decide({ streams, more }, ...events);
+}
+
+/** Streams of which retention lets a run go, by ascending id. */
+export function streamsWithExcessRuns(state: State, now: number): Iterable<number> {
+  return indexBy(state, firstExcess).below(now);
+}
+
+function firstExcess(state: State, stream: StreamRow): number {
+  if (!expiredRuns(state, stream, 0).done) return -Infinity;
+  const { maxAge } = stream.config.retention;
+  if (maxAge === undefined) return Infinity;
+  for (let index = stream.heldRuns; index < stream.runs.length; index += 1) {
+    const row = stream.runs.at(index);
+    if (state.runs.get(row, RUN.records) > 0) return state.runs.get(row, RUN.lastTimestamp) + maxAge;
+  }
+  return Infinity;
 }
 
 /**

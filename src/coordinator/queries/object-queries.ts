@@ -10,9 +10,10 @@ import type {
 } from '../coordinator.ts';
 import type { JobDescription } from '../job.ts';
 import { parseObjectKey } from '../object-key.ts';
-import type { ObjectRow } from '../state/rows.ts';
+import type { ObjectRow, StreamRow } from '../state/rows.ts';
 import { NO_ROW, RUN } from '../state/run-table.ts';
 import { keyOf, type State } from '../state/state.ts';
+import { indexBy } from '../state/stream-index.ts';
 import { foundRun } from './stream-queries.ts';
 
 function describeObject(object: ObjectRow): ObjectDescription {
@@ -67,19 +68,28 @@ export function runsOfObject(state: State, object: ObjectRow | undefined): Found
 }
 
 export function cutRuns(state: State): CutRun[] {
-  const { runs } = state;
-  const found: CutRun[] = [];
-  for (const { runs: list, firstOffset: logStart, epoch } of state.streams.values()) {
-    for (let index = 0; index < list.length; index += 1) {
-      const row = list.at(index);
-      const isTrimmed = runs.get(row, RUN.firstOffset) < logStart;
-      // Only a truncation cuts a run behind the log start, and it raises the epoch.
-      if (!isTrimmed && epoch === 0) break;
-      const isCut = isTrimmed || runs.get(row, RUN.endOffset) < runs.get(row, RUN.nextOffset);
-      if (isCut && runs.get(row, RUN.records) > 0) found.push(Object.assign(foundRun(state, row), { logStart }));
-    }
+  return [...indexBy(state, cutKey).below(Infinity)].flatMap((streamId) => {
+    const stream = state.stream(streamId);
+    return cutRows(state, stream).map((row) => Object.assign(foundRun(state, row), { logStart: stream.firstOffset }));
+  });
+}
+
+function cutKey(state: State, stream: StreamRow): number {
+  const mayBeCut = stream.firstOffset > 0 || stream.epoch > 0;
+  return mayBeCut && cutRows(state, stream).length > 0 ? 0 : Infinity;
+}
+
+function cutRows({ runs }: State, stream: StreamRow): number[] {
+  const rows: number[] = [];
+  for (let index = 0; index < stream.runs.length; index += 1) {
+    const row = stream.runs.at(index);
+    const isTrimmed = runs.get(row, RUN.firstOffset) < stream.firstOffset;
+    // Only a truncation cuts a run behind the log start, and it raises the epoch.
+    if (!isTrimmed && stream.epoch === 0) break;
+    const isCut = isTrimmed || runs.get(row, RUN.endOffset) < runs.get(row, RUN.nextOffset);
+    if (isCut && runs.get(row, RUN.records) > 0) rows.push(row);
   }
-  return found;
+  return rows;
 }
 
 export function listJobs(state: State): JobDescription[] {

@@ -15,6 +15,7 @@ import type { ObjectRow, StreamRow } from './rows.ts';
 import { addRun } from './run-links.ts';
 import { RUN } from './run-table.ts';
 import type { State } from './state.ts';
+import { reindex } from './stream-index.ts';
 
 interface MutablePlan extends StreamReplacement {
   readonly stream: StreamRow;
@@ -73,6 +74,7 @@ export function applyJobCommitted(state: State, event: JobCommitted): void {
     settleObject(state, object);
   }
   for (const object of inputs) assert(object.liveBytes === 0, 'a job covers every live run of its inputs');
+  reindex(state, plans.keys());
   endJob(state, event.jobId);
   state.finishedJobs.set(job.jobId, { jobId: job.jobId, token: job.token, finishedAt: state.now });
 }

@@ -9,6 +9,7 @@ import { ANSWER_DELETED, ANSWER_REFUSED, newObjectRow, newStreamRow } from './ro
 import { addRun } from './run-links.ts';
 import type { State } from './state.ts';
 import { markPublishers, storeOffsets } from './references.ts';
+import { reindexAfter } from './stream-index.ts';
 import { appendRun, dropRuns, trimRuns, truncateRuns } from './stream-runs.ts';
 
 type EventOf<Type extends StateEvent['type']> = Extract<StateEvent, { readonly type: Type }>;
@@ -39,6 +40,7 @@ const CHANGES: { readonly [Type in StateEvent['type']]: (state: State, event: Ev
 export function apply(state: State, event: StateEvent): void {
   const change = CHANGES[event.type] as (state: State, event: StateEvent) => void;
   change(state, event);
+  reindexAfter(state, event);
 }
 
 /** Sets the time of the events that follow. */

@@ -18,6 +18,7 @@ export function setTimeBack(state: State, now: number): () => void {
 
 function changeTimes(state: State, change: (time: number) => number): void {
   state.now = change(state.now);
+  state.indexes.clear();
   for (const object of state.objects.values()) {
     object.stateAt = change(object.stateAt);
     object.committedAt = change(object.committedAt);

@@ -6,6 +6,7 @@ import type { FlushedSlot, ObjectState } from '../coordinator.ts';
 import { formatObjectKey, parseObjectKey } from '../object-key.ts';
 import type { FinishedJob, JobRow, ObjectRow, StreamRow } from './rows.ts';
 import { RunTable } from './run-table.ts';
+import type { StreamIndex, StreamKey } from './stream-index.ts';
 
 export class State {
   /** The coordinator's time; never less than before. It counts from 1, since rows say 0 for "never". */
@@ -36,6 +37,9 @@ export class State {
   committedBytes = 0;
   liveBytes = 0;
   deletingBytes = 0;
+  /** Derived from the rows, and in no snapshot. */
+  readonly indexes: Map<StreamKey, StreamIndex> = new Map();
+  reconfigurations = 0;
 
   stream(streamId: number): StreamRow {
     return required(this.streams.get(streamId), 'an event names an existing stream');

@@ -1,0 +1,52 @@
+/** What timers ask about all streams. Each answer costs its size. */
+import type { StreamConfig } from '../../record/stream-config.ts';
+import type { StreamRules } from '../coordinator.ts';
+import type { StreamRow } from '../state/rows.ts';
+import { RUN } from '../state/run-table.ts';
+import type { State } from '../state/state.ts';
+import { indexBy } from '../state/stream-index.ts';
+
+/** The config that all others are compared with: that of the first stream that was indexed. */
+const models = new WeakMap<State, StreamConfig>();
+
+export function streamRules(state: State): StreamRules {
+  const isUniform = indexBy(state, unlikeModel).least() === Infinity;
+  return {
+    shortestDeadline: indexBy(state, deadlineOf).least(),
+    reconfigurations: state.reconfigurations,
+    sharedConfig: isUniform ? models.get(state) : undefined,
+  };
+}
+
+function deadlineOf(_: State, { config }: StreamRow): number {
+  return config.deletionDeadline ?? Infinity;
+}
+
+function unlikeModel(state: State, { config }: StreamRow): number {
+  const model = models.get(state) ?? config;
+  if (model === config) models.set(state, model);
+  return isAlike(model, config) ? Infinity : 0;
+}
+
+function isAlike(left: StreamConfig, right: StreamConfig): boolean {
+  if (left.compression !== right.compression || left.cleanup !== right.cleanup) return false;
+  if (left.retention.maxAge !== right.retention.maxAge) return false;
+  return left.retention.maxBytes === right.retention.maxBytes && left.deletionDeadline === right.deletionDeadline;
+}
+
+/** Streams whose oldest records may be past `retention.maxAge`. */
+export function streamsWithExpiredRecords(state: State, now: number): number[] {
+  return [...indexBy(state, firstExpiry).below(now)];
+}
+
+/** A run that is stamped in the future does not hold up those behind it. */
+function firstExpiry(state: State, stream: StreamRow): number {
+  const { maxAge } = stream.config.retention;
+  if (maxAge === undefined) return Infinity;
+  let oldest = Infinity;
+  for (let index = stream.heldRuns; index < stream.runs.length && oldest > state.now; index += 1) {
+    const row = stream.runs.at(index);
+    if (state.runs.get(row, RUN.records) > 0) oldest = Math.min(oldest, state.runs.get(row, RUN.firstTimestamp));
+  }
+  return oldest + maxAge;
+}

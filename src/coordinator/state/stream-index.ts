@@ -1,0 +1,99 @@
+/**
+ * Finds the streams whose time has come without visiting the others. An index is built in one pass when it is first
+ * asked for, and follows the events from then on.
+ */
+import type { StateEvent } from './event.ts';
+import type { StreamRow } from './rows.ts';
+import type { State } from './state.ts';
+
+/** What an index orders by; `Infinity` leaves the stream out. Only an event of the stream may change it. */
+export type StreamKey = (state: State, stream: StreamRow) => number;
+
+const BLOCK_STREAMS = 256;
+
+/** Consecutive stream ids. */
+interface Block {
+  readonly keys: Float64Array;
+  /** At most the least key: a search makes it exact. */
+  least: number;
+}
+
+export class StreamIndex {
+  /** By first id. Blocks without keys are left out, so streams with default settings take no memory. */
+  readonly #blocks = new Map<number, Block>();
+
+  set(streamId: number, key: number): void {
+    const place = streamId % BLOCK_STREAMS;
+    let block = this.#blocks.get(streamId - place);
+    if (block === undefined) {
+      if (key === Infinity) return;
+      block = { keys: new Float64Array(BLOCK_STREAMS).fill(Infinity), least: key };
+      this.#blocks.set(streamId - place, block);
+    }
+    block.keys[place] = key;
+    block.least = Math.min(block.least, key);
+  }
+
+  /** The least key; `Infinity` without any. */
+  least(): number {
+    let least = Infinity;
+    for (const [firstId, block] of this.#blocks) {
+      if (block.least < least) least = Math.min(least, this.#tighten(firstId, block));
+    }
+    return least;
+  }
+
+  /** The ids whose key is below `bound`, ascending. */
+  *below(bound: number): Generator<number> {
+    const found: [number, Block][] = [];
+    for (const entry of this.#blocks) if (entry[1].least < bound) found.push(entry);
+    for (const [firstId, block] of found.sort(([left], [right]) => left - right)) {
+      if (this.#tighten(firstId, block) >= bound) continue;
+      for (let place = 0; place < BLOCK_STREAMS; place += 1) {
+        if ((block.keys[place] as number) < bound) yield firstId + place;
+      }
+    }
+  }
+
+  #tighten(firstId: number, block: Block): number {
+    block.least = block.keys.reduce((least, key) => Math.min(least, key));
+    if (block.least === Infinity) this.#blocks.delete(firstId);
+    return block.least;
+  }
+}
+
+export function indexBy(state: State, keyOf: StreamKey): StreamIndex {
+  let index = state.indexes.get(keyOf);
+  if (index !== undefined) return index;
+  index = new StreamIndex();
+  for (const stream of state.streams.values()) {
+    const key = keyOf(state, stream);
+    if (key < Infinity) index.set(stream.streamId, key);
+  }
+  state.indexes.set(keyOf, index);
+  return index;
+}
+
+/** Brings the indexes up to date with streams that have changed, or were deleted. */
+export function reindex(state: State, streamIds: Iterable<number>): void {
+  for (const streamId of streamIds) {
+    const stream = state.streams.get(streamId);
+    for (const [keyOf, index] of state.indexes) {
+      index.set(streamId, stream === undefined ? Infinity : keyOf(state, stream));
+    }
+  }
+}
+
+/** After an event was applied. A job reindexes its streams itself, since its event does not name them all. */
+export function reindexAfter(state: State, event: StateEvent): void {
+  if (event.type === 'streamConfigured') state.reconfigurations += 1;
+  if (state.indexes.size === 0) return;
+  if ('streamId' in event) reindex(state, [event.streamId]);
+  if (event.type !== 'objectCommitted') return;
+  for (const parts of [event.truncations, event.runs]) {
+    reindex(
+      state,
+      parts.map(({ streamId }) => streamId),
+    );
+  }
+}
