@@ -1,10 +1,9 @@
 /** The process of one step of one peer. */
-import { readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
 import { answer, jobOf } from '../processes.ts';
 import { KIB } from '../../src/limits/limits.ts';
 import { allPeers } from './adapters.ts';
 import { type Corpus, poolOf } from './corpora.ts';
+import { diskBytes } from './disk.ts';
 import { Producer } from './ingest.ts';
 import type { Peer, PeerLog } from './peer.ts';
 import { processorSeconds } from './processor.ts';
@@ -35,8 +34,6 @@ export type PeerValues = Readonly<Record<string, number>>;
 /** Long enough for what runs while records are flushed to have started, and to be compiled. */
 const WARM_UP_SHARE = 1 / 2;
 const MILLION = 1e6;
-/** What `st_blocks` counts in. */
-const BLOCK_BYTES = 512;
 
 const job = jobOf<PeerJob>();
 const peer = allPeers(job.against).find(({ name }) => name === job.peer);
@@ -138,13 +135,4 @@ async function reopen({ open, groups, gets }: Peer, job: PeerJob): Promise<PeerV
 /** Without what the system does not tell. */
 function known(values: PeerValues): PeerValues {
   return Object.fromEntries(Object.entries(values).filter(([, value]) => Number.isFinite(value)));
-}
-
-/** Space taken on the disk: holes in files do not count, and neither does what is deleted. */
-function diskBytes(dir: string): number {
-  let bytes = 0;
-  for (const entry of readdirSync(dir, { withFileTypes: true, recursive: true })) {
-    if (entry.isFile()) bytes += statSync(join(entry.parentPath, entry.name)).blocks * BLOCK_BYTES;
-  }
-  return bytes;
 }

@@ -5,7 +5,7 @@ import { machineFacts, requireDisk } from '../../src/cli/machine.ts';
 import { makeDirectory } from '../options.ts';
 import { writeResults } from '../results.ts';
 import { allPeers } from './adapters.ts';
-import { parsePeerOptions, PEER_HELP, type PeerBenchOptions } from './options.ts';
+import { chosen, parsePeerOptions, PEER_HELP, type PeerBenchOptions } from './options.ts';
 import { peerResultsText } from './output.ts';
 import { ensurePackages, installedVersion } from './packages.ts';
 import { AGAINST, type Peer } from './peer.ts';
@@ -85,10 +85,4 @@ function interruption(): AbortSignal {
     });
   }
   return controller.signal;
-}
-
-function chosen<Item extends { readonly name: string }>(items: readonly Item[], parts: readonly string[]): Item[] {
-  const found = items.filter(({ name }) => parts.length === 0 || parts.some((part) => name.includes(part)));
-  if (found.length > 0) return found;
-  throw new Error(`nothing has ${parts.join(' or ')} in its name: ${items.map(({ name }) => name).join(', ')}`);
 }

@@ -92,7 +92,7 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
   };
 }
 
-function parseCheckout(text: string | undefined): string | undefined {
+export function parseCheckout(text: string | undefined): string | undefined {
   if (text === undefined) return undefined;
   const dir = resolve(text);
   if (existsSync(entryIn(dir))) return dir;
@@ -108,6 +108,16 @@ function parsePositive(name: string, text: string | undefined): number | undefin
   throw new Error(`--${name} must be a positive number, got ${JSON.stringify(text)}`);
 }
 
-function split(names: readonly string[]): string[] {
+export function split(names: readonly string[]): string[] {
   return names.flatMap((name) => name.split(',')).filter((name) => name !== '');
+}
+
+/** The items whose name contains one of `parts`; all of them without parts. */
+export function chosen<Item extends { readonly name: string }>(
+  items: readonly Item[],
+  parts: readonly string[],
+): Item[] {
+  const found = items.filter(({ name }) => parts.length === 0 || parts.some((part) => name.includes(part)));
+  if (found.length > 0) return found;
+  throw new Error(`nothing has ${parts.join(' or ')} in its name: ${items.map(({ name }) => name).join(', ')}`);
 }

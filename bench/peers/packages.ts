@@ -6,7 +6,7 @@ import { join } from 'node:path';
 
 /** The sources of this folder: packages are not compiled. */
 const FOLDER: string = join(import.meta.dirname, '..', '..', '..', 'bench', 'peers');
-const MANIFEST: string = join(FOLDER, 'package.json');
+export const MANIFEST: string = join(FOLDER, 'package.json');
 
 /** Loads a package. Its types are not known here: adapters state the part that they use. */
 export function loadPackage<Package>(name: string): Package {

@@ -4,7 +4,7 @@ import { loadPackage } from '../packages.ts';
 import type { Peer } from '../peer.ts';
 
 /** What is used of the package. */
-type Sqlite = new (path: string) => Database;
+export type Sqlite = new (path: string) => Database;
 
 interface Database {
   pragma(text: string): unknown;

@@ -6,7 +6,7 @@ import { QUEUED_BYTES_DEFAULT } from '../../../src/limits/limits.ts';
 import { AGAINST, type Peer, type PeerLog, type PeerOptions } from '../peer.ts';
 
 /** Of this build. The code is loaded on demand, so that no process pays in memory for a build that it does not run. */
-const CHECKOUT: string = join(import.meta.dirname, '..', '..', '..', '..');
+export const CHECKOUT: string = join(import.meta.dirname, '..', '..', '..', '..');
 const GUARANTEE = 'on disk: the WAL is synced';
 
 export const millrace: Peer = {

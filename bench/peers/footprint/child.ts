@@ -1,0 +1,114 @@
+/**
+ * The process of one measurement. Until its times and memory are taken, it loads nothing but the engine and has no IPC
+ * channel: a built-in module that the harness had loaded would be free for the engine.
+ */
+import type { PeerValues } from '../child.ts';
+import { type Engine, load, type NamedStreams } from './engines.ts';
+
+export type Step = 'bare' | 'open' | 'create' | 'hold' | 'reopen' | 'burst' | 'single';
+
+export interface FootprintJob {
+  readonly step: Step;
+  readonly engine: Engine;
+  readonly dir: string;
+  /** Streams, or the records of `burst` and `single`. */
+  readonly count: number;
+}
+
+const VALUE = Buffer.from(JSON.stringify({ type: 'created', note: '.'.repeat(72) }));
+/** Streams that are created together. */
+const GROUP = 1_000;
+/** Milliseconds for what an engine starts in the background. */
+const SETTLE = 500;
+const COLLECTIONS = 3;
+/** Milliseconds between collections, in which weak references are cleared and finalizers run. */
+const COLLECTION_PAUSE = 50;
+
+const job = JSON.parse(process.argv[2]!) as FootprintJob;
+const handles: unknown[] = [];
+const steps: Record<Step, () => Promise<PeerValues>> = {
+  bare: async () => ({ rss: await settledRss() }),
+  open,
+  create,
+  hold: create,
+  reopen,
+  burst: async () => (await import('./first-appends.ts')).burst(job),
+  single: async () => (await import('./first-appends.ts')).single(job),
+};
+const values = await steps[job.step]();
+process.stdout.write(JSON.stringify(values));
+
+async function open(): Promise<PeerValues> {
+  const begun = now();
+  const openIn = await load(job.engine);
+  const loaded = now();
+  const store = await openIn(job.dir);
+  await store.append([nameOf(0)], VALUE);
+  const acknowledged = now();
+  const rss = await settledRss();
+  const { diskBytes } = await import('../disk.ts');
+  const disk = diskBytes(job.dir);
+  await store.flush?.();
+  const flushed = { flushedRss: await settledRss(), flushedDisk: diskBytes(job.dir) };
+  await store.close();
+  return { time: acknowledged - begun, loadedTime: acknowledged - loaded, rss, disk, ...flushed };
+}
+
+async function create(): Promise<PeerValues> {
+  const store = await (await load(job.engine))(job.dir);
+  await store.append(['first'], VALUE);
+  const before = await idleBytes(store);
+  const begun = now();
+  for (let first = 0; first < job.count; first += GROUP) {
+    const names = Array.from({ length: Math.min(GROUP, job.count - first) }, (_, index) => nameOf(first + index));
+    if (job.step === 'hold') handles.push(await store.append(names, VALUE));
+    else await store.append(names, VALUE);
+  }
+  await store.flush?.();
+  const time = now() - begun;
+  const live = (await idleBytes(store)) - before;
+  await store.close();
+  return { time, live, peak: peakBytes() };
+}
+
+async function reopen(): Promise<PeerValues> {
+  const begun = now();
+  const store = await (await load(job.engine))(job.dir);
+  const value = await store.first(nameOf(job.count - 1));
+  const time = now() - begun;
+  if (!VALUE.equals(value ?? Buffer.alloc(0))) throw new Error('the record of the last stream is missing or wrong');
+  await store.close();
+  return { time, peak: peakBytes() };
+}
+
+function nameOf(index: number): string {
+  return `order-${String(index).padStart(7, '0')}`;
+}
+
+async function idleBytes(store: NamedStreams): Promise<number> {
+  await store.flush?.();
+  for (let collection = 0; collection < COLLECTIONS; collection += 1) {
+    await pause(COLLECTION_PAUSE);
+    gc!();
+  }
+  const { heapUsed, external } = process.memoryUsage();
+  return heapUsed + external;
+}
+
+async function settledRss(): Promise<number> {
+  await pause(SETTLE);
+  return process.memoryUsage.rss();
+}
+
+function peakBytes(): number {
+  return process.resourceUsage().maxRSS * 1_024;
+}
+
+/** Milliseconds. The first use of `performance` would load modules. */
+function now(): number {
+  return Number(process.hrtime.bigint()) / 1e6;
+}
+
+function pause(milliseconds: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, milliseconds));
+}

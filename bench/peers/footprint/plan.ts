@@ -1,0 +1,135 @@
+/** The command line of `npm run bench:footprint`, and the runs that it asks for. */
+import { pathToFileURL } from 'node:url';
+import { parseArgs } from 'node:util';
+import { parseCount, workingDirectory } from '../../options.ts';
+import { CHECKOUT, entryIn } from '../adapters/millrace.ts';
+import { chosen, parseCheckout, split } from '../options.ts';
+import { MANIFEST } from '../packages.ts';
+import type { Step } from './child.ts';
+import type { Engine } from './engines.ts';
+
+export const FOOTPRINT_HELP = `usage: npm run bench:footprint -- [options]
+
+Measures the disk, memory and start-up time of a small store and of one with many streams, beside lmdb and SQLite.
+
+  --against <dir>   add the build in another millrace checkout as the reference, which the targets on time need
+  --only <names>    run these comma-separated workloads: new-store, idle, scale, first-appends
+  --peers <names>   run engines whose name contains one of these: millrace, reference, lmdb, SQLite
+  --streams <n>     streams of scale (default 1000000); idle has a tenth. Other counts are not judged
+  --rounds <n>      at most this many rounds (default 5)
+  --quick           smoke test with tiny sizes; its figures are meaningless
+  --dir <path>      working directory, on a real disk (default .data in the current directory)
+  --json <file>     write all samples as JSON
+`;
+
+export const STREAMS_DEFAULT = 1_000_000;
+/** Of the streams of `scale`. The reference, commit e1abcf2, does not survive a million. */
+const REFERENCE_SHARE = 0.3;
+const ROUNDS_DEFAULT = 5;
+const FULL = { streams: STREAMS_DEFAULT, burst: 131_072, single: 4_000, rounds: ROUNDS_DEFAULT };
+const QUICK = { streams: 2_000, burst: 1_024, single: 20, rounds: 1 };
+
+/** Rounds of one step, in which the engines take turns. A `reopen` finds the store of the phase before it. */
+export interface Phase {
+  readonly workload: string;
+  readonly step: Step;
+  readonly rounds: number;
+  readonly runs: readonly { readonly engine: Engine; readonly count: number }[];
+}
+
+export interface Plan {
+  readonly phases: readonly Phase[];
+  readonly streams: number;
+  readonly dir: string;
+  readonly json: string | undefined;
+  readonly quick: boolean;
+  readonly help: boolean;
+}
+
+/** Throws an error that says what is wrong. */
+export function parsePlan(args: readonly string[]): Plan {
+  const { values } = parseArgs({
+    args: [...args],
+    options: {
+      against: { type: 'string' },
+      only: { type: 'string', multiple: true, default: [] },
+      peers: { type: 'string', multiple: true, default: [] },
+      streams: { type: 'string' },
+      rounds: { type: 'string' },
+      quick: { type: 'boolean', default: false },
+      dir: { type: 'string' },
+      json: { type: 'string' },
+      help: { type: 'boolean', short: 'h', default: false },
+    },
+  });
+  const { quick, json, help } = values;
+  const sizes = { ...(quick ? QUICK : FULL) };
+  if (values.streams !== undefined) sizes.streams = parseCount('streams', values.streams);
+  if (values.rounds !== undefined) sizes.rounds = parseCount('rounds', values.rounds);
+  const engines = chosen(allEngines(parseCheckout(values.against)), split(values.peers));
+  const phases = chosen(allWorkloads(engines, sizes), split(values.only)).flatMap(({ name, steps }) =>
+    steps.map(([step, rounds, runs]) => ({ workload: name, step, rounds: Math.min(rounds, sizes.rounds), runs })),
+  );
+  return { phases, streams: sizes.streams, dir: workingDirectory(values.dir), json, quick, help };
+}
+
+function allEngines(against: string | undefined): Engine[] {
+  const build = (name: string, checkout: string): Engine => ({
+    name,
+    kind: 'millrace',
+    entry: pathToFileURL(entryIn(checkout)).href,
+  });
+  return [
+    build('millrace', CHECKOUT),
+    { ...build('millrace, preallocated', CHECKOUT), options: { wal: { preallocate: true } } },
+    ...(against === undefined ? [] : [build('reference', against)]),
+    { name: 'lmdb', kind: 'lmdb', entry: MANIFEST },
+    { name: 'SQLite', kind: 'better-sqlite3', entry: MANIFEST },
+  ];
+}
+
+function allWorkloads(
+  engines: readonly Engine[],
+  { streams, burst, single, rounds }: typeof FULL,
+): { name: string; steps: [step: Step, rounds: number, runs: Phase['runs']][] }[] {
+  const defaults = engines.filter(({ options }) => options === undefined);
+  const builds = engines.filter(({ kind }) => kind === 'millrace');
+  const each = (some: readonly Engine[], count: number): Phase['runs'] => some.map((engine) => ({ engine, count }));
+  const few = each(defaults, Math.ceil(streams / 10));
+  const many = defaults.map((engine) => ({
+    engine,
+    count: engine.name === 'reference' ? Math.ceil(streams * REFERENCE_SHARE) : streams,
+  }));
+  const held = few.filter(({ engine }) => engine.kind === 'millrace');
+  return [
+    {
+      name: 'new-store',
+      steps: [
+        ['bare', rounds, each(defaults.slice(0, 1), 0)],
+        ['open', rounds, each(defaults, 1)],
+      ],
+    },
+    {
+      name: 'idle',
+      steps: [
+        ['create', 3, few],
+        ['reopen', rounds, few],
+        ['hold', 1, held],
+      ],
+    },
+    {
+      name: 'scale',
+      steps: [
+        ['create', 1, many],
+        ['reopen', 3, many],
+      ],
+    },
+    {
+      name: 'first-appends',
+      steps: [
+        ['burst', rounds, each(builds, burst)],
+        ['single', rounds, each(builds, single)],
+      ],
+    },
+  ];
+}

@@ -1,0 +1,91 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, suite, test } from 'node:test';
+import { CHECKOUT } from '../../../bench/peers/adapters/millrace.ts';
+import type { Step } from '../../../bench/peers/footprint/child.ts';
+import { footprintText } from '../../../bench/peers/footprint/output.ts';
+import { parsePlan, STREAMS_DEFAULT } from '../../../bench/peers/footprint/plan.ts';
+import { runPhases, type Series } from '../../../bench/peers/footprint/rounds.ts';
+import { MIB } from '../../../src/limits/limits.ts';
+
+const dir = mkdtempSync(join(tmpdir(), 'millrace-bench-footprint-'));
+after(() => {
+  rmSync(dir, { recursive: true });
+});
+
+const quiet = (): void => undefined;
+
+function series(workload: string, step: Step, engine: string, count: number, ...samples: Series['samples']): Series {
+  return { workload, step, engine, count, samples };
+}
+
+suite('a footprint run', () => {
+  test('fills every row for millrace, without the peers', async () => {
+    const { phases, streams } = parsePlan([
+      '--quick',
+      '--streams',
+      '50',
+      '--against',
+      CHECKOUT,
+      '--peers',
+      'reference',
+    ]);
+    const all = await runPhases(phases, dir, quiet);
+    assert.deepEqual(
+      all.flatMap(({ failure }) => failure ?? []),
+      [],
+    );
+    const rows = footprintText(all, streams).split('\n');
+    assert.equal(rows.filter((row) => /^\| [^|]+ \| -?\d/.test(row)).length, 23);
+  });
+
+  test('reports why a process failed, and does not run it again', async () => {
+    const [created, reopened] = parsePlan(['--quick', '--only', 'scale', '--peers', 'millrace']).phases;
+    const all = await runPhases([reopened!, created!], dir, quiet);
+    assert.match(all[0]!.failure ?? '', /the record of the last stream is missing/);
+    assert.deepEqual(all[1]!.samples, []);
+    assert.match(footprintText(all, STREAMS_DEFAULT), /peak RSS \| failed \| ≤1\.5 GB: missed/);
+  });
+
+  test('loads no module ahead of the engine', () => {
+    const imports = (file: string): string[] =>
+      readFileSync(join(CHECKOUT, 'dist/bench/peers/footprint', file), 'utf8').match(
+        /(?<=^import .*["'])\S+(?=["'])/gm,
+      ) ?? [];
+    assert.deepEqual([imports('child.js'), imports('engines.js')], [['./engines.js'], []]);
+  });
+});
+
+suite('footprint verdicts', () => {
+  test('judge medians, RSS above bare Node, and the time with the import', () => {
+    const sample = { disk: 8 * MIB, rss: 89 * MIB, loadedTime: 10 };
+    const all = [
+      series('new-store', 'bare', 'millrace', 0, { rss: 40 * MIB }),
+      series('new-store', 'open', 'millrace', 1, ...[10, 150, 900].map((time) => ({ ...sample, time }))),
+      series('new-store', 'open', 'reference', 1, { time: 600, loadedTime: 500 }),
+    ];
+    const text = footprintText(all, STREAMS_DEFAULT);
+    assert.match(text, /disk \| 8\.00 MiB .* ≤8 MiB: met/);
+    assert.match(text, /bare Node \| 49\.0 MiB .* ≤48 MiB: missed/);
+    assert.match(text, /append \| 150 ms \| 600 ms \| ≤0\.20x the reference: 0\.25x, missed/);
+    assert.match(footprintText(all.slice(0, 2), STREAMS_DEFAULT), /append \| 150 ms .* not judged/);
+  });
+
+  test('need the full count of streams, and show where the reference had fewer', () => {
+    const all = [
+      series('idle', 'create', 'millrace', 100_000, { time: 1_000, live: 102_400_000 }),
+      series('idle', 'reopen', 'millrace', 100_000, { time: 450 }),
+      series('idle', 'reopen', 'reference', 100_000, { time: 1_800 }),
+      series('scale', 'create', 'millrace', 1_000_000, { time: 12_000, peak: 1.51e9 }),
+      series('scale', 'create', 'reference', 300_000, { peak: 2e9 }),
+    ];
+    const text = footprintText(all, STREAMS_DEFAULT);
+    assert.match(text, /idle stream \| 1,024 B .* ≤1 KiB: met/);
+    assert.match(text, /reopening \| 450 ms \| 1\.80 s \| ≤0\.25x the reference: 0\.25x, met/);
+    assert.match(text, /peak RSS \| 1\.51 GB \| 2\.00 GB at 300,000 \| ≤1\.5 GB: missed/);
+    assert.match(text, /creating \| 1\.20x/);
+    assert.doesNotMatch(footprintText(all, 1_000), /\b(met|missed)\b/);
+  });
+});
