@@ -1,7 +1,9 @@
 /** Entry of the WAL worker and of its compressor: binds `runWal` or `runCompressor` to this thread's port. */
-import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
+import { type MessagePort, parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { systemClock } from '../src/base/clock.ts';
 import { NodeFileSystem } from '../src/base/node-file-system.ts';
+import { loadChecksum } from '../src/codec/checksum.ts';
+import { Doorbell } from '../src/ring/doorbell.ts';
 import type { CompressedLane } from '../src/wal/compressor.ts';
 import type { CompressorWorkerData, WalReply, WalRequest, WalWorkerData } from '../src/wal/messages.ts';
 import { runWal } from '../src/wal/wal-loop.ts';
@@ -15,9 +17,22 @@ const messages = {
     port.postMessage(reply);
   },
 };
-const data = workerData as WalWorkerData | CompressorWorkerData;
+const data = workerData as Pick<WalWorkerData, 'doorbell'> | CompressorWorkerData;
 if ('role' in data) {
   const { runCompressor } = await import('../src/wal/compressor-loop.ts');
   runCompressor(data, () => receiveMessageOnPort(port)?.message as CompressedLane | undefined, systemClock);
-} else await runWal(data, messages, new NodeFileSystem(), systemClock);
+} else {
+  await loadChecksum();
+  await runWal(firstMessage(port, new Doorbell(data.doorbell)), messages, new NodeFileSystem(), systemClock);
+}
 port.close();
+
+/** The worker loads while the store recovers, and gets its lanes afterwards. */
+function firstMessage(from: MessagePort, doorbell: Doorbell): WalWorkerData {
+  for (;;) {
+    const seen = doorbell.read();
+    const received = receiveMessageOnPort(from);
+    if (received !== undefined) return received.message as WalWorkerData;
+    doorbell.sleep(seen, Infinity);
+  }
+}

@@ -40,6 +40,8 @@ export interface StoreEnvironment {
   /** `hasAreas`: with room for compressed blocks. A ring without it is written uncompressed. */
   allocateRing(geometry: RingGeometry, hasAreas?: boolean): SharedArrayBuffer;
   makeWal(): WalRunner;
+  /** The WAL runner is made and preloaded as the opening begins. Default: it is made after recovery. */
+  readonly preloadsWal?: boolean;
   makePool(size: PoolSize): JobPool;
   /** Keeps room for the time when the disk is full. Default: none is kept. */
   keepReserve?(directory: string): void;
@@ -61,6 +63,7 @@ export const systemEnvironment: StoreEnvironment = {
   freeBytes,
   allocateRing,
   makeWal: () => new PatientWal((bell) => new WalThread(bell), systemTimers),
+  preloadsWal: true,
   makePool: ({ flushThreads = idleProcessors(), rewriteThreads, flushesAtOnce = 1 }) =>
     new WorkerPool(flushThreads, rewriteThreads, flushesAtOnce),
 };

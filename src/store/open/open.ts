@@ -57,7 +57,7 @@ async function openPatiently(environment: StoreEnvironment, settings: Settings):
   const deadline = clock.monotonic() + SHORTAGE_PATIENCE;
   for (let attempt = 0; ; attempt += 1) {
     try {
-      return await openStore(environment, settings);
+      return await openBesideWal(environment, settings);
     } catch (error) {
       if (!isShortage(error)) throw error;
       if (clock.monotonic() >= deadline) throw shortageError(`${settings.dir ?? 'the store'} cannot be opened`, error);
@@ -65,6 +65,18 @@ async function openPatiently(environment: StoreEnvironment, settings: Settings):
     closeIdleFiles();
     await timers.sleep(backoff(attempt, RETRY_FIRST, RETRY_MAX));
   }
+}
+
+/** The WAL worker takes about as long to load as a small store to open, so both happen at once. */
+function openBesideWal(environment: StoreEnvironment, settings: Settings): Promise<Store> {
+  const hasWal = !settings.readOnly && settings.diskless === undefined;
+  if (!hasWal || environment.preloadsWal !== true) return openStore(environment, settings);
+  return closingOnFailure((opened) => {
+    const wal = environment.makeWal();
+    wal.preload?.();
+    opened.push(() => wal.stop());
+    return openStore({ ...environment, makeWal: () => wal }, settings);
+  });
 }
 
 async function openStore(environment: StoreEnvironment, settings: Settings): Promise<Store> {

@@ -38,6 +38,10 @@ export class PatientWal implements WalRunner {
     this.#runner = make(this.bell);
   }
 
+  preload(): void {
+    this.#runner.preload?.();
+  }
+
   start(
     directory: string,
     lanes: readonly LaneAssignment[],

@@ -22,6 +22,8 @@ export interface WalRunner {
   readonly bell: SharedArrayBuffer;
   /** How producers wait for durability. Default: on the word in shared memory. */
   readonly waitDurable?: WaitDurable;
+  /** Gets ready for `start` in the background. Never throws. `stop` undoes it. */
+  preload?(): void;
   /** Without `compression`, no block is compressed. */
   start(
     directory: string,

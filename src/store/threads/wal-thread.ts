@@ -1,6 +1,7 @@
 /** The WAL worker as the store sees it: started, watched, stopped. */
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
+import { limitedAddressSpace } from '../../base/address-space.ts';
 import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
 import { queueMicrotask } from '../../base/event-loop.ts';
 import { MillraceError, unpackError } from '../../errors/millrace-error.ts';
@@ -13,7 +14,11 @@ import type { LaneAssignment } from '../../wal/writer.ts';
 import type { WalReply, WalRequest, WalWorkerData } from '../../wal/messages.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { CompressorThread } from './compressor-thread.ts';
+import { hasThreadDescriptors } from './thread-shortage.ts';
 import type { WalObserver, WalRunner } from './wal-runner.ts';
+
+/** For the lock, the manifest and the slot files, which are opened while the worker loads. */
+const RECOVERY_DESCRIPTORS = 12;
 
 interface Waiting {
   readonly resolve: () => void;
@@ -41,6 +46,16 @@ export class WalThread implements WalRunner {
     this.doorbell = new Doorbell(bell);
   }
 
+  /** Not where resources are short: recovery needs them first. `start` replaces a worker that has ended by then. */
+  preload(): void {
+    if (limitedAddressSpace() !== undefined || !hasThreadDescriptors(RECOVERY_DESCRIPTORS)) return;
+    try {
+      this.#worker = this.#spawn();
+    } catch {
+      // `start` tries again, and reports the failure.
+    }
+  }
+
   start(
     directory: string,
     lanes: readonly LaneAssignment[],
@@ -49,29 +64,37 @@ export class WalThread implements WalRunner {
   ): void {
     this.#observer = observer;
     this.#starting = lanes.length;
-    if (!hasDescriptors(LOOP_DESCRIPTORS)) {
+    if (this.#worker === undefined && !hasDescriptors(LOOP_DESCRIPTORS)) {
       queueMicrotask(() => this.#fail(shortageError('the WAL worker cannot start')));
       return;
     }
-    const workerData: WalWorkerData = { directory, doorbell: this.bell, lanes, compression };
-    const file = fileURLToPath(workerFiles.wal);
-    const worker = new Worker(file, { workerData, name: 'millrace-wal', ...workerOptions() });
-    this.#worker = worker;
+    this.#worker ??= this.#spawn();
+    this.#send({ directory, doorbell: this.bell, lanes, compression });
     if (compression !== undefined) {
       this.#compressor = new CompressorThread(this.bell, compression, (error) => observer.compressorFailed?.(error));
       for (const lane of lanes) this.#compressor.add(lane);
     }
+  }
+
+  #spawn(): Worker {
+    const file = fileURLToPath(workerFiles.wal);
+    const worker = new Worker(file, { workerData: { doorbell: this.bell }, name: 'millrace-wal', ...workerOptions() });
+    const lost = (error: MillraceError): void => {
+      if (this.#observer === undefined) this.#worker = undefined;
+      else if (this.#worker === worker) this.#fail(error);
+    };
     worker.on('message', (reply: WalReply) => {
       this.#receive(reply);
     });
     worker.on('error', (error: Error) => {
-      this.#fail(asOutOfMemory(error) ?? died(error, file));
+      lost(asOutOfMemory(error) ?? died(error, file));
     });
     worker.on('exit', (status) => {
-      this.#fail(died(new Error(`it exited with status ${status}`), file));
-      this.#onEnd?.();
+      lost(died(new Error(`it exited with status ${status}`), file));
+      if (this.#worker === worker) this.#onEnd?.();
     });
     worker.unref();
+    return worker;
   }
 
   keepAlive(waiting: boolean): void {
@@ -108,7 +131,8 @@ export class WalThread implements WalRunner {
   }
 
   async stop(): Promise<void> {
-    await this.#stopWorker();
+    if (this.#observer === undefined) await this.#worker?.terminate();
+    else await this.#stopWorker();
     await this.#compressor?.stop();
   }
 
@@ -122,7 +146,7 @@ export class WalThread implements WalRunner {
     await ended;
   }
 
-  #send(request: WalRequest): void {
+  #send(request: WalWorkerData | WalRequest): void {
     this.#worker?.postMessage(request);
     this.doorbell.ring();
   }
