@@ -14,7 +14,14 @@ import { runNode } from './run-command.mjs';
 /** Holds the fingerprint of the sources of the last build that succeeded. */
 const STAMP = 'dist/.fingerprint';
 /** Everything outside the source folders that decides what tsc emits. */
-const CONFIGURATION = ['tsconfig.json', 'package.json', 'package-lock.json', 'scripts/build.mjs', 'scripts/bundle.mjs'];
+const CONFIGURATION = [
+  'tsconfig.json',
+  'package.json',
+  'package-lock.json',
+  'scripts/build.mjs',
+  'scripts/bundle.mjs',
+  'scripts/bundle-layers.mjs',
+];
 /** Loaded at run time from beside the compiled module. */
 const COPIED_FOLDERS = ['src', 'workers', 'wasm'];
 const COPIED_EXTENSIONS = /\.(wasm|json|sql|html|css|svg)$|^src\/server\/dashboard\/.*\.js$/;

@@ -7,6 +7,7 @@
  */
 import { copyFileSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { inLayers } from './bundle-layers.mjs';
 import { filesBelow, ROOT } from './paths.mjs';
 
 /** Relative to the repository. */
@@ -14,6 +15,8 @@ export const BUNDLE = 'dist/bundle';
 /** Programs of tests that are started thousands of times, each by itself. Their workers are those of the bundle. */
 export const PROGRAMS = 'dist/programs';
 const STARTED_OFTEN = ['dist/test/kill/child.js', 'dist/test/kill/producer.worker.js'];
+/** Entries that load without the bulk of the engine. */
+const LIGHT_ENTRIES = ['cli', 'objects', 'postgres', 's3', 'server'];
 /** Read at run time: where they lie in `dist`, and which of them. */
 const ASSETS = [
   { folder: 'dist/wasm', files: /^kernel\/.*\.wasm$/ },
@@ -37,6 +40,8 @@ const OPTIONS = {
   sourcesContent: false,
   metafile: true,
   logLevel: 'warning',
+  // Those of `inLayers` only place modules in chunks.
+  logOverride: { 'ignored-bare-import': 'silent' },
 };
 
 /** Modules that name files by where they lie among the compiled ones, and what that becomes within the bundle. */
@@ -63,9 +68,10 @@ function filesIn(folder) {
 /** Needs the compiled modules in `dist`. */
 export async function bundle() {
   const { library, workers } = entriesOf(JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')));
-  const groups = [library, ...Object.entries(workers).map(([name, file]) => ({ [name]: file }))];
+  const groups = Object.entries(workers).map(([name, file]) => ({ [name]: file }));
   const programs = STARTED_OFTEN.map((file) => ({ [file.replace(/^dist\/test\/|\.js$/g, '')]: file }));
   const results = await Promise.all([
+    buildLibrary(library),
     ...groups.map((entryPoints) => buildGroup(entryPoints, BUNDLE, '.')),
     ...programs.map((entryPoints) => buildGroup(entryPoints, PROGRAMS, '../../bundle')),
   ]);
@@ -88,17 +94,28 @@ function entriesOf({ exports }) {
   return { library: ofKind(false), workers: ofKind(true) };
 }
 
+async function buildLibrary(entries) {
+  const { metafile } = await buildGroup(entries, BUNDLE, '.', { write: false, sourcemap: false });
+  const layers = inLayers(
+    metafile,
+    entries.index,
+    LIGHT_ENTRIES.map((name) => entries[name]),
+  );
+  return buildGroup(entries, BUNDLE, '.', { plugins: [layers] });
+}
+
 /** `folder`: where the bundle is from there. */
-async function buildGroup(entryPoints, outdir, folder) {
+async function buildGroup(entryPoints, outdir, folder, { plugins = [], ...options } = {}) {
   // Not at the top: the script that installs what is missing in a fresh clone imports this module before.
   const { build } = await import('esbuild');
   return build({
     ...OPTIONS,
+    ...options,
     entryPoints,
     outdir,
     // Beside their entry, whose modules name each other's files.
     chunkNames: `${dirname(Object.keys(entryPoints)[0])}/[name]-[hash]`,
-    plugins: [filesIn(folder)],
+    plugins: [filesIn(folder), ...plugins],
   });
 }
 
