@@ -35,6 +35,7 @@ import type { GroupInput, GroupRoom, PlaceableGroup, PublishedBatch, RecordGroup
 import { groupOf } from './record-group.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
 import { StagingArena } from './staging-arena.ts';
+import { UnflushedHolds } from './unflushed-holds.ts';
 
 /** Tracking frames that enter the log together, in one turn. */
 export interface TrackingSource {
@@ -52,6 +53,7 @@ const DRAIN_SLICE_BYTES: number = 2 * MIB;
 export class Lane {
   readonly memtable: Memtable;
   readonly producer: RingProducer;
+  readonly holds: UnflushedHolds;
   readonly clock: Clock;
   readonly maxRecordBytes: number;
   readonly #options: LaneOptions;
@@ -108,6 +110,7 @@ export class Lane {
       },
     );
     this.producer.words.reset(options.start.blockSequence);
+    this.holds = new UnflushedHolds(this.producer);
     this.#appender = new FrameAppender(options.ring, this.producer, this.memtable);
     this.#closedEnd = logPosition(options.start.slotSequence, 0);
     const durabilityObserver = {
@@ -304,6 +307,7 @@ export class Lane {
   release(slotSequence: number): void {
     this.memtable.dropThrough(slotSequence);
     this.producer.release(slotSequence);
+    this.holds.release(slotSequence);
     if (this.#failure === undefined) this.#drainQueue();
   }
 

@@ -34,7 +34,7 @@ export interface RefusalState {
 
 /** Where the refused ids of a stream are kept, by publisher; absent until there is one. */
 export interface RefusalOwner {
-  refusals?: Map<string, RefusedIds>;
+  refusals?: Map<string, RefusedIds> | undefined;
 }
 
 export function refusalsOf(stream: RefusalOwner, reference: string): RefusedIds {
@@ -62,6 +62,12 @@ export class RefusedIds {
 
   constructor(reference: string) {
     this.#reference = reference;
+  }
+
+  /** Whether it holds no id back and remembers no gap. */
+  get isEmpty(): boolean {
+    const { awaited, dropped, gaps } = this.state;
+    return awaited.length === 0 && gaps.length === 0 && dropped[0] > dropped[1];
   }
 
   /** Only a retryable error holds higher ids back. */

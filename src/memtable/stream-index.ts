@@ -36,8 +36,14 @@ export class StreamIndex {
     const last = this.#end - 1;
     assert(last < this.#start || position > (this.#positions[last] as number), 'frames are added in log order');
     if (this.#end === this.#positions.length && 2 * this.#start > this.#end) this.#moveToFront();
-    this.#firstOffsets[this.#end] = firstOffset;
-    this.#positions[this.#end] = position;
+    if (this.#positions.length === 0) {
+      // An empty array grows by 17 elements, and a slot may hold one frame each of 400,000 streams.
+      this.#firstOffsets = [firstOffset];
+      this.#positions = [position];
+    } else {
+      this.#firstOffsets[this.#end] = firstOffset;
+      this.#positions[this.#end] = position;
+    }
     this.#end += 1;
   }
 

@@ -1,6 +1,8 @@
-/** The streams that are open here: one handle for all who ask, for as long as there is a stream of that name. */
+/** The streams that are open here: one handle for all who ask, for as long as anything refers to it. */
 import { ONE_RUN } from '../coordinator/coordinator.ts';
+import { selectStreams } from '../coordinator/select-streams.ts';
 import { assert } from '../base/assert.ts';
+import { READ_COST } from '../base/loop-share.ts';
 import { Turns } from '../base/turns.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -11,14 +13,13 @@ import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Stream } from '../stream/stream.ts';
 import { configOf, type StreamOptions } from '../stream/stream-options.ts';
+import { OpenStream, type Refusals } from './open-stream.ts';
 import type { StoreParts } from './parts.ts';
+import { RECENT_STREAMS, StreamRegistry } from './stream-registry.ts';
 import { flushBeforeDeletion } from './wal-trims.ts';
 
-interface OpenStream {
-  readonly streamId: number;
-  readonly state: WritableStreamState;
-  readonly stream: Stream;
-}
+/** Streams whose configuration is looked up at once, besides the recently used ones. */
+const CONFIGS_AT_ONCE = 8_192;
 
 type Parts = Pick<StoreParts, 'coordinator' | 'writer' | 'shared' | 'compression' | 'recovered'>;
 
@@ -26,7 +27,10 @@ export class OpenStreams {
   readonly #parts: Parts;
   readonly #segments: SegmentAccess;
   readonly #context: StreamContext;
-  readonly #streams = new Map<string, OpenStream>();
+  readonly #streams = new StreamRegistry<OpenStream>((streamId) => this.#released(streamId));
+  readonly #refusals: Refusals = new Map();
+  /** Openings that no user waits for: one at a time, however many streams retention has trimmed. */
+  readonly #reopening = new Turns();
   /** Of the names with an opening or deletion under way. */
   readonly #turns = new Map<string, Turns>();
 
@@ -34,28 +38,39 @@ export class OpenStreams {
     this.#parts = parts;
     this.#segments = segments;
     this.#context = context;
+    const { writer, recovered } = parts;
+    if (writer === undefined) return;
+    const { holds, failure } = writer.lane;
+    writer.trackers.attach({
+      find: (streamId) => this.#streams.find(streamId),
+      // After a failure the snapshot waits for the next opening, which reports what is wrong.
+      reopen: (streamId) => void this.#reopening.take(() => this.#reopen(streamId)).catch(() => undefined),
+      keepUntilFlushed: (stream) => holds.keep(stream),
+    });
+    // A store with stranded lanes has failed from the start, and never flushes them.
+    if (failure === undefined) holds.afterFlush(() => (recovered as Map<number, unknown>).clear());
   }
 
   /** Makes the stream where there is none, and takes over what `options` give. */
   async open(name: string, options: StreamOptions): Promise<Stream> {
     const config = configOf(options);
-    const { stream } = await this.#inTurn(name, () => this.#open(name, config));
-    if (Object.keys(options).length > 0 && this.#parts.writer !== undefined) await stream.takeOver(options);
-    return stream;
+    const { handle } = await this.#inTurn(name, () => this.#open(name, config));
+    if (Object.keys(options).length > 0 && this.#parts.writer !== undefined) await handle.takeOver(options);
+    return handle;
   }
 
   /** The stream as it is; `undefined` when there is none. */
   find(name: string): Promise<Stream | undefined> {
     return this.#inTurn(name, async () => {
       if ((await this.#parts.coordinator.findStream(name)) === undefined) return undefined;
-      return (await this.#open(name, configOf({}))).stream;
+      return (await this.#open(name, configOf({}))).handle;
     });
   }
 
   /** Opens the stream for a producer, which goes on where it ends; `take` is called before it can be deleted. */
   async hand<Taken>(name: string, options: StreamOptions, take: (state: WritableStreamState) => Taken): Promise<Taken> {
     await this.open(name, options);
-    return this.#inTurn(name, async () => take((await this.#open(name, configOf(options))).state));
+    return this.#inTurn(name, async () => take(await this.#open(name, configOf(options))));
   }
 
   /** Returns false when there is none of that name. */
@@ -63,11 +78,27 @@ export class OpenStreams {
     return this.#inTurn(name, () => this.#delete(name));
   }
 
-  /** Other processes configure streams that are open here, too. */
+  /** Other processes configure streams that are open here, too. Where very many are, each call takes the next page. */
   async takeOverConfigs(): Promise<void> {
-    for (const description of await this.#parts.coordinator.streams()) {
-      const known = this.#streams.get(description.name);
-      if (known?.streamId === description.streamId) known.stream.reconfigured(description);
+    const streamIds = this.#streams.nextIds(CONFIGS_AT_ONCE);
+    if (streamIds.length === 0) return;
+    for (const description of await selectStreams(this.#parts.coordinator, { streamIds })) {
+      this.#streams.find(description.streamId)?.handle.reconfigured(description);
+    }
+  }
+
+  async #reopen(streamId: number): Promise<void> {
+    this.#context.check();
+    const [description] = await selectStreams(this.#parts.coordinator, { streamIds: [streamId] });
+    if (description !== undefined) await this.find(description.name);
+  }
+
+  #released(streamId: number): void {
+    this.#parts.writer?.trackers.close(streamId);
+    this.#context.released(streamId);
+    const refusals = this.#refusals.get(streamId);
+    if (refusals !== undefined && [...refusals.values()].every(({ isEmpty }) => isEmpty)) {
+      this.#refusals.delete(streamId);
     }
   }
 
@@ -85,8 +116,10 @@ export class OpenStreams {
 
   async #open(name: string, config: StreamConfig): Promise<OpenStream> {
     const { coordinator, writer, shared } = this.#parts;
-    const known = this.#streams.get(name);
+    const known = this.#streams.use(name);
     if (known !== undefined && writer !== undefined && !shared) return known;
+    // Within one turn of the event loop, the collector takes nothing that a weak reference was made of.
+    if (this.#streams.size >= RECENT_STREAMS) await this.#context.loopShare.pause(READ_COST);
     // Looked for first: a store that has stopped takes no commands, and its streams can still be read.
     let description = await coordinator.findStream(name);
     if (description === undefined && writer !== undefined) {
@@ -98,36 +131,47 @@ export class OpenStreams {
     }
     // To a reader, deletions come unannounced, as do those of other processes.
     if (known?.streamId === description.streamId) {
-      known.stream.reconfigured(description);
+      known.handle.reconfigured(description);
       return known;
     }
     if (known !== undefined) {
-      known.stream.markDeleted();
-      writer?.trackers.close(known.streamId);
+      known.handle.markDeleted();
+      this.#forget(known);
     }
-    const open = await this.#make(description);
-    this.#streams.set(name, open);
-    return open;
+    return this.#make(description);
   }
 
   async #make(description: StreamDescription): Promise<OpenStream> {
     const { coordinator, writer, compression, recovered } = this.#parts;
     const { streamId, config } = description;
+    const removals = this.#context.removals.count;
     writer?.erasure?.noteDeadline(config.deletionDeadline);
     if (config.compression !== 'lz4') compression.set(streamId, config.compression);
+    // Memory first: what a flush takes from there meanwhile is in the coordinator's answer.
+    const found = recovered.get(streamId);
+    const unflushedEnd = found?.nextOffset ?? writer?.lane.memtable.durableNextOffset(streamId, Infinity);
     const { firstOffset, nextOffset, epoch } = await coordinator.findRuns(streamId, 0, ONE_RUN);
     writer?.memoryOf(streamId).memtable.trim(streamId, firstOffset);
-    const found = recovered.get(streamId);
-    const state = {
-      streamId,
-      nextOffset: found?.nextOffset ?? nextOffset,
-      epoch: Math.max(epoch, found?.epoch ?? 0),
-      userBytes: 0,
-      trackingBytes: 0,
-    };
-    const references =
-      writer && (await writer.trackers.open(description.name, state, this.#segments, found?.tracking ?? []));
-    return { streamId, state, stream: new Stream(description, state, this.#context, references) };
+    const range = { firstOffset, nextOffset: unflushedEnd ?? nextOffset, epoch: Math.max(epoch, found?.epoch ?? 0) };
+    const open = new OpenStream(description, range, this.#context, this.#refusals);
+    const startTracking = await writer?.trackers.load(open, this.#segments, found?.tracking ?? []);
+    this.#streams.add(open);
+    startTracking?.();
+    // What recovery found is out of date once the stream moves on: it must not be opened from that twice.
+    if (found !== undefined) writer?.lane.holds.keep(open);
+    if (writer?.assignsOffsets === true && removals !== this.#context.removals.count) {
+      // A trim meanwhile has not found the stream.
+      const now = await coordinator.findRuns(streamId, 0, ONE_RUN);
+      if (now.firstOffset > open.firstOffset) await writer.trackers.trimmed(streamId, now.firstOffset);
+    }
+    return open;
+  }
+
+  /** The stream was deleted. */
+  #forget(description: Pick<StreamDescription, 'name' | 'streamId'>): void {
+    this.#streams.remove(description);
+    this.#parts.writer?.trackers.close(description.streamId);
+    this.#refusals.delete(description.streamId);
   }
 
   async #delete(name: string): Promise<boolean> {
@@ -137,12 +181,21 @@ export class OpenStreams {
     if (description === undefined) return false;
     const { streamId } = description;
     writer.laneFor(streamId);
-    this.#streams.get(name)?.stream.markDeleted();
-    this.#streams.delete(name);
-    await flushBeforeDeletion(writer, description);
-    const deleted = await coordinator.deleteStream(streamId);
+    const open = this.#streams.use(name);
+    open?.handle.markDeleted();
+    let deleted: boolean;
+    try {
+      await flushBeforeDeletion(writer, description);
+      deleted = await coordinator.deleteStream(streamId);
+    } catch (error) {
+      // The stream is still there, and appends that wait for room go on from the same state.
+      if (open?.streamId === streamId) open.handle = new Stream(description, open, this.#context);
+      throw error;
+    }
     writer.lane.memtable.dropStream(streamId);
-    writer.trackers.close(streamId);
+    // Another process may have replaced the stream that is open here.
+    if (open !== undefined && open.streamId !== streamId) this.#forget(open);
+    this.#forget(description);
     compression.delete(streamId);
     this.#context.deleted(streamId);
     return deleted;

@@ -45,6 +45,7 @@ export function streamContext(
     removals,
     timers: parts.timers,
     announcer: parts.announcer,
+    trackers: writer?.trackers,
     follow: (streamId, follower) => {
       followers.add(streamId, follower);
       const held = writer?.memoryOf(streamId);
@@ -79,6 +80,7 @@ export function streamContext(
       removals.happened();
       followers.wake(streamId);
     },
+    released: (streamId) => truncations.drop(streamId),
     unflushedTotals: (streamId, stored) => {
       const held = memory(streamId);
       const totals = held?.memtable.totals(streamId, stored, held.durableEnd) ?? { records: 0, userBytes: 0 };

@@ -6,10 +6,13 @@ import type { BatchSource } from '../read/batch-cursor.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
 import type { InfoSource, StoredEnd } from '../read/stream-info.ts';
+import type { Trackers } from '../tracking/trackers.ts';
 
 export interface StreamContext extends BatchSource, InfoSource {
   readonly timers: Timers;
   readonly announcer: Announcer;
+  /** Absent in a read-only store. */
+  readonly trackers: Pick<Trackers, 'of'> | undefined;
   /** The writing side; throws a coded error when the store takes no appends. */
   writer(): Lane;
   /** As `writer`, for appends to a stream: throws also when another lane has it. */
@@ -35,4 +38,6 @@ export interface StreamContext extends BatchSource, InfoSource {
   truncated(streamId: number, end: StoredEnd): void;
   /** A stream was deleted. */
   deleted(streamId: number): void;
+  /** Nothing refers to a stream any more, and its truncations are in segments. */
+  released(streamId: number): void;
 }

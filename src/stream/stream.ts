@@ -1,7 +1,7 @@
 /** A stream as users hold it. */
 import { Readable, type Writable } from 'node:stream';
 import { inspect } from 'node:util';
-import { assert } from '../base/assert.ts';
+import { required } from '../base/assert.ts';
 import { READ_COST } from '../base/loop-share.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { flag } from '../errors/argument-checks.ts';
@@ -19,7 +19,6 @@ import { lagToNewestRecord } from './consumer-lag.ts';
 import type { StreamContext } from './context.ts';
 import { withCallerRecords } from '../append/caller-records.ts';
 import type { GroupSplit } from '../append/durability.ts';
-import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
 import { beyondLast, checkOffset, outOfRange } from './offset-checks.ts';
@@ -39,6 +38,7 @@ import { type StoredRange, streamInfo, type StreamInfo } from '../read/stream-in
 import { configOf, type StreamOptions } from './stream-options.ts';
 import { type ReadStream, readStream } from './stream-reader.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
+import type { TrackedStream } from '../tracking/trackers.ts';
 import { Turns } from '../base/turns.ts';
 
 const STORE_OPTIONS: ReadonlySet<string> = new Set(['durable']);
@@ -52,28 +52,20 @@ const APPEND_MANY_OPTIONS: ReadonlySet<string> = new Set(['signal']);
  */
 export class Stream {
   #description: StreamDescription;
-  readonly #state: WritableStreamState;
+  readonly #state: TrackedStream;
   readonly #context: StreamContext;
-  /** Absent in a read-only store. */
-  readonly #references: StreamReferences | undefined;
-  readonly #publishers = new Map<string, Publisher>();
+  #publishers: Map<string, Publisher> | undefined;
   /** Where the stream ended when the coordinator was last asked: it ends there or later. */
   #committedEnd = 0;
   #deleted = false;
-  /** Each call of `configure` starts from what the one before has set. */
-  readonly #configuring = new Turns();
+  /** Each call of `configure` starts from what the one before has set. Absent while none runs. */
+  #configuring: Turns | undefined;
 
   /** @internal */
-  constructor(
-    description: StreamDescription,
-    state: WritableStreamState,
-    context: StreamContext,
-    references: StreamReferences | undefined,
-  ) {
+  constructor(description: StreamDescription, state: TrackedStream, context: StreamContext) {
     this.#description = description;
     this.#state = state;
     this.#context = context;
-    this.#references = references;
   }
 
   /** Its name, unique in the store. */
@@ -240,7 +232,7 @@ export class Stream {
     const { streamId } = this.#description;
     const { firstOffset } = await this.#context.coordinator.findRuns(streamId, 0, { maxRuns: 1, maxBytes: 1 });
     if (nextOffset < firstOffset) throw outOfRange(this.name, nextOffset, firstOffset);
-    const forget = [...this.#publishers.values()].map((publisher) => publisher.claimsToForget());
+    const forget = [...(this.#publishers?.values() ?? [])].map((publisher) => publisher.claimsToForget());
     await this.#lane().truncate(this.#state, nextOffset, (epoch) => {
       this.#context.truncated(streamId, { nextOffset, epoch });
       this.#references?.cut(nextOffset, firstOffset);
@@ -301,7 +293,7 @@ export class Stream {
   publisher(reference: string): Publisher {
     this.#check();
     checkReference(reference);
-    let publisher = this.#publishers.get(reference);
+    let publisher = this.#publishers?.get(reference);
     if (publisher === undefined) {
       publisher = new Publisher(reference, {
         stream: this.#state,
@@ -313,21 +305,28 @@ export class Stream {
           return this.#requireReferences();
         },
       });
-      this.#publishers.set(reference, publisher);
+      (this.#publishers ??= new Map()).set(reference, publisher);
     }
     return publisher;
   }
 
   /** Changes the options given and keeps the others. */
   configure(options: StreamOptions): Promise<void> {
-    return this.#configuring.take(() => this.#configure(options));
+    return this.#inTurn(() => this.#configure(options));
   }
 
   /** @internal As `configure`, where the options may be what is set. */
   takeOver(options: StreamOptions): Promise<void> {
-    return this.#configuring.take(async () => {
+    return this.#inTurn(async () => {
       const wanted = configOf(options, this.config);
       if (JSON.stringify(wanted) !== JSON.stringify(this.config)) await this.#configure(options);
+    });
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const turns = (this.#configuring ??= new Turns());
+    return turns.take(work).finally(() => {
+      if (this.#configuring?.isIdle === true) this.#configuring = undefined;
     });
   }
 
@@ -378,12 +377,16 @@ export class Stream {
     this.#deleted = true;
   }
 
+  /** Absent in a read-only store. */
+  get #references(): StreamReferences | undefined {
+    return this.#context.trackers?.of(this.#state);
+  }
+
   /** Throws what appends would: an offset stored now could never become durable. */
   #requireReferences(): StreamReferences {
     const { failure } = this.#writer();
     if (failure !== undefined) throw failure;
-    assert(this.#references !== undefined, 'a writable stream has references');
-    return this.#references;
+    return required(this.#references, 'a writable stream has references');
   }
 
   /** Whoever was told of a record by a producer in another thread may be here before this thread was woken. */

@@ -1,18 +1,17 @@
 /** Tracking with a WAL: deltas go into each stream's log, and the flush asks for snapshots. */
-import type { Clock } from '../base/clock.ts';
-import type { Timers } from '../base/timers.ts';
+import { SteadyTime } from '../base/clock.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
 import type { TrackingSnapshot } from '../flush/flush-job.ts';
 import type { TrackingEntry } from '../record/tracking-format.ts';
-import type { PublisherMark } from '../record/tracking-state.ts';
+import { type PublisherMark, TrackingState } from '../record/tracking-state.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { TrackingSource } from '../append/lane.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
-import { holdsBelow, loadTracking } from './tracking-loader.ts';
+import { holdsBelow, type LoadedTracking, loadTracking } from './tracking-loader.ts';
 import type { TrackingSettings } from './tracking-policy.ts';
 import { StreamTracker, type TrackerHost } from './tracker.ts';
-import { type TimeSource, Trackers } from './trackers.ts';
+import { type TimeSource, type TrackedStream, Trackers } from './trackers.ts';
 
 /** The lanes that streams are in. */
 export interface TrackingLanes {
@@ -27,9 +26,10 @@ export interface TrackingLanes {
 export class LogTrackers extends Trackers<StreamTracker> {
   readonly #coordinator: Coordinator;
   readonly #lanes: TrackingLanes;
-  readonly #clock: Clock;
-  readonly #timers: Timers;
-  readonly #settings: TrackingSettings;
+  /** What the hosts of all trackers share. */
+  readonly #host: Required<Pick<TrackerHost, 'clock' | 'settings' | 'later' | 'time'>>;
+  /** Ids of the streams that may need a snapshot as the open filling ends. */
+  readonly #logged = new Set<number>();
 
   constructor(
     coordinator: Coordinator,
@@ -40,50 +40,90 @@ export class LogTrackers extends Trackers<StreamTracker> {
     super();
     this.#coordinator = coordinator;
     this.#lanes = lanes;
-    this.#clock = clock;
-    this.#timers = timers;
-    this.#settings = settings;
+    const later: TrackerHost['later'] = (milliseconds, callback) => timers.after(milliseconds, callback);
+    this.#host = { clock, settings, later, time: new SteadyTime(clock) };
   }
 
-  async open(
-    name: string,
-    stream: WritableStreamState,
+  async load(
+    stream: TrackedStream,
     segments: SegmentAccess,
     recovered: readonly TrackingEntry[],
-  ): Promise<StreamTracker> {
+  ): Promise<(() => void) | undefined> {
     const loaded = await loadTracking(this.#coordinator, segments, stream.streamId, recovered);
-    const host: TrackerHost = {
-      clock: this.#clock,
-      settings: this.#settings,
-      write: (source) => this.#lanes.track(stream, source),
-      later: (milliseconds, callback) => this.#timers.after(milliseconds, callback),
+    stream.firstOffset = loaded.firstOffset;
+    if (loaded.state.isEmpty && loaded.debt.runs === 0 && !loaded.held) return undefined;
+    const tracker = this.#trackerOf(stream, loaded);
+    stream.tracker = tracker;
+    return () => {
+      this.changed(stream);
+      if (loaded.debt.runs > 0) this.#logged.add(stream.streamId);
+      if (loaded.held) this.#wantSnapshot(tracker);
     };
-    const tracker = new StreamTracker(loaded, stream, host);
-    this.opened.set(stream.streamId, { name, stream, tracker });
-    if (loaded.held) this.#wantSnapshot(tracker);
-    return tracker;
+  }
+
+  protected make(stream: TrackedStream): StreamTracker {
+    const { firstOffset } = stream;
+    return this.#trackerOf(stream, { state: new TrackingState(), debt: { bytes: 0, runs: 0 }, firstOffset });
+  }
+
+  #trackerOf(stream: TrackedStream, loaded: Omit<LoadedTracking, 'held'>): StreamTracker {
+    const { clock, settings, later, time } = this.#host;
+    return new StreamTracker(loaded, stream, {
+      clock,
+      settings,
+      later,
+      time,
+      write: (source) => this.#write(stream, source),
+      changed: () => void this.changed(stream),
+      logged: () => this.#log(stream),
+    });
+  }
+
+  async #write(stream: TrackedStream, source: TrackingSource): Promise<void> {
+    await this.#lanes.track(stream, source);
+    // What a producer that died had been sent has entered the store's own lane since.
+    this.#log(stream);
+  }
+
+  /** A stream that is opened again reads its tracking from segments alone. */
+  #log(stream: TrackedStream): void {
+    if (!this.changed(stream)) return;
+    this.#logged.add(stream.streamId);
+    if (!this.#lanes.holds(stream.streamId)) this.streams.keepUntilFlushed(stream);
   }
 
   /** Snapshots that are worth writing, as of now. */
   takeSnapshots(): Map<number, TrackingSnapshot> {
     const snapshots = new Map<number, TrackingSnapshot>();
-    for (const [streamId, { stream, tracker }] of this.opened) {
+    for (const streamId of this.#logged) {
       // A filling of one lane cannot say where streams of another one are.
       if (this.#lanes.holds(streamId)) continue;
-      const entries = tracker.takeSnapshot();
-      if (entries === undefined) continue;
+      this.#logged.delete(streamId);
+      const stream = this.streams.find(streamId);
+      const entries = stream && this.of(stream).takeSnapshot();
+      if (stream === undefined || entries === undefined) continue;
       snapshots.set(streamId, { entries, nextOffset: stream.nextOffset, epoch: stream.epoch });
     }
     return snapshots;
   }
 
   async trimmed(streamId: number, firstOffset: number): Promise<void> {
-    if (!this.opened.has(streamId)) return;
     const runs = await unlessGone(this.#coordinator.findTrackingRuns(streamId), []);
     const held = holdsBelow(runs, firstOffset);
-    const open = this.opened.get(streamId);
-    open?.tracker.trimmed(firstOffset);
-    if (open !== undefined && held) this.#wantSnapshot(open.tracker);
+    const stream = this.streams.find(streamId);
+    if (stream === undefined) {
+      // Opening it asks for the snapshot.
+      if (held) this.streams.reopen(streamId);
+      return;
+    }
+    stream.firstOffset = firstOffset;
+    this.find(streamId)?.trimmed(firstOffset);
+    if (held) this.#wantSnapshot(this.of(stream));
+  }
+
+  override close(streamId: number): void {
+    super.close(streamId);
+    this.#logged.delete(streamId);
   }
 
   /** Also of a stream that nobody writes to any more: else what retention lets go would stay on disk for ever. */
@@ -94,11 +134,12 @@ export class LogTrackers extends Trackers<StreamTracker> {
 
   /** A publisher's record is durable in the lane of another thread. */
   published(streamId: number, reference: string, publishingId: number, offset: number): void {
-    this.opened.get(streamId)?.tracker.published(reference, publishingId, offset);
+    const stream = this.streams.find(streamId);
+    if (stream !== undefined) this.of(stream).published(reference, publishingId, offset);
   }
 
   /** The latest record of a publisher. */
   publisher(streamId: number, reference: string): PublisherMark | undefined {
-    return this.opened.get(streamId)?.tracker.publisher(reference);
+    return this.find(streamId)?.publisher(reference);
   }
 }

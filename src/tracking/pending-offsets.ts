@@ -2,9 +2,12 @@
 import { assert } from '../base/assert.ts';
 import { TRACKING_ENTRY, type TrackingEntry, trackingEntryBytes } from '../record/tracking-format.ts';
 
+/** Stands in while nothing is pending, and is never changed: an empty map takes 200 bytes of each idle stream. */
+const NONE = new Map<string, number | undefined>();
+
 export class PendingOffsets {
   /** `undefined` means removed. */
-  readonly #offsets = new Map<string, number | undefined>();
+  #offsets = NONE;
   #bytes = 0;
 
   get size(): number {
@@ -31,6 +34,7 @@ export class PendingOffsets {
       this.delete(reference);
       this.#bytes += trackingEntryBytes(entryOf(reference, offset));
     }
+    if (this.#offsets === NONE) this.#offsets = new Map();
     this.#offsets.set(reference, offset);
   }
 
@@ -53,7 +57,7 @@ export class PendingOffsets {
   }
 
   clear(): void {
-    this.#offsets.clear();
+    this.#offsets = NONE;
     this.#bytes = 0;
   }
 

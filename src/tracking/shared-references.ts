@@ -24,6 +24,8 @@ export interface SharedReferencesHost {
   readonly later: (milliseconds: number, callback: () => void) => () => void;
   /** A publisher's record entered the open filling. `previousId`: the id before it, as far as this process knows. */
   readonly claim: (reference: string, previousId: number | undefined, publishingId: number, offset: number) => void;
+  /** What `stats` or `isBuffering` say may have changed. */
+  readonly changed?: () => void;
 }
 
 export class SharedReferences implements StreamReferences {
@@ -55,6 +57,10 @@ export class SharedReferences implements StreamReferences {
     this.#writtenAt = host.clock.monotonic() - host.maxInterval;
   }
 
+  get isBuffering(): boolean {
+    return this.#pending.size > 0 || !this.#writing.isIdle || this.#refusals.size > 0;
+  }
+
   async position(reference: string): Promise<ConsumerPosition> {
     const { offsets, firstOffset } = await this.tracked();
     return { offset: offsets.get(reference), firstOffset };
@@ -75,6 +81,7 @@ export class SharedReferences implements StreamReferences {
     this.#tell(reference);
     if (this.#pending.size === 0) this.#pendingSince = this.#host.clock.monotonic();
     this.#pending.set(reference, offset);
+    this.#host.changed?.();
     if (!durable) {
       this.#arm();
       return;
@@ -86,6 +93,7 @@ export class SharedReferences implements StreamReferences {
       if (refusal !== undefined) throw refusal;
     } finally {
       leave();
+      this.#host.changed?.();
     }
   }
 
@@ -96,6 +104,7 @@ export class SharedReferences implements StreamReferences {
     for (const reference of this.#refusals.keys()) {
       if (!this.#watched.has(reference)) this.#refusals.delete(reference);
     }
+    this.#host.changed?.();
     for (const refusal of refusals) {
       if (refusal.code !== 'ERR_MILLRACE_STREAM_NOT_FOUND') throw refusal;
     }
@@ -105,7 +114,7 @@ export class SharedReferences implements StreamReferences {
   #writeNow(): Promise<void> {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
-    return this.#writing.take(() => this.#write());
+    return this.#writing.take(() => this.#write()).finally(this.#host.changed);
   }
 
   /**
@@ -161,11 +170,13 @@ export class SharedReferences implements StreamReferences {
   published(reference: string, publishingId: number, offset: number): void {
     this.#host.claim(reference, this.#publishers.get(reference)?.publishingId, publishingId, offset);
     this.#publishers.set(reference, { publishingId, offset: NaN });
+    this.#host.changed?.();
   }
 
   forget(reference: string): void {
     this.#loading.delete(reference);
     this.#publishers.delete(reference);
+    this.#host.changed?.();
   }
 
   /** Forgets what has not been written; whoever waits for it is told. */
@@ -176,6 +187,7 @@ export class SharedReferences implements StreamReferences {
       if (this.#watched.has(reference)) this.#remember(reference, notWritten(reference));
     }
     this.#pending.clear();
+    this.#host.changed?.();
   }
 
   /** The log starts at `firstOffset` now. */
@@ -184,6 +196,7 @@ export class SharedReferences implements StreamReferences {
     for (const [reference, offset] of this.#known) {
       if (isOvertaken(offset, this.#firstOffset)) this.#known.delete(reference);
     }
+    this.#host.changed?.();
   }
 
   stats(): TrackerStats {
@@ -197,6 +210,7 @@ export class SharedReferences implements StreamReferences {
     const mark = await this.#host.coordinator.publisherMark(this.#streamId, reference);
     if (mark === undefined) this.#publishers.delete(reference);
     else this.#publishers.set(reference, mark);
+    this.#host.changed?.();
   }
 
   async #write(): Promise<void> {

@@ -3,9 +3,8 @@ import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { LocalClaims } from '../flush/scheduler.ts';
-import type { WritableStreamState } from '../append/frame-appender.ts';
 import { SharedReferences } from './shared-references.ts';
-import { type TimeSource, Trackers } from './trackers.ts';
+import { type TimeSource, type TrackedStream, Trackers } from './trackers.ts';
 
 type Claims = Map<number, Map<string, { previousId: number | undefined; publishingId: number; offset: number }>>;
 
@@ -25,9 +24,14 @@ export class SharedTrackers extends Trackers<SharedReferences> {
     this.#maxInterval = maxInterval;
   }
 
-  async open(name: string, stream: WritableStreamState): Promise<SharedReferences> {
+  /** The coordinator is asked when a reference is. */
+  async load(): Promise<undefined> {
+    return undefined;
+  }
+
+  protected make(stream: TrackedStream): SharedReferences {
     const { streamId } = stream;
-    const tracker = new SharedReferences(streamId, {
+    return new SharedReferences(streamId, {
       coordinator: this.#coordinator,
       clock: this.#clock,
       maxInterval: this.#maxInterval,
@@ -35,9 +39,8 @@ export class SharedTrackers extends Trackers<SharedReferences> {
       claim: (reference, previousId, publishingId, offset) => {
         this.#claim(streamId, reference, previousId, publishingId, offset);
       },
+      changed: () => void this.changed(stream),
     });
-    this.opened.set(streamId, { name, stream, tracker });
-    return tracker;
   }
 
   /** The claims of the filling that ends, in the order of its streams and publishers. */
@@ -52,7 +55,7 @@ export class SharedTrackers extends Trackers<SharedReferences> {
   }
 
   async trimmed(streamId: number, firstOffset: number): Promise<void> {
-    this.opened.get(streamId)?.tracker.trimmed(firstOffset);
+    this.find(streamId)?.trimmed(firstOffset);
   }
 
   /** Of several records in one filling, the first says what came before and the last what is claimed. */

@@ -30,6 +30,12 @@ export interface TrackerHost {
   write(source: TrackingSource): Promise<void>;
   /** Calls back after some milliseconds, unless cancelled. */
   later(milliseconds: number, callback: () => void): () => void;
+  /** Default: one that starts with the tracker. */
+  readonly time?: SteadyTime;
+  /** What `stats` or `isBuffering` say may have changed. */
+  changed?(): void;
+  /** As `changed`, and the end of the open filling may call for a snapshot. */
+  logged?(): void;
 }
 
 export interface TrackerStats {
@@ -64,8 +70,8 @@ export class StreamTracker implements StreamReferences {
   /** What waits for its turn in the log: resolves when it is durable. */
   #turn: Promise<void> | undefined;
   #cancelTimer: (() => void) | undefined;
-  #countedUserBytes: number;
-  #countedTrackingBytes: number;
+  #countedUserBytes = 0;
+  #countedTrackingBytes = 0;
   #lastDeltaAt: number;
   #interval = 0;
   #deltas = 0;
@@ -82,10 +88,12 @@ export class StreamTracker implements StreamReferences {
     const now = host.clock.monotonic();
     this.#recent = new RecentBytes(now);
     this.#lastDeltaAt = now - TRACKING_MIN_INTERVAL;
-    this.#countedUserBytes = stream.userBytes;
-    this.#countedTrackingBytes = stream.trackingBytes;
-    this.#time = new SteadyTime(host.clock);
+    this.#time = host.time ?? new SteadyTime(host.clock);
     this.#recount();
+  }
+
+  get isBuffering(): boolean {
+    return this.#pending.size > 0 || this.#turn !== undefined;
   }
 
   /** The stored offset, written or not; `undefined` when there is none. */
@@ -117,6 +125,7 @@ export class StreamTracker implements StreamReferences {
     if (isInLog(offset) && !isInLog(this.offset(reference))) this.#checkRoom();
     this.#set(reference, offset);
     this.#evict();
+    this.#host.changed?.();
     if (durable) await this.flush();
     else this.#arm();
   }
@@ -143,6 +152,7 @@ export class StreamTracker implements StreamReferences {
       this.#pending.set(reference, nextOffset === 0 ? undefined : nextOffset - 1);
     }
     this.trimmed(firstOffset);
+    this.#host.logged?.();
   }
 
   /** The log starts at `firstOffset` now. */
@@ -150,6 +160,7 @@ export class StreamTracker implements StreamReferences {
     this.#firstOffset = firstOffset;
     this.#agedOn = undefined;
     this.#recount();
+    this.#host.changed?.();
   }
 
   /**
@@ -158,6 +169,7 @@ export class StreamTracker implements StreamReferences {
    */
   wantSnapshot(): void {
     this.#unsnapshotted.wantSnapshot();
+    this.#host.logged?.();
   }
 
   /**
@@ -168,6 +180,7 @@ export class StreamTracker implements StreamReferences {
     if (this.#pending.size > 0) return;
     const [reference = NOBODY] = this.state.offsets.keys();
     this.#set(reference, this.state.offsets.get(reference));
+    this.#host.changed?.();
     this.#arm();
   }
 
@@ -188,6 +201,7 @@ export class StreamTracker implements StreamReferences {
   published(reference: string, publishingId: number, offset: number): void {
     this.state.published(reference, publishingId, offset);
     this.#unsnapshotted.published(reference);
+    this.#host.logged?.();
   }
 
   /**
@@ -203,6 +217,7 @@ export class StreamTracker implements StreamReferences {
     this.#recent.addTracking(this.#host.clock.monotonic(), bytes);
     this.#snapshots += 1;
     this.#snapshotBytes += bytes;
+    this.#host.changed?.();
     return encodeTracking(entries);
   }
 
@@ -226,6 +241,7 @@ export class StreamTracker implements StreamReferences {
     this.#cancelTimer = undefined;
     this.#pending.clear();
     this.#recount();
+    this.#host.changed?.();
   }
 
   #set(reference: string, offset: number | undefined): void {
@@ -290,6 +306,7 @@ export class StreamTracker implements StreamReferences {
         if (taken.length > 0) return frameContent(taken);
         if (frames > 0) this.#deltaWritten();
         this.#turn = undefined;
+        this.#host.changed?.();
         return undefined;
       },
       placed: () => {
@@ -297,6 +314,7 @@ export class StreamTracker implements StreamReferences {
         this.state.apply(taken);
         this.#pending.remove(taken);
         for (const entry of taken) this.#unsnapshotted.stored(entry);
+        this.#host.logged?.();
       },
     };
   }

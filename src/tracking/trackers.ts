@@ -1,25 +1,42 @@
 /**
- * The registry of the trackers of all open streams. A subclass decides where they persist: `LogTrackers` in the
+ * The trackers of the open streams, each made on first use. A subclass decides where they persist: `LogTrackers` in the
  * stream's log, `SharedTrackers` in the coordinator.
  */
 import type { WritableStreamState } from '../append/frame-appender.ts';
+import { required } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import type { TrackingEntry } from '../record/tracking-format.ts';
 import type { StreamReferences } from './stream-references.ts';
 import type { TrackerStats } from './tracker.ts';
+import { type TrackingStats, TrackingTotals } from './tracking-totals.ts';
+
+export type { TrackingStats };
 
 interface Tracker extends StreamReferences {
+  /** Whether `flush` has anything to write, to wait for or to report. */
+  readonly isBuffering: boolean;
   flush(): Promise<void>;
   discard(): void;
   stats(): TrackerStats;
 }
 
-interface OpenTracker<Kind> {
+/** An open stream. */
+export interface TrackedStream extends WritableStreamState {
   readonly name: string;
-  readonly stream: WritableStreamState;
-  readonly tracker: Kind;
+  /** Log start, for a tracker that is made later. */
+  firstOffset: number;
+  tracker: Tracker | undefined;
+}
+
+/** What trackers need of the open streams. */
+export interface TrackedStreams {
+  find(streamId: number): TrackedStream | undefined;
+  /** Opens a stream in the background. */
+  reopen(streamId: number): void;
+  /** Keeps a stream open until all that the store's own lane holds now is in segments. */
+  keepUntilFlushed(stream: TrackedStream): void;
 }
 
 /** What trackers tell the time by, and wait with. */
@@ -28,66 +45,74 @@ export interface TimeSource {
   readonly timers: Timers;
 }
 
-/** Of all open streams together. */
-export interface TrackingStats {
-  /** Sums over the streams. */
-  readonly references: number;
-  readonly publishers: number;
-  readonly deltas: number;
-  readonly snapshots: number;
-  readonly bytes: number;
-  /** The largest of any stream: milliseconds that a delta gathers, and tracking as a share of recent bytes. */
-  readonly interval: number;
-  readonly share: number;
-  /** By name, those with any tracking. */
-  readonly streams: Readonly<Record<string, TrackerStats>>;
-}
-
 export abstract class Trackers<Kind extends Tracker = Tracker> {
-  /** By stream id. */
-  protected readonly opened: Map<number, OpenTracker<Kind>> = new Map();
+  #streams: TrackedStreams | undefined;
+  /** By stream id. They keep their streams open. */
+  readonly #buffering = new Map<number, Kind>();
+  readonly #totals = new TrackingTotals((streamId) => this.streams.find(streamId));
 
-  /** Loads and registers a stream's tracker. `recovered`: what the WAL held of it when the store was opened. */
-  abstract open(
-    name: string,
-    stream: WritableStreamState,
+  /** The store calls it before it opens a stream. */
+  attach(streams: TrackedStreams): void {
+    this.#streams = streams;
+  }
+
+  /**
+   * Reads a stream's tracking. Returns what puts it to use once the stream can be found. `recovered`: what the WAL held
+   * of it when the store was opened.
+   */
+  abstract load(
+    stream: TrackedStream,
     segments: SegmentAccess,
     recovered: readonly TrackingEntry[],
-  ): Promise<Kind>;
+  ): Promise<(() => void) | undefined>;
 
   /** The log of the stream starts at `firstOffset` now. */
   abstract trimmed(streamId: number, firstOffset: number): Promise<void>;
 
+  /** The tracker of a stream in which `load` found nothing. */
+  protected abstract make(stream: TrackedStream): Kind;
+
+  of(stream: TrackedStream): Kind {
+    return (stream.tracker ??= this.make(stream)) as Kind;
+  }
+
   /** Makes all buffered offsets durable. Waits for every stream before it reports a failure. */
   async flush(): Promise<void> {
-    const written = await Promise.allSettled([...this.opened.values()].map(({ tracker }) => tracker.flush()));
+    const written = await Promise.allSettled([...this.#buffering.values()].map((tracker) => tracker.flush()));
     for (const outcome of written) if (outcome.status === 'rejected') throw outcome.reason;
   }
 
+  /** The stream was released or deleted. */
   close(streamId: number): void {
-    this.opened.get(streamId)?.tracker.discard();
-    this.opened.delete(streamId);
+    this.#buffering.get(streamId)?.discard();
+    this.#buffering.delete(streamId);
+    this.#totals.remove(streamId);
   }
 
   discard(): void {
-    for (const { tracker } of this.opened.values()) tracker.discard();
+    for (const tracker of [...this.#buffering.values()]) tracker.discard();
   }
 
   stats(): TrackingStats {
-    const total = { references: 0, publishers: 0, deltas: 0, snapshots: 0, bytes: 0, interval: 0, share: 0 };
-    const streams: [string, TrackerStats][] = [];
-    for (const { name, tracker } of this.opened.values()) {
-      const stats = tracker.stats();
-      if (stats.references + stats.publishers + stats.deltas + stats.bytes === 0) continue;
-      streams.push([name, stats]);
-      total.references += stats.references;
-      total.publishers += stats.publishers;
-      total.deltas += stats.deltas;
-      total.snapshots += stats.snapshots;
-      total.bytes += stats.bytes;
-      total.interval = Math.max(total.interval, stats.interval);
-      total.share = Math.max(total.share, stats.share);
-    }
-    return { ...total, streams: Object.fromEntries(streams) };
+    return this.#totals.stats();
+  }
+
+  protected get streams(): TrackedStreams {
+    return required(this.#streams, 'trackers are attached to the open streams');
+  }
+
+  /** The tracker of an open stream, if it has one. */
+  protected find(streamId: number): Kind | undefined {
+    return this.#streams?.find(streamId)?.tracker as Kind | undefined;
+  }
+
+  /** The stream's tracker has changed. Returns false for a deleted stream, whose writes may still be under way. */
+  protected changed(stream: TrackedStream): boolean {
+    if (this.streams.find(stream.streamId) !== stream) return false;
+    const tracker = this.of(stream);
+    if (tracker.isBuffering) this.#buffering.set(stream.streamId, tracker);
+    else this.#buffering.delete(stream.streamId);
+    this.#totals.changed(stream);
+    return true;
   }
 }

@@ -16,8 +16,8 @@ export class UnsnapshottedTracking {
   #runs: number;
   #wanted = false;
   /** References that entries of the open filling name. */
-  readonly #consumers = new Set<string>();
-  readonly #publishers = new Set<string>();
+  #consumers: Set<string> | undefined;
+  #publishers: Set<string> | undefined;
 
   /** `debt` is what was found when the stream was opened. */
   constructor({ bytes, runs }: TrackingDebt) {
@@ -28,11 +28,11 @@ export class UnsnapshottedTracking {
   /** A consumer's entry entered the log. */
   stored(entry: TrackingEntry): void {
     assert(entry.type !== TRACKING_ENTRY.cut, 'a cut names no consumer');
-    this.#consumers.add(entry.reference);
+    (this.#consumers ??= new Set()).add(entry.reference);
   }
 
   published(reference: string): void {
-    this.#publishers.add(reference);
+    (this.#publishers ??= new Set()).add(reference);
   }
 
   /** The next snapshot is due whatever it weighs. */
@@ -42,17 +42,16 @@ export class UnsnapshottedTracking {
 
   /** The open filling ends. Returns whether there is anything that a snapshot could replace. */
   endFilling(): boolean {
-    // Asked of every open stream: emptying two sets of each that tracks nothing takes milliseconds where they are many.
-    if (this.#consumers.size + this.#publishers.size > 0) this.#count();
+    if (this.#consumers !== undefined || this.#publishers !== undefined) this.#count();
     return this.#bytes > 0 || this.#wanted;
   }
 
   #count(): void {
     let bytes = 0;
-    for (const reference of this.#consumers) bytes += CONSUMER_BYTES + Buffer.byteLength(reference);
-    for (const reference of this.#publishers) bytes += PUBLISHER_BYTES + Buffer.byteLength(reference);
-    this.#consumers.clear();
-    this.#publishers.clear();
+    for (const reference of this.#consumers ?? []) bytes += CONSUMER_BYTES + Buffer.byteLength(reference);
+    for (const reference of this.#publishers ?? []) bytes += PUBLISHER_BYTES + Buffer.byteLength(reference);
+    this.#consumers = undefined;
+    this.#publishers = undefined;
     this.#bytes += bytes;
     this.#runs += 1;
   }

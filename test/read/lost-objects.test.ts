@@ -48,7 +48,8 @@ async function world(found: (run: FoundRun, refreshes: number) => Omit<FoundRuns
     check: () => undefined,
   } as unknown as StreamContext;
   const description = { streamId: STREAM_ID, name: 'a' } as StreamDescription;
-  return { stream: new Stream(description, newStream(STREAM_ID), context, undefined), refreshes: () => refreshes };
+  const state = { ...newStream(STREAM_ID), name: 'a', firstOffset: 0, tracker: undefined };
+  return { stream: new Stream(description, state, context), refreshes: () => refreshes };
 }
 
 /** Its object was replaced: the coordinator says so after `needed` refreshes. */

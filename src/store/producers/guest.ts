@@ -63,6 +63,7 @@ export class Producer {
   readonly #age: FillingAge;
   readonly #calls: PortCalls<ProducerRequest, StoreRequest>;
   readonly #streams = new Map<number, ProducerStream>();
+  readonly #named = new Map<string, ProducerStream>();
   readonly #opening = new Map<string, Promise<ProducerStream>>();
   #closing: Promise<void> | undefined;
 
@@ -116,7 +117,7 @@ export class Producer {
   async stream(name: string, options: StreamOptions = {}): Promise<ProducerStream> {
     checkStreamName(name);
     this.#check();
-    const open = [...this.#streams.values()].find((stream) => stream.name === name);
+    const open = this.#named.get(name);
     if (open !== undefined) return open;
     let opening = this.#opening.get(name);
     if (opening === undefined) {
@@ -139,24 +140,28 @@ export class Producer {
 
   async #open(name: string, options: StreamOptions): Promise<ProducerStream> {
     const granted = (await this.#ask({ type: 'stream', name, options })) as GrantedStream;
-    const stream = new ProducerStream(granted, {
-      lane: () => {
-        this.#check();
-        return this.#lane;
-      },
-      release: (streamId) => this.#release(streamId),
-      publisher: async (streamId, reference) =>
-        (await this.#ask({ type: 'publisher', streamId, reference })) as KnownPublisher,
-    });
+    const stream = new ProducerStream(granted, this.#host);
     this.#streams.set(granted.streamId, stream);
+    this.#named.set(name, stream);
     return stream;
   }
 
-  async #release(streamId: number): Promise<void> {
+  readonly #host: ProducerStreamHost = {
+    lane: () => {
+      this.#check();
+      return this.#lane;
+    },
+    release: (stream) => this.#release(stream),
+    publisher: async (streamId, reference) =>
+      (await this.#ask({ type: 'publisher', streamId, reference })) as KnownPublisher,
+  };
+
+  async #release({ name, state: { streamId } }: ProducerStream): Promise<void> {
     await this.#settle();
     this.#returnRefusals(streamId);
     await this.#ask({ type: 'release', streamId });
     this.#streams.delete(streamId);
+    this.#named.delete(name);
   }
 
   #returnRefusals(streamId: number): void {
@@ -219,6 +224,8 @@ export class Producer {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) throw new MillraceError('ERR_MILLRACE_CLOSED', `stream ${streamId} was released`);
     await this.#lane.appendTracking(stream.state, sourceOf(contents));
+    // On its way back: the store takes all of the stream to be flushed, and may release it.
+    if (stream.isBarred) this.#lane.seal();
   }
 
   #fail(error: MillraceError): void {
@@ -236,7 +243,7 @@ export class Producer {
 interface ProducerStreamHost {
   /** Throws a coded error when nothing can be appended. */
   lane(): Lane;
-  release(streamId: number): Promise<void>;
+  release(stream: ProducerStream): Promise<void>;
   /** The latest record of a publisher, as the store knows it. */
   publisher(streamId: number, reference: string): Promise<KnownPublisher>;
 }
@@ -248,8 +255,8 @@ export class ProducerStream {
   /** @internal */
   readonly state: WritableStreamState;
   readonly #host: ProducerStreamHost;
-  readonly #references: HeldPublishers;
-  readonly #publishers = new Map<string, Publisher>();
+  #references: HeldPublishers | undefined;
+  #publishers: Map<string, Publisher> | undefined;
   #barred = false;
 
   /** @internal */
@@ -257,11 +264,6 @@ export class ProducerStream {
     this.name = name;
     this.state = { streamId, nextOffset, epoch, userBytes: 0, trackingBytes: 0 };
     this.#host = host;
-    this.#references = new HeldPublishers(async (reference) => {
-      const { mark, refusals } = await host.publisher(streamId, reference);
-      if (refusals !== undefined) refusalsOf(this.state, reference).merge(refusals);
-      return mark;
-    });
   }
 
   /** As `Stream.append`: resolves with the offset once the record is durable. */
@@ -291,29 +293,40 @@ export class ProducerStream {
   /** As `Stream.publisher`. Its ids go on where they ended, and go on in the thread that has the stream next. */
   publisher(reference: string): Publisher {
     checkReference(reference);
-    let publisher = this.#publishers.get(reference);
+    let publisher = this.#publishers?.get(reference);
     if (publisher === undefined) {
       publisher = new Publisher(reference, {
         stream: this.state,
         lane: () => this.#lane(),
-        references: () => this.#references,
+        references: () => (this.#references ??= new HeldPublishers((named) => this.#markOf(named))),
       });
-      this.#publishers.set(reference, publisher);
+      (this.#publishers ??= new Map()).set(reference, publisher);
     }
     return publisher;
+  }
+
+  async #markOf(reference: string): Promise<KnownPublisher['mark']> {
+    const { mark, refusals } = await this.#host.publisher(this.state.streamId, reference);
+    if (refusals !== undefined) refusalsOf(this.state, reference).merge(refusals);
+    return mark;
   }
 
   /** Gives the stream back, once everything appended is in a segment: the store, or another producer, may append. */
   async release(): Promise<void> {
     this.#lane();
     this.bar();
-    await this.#host.release(this.state.streamId);
+    await this.#host.release(this);
   }
 
   /** @internal What the store's thread must know before it publishes again. */
   refusedIds(): ProducerRequest {
     const refusals = [...(this.state.refusals ?? [])].map(([reference, { state }]) => [reference, state] as const);
-    return { type: 'refused', streamId: this.state.streamId, refusals, gaps: this.#references.gaps };
+    return { type: 'refused', streamId: this.state.streamId, refusals, gaps: this.#references?.gaps ?? new Map() };
+  }
+
+  /** @internal */
+  get isBarred(): boolean {
+    return this.#barred;
   }
 
   /** @internal Appends are refused from now on. */

@@ -1,0 +1,44 @@
+/**
+ * A stream while it is open. It and its handle refer to each other, and whatever can still change the stream refers to
+ * one of them: readers, publishers, queued appends, a producer that holds it, tracking that is in no segment yet.
+ */
+import type { RefusedIds } from '../append/refused-ids.ts';
+import type { StoredRange } from '../read/stream-info.ts';
+import type { StreamDescription } from '../record/stream-config.ts';
+import type { StreamContext } from '../stream/context.ts';
+import { Stream } from '../stream/stream.ts';
+import type { TrackedStream } from '../tracking/trackers.ts';
+
+/** Refused publishing ids, by stream id and reference. They are stored nowhere else, so they outlast a release. */
+export type Refusals = Map<number, Map<string, RefusedIds>>;
+
+export class OpenStream implements TrackedStream {
+  readonly streamId: number;
+  readonly name: string;
+  firstOffset: number;
+  nextOffset: number;
+  epoch: number;
+  userBytes = 0;
+  trackingBytes = 0;
+  tracker: TrackedStream['tracker'];
+  handle: Stream;
+  readonly #refusals: Refusals;
+
+  constructor(description: StreamDescription, range: StoredRange, context: StreamContext, refusals: Refusals) {
+    this.streamId = description.streamId;
+    this.name = description.name;
+    this.firstOffset = range.firstOffset;
+    this.nextOffset = range.nextOffset;
+    this.epoch = range.epoch;
+    this.#refusals = refusals;
+    this.handle = new Stream(description, this, context);
+  }
+
+  get refusals(): Map<string, RefusedIds> | undefined {
+    return this.#refusals.get(this.streamId);
+  }
+
+  set refusals(refusals: Map<string, RefusedIds>) {
+    this.#refusals.set(this.streamId, refusals);
+  }
+}

@@ -1,0 +1,106 @@
+/** The statistics of all trackers, as running totals: asking for them costs the same however many streams are open. */
+import { lru } from '../base/lru.ts';
+import type { TrackerStats } from './tracker.ts';
+
+/** Streams that the statistics name, and that may wait to be counted. */
+const STREAMS_LISTED = 1_024;
+
+/** Of all streams together. */
+export interface TrackingStats {
+  /** Sums over the open streams. */
+  readonly references: number;
+  readonly publishers: number;
+  /** Sums since the store was opened. */
+  readonly deltas: number;
+  readonly snapshots: number;
+  readonly bytes: number;
+  /** The largest in `streams`: milliseconds that a delta gathers, and tracking as a share of recent bytes. */
+  readonly interval: number;
+  readonly share: number;
+  /** By name, the open streams with any tracking: at most the 1,024 in which it changed last. */
+  readonly streams: Readonly<Record<string, TrackerStats>>;
+}
+
+interface CountedStream {
+  readonly streamId: number;
+  readonly name: string;
+  readonly tracker: { stats(): TrackerStats } | undefined;
+}
+
+const SUMS = ['references', 'publishers', 'deltas', 'snapshots', 'bytes'] as const;
+type Sums = Record<(typeof SUMS)[number], number>;
+
+export class TrackingTotals {
+  readonly #find: (streamId: number) => CountedStream | undefined;
+  readonly #total = noSums();
+  /** What each open stream has contributed, by its id. */
+  readonly #counted = new Map<number, Sums>();
+  /** Changed since they were counted. */
+  readonly #uncounted = new Map<number, CountedStream>();
+  readonly #listed = lru<number, true>(STREAMS_LISTED);
+
+  constructor(find: (streamId: number) => CountedStream | undefined) {
+    this.#find = find;
+  }
+
+  changed(stream: CountedStream): void {
+    if (this.#uncounted.has(stream.streamId)) return;
+    if (this.#uncounted.size === STREAMS_LISTED) this.#countChanged();
+    this.#uncounted.set(stream.streamId, stream);
+  }
+
+  /** The stream is no longer open: what it has written stays in the totals. */
+  remove(streamId: number): void {
+    const changed = this.#uncounted.get(streamId);
+    if (changed !== undefined) this.#count(changed);
+    const counted = this.#counted.get(streamId);
+    if (counted === undefined) return;
+    this.#total.references -= counted.references;
+    this.#total.publishers -= counted.publishers;
+    this.#counted.delete(streamId);
+    this.#listed.delete(streamId);
+  }
+
+  stats(): TrackingStats {
+    this.#countChanged();
+    const streams: [string, TrackerStats][] = [];
+    let [interval, share] = [0, 0];
+    for (const streamId of [...this.#listed.keys()].sort((left, right) => left - right)) {
+      const stream = this.#find(streamId);
+      const stats = stream && this.#count(stream);
+      if (stream === undefined || stats === undefined) continue;
+      streams.push([stream.name, stats]);
+      interval = Math.max(interval, stats.interval);
+      share = Math.max(share, stats.share);
+    }
+    return { ...this.#total, interval, share, streams: Object.fromEntries(streams) };
+  }
+
+  #countChanged(): void {
+    for (const stream of this.#uncounted.values()) {
+      if (this.#count(stream) !== undefined) this.#listed.set(stream.streamId, true);
+    }
+  }
+
+  /** Returns the stream's statistics; `undefined` when it has no tracking. */
+  #count({ streamId, tracker }: CountedStream): TrackerStats | undefined {
+    this.#uncounted.delete(streamId);
+    const stats = tracker?.stats();
+    const counted = this.#counted.get(streamId) ?? noSums();
+    for (const sum of SUMS) {
+      this.#total[sum] += (stats?.[sum] ?? 0) - counted[sum];
+      counted[sum] = stats?.[sum] ?? 0;
+    }
+    if (SUMS.some((sum) => counted[sum] > 0)) {
+      this.#counted.set(streamId, counted);
+      return stats;
+    }
+    this.#counted.delete(streamId);
+    this.#listed.delete(streamId);
+    return undefined;
+  }
+}
+
+function noSums(): Sums {
+  return { references: 0, publishers: 0, deltas: 0, snapshots: 0, bytes: 0 };
+}
