@@ -55,6 +55,11 @@ export const ERROR_CODES = {
   ERR_MILLRACE_QUEUE_FULL: { kind: 'limit', retryable: true },
   /** A stream has reached its maximum number of consumers. */
   ERR_MILLRACE_TOO_MANY_REFERENCES: { kind: 'limit', retryable: false },
+  /**
+   * A store has as many streams as the heap allows, or too many to open. Delete streams, or raise Node's
+   * `--max-old-space-size`.
+   */
+  ERR_MILLRACE_TOO_MANY_STREAMS: { kind: 'limit', retryable: false },
   /** The HTTP server has reached its limit of concurrent requests of this kind. */
   ERR_MILLRACE_TOO_MANY_REQUESTS: { kind: 'limit', retryable: true },
   /** A store has reached its maximum number of producer threads. */
