@@ -28,6 +28,7 @@ interface LoadOptions {
   readonly eagerCompaction?: true;
   readonly slots?: number;
   readonly slotBytes?: number;
+  readonly preallocate?: true;
   readonly maxInFlight: number;
   readonly report?: string;
   readonly remove?: true;
@@ -73,6 +74,7 @@ export function loadCommand(): Command {
     .option('--eager-compaction', 'merge segments after seconds instead of minutes')
     .option('--slots <n>', "ring slots (default: 4, or the store's setting)", parsePositive)
     .option('--slot-bytes <n>', "slot size (default: 32 MiB, or the store's setting)", parsePositive)
+    .option('--preallocate', 'give the WAL files their full size at open, instead of growing them on demand')
     .option('--max-in-flight <n>', 'maximum unacknowledged records', parsePositive, IN_FLIGHT_DEFAULT)
     .option('--report <file>', 'write an HTML report with plots')
     .option('--remove', 'delete the directory afterwards, if this command created it')
@@ -175,6 +177,7 @@ function settingsOf(dir: string, options: LoadOptions): LoadSettings {
     eagerCompaction: options.eagerCompaction === true,
     slots: options.slots,
     slotBytes: options.slotBytes,
+    preallocate: options.preallocate === true,
     maxInFlight: options.maxInFlight,
   };
 }

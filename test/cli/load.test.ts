@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
 import type { LoadResult } from '../../src/cli/load/result.ts';
@@ -59,6 +59,13 @@ suite('millrace load', () => {
       [result.sent, result.acknowledged, result.received, result.latency.count, result.unsent],
       [500, 500, 500, 500, 0],
     );
+  });
+
+  test('--preallocate gives the WAL files the size of their slots', async () => {
+    const dir = join(folder, 'preallocated');
+    await succeed(['load', dir, ...short, '--preallocate']);
+    const sizes = readdirSync(join(dir, 'wal')).map((name) => statSync(join(dir, 'wal', name)).size);
+    assert.equal(sizes.filter((size) => size === 1_048_576).length, 2);
   });
 
   test('--remove deletes the directory that it made', async () => {

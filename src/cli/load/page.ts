@@ -154,7 +154,7 @@ function resourcePlots(result: LoadResult): string[] {
     }),
     overTime(result, {
       title: 'Memory',
-      note: 'MiB; the dashed line is the ring, allocated once',
+      note: 'MiB; the dashed line is the ring at its full size',
       lines: [
         { name: 'resident', values: valuesOf(result, ({ residentBytes }) => residentBytes / MEBIBYTE) },
         { name: 'JavaScript heap', values: valuesOf(result, ({ heapBytes }) => heapBytes / MEBIBYTE) },

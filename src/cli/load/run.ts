@@ -57,9 +57,9 @@ export async function runLoad(settings: LoadSettings, observer: LoadObserver): P
   }
 }
 
-function openOptionsOf({ dir, eagerCompaction, slots, slotBytes }: LoadSettings): OpenOptions {
+function openOptionsOf({ dir, eagerCompaction, slots, slotBytes, preallocate }: LoadSettings): OpenOptions {
   const wal = { ...(slots === undefined ? {} : { slots }), ...(slotBytes === undefined ? {} : { slotBytes }) };
-  return { dir, wal, ...(eagerCompaction ? { compaction: EAGER_COMPACTION } : {}) };
+  return { dir, wal: { ...wal, preallocate }, ...(eagerCompaction ? { compaction: EAGER_COMPACTION } : {}) };
 }
 
 /** A mistyped path must not fill somebody's store with records that say nothing. */

@@ -35,6 +35,8 @@ export interface LoadSettings {
   /** Of the ring; `undefined` for what the store has, or its default. */
   readonly slots: number | undefined;
   readonly slotBytes: number | undefined;
+  /** As `wal.preallocate`. */
+  readonly preallocate: boolean;
   /** Records sent and not yet answered; what is due beyond them waits, and its waiting counts. */
   readonly maxInFlight: number;
 }

@@ -23,7 +23,7 @@ export function loadText(result: LoadResult): string {
       ['asked', scheduleText(result)],
       [
         'memory',
-        `${bytes(result.peakResidentBytes)} peak, including ${bytes(result.slots * result.slotBytes)} for the ring`,
+        `${bytes(result.peakResidentBytes)} peak, with a ring of up to ${bytes(result.slots * result.slotBytes)}`,
       ],
       ['CPU', `${(processorSeconds / seconds).toFixed(2)} of ${result.machine.cores} cores`],
       ['stored', result.storedBytes === 0 ? 'all still in the log' : `${bytes(result.storedBytes)} in segments`],
