@@ -43,8 +43,8 @@ export class DeadRecords {
   }
 
   /** By object key. Once `signal` has fired, it does without footers. */
-  async inLiveRuns(streamIds: Iterable<number>, signal?: AbortSignal): Promise<Map<string, DeadPart[]>> {
-    const runs = (await this.#coordinator.cutRuns?.()) ?? (await findCutRuns(this.#coordinator, streamIds));
+  async inLiveRuns(signal?: AbortSignal): Promise<Map<string, DeadPart[]>> {
+    const runs = (await this.#coordinator.cutRuns?.()) ?? (await findCutRuns(this.#coordinator));
     runs.sort((left, right) => (left.objectKey < right.objectKey ? -1 : Number(left.objectKey > right.objectKey)));
     const estimates = new Map<string, number>();
     const unknown = new Map<string, CutRun[]>();
@@ -148,9 +148,9 @@ function deadBytesOf(run: CutRun, footer: SegmentFooter | undefined): number {
 }
 
 /** For coordinators without `cutRuns`. */
-async function findCutRuns(coordinator: Coordinator, streamIds: Iterable<number>): Promise<CutRun[]> {
+async function findCutRuns(coordinator: Coordinator): Promise<CutRun[]> {
   const cut = new Map<string, CutRun>();
-  for (const streamId of streamIds) {
+  for (const { streamId } of await coordinator.streams()) {
     const front = await unlessGone(coordinator.findRuns(streamId, 0, ONE_RUN), undefined);
     if (front === undefined) continue;
     const { runs } = front.epoch > 0 ? await unlessGone(coordinator.findRuns(streamId, 0, ALL_RUNS), front) : front;

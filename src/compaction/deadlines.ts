@@ -75,6 +75,7 @@ export function keyDeadlineStart(
 /** The earliest deadline that the object carries; `Infinity` without any. */
 export function deadlineOf(object: ObjectFacts): number {
   let earliest = object.rewriteBy ?? Infinity;
+  if (object.generation >= COMPACTED_GENERATION) return earliest;
   for (const part of object.keyedParts) earliest = Math.min(earliest, replacedBy(object, part));
   return earliest;
 }

@@ -27,7 +27,7 @@ interface Candidate {
 export function planKeyCompaction(context: PlanContext): JobPlan[] {
   const usable = new Set(context.available.filter((object) => isSettled(object, context)));
   const candidates: Candidate[] = [];
-  for (const parts of partsByStream(context).values()) {
+  for (const parts of partsByStream(context, usable, () => true).values()) {
     const candidate = candidateOf(parts, usable, context);
     if (candidate !== undefined) candidates.push(candidate);
   }
@@ -40,7 +40,7 @@ export function planKeyDeadlines(context: PlanContext): JobPlan[] {
   const { available, settings, view } = context;
   const usable = new Set(available);
   const candidates: Candidate[] = [];
-  for (const parts of partsByStream(context).values()) {
+  for (const parts of partsByStream(context, usable, (part) => part.deletionDeadline !== undefined).values()) {
     const first = parts[0]?.object;
     const compactedAt = first !== undefined && isCompacted(first) ? first.committedAt : 0;
     const isDue = (part: Part): boolean => view.now >= keyDeadlineStart(part.object, part, compactedAt, settings);
@@ -62,12 +62,27 @@ function isSettled({ generation, committedAt }: ObjectFacts, { force, view, sett
   return force || generation > 0 || view.now - committedAt >= settings.maxFirstGenerationAge;
 }
 
-/** Of each keyed stream all its parts, claimed ones too, from the log start on. */
-function partsByStream({ view, streamId }: PlanContext): Map<number, Part[]> {
+/**
+ * All parts, claimed ones too, from the log start on, of each stream that has a `wanted` part which is usable and was
+ * never compacted. No job is due for the others.
+ */
+function partsByStream(
+  { view, streamId }: PlanContext,
+  usable: ReadonlySet<ObjectFacts>,
+  wanted: (part: KeyedPart) => boolean,
+): Map<number, Part[]> {
+  const dirty = new Set<number>();
+  for (const object of usable) {
+    if (isCompacted(object)) continue;
+    for (const part of object.keyedParts) {
+      if ((streamId === undefined || part.streamId === streamId) && wanted(part)) dirty.add(part.streamId);
+    }
+  }
   const streams = new Map<number, Part[]>();
+  if (dirty.size === 0) return streams;
   for (const object of view.objects) {
     for (const part of object.keyedParts) {
-      if (streamId !== undefined && part.streamId !== streamId) continue;
+      if (!dirty.has(part.streamId)) continue;
       const parts = streams.get(part.streamId);
       if (parts === undefined) streams.set(part.streamId, [{ ...part, object }]);
       else parts.push({ ...part, object });

@@ -1,14 +1,16 @@
 /**
- * Fills the planners' view from the coordinator. An object's runs are asked for once, and again only when some of them
- * have died: a poll of a quiet store costs one listing.
+ * Fills the planners' view from the coordinator. An object's runs are asked for at most once, and again only when some
+ * of them have died: a poll of a quiet store costs one listing.
  */
+import { required } from '../base/assert.ts';
 import type { Coordinator, FoundRun, ObjectDescription } from '../coordinator/coordinator.ts';
 import type { StreamConfig } from '../record/stream-config.ts';
 import { type DeadPart, DeadRecords, type FooterReader } from './dead-records.ts';
 import { rewriteByOf } from './deadlines.ts';
 import type { CompactionSettings } from './settings.ts';
 import { classOf } from './stream-class.ts';
-import { neededTracking, runName } from './tracking-runs.ts';
+import { type ConfigChanges, StreamConfigs } from './stream-configs.ts';
+import { type Superseded, SupersededTracking } from './superseded-tracking.ts';
 import { cleanBytesOf, type CompactionView, type KeyedPart, type ObjectFacts } from './view.ts';
 
 /** What an object's runs say, as long as none of them dies and no config changes. */
@@ -19,6 +21,7 @@ interface RunFacts extends Pick<ObjectFacts, 'cleanBytes' | 'className' | 'keyed
 interface Known {
   readonly liveRuns: number;
   readonly facts: RunFacts;
+  readonly superseded?: Superseded | undefined;
 }
 
 /** Footers that one background poll reads to date dead runs. */
@@ -28,84 +31,103 @@ export class ViewLoader {
   readonly #coordinator: Coordinator;
   readonly #settings: CompactionSettings;
   readonly #dead: DeadRecords;
+  readonly #configs: StreamConfigs;
   #known: Map<string, Known> = new Map();
-  #configs: Map<number, StreamConfig> = new Map();
 
   /** Without `readFooter`, dead bytes are estimated from offsets alone. */
   constructor(coordinator: Coordinator, settings: CompactionSettings, readFooter?: FooterReader) {
     this.#coordinator = coordinator;
     this.#settings = settings;
     this.#dead = new DeadRecords(coordinator, readFooter);
+    this.#configs = new StreamConfigs(coordinator);
   }
 
-  /** `thorough`: read as many footers as it takes. `signal` ends the wait for them. */
+  /** `thorough`: read as many footers as it takes, and the streams of every object. `signal` ends the wait for footers. */
   async load(force = false, thorough = false, signal?: AbortSignal): Promise<CompactionView> {
     const objects = await this.#coordinator.listObjects({ state: 'committed' });
     const { now } = await this.#coordinator.stats();
-    await this.#loadConfigs();
-    let shortestDeadline = Infinity;
-    for (const config of this.#configs.values()) {
-      shortestDeadline = Math.min(shortestDeadline, config.deletionDeadline ?? Infinity);
-    }
-    const deadParts = await this.#dead.inLiveRuns(this.#configs.keys(), signal);
+    const { shortestDeadline, sharedConfig, changed } = await this.#configs.refresh();
+    this.#forget(changed);
+    const deadParts = await this.#dead.inLiveRuns(signal);
     const concerned = objects.filter(({ rewriteBy }) => rewriteBy !== undefined || shortestDeadline < Infinity);
     const deadRuns = await this.#dead.inDeadRuns(concerned, thorough ? Infinity : FOOTERS_MAX, signal);
-    const rules = { now, configs: this.#configs, settings: this.#settings };
+    const deadOf = ({ key }: ObjectDescription) => [...(deadParts.get(key) ?? []), ...(deadRuns.get(key) ?? [])];
+    const configs = await this.#configs.of([...new Set(concerned.flatMap(deadOf).map(({ streamId }) => streamId))]);
+    // All tracking of an object is at least what is superseded of it, so only these can be worth a job.
+    const tracked = objects.filter(({ liveTrackingBytes: bytes, liveBytes }) => {
+      return bytes > 0 && (force || bytes >= liveBytes * this.#settings.trackingRatio);
+    });
+    const needsStreams = thorough || tracked.length > 0;
     const known = new Map<string, Known>();
-    const loaded: ObjectFacts[] = [];
-    const needed = new Map<number, ReadonlySet<string>>();
-    for (const object of objects) {
-      const { liveRuns, facts } = await this.#factsOf(object);
-      known.set(object.key, { liveRuns, facts });
-      const superseded = await this.#supersededBytes(object, needed, force);
-      const dead = deadParts.get(object.key) ?? [];
-      const rewriteBy = rewriteByOf(object, [...dead, ...(deadRuns.get(object.key) ?? [])], rules);
-      loaded.push(withFacts({ ...object, rewriteBy }, facts, dead, superseded));
-    }
+    for (const object of objects) known.set(object.key, await this.#factsOf(object, sharedConfig, needsStreams));
+    await this.#addSuperseded(known, tracked);
     this.#known = known;
+    const loaded = objects.map((object) => {
+      const rewriteBy = rewriteByOf(object, deadOf(object), { now, configs, settings: this.#settings });
+      const { facts, superseded } = required(known.get(object.key), 'every listed object is known');
+      const supersededBytes = [...(superseded?.values() ?? [])].reduce((sum, bytes) => sum + bytes, 0);
+      return withFacts({ ...object, rewriteBy }, facts, deadParts.get(object.key) ?? [], supersededBytes);
+    });
     loaded.sort((left, right) => left.committedAt - right.committedAt);
     return { now, objects: loaded, shortestDeadline };
   }
 
-  /** Forgets what depends on a config that has changed. New streams change nothing. */
-  async #loadConfigs(): Promise<void> {
-    const configs = new Map<number, StreamConfig>();
-    for (const { streamId, config } of await this.#coordinator.streams()) {
-      configs.set(streamId, config);
-      const before = this.#configs.get(streamId);
-      if (before !== undefined && JSON.stringify(before) !== JSON.stringify(config)) this.#known.clear();
+  /** Forgets what depends on a config that has changed. */
+  #forget(changed: ConfigChanges['changed']): void {
+    if (changed !== 'all' && changed.size === 0) return;
+    for (const [key, known] of this.#known) {
+      const isStale = changed === 'all' || (known.facts.streamIds?.some((streamId) => changed.has(streamId)) ?? true);
+      // No object has this many runs. The entry stays, since it tells which streams lose runs with the object.
+      if (isStale) this.#known.set(key, { ...known, liveRuns: -1 });
     }
-    this.#configs = configs;
   }
 
-  async #factsOf(object: ObjectDescription): Promise<Known> {
-    const known = this.#known.get(object.key);
-    if (known?.liveRuns === object.liveRuns) return known;
-    const runs = await this.#coordinator.objectRuns(object.key);
-    return { liveRuns: object.liveRuns, facts: runFacts(runs, this.#configs, this.#settings.expiryBucket) };
+  async #factsOf(object: ObjectDescription, shared: StreamConfig | undefined, needsStreams: boolean): Promise<Known> {
+    const { key, liveRuns } = object;
+    const { expiryBucket } = this.#settings;
+    const known = this.#known.get(key);
+    if (known?.liveRuns === liveRuns && (!needsStreams || known.facts.streamIds !== undefined)) {
+      return { liveRuns, facts: known.facts };
+    }
+    const evident = needsStreams ? undefined : evidentFacts(object, shared, expiryBucket);
+    if (evident !== undefined) return { liveRuns, facts: evident };
+    const runs = await this.#coordinator.objectRuns(key);
+    const configs = await this.#configs.ofLive(runs.map(({ streamId }) => streamId));
+    return { liveRuns, facts: runFacts(runs, configs, expiryBucket) };
   }
 
-  /** Asked for only where it can be worth a job: all tracking of an object is at least what is superseded of it. */
-  async #supersededBytes(
-    object: ObjectDescription,
-    needed: Map<number, ReadonlySet<string>>,
-    force: boolean,
-  ): Promise<number> {
-    const { liveTrackingBytes, liveBytes } = object;
-    if (liveTrackingBytes === 0) return 0;
-    if (!force && liveTrackingBytes < liveBytes * this.#settings.trackingRatio) return 0;
-    let superseded = 0;
-    for (const run of await this.#coordinator.objectRuns(object.key)) {
-      if (run.trackingBytes === 0 || !this.#configs.has(run.streamId)) continue;
-      let names = needed.get(run.streamId);
-      if (names === undefined) {
-        names = new Set((await neededTracking(this.#coordinator, run.streamId)).map(runName));
-        needed.set(run.streamId, names);
-      }
-      if (!names.has(runName(run))) superseded += run.trackingBytes;
+  async #addSuperseded(known: Map<string, Known>, tracked: readonly ObjectDescription[]): Promise<void> {
+    if (tracked.length === 0) return;
+    const changed = new Set<number>();
+    for (const key of new Set([...this.#known.keys(), ...known.keys()])) {
+      const [before, after] = [this.#known.get(key)?.facts, known.get(key)?.facts];
+      if (before === after) continue;
+      for (const facts of [before, after]) for (const streamId of facts?.streamIds ?? []) changed.add(streamId);
     }
-    return superseded;
+    const tracking = new SupersededTracking(this.#coordinator, changed);
+    for (const { key } of tracked) {
+      const object = required(known.get(key), 'every listed object is known');
+      const streamIds = required(object.facts.streamIds, 'the streams of an object with tracking are loaded');
+      known.set(key, { ...object, superseded: await tracking.of(key, streamIds, this.#known.get(key)?.superseded) });
+    }
   }
+}
+
+/**
+ * The facts of an object that can be told without its runs: all streams are alike, and its size leaves no room for a
+ * dead page even if every run has only one chunk. That holds for objects of very many small streams.
+ */
+function evidentFacts(
+  { bytes, liveBytes, liveRuns, liveTrackingBytes, firstTimestamp, lastTimestamp }: ObjectDescription,
+  shared: StreamConfig | undefined,
+  expiryBucket: number,
+): RunFacts | undefined {
+  if (shared === undefined || shared.cleanup === 'compact') return undefined;
+  const className = classOf(shared, lastTimestamp, expiryBucket);
+  // A run of tracking alone has no timestamp.
+  if (className !== classOf(shared, liveTrackingBytes > 0 ? 0 : firstTimestamp, expiryBucket)) return undefined;
+  if (cleanBytesOf(liveBytes, liveRuns, liveRuns) !== bytes) return undefined;
+  return { cleanBytes: bytes, chunks: liveRuns, className, keyedParts: [], streamIds: undefined };
 }
 
 function withFacts(

@@ -1,4 +1,5 @@
 /** What planners see: plain facts about committed objects, in the order of their commits. */
+import { required } from '../base/assert.ts';
 import { alignUp, PAGE_BYTES } from '../base/bytes.ts';
 import {
   FOOTER_HEADER_BYTES,
@@ -42,8 +43,8 @@ export interface ObjectFacts {
   /** Tracking of live runs that later snapshots replace. */
   readonly supersededBytes: number;
   readonly keyedParts: readonly KeyedPart[];
-  /** Streams with live runs, ascending. */
-  readonly streamIds: Uint32Array;
+  /** Streams with live runs, ascending. A background view may lack them. */
+  readonly streamIds: Uint32Array | undefined;
 }
 
 export interface CompactionView {
@@ -67,5 +68,5 @@ export function dirtyRatioOf(object: Pick<ObjectFacts, 'bytes' | 'cleanBytes'>):
 }
 
 export function holdsStream(object: ObjectFacts, streamId: number): boolean {
-  return object.streamIds.includes(streamId);
+  return required(object.streamIds, 'a thorough view knows the streams').includes(streamId);
 }

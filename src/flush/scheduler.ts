@@ -10,16 +10,15 @@ import {
   type CommitAnswer,
   type CommitRun,
   type Coordinator,
-  ONE_RUN,
   type PublisherClaim,
 } from '../coordinator/coordinator.ts';
-import { unlessGone } from '../coordinator/unless-gone.ts';
 import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import type { Compression } from '../record/stream-config.ts';
 import type { FlushedRun, FlushedSegment, FlushJob } from './flush-job.ts';
+import { codecsIn, logStartsOf, streamsIn } from './job-streams.ts';
 import type { JobRunner } from './job-runner.ts';
 import { isShortage, SHORTAGE_PATIENCE } from '../base/descriptors.ts';
 import { Turns } from '../base/turns.ts';
@@ -157,10 +156,10 @@ export class FlushScheduler {
     fillings: readonly SealedSlot[],
     snapshots: ReadonlyMap<number, FlushJob['snapshots']>,
   ): void {
-    if (fillings.length === 0) return;
-    const found = logStartsOf(this.#options.coordinator);
     for (const slot of fillings) {
       const slots = [slot];
+      const streamIds = new Set([...streamsIn(lane, slots), ...(snapshots.get(slot.slotSequence)?.keys() ?? [])]);
+      const found = logStartsOf(this.#options.coordinator, [...streamIds]);
       const ready = found.then((logStarts) => void this.#logStarts.set(slots, logStarts));
       this.add(lane, slots, ready, snapshots.get(slot.slotSequence));
     }
@@ -233,7 +232,7 @@ export class FlushScheduler {
     const { ring, geometry } = lane;
     const { objects, storeId, clock, relative } = this.#options;
     const createdAt = clock.now();
-    const compression = this.#options.compression();
+    const compression = codecsIn(lane, slots, this.#options.compression());
     return {
       type: 'flush',
       ring,
@@ -362,15 +361,6 @@ export class FlushScheduler {
     this.#failure = isMillraceError(error) ? error : unpackError(packError(error, 'ERR_MILLRACE_WORKER_DIED'));
     this.#options.failed(this.#failure);
   }
-}
-
-async function logStartsOf(coordinator: Coordinator): Promise<Map<number, number>> {
-  const logStarts = new Map<number, number>();
-  for (const { streamId } of await coordinator.streams()) {
-    const found = await unlessGone(coordinator.findRuns(streamId, 0, ONE_RUN), undefined);
-    if (found !== undefined) logStarts.set(streamId, found.firstOffset);
-  }
-  return logStarts;
 }
 
 /** Nothing was committed under the key, nor can be: any other conflict says that somebody else wrote. */

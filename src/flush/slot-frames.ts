@@ -16,14 +16,24 @@ const NO_STREAM = 0;
 /** Walks every block of the fillings, oldest first. Their bytes were checked when they were produced or recovered. */
 export function groupFrames(view: DataView, geometry: RingGeometry, slots: readonly SealedSlot[]): StreamFrames[] {
   const groups = new Map<number, number[]>();
-  for (const slot of slots) addFrames(groups, view, geometry, slot);
-  groups.delete(NO_STREAM);
+  for (const slot of slots) {
+    visitFrames(view, geometry, slot, (streamId, at) => {
+      const positions = groups.get(streamId);
+      if (positions === undefined) groups.set(streamId, [at]);
+      else positions.push(at);
+    });
+  }
   return [...groups]
     .map(([streamId, positions]) => ({ streamId, positions }))
     .sort((left, right) => left.streamId - right.streamId);
 }
 
-function addFrames(groups: Map<number, number[]>, view: DataView, geometry: RingGeometry, slot: SealedSlot): void {
+export function visitFrames(
+  view: DataView,
+  geometry: RingGeometry,
+  slot: SealedSlot,
+  visit: (streamId: number, at: number) => void,
+): void {
   const base = slotBase(geometry, slot.slotSequence);
   const end = base + slot.endPosition;
   let block = base + FIRST_BLOCK_POSITION;
@@ -33,9 +43,7 @@ function addFrames(groups: Map<number, number[]>, view: DataView, geometry: Ring
     let at = block + BLOCK_HEADER_BYTES;
     while (at < blockEnd) {
       const streamId = view.getUint32(at + FRAME_FIELD.streamId, true);
-      const positions = groups.get(streamId);
-      if (positions === undefined) groups.set(streamId, [at]);
-      else positions.push(at);
+      if (streamId !== NO_STREAM) visit(streamId, at);
       at += view.getUint32(at + FRAME_FIELD.frameBytes, true);
     }
     block += blockBytes(payloadBytes);

@@ -18,7 +18,7 @@ async function cutStream() {
   await world.coordinator.truncateStream({ streamId, nextOffset: 80, epoch: 1 });
   const segments = new SegmentAccess(world.memory, STORE_ID, 0);
   const deadBytes = async (coordinator = world.coordinator) => {
-    const parts = await new DeadRecords(coordinator, (key) => segments.footer(key)).inLiveRuns([streamId]);
+    const parts = await new DeadRecords(coordinator, (key) => segments.footer(key)).inLiveRuns();
     return [...parts.values()].flat().map(({ bytes }) => bytes);
   };
   return { world, streamId, keys, deadBytes };

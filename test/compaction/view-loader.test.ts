@@ -25,7 +25,7 @@ suite('the view', () => {
     assert.ok(dirty !== undefined);
     const ratio = dirtyRatioOf(dirty);
     assert.ok(ratio > 0.6 && ratio < 0.95, `${ratio}`);
-    assert.deepEqual([...dirty.streamIds], [a]);
+    assert.deepEqual([...(dirty.streamIds ?? [])], [a]);
   });
 
   test('knows keyed streams, classes and superseded tracking, and follows a change of config', async () => {
@@ -58,7 +58,7 @@ suite('the view', () => {
 
   test('asks for the runs of an object once, and again when some have died', async () => {
     const world = await World.open();
-    const [a, b] = [await world.stream('a'), await world.stream('b')];
+    const [a, b] = [await world.stream('a'), await world.stream('b', { compression: 'none' })];
     for (let index = 0; index < 3; index += 1) {
       await world.append({ streamId: a, records: plain(3) }, { streamId: b, records: plain(3) });
     }

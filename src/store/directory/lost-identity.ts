@@ -84,9 +84,9 @@ async function manifestInUse(fileSystem: FileSystem, clock: Clock, directory: st
   const storeId = head.slice(BLOCK_FIELD.storeId, BLOCK_FIELD.storeId + STORE_ID_BYTES);
   try {
     const coordinator = await openEmbeddedCoordinator({ fileSystem, directory, storeId, clock, readOnly: true });
-    const [streams, objects] = [await coordinator.streams(), await coordinator.listObjects({})];
+    const [streams, objects] = [(await coordinator.stats()).streams, await coordinator.listObjects({})];
     await coordinator.close();
-    return streams.length > 0 || objects.length > 0 ? path : undefined;
+    return streams > 0 || objects.length > 0 ? path : undefined;
   } catch {
     return path;
   }

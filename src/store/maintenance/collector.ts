@@ -1,5 +1,6 @@
 /** Deletes objects that nothing needs any more: after their grace, or earlier for space or a deletion deadline. */
 import { Turns } from '../../base/turns.ts';
+import { shortestDeadline } from '../../compaction/stream-configs.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
@@ -25,7 +26,7 @@ export class Collector {
   readonly #objects: ObjectStore;
   readonly #allowanceBytes: (() => number) | undefined;
   #deadline = Infinity;
-  /** Counts what `heed` has heard, which a list of streams that was asked for before may lack. */
+  /** Counts what `heed` has heard, which a deadline that was asked for before may lack. */
   #heeded = 0;
   #isClosing = false;
   /** Who wants objects to stay, though nothing in the store needs them any more. */
@@ -112,11 +113,7 @@ export class Collector {
   async #early(hurried: boolean): Promise<string[]> {
     if (this.#allowanceBytes === undefined) return [];
     const heeded = this.#heeded;
-    const streams = await this.#coordinator.streams();
-    const deadline = streams.reduce(
-      (least, { config }) => Math.min(least, config.deletionDeadline ?? Infinity),
-      Infinity,
-    );
+    const deadline = await shortestDeadline(this.#coordinator);
     const { now, objects } = await this.#coordinator.stats();
     const garbage = objects.deleting === 0 ? [] : await this.#coordinator.listObjects({ state: 'deleting' });
     const shortest = garbage.reduce((least, object) => Math.min(least, timeLeft(object)), deadline);

@@ -1,5 +1,6 @@
 /** What is known of one object: by the coordinator, and by the object store. */
 import type { Coordinator, FoundRun, ObjectDescription } from '../../coordinator/coordinator.ts';
+import { selectStreams } from '../../coordinator/select-streams.ts';
 import { invalid, shown } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
@@ -29,13 +30,14 @@ export async function describeObject(
       details: { key },
     });
   }
-  const names = new Map((await coordinator.streams()).map(({ streamId, name }) => [streamId, name]));
+  return { ...object, runs: await namedRuns(coordinator, key), storedBytes: await objects.size(key) };
+}
+
+export async function namedRuns(coordinator: Coordinator, key: string): Promise<DescribedObject['runs']> {
   const runs = await coordinator.objectRuns(key);
-  return {
-    ...object,
-    runs: runs.map((run) => ({ ...run, stream: names.get(run.streamId) })),
-    storedBytes: await objects.size(key),
-  };
+  const streams = await selectStreams(coordinator, { streamIds: runs.map(({ streamId }) => streamId) });
+  const names = new Map(streams.map(({ streamId, name }) => [streamId, name]));
+  return runs.map((run) => ({ ...run, stream: names.get(run.streamId) }));
 }
 
 async function findObject(coordinator: Coordinator, key: string): Promise<ObjectDescription | undefined> {

@@ -4,9 +4,10 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { Turns } from '../../base/turns.ts';
+import { StreamConfigs } from '../../compaction/stream-configs.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import { ClockTrust } from './clock-trust.ts';
-import { expiredPrefix, type RecordSource, type RetainedFrom } from './retained.ts';
+import { describeStreams, dueStreams, expiredPrefix, type RecordSource, type RetainedFrom } from './retained.ts';
 import type { Trimming } from './trimming.ts';
 
 /** Streams that are looked at side by side, and whose trims share a sync. */
@@ -18,11 +19,13 @@ export class Expiry {
   readonly #clock: Clock;
   readonly #clockTrust: ClockTrust;
   readonly #turns = new Turns();
-  /** By stream, the monotonic time of the last look. */
-  #lookedAt: Map<number, number> = new Map();
+  /** Of the streams that were looked at lately, the monotonic time of their next turn. */
+  readonly #restsUntil = new Map<number, number>();
+  readonly #configs: StreamConfigs;
 
   constructor(source: RecordSource, trimming: Trimming, clock: Clock) {
     this.#source = source;
+    this.#configs = new StreamConfigs(source.coordinator);
     this.#trimming = trimming;
     this.#clock = clock;
     this.#clockTrust = new ClockTrust(clock);
@@ -32,22 +35,36 @@ export class Expiry {
   round(all: boolean): Promise<void> {
     return this.#turns.take(async () => {
       const { coordinator } = this.#source;
-      const streams = (await coordinator.streams()).filter(({ config }) => config.retention.maxAge !== undefined);
-      if (streams.length === 0) return;
+      // Also when nothing is due: a jump counts from the look that notices it.
+      this.#clockTrust.check();
+      const monotonic = this.#clock.monotonic();
+      const expiring = await dueStreams(coordinator, 'records');
+      await this.#endRests(expiring, monotonic);
+      const due = await describeStreams(
+        coordinator,
+        all ? expiring : expiring.filter((id) => !this.#restsUntil.has(id)),
+      );
+      if (due.length === 0) return;
       // Neither a process nor a coordinator whose clock is ahead expires anything early.
       const now = Math.min((await coordinator.stats()).now, this.#clock.now());
       if (!this.#clockTrust.check()) return;
-      const monotonic = this.#clock.monotonic();
-      const lookedAt = new Map(streams.map(({ streamId }) => [streamId, this.#lookedAt.get(streamId) ?? -Infinity]));
-      const due = streams.filter(({ streamId, config }) => {
-        return all || monotonic - (lookedAt.get(streamId) ?? -Infinity) >= periodOf(config);
-      });
       for (let from = 0; from < due.length; from += STREAMS_AT_ONCE) {
-        const done = await this.#expire(due.slice(from, from + STREAMS_AT_ONCE), now);
-        for (const streamId of done) lookedAt.set(streamId, monotonic);
+        const streams = due.slice(from, from + STREAMS_AT_ONCE);
+        const done = await this.#expire(streams, now);
+        for (const { streamId, config } of streams) {
+          if (done.has(streamId)) this.#restsUntil.set(streamId, monotonic + periodOf(config));
+        }
       }
-      this.#lookedAt = lookedAt;
     });
+  }
+
+  /** A rest also ends with the run that was cut, and with a new config, which may have a shorter period. */
+  async #endRests(expiring: readonly number[], monotonic: number): Promise<void> {
+    const { changed } = await this.#configs.refresh();
+    const kept = new Set(changed === 'all' ? [] : expiring.filter((streamId) => !changed.has(streamId)));
+    for (const [streamId, until] of this.#restsUntil) {
+      if (until <= monotonic || !kept.has(streamId)) this.#restsUntil.delete(streamId);
+    }
   }
 
   /** Returns the streams that need no other try: one unreadable segment must not stop the others. */

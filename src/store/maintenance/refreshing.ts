@@ -9,7 +9,7 @@ import type { Removals } from '../../read/removals.ts';
 
 /** Milliseconds between looks. */
 const INTERVAL = 100;
-/** Rounds between looks at how streams are configured: that is all streams in one answer. */
+/** Rounds between looks at how streams are configured. */
 const CONFIG_ROUNDS = 50;
 /** Failures in a row that readers do not notice: five seconds of them, where each comes at once. */
 const FAILURES_TOLERATED = 50;

@@ -1,6 +1,8 @@
 /** Where a stream's log would start if its retention were applied here, and not by the coordinator. */
 import { type Coordinator, type FoundRun, ONE_RUN } from '../../coordinator/coordinator.ts';
+import { selectStreams } from '../../coordinator/select-streams.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
+import type { StreamDescription } from '../../record/stream-config.ts';
 
 /** A record stamped further ahead than this has no usable age. */
 const FUTURE_MAX = 24 * 3_600_000;
@@ -18,6 +20,21 @@ export interface RetainedFrom {
   readonly epoch: number;
   /** The first of the objects that hold them. */
   readonly objectKey: string;
+}
+
+/** The streams that retention may shorten now, by whole `runs` or by single `records`; at the cost of their number. */
+export async function dueStreams(coordinator: Coordinator, unit: 'runs' | 'records'): Promise<number[]> {
+  const due = await coordinator.dueStreams?.(unit);
+  if (due !== undefined) return due;
+  const bound = (await selectStreams(coordinator, { configured: true })).filter(({ config: { retention } }) => {
+    return retention.maxAge !== undefined || (unit === 'runs' && retention.maxBytes !== undefined);
+  });
+  return bound.map(({ streamId }) => streamId);
+}
+
+/** Deleted streams are left out. */
+export async function describeStreams(coordinator: Coordinator, streamIds: number[]): Promise<StreamDescription[]> {
+  return streamIds.length === 0 ? [] : selectStreams(coordinator, { streamIds });
 }
 
 /**

@@ -6,9 +6,8 @@ import type { Clock } from '../../base/clock.ts';
 import { Turns } from '../../base/turns.ts';
 import { type Coordinator, ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
-import type { Retention } from '../../record/stream-config.ts';
 import { ClockTrust } from './clock-trust.ts';
-import { excessEnd, type RetainedFrom } from './retained.ts';
+import { describeStreams, dueStreams, excessEnd, type RetainedFrom } from './retained.ts';
 
 export interface TrimmingHost {
   readonly coordinator: Coordinator;
@@ -101,11 +100,13 @@ export class Trimming {
 
   async #enforceAll(): Promise<void> {
     const { coordinator, hasTruncations } = this.#host;
-    const bound = (await coordinator.streams()).filter(({ config }) => isBound(config.retention));
-    if (bound.length === 0) return;
+    // Also when nothing is due: a jump counts from the look that notices it.
+    this.#clockTrust.check();
+    const due = await dueStreams(coordinator, 'runs');
+    if (due.length === 0) return;
     const byAge = await this.#canJudgeAge();
     if (byAge && !hasTruncations()) return this.#enforce(undefined);
-    for (const { streamId, config } of bound) {
+    for (const { streamId, config } of await describeStreams(coordinator, due)) {
       const { maxAge, maxBytes } = config.retention;
       if (hasTruncations(streamId)) continue;
       if (byAge || maxAge === undefined) await this.#enforce(streamId);
@@ -139,8 +140,4 @@ export class Trimming {
     const { now } = await coordinator.stats();
     return isTrusted && now - clock.now() <= CLOCK_TOLERANCE;
   }
-}
-
-function isBound({ maxBytes, maxAge }: Retention): boolean {
-  return maxBytes !== undefined || maxAge !== undefined;
 }

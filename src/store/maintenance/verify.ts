@@ -4,6 +4,7 @@ import type { Coordinator, ObjectDescription } from '../../coordinator/coordinat
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
 import { verifySegment } from '../../segment/verify.ts';
+import { namedRuns } from './describe-object.ts';
 
 /** One thing found wrong. */
 export interface VerifyProblem {
@@ -128,10 +129,8 @@ function describe(error: unknown, key: string): string {
 }
 
 async function heldBy(coordinator: Coordinator, key: string): Promise<HeldRange[]> {
-  const names = new Map((await coordinator.streams()).map(({ streamId, name }) => [streamId, name]));
   const ranges: HeldRange[] = [];
-  for (const { streamId, firstOffset, endOffset } of await coordinator.objectRuns(key)) {
-    const stream = names.get(streamId);
+  for (const { stream, firstOffset, endOffset } of await namedRuns(coordinator, key)) {
     if (stream !== undefined) ranges.push({ stream, firstOffset, nextOffset: endOffset });
   }
   return ranges;

@@ -4,6 +4,7 @@ import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
 import type { Followers } from '../../read/followers.ts';
 import { SegmentAccess } from '../../read/segment-access.ts';
+import type { Compression } from '../../record/stream-config.ts';
 import { snapshotsOfCuts } from '../../tracking/cut-tracking.ts';
 import { recordBytesMax } from '../config/geometry.ts';
 import type { JobContext } from '../config/job-context.ts';
@@ -38,7 +39,7 @@ export async function openWriter(
     if (local.hasWal) return openLocalWriter(jobs, local, objects, followers);
     await finishRecovery(jobs, local, objects);
   }
-  const compression = await codecsOf(coordinator);
+  const compression = new Map<number, Compression>();
   const writer = new DisklessWriter({ ...jobs, compression: () => compression, followers });
   local?.lock?.fence?.onLost((error) => writer.fail(error));
   return { writer, compression, recovery: undefined, recovered: new Map() };
@@ -59,12 +60,12 @@ async function openLocalWriter(
   const log = stranded
     ? await openLog({ ...base, settings: { ...base.settings, geometry: {} } }, true)
     : await settleLostTrims(base, await openLog(base, !isNew));
-  const { geometry, ring, recovered, watermarks, report, replaced, wasClean } = log;
+  const { geometry, ring, recovered, report, replaced, wasClean } = log;
   const { records, blocks, damages } = report;
   jobs.announcer.tell('recovery', () => ({ records, blocks, damages: damages.length }));
   // Only now: a store with a corrupt WAL stays as it is.
   await finishRecovery(jobs, local, objects);
-  const compression = await codecsOf(coordinator);
+  const compression = await codecsOf(coordinator, recovered);
   const streams = recoveredStreams(ring, recovered.frames);
   for (const [streamId, stream] of stranded?.streams ?? []) streams.set(streamId, stream.recovered);
   const isShort = !hasThreadDescriptors(geometry.slots);
@@ -80,7 +81,7 @@ async function openLocalWriter(
     // A change of geometry replaces the files of all lanes.
     idleLanes: replaced ? [] : lanes.idle,
     stranded: stranded?.streams,
-    nextOffsets: nextOffsetTable(watermarks, streams),
+    nextOffsets: await nextOffsetTable(coordinator, streams),
     compression: () => compression,
     followers,
     erasure: await erasureStart(coordinator, wasClean && lanes.wereClean),
@@ -97,8 +98,7 @@ async function openLocalWriter(
 
 /** A deleted stream leaves no record of its deadline, and a crash may have come before the erasure of its records. */
 async function erasureStart(coordinator: EmbeddedCoordinator, wasClean: boolean): Promise<ErasureStart> {
-  const streams = await coordinator.streams();
-  const deadline = streams.reduce((least, { config }) => Math.min(least, config.deletionDeadline ?? least), Infinity);
+  const { shortestDeadline: deadline } = await coordinator.streamRules();
   const { hasDeletedStreams, hasDeadlineObjects } = await coordinator.deletionTraces();
   return {
     deadline: deadline === Infinity ? undefined : deadline,
@@ -119,14 +119,11 @@ async function finishRecovery(
 }
 
 /** Next offset by stream id, frames of the WAL included. */
-function nextOffsetTable(
-  watermarks: ReadonlyMap<number, number>,
+async function nextOffsetTable(
+  coordinator: EmbeddedCoordinator,
   recovered: ReadonlyMap<number, RecoveredStream>,
-): Float64Array {
-  let highest = 0;
-  for (const streamId of watermarks.keys()) highest = Math.max(highest, streamId);
-  const next = new Float64Array(highest + 1);
-  for (const [streamId, offset] of watermarks) next[streamId] = offset;
+): Promise<Float64Array> {
+  const next = await coordinator.watermarks();
   for (const [streamId, { nextOffset }] of recovered) next[streamId] = nextOffset;
   return next;
 }

@@ -1,12 +1,13 @@
 /** Opens the WAL: recovers it into a ring, and changes its geometry where another one is asked for. */
-import { type Coordinator, ONE_RUN } from '../../coordinator/coordinator.ts';
+import type { Coordinator } from '../../coordinator/coordinator.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
+import { selectStreams } from '../../coordinator/select-streams.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart } from '../../ring/producer.ts';
 import type { Compression } from '../../record/stream-config.ts';
 import { takeCleanMark } from '../../wal/clean-mark.ts';
 import { mayCompress } from '../../wal/compression-state.ts';
-import { recoverLane, type RecoveredLane, type RecoveryReport, type StreamPosition } from '../../wal/recovery.ts';
+import { recoverLane, type RecoveredLane, type RecoveryReport } from '../../wal/recovery.ts';
 import { createSlotFiles, existingGeometry, rebuildSlotFiles } from '../../wal/slot-files.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
 import { snapshotsOfCuts } from '../../tracking/cut-tracking.ts';
@@ -36,8 +37,6 @@ export interface OpenedLog {
   readonly replaced: boolean;
   /** The lane had a shutdown marker. */
   readonly wasClean: boolean;
-  /** High watermark of every stream. */
-  readonly watermarks: ReadonlyMap<number, number>;
 }
 
 /**
@@ -65,7 +64,7 @@ export async function recoverLog(base: OpenedBase, lane: number, geometry: RingG
   const { fileSystem } = environment;
   const place = { fileSystem, directory: paths.wal, storeId, lane };
   const ring = environment.allocateRing(geometry, mayCompress(settings.wal.compression));
-  const stored = await positionsOf(coordinator);
+  const stored = await coordinator.streamEnds();
   const flushed = (await coordinator.flushedSlots()).find((slot) => slot.lane === lane) ?? NOTHING_FLUSHED;
   const clean = takeCleanMark(place, flushed)?.start;
   const recovered = await recoverLane({
@@ -73,14 +72,13 @@ export async function recoverLog(base: OpenedBase, lane: number, geometry: RingG
     geometry,
     ring,
     flushed,
-    stored: (streamId) => stored.get(streamId),
+    stored,
     clean,
     salvage: settings.salvage,
   });
   await rebuildSlotFiles(fileSystem, paths.wal, lane, geometry, ring, recovered.unusableFiles);
-  const watermarks = new Map([...stored].map(([streamId, { nextOffset }]) => [streamId, nextOffset]));
   const wasClean = clean !== undefined;
-  return { geometry, ring, recovered, report: recovered.report, replaced: false, wasClean, watermarks };
+  return { geometry, ring, recovered, report: recovered.report, replaced: false, wasClean };
 }
 
 /** Moves everything that was recovered into segments, before the store takes its first append. */
@@ -89,7 +87,7 @@ export async function flushRecovered(
   lane: number,
   { geometry, ring, recovered }: OpenedLog,
 ): Promise<void> {
-  const compression = await codecsOf(base.coordinator);
+  const compression = await codecsOf(base.coordinator, recovered);
   const cuts = await snapshotsOfCuts(base, ring, recovered);
   const scheduler = makeFlushScheduler(base, {
     compression: () => compression,
@@ -102,19 +100,11 @@ export async function flushRecovered(
   await scheduler.drain();
 }
 
-/** High watermark and epoch of every stream. */
-async function positionsOf(coordinator: Coordinator): Promise<Map<number, StreamPosition>> {
-  const positions = new Map<number, StreamPosition>();
-  for (const { streamId } of await coordinator.streams()) {
-    positions.set(streamId, await coordinator.findRuns(streamId, 0, ONE_RUN));
-  }
-  return positions;
-}
-
-/** Streams whose codec is not the default. */
-export async function codecsOf(coordinator: Coordinator): Promise<Map<number, Compression>> {
+/** The recovered streams whose codec is not the default. Other streams are added as they are opened. */
+export async function codecsOf(coordinator: Coordinator, { frames }: RecoveredLane): Promise<Map<number, Compression>> {
   const codecs = new Map<number, Compression>();
-  for (const { streamId, config } of await coordinator.streams()) {
+  const streamIds = [...new Set(frames.map(({ header }) => header.streamId))];
+  for (const { streamId, config } of await selectStreams(coordinator, { streamIds })) {
     if (config.compression !== 'lz4') codecs.set(streamId, config.compression);
   }
   return codecs;
