@@ -53,8 +53,8 @@ export interface StoreParts {
   readonly compaction: CompactionAgent | undefined;
   /** What recovery found; `undefined` in a read-only store. */
   readonly recovery: RecoveryReport | undefined;
-  /** Streams with frames in the WAL at open. */
-  readonly recovered: ReadonlyMap<number, RecoveredStream>;
+  /** Streams with frames in the WAL at open; emptied once those are flushed. */
+  readonly recovered: Map<number, RecoveredStream>;
   /** Streams whose codec is not the default: the flush reads it. */
   readonly compression: Map<number, Compression>;
 }

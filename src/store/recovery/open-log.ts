@@ -7,6 +7,7 @@ import type { LaneStart } from '../../ring/producer.ts';
 import type { Compression } from '../../record/stream-config.ts';
 import { takeCleanMark } from '../../wal/clean-mark.ts';
 import { mayCompress } from '../../wal/compression-state.ts';
+import { preallocate } from '../../wal/growing-file.ts';
 import { recoverLane, type RecoveredLane, type RecoveryReport } from '../../wal/recovery.ts';
 import { createSlotFiles, existingGeometry, rebuildSlotFiles } from '../../wal/slot-files.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
@@ -18,6 +19,7 @@ import { replaceWalFolder } from '../directory/wal-folder.ts';
 
 export const LANE = 0;
 const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
+const NEW_LOG: LaneStart = { slotSequence: 0, blockSequence: 0 };
 
 /** What opening for writing has put together so far. */
 export interface OpenedBase extends JobContext {
@@ -50,23 +52,30 @@ export async function openLog(base: OpenedBase, born: boolean): Promise<OpenedLo
   const geometry = chooseGeometry(settings, existing);
   recordBytesMax(settings, geometry);
   if (existing === undefined && (!born || settings.salvage)) {
-    await createSlotFiles({ fileSystem, directory: paths.wal, storeId, lane: LANE }, geometry);
+    const place = { fileSystem, directory: paths.wal, storeId, lane: LANE };
+    await createSlotFiles(place, geometry, settings.wal.preallocate ? geometry.slotBytes : undefined);
   }
-  const log = await recoverLog(base, LANE, existing ?? geometry);
+  const log = await recoverLog(base, LANE, existing ?? geometry, !born);
   if (existing === undefined || sameGeometry(existing, geometry)) return log;
   await flushRecovered(base, LANE, log);
   await replaceWalFolder(fileSystem, paths, storeId, LANE, geometry);
   return { ...(await recoverLog(base, LANE, geometry)), report: log.report, replaced: true };
 }
 
-export async function recoverLog(base: OpenedBase, lane: number, geometry: RingGeometry): Promise<OpenedLog> {
+/** `isNew`: the files were made just now, so there is nothing to scan or sync. */
+export async function recoverLog(
+  base: OpenedBase,
+  lane: number,
+  geometry: RingGeometry,
+  isNew = false,
+): Promise<OpenedLog> {
   const { environment, settings, paths, storeId, coordinator } = base;
   const { fileSystem } = environment;
   const place = { fileSystem, directory: paths.wal, storeId, lane };
   const ring = environment.allocateRing(geometry, mayCompress(settings.wal.compression));
   const stored = await coordinator.streamEnds();
   const flushed = (await coordinator.flushedSlots()).find((slot) => slot.lane === lane) ?? NOTHING_FLUSHED;
-  const clean = takeCleanMark(place, flushed)?.start;
+  const clean = takeCleanMark(place, flushed)?.start ?? (isNew ? NEW_LOG : undefined);
   const recovered = await recoverLane({
     ...place,
     geometry,
@@ -77,6 +86,7 @@ export async function recoverLog(base: OpenedBase, lane: number, geometry: RingG
     salvage: settings.salvage,
   });
   await rebuildSlotFiles(fileSystem, paths.wal, lane, geometry, ring, recovered.unusableFiles);
+  if (settings.wal.preallocate) preallocate(place, { ring, geometry }, recovered.fillings);
   const wasClean = clean !== undefined;
   return { geometry, ring, recovered, report: recovered.report, replaced: false, wasClean };
 }
