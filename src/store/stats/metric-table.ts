@@ -140,13 +140,13 @@ const ROWS: readonly MetricRow[] = [
   {
     name: 'millrace_tracking_share_ratio',
     type: 'gauge',
-    help: 'Highest ratio of tracking bytes to recently written bytes among the 1,024 streams whose tracking changed last.',
+    help: 'Highest ratio of tracking bytes to recently written bytes, of the 1,024 streams tracked last.',
     value: ({ tracking }) => tracking?.share,
   },
   {
     name: 'millrace_tracking_interval_seconds',
     type: 'gauge',
-    help: 'Longest interval over which a tracking delta batched offsets among the 1,024 streams whose tracking changed last.',
+    help: 'Longest interval over which a tracking delta batched offsets, of the 1,024 streams tracked last.',
     value: ({ tracking }) => tracking && tracking.interval / SECOND,
   },
   {
