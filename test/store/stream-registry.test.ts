@@ -1,0 +1,84 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { RECENT_STREAMS, StreamRegistry } from '../../src/store/stream-registry.ts';
+
+interface Open {
+  readonly name: string;
+  readonly streamId: number;
+}
+
+/** A registry of so many streams, with a collector that the test drives. */
+class Subject {
+  readonly released: number[] = [];
+  readonly registry: StreamRegistry<Open>;
+  readonly #collectors = new Map<number, () => () => void>();
+
+  constructor(count: number) {
+    this.registry = new StreamRegistry<Open>(
+      (streamId) => this.released.push(streamId),
+      (collected) => (open) => {
+        let target: Open | undefined = open;
+        const weak = { ...open, deref: () => target };
+        this.#collectors.set(open.streamId, () => {
+          target = undefined;
+          return () => collected(weak);
+        });
+        return weak;
+      },
+    );
+    for (let streamId = 1; streamId <= count; streamId += 1) this.registry.add({ name: `s${streamId}`, streamId });
+  }
+
+  /** Clears the weak reference, and returns what reports that. */
+  collect(streamId: number): () => void {
+    return (this.#collectors.get(streamId) ?? assert.fail('never added'))();
+  }
+}
+
+test('a collected stream is released once, and the others are still found', () => {
+  const subject = new Subject(RECENT_STREAMS + 2);
+  const { registry } = subject;
+  subject.collect(1)();
+  assert.equal(registry.use('s1'), undefined);
+  assert.equal(registry.find(1), undefined);
+  assert.deepEqual(registry.use('s2'), { name: 's2', streamId: 2 });
+  assert.deepEqual([subject.released, registry.size], [[1], RECENT_STREAMS + 1]);
+});
+
+test('a late report does not release the stream that was opened again meanwhile', () => {
+  const subject = new Subject(RECENT_STREAMS + 1);
+  const { registry } = subject;
+  const report = subject.collect(1);
+  assert.equal(registry.use('s1'), undefined);
+  assert.deepEqual(subject.released, [1]);
+  const again = { name: 's1', streamId: 1 };
+  registry.add(again);
+  report();
+  assert.equal(registry.use('s1'), again);
+  assert.deepEqual(subject.released, [1]);
+});
+
+test('the report of a deleted stream does not release its successor of the same name', () => {
+  const subject = new Subject(1);
+  const { registry } = subject;
+  registry.remove({ name: 's1', streamId: 1 });
+  const successor = { name: 's1', streamId: 2 };
+  registry.add(successor);
+  subject.collect(1)();
+  assert.equal(registry.use('s1'), successor);
+  assert.equal(registry.find(1), undefined);
+  assert.deepEqual(subject.released, []);
+});
+
+test('pages of ids are bounded, include the recently used streams, and go round all', () => {
+  const { registry } = new Subject(RECENT_STREAMS + 1_000);
+  registry.use('s777');
+  const seen = new Set<number>();
+  for (let round = 0; round < 50; round += 1) {
+    const ids = registry.nextIds(100);
+    assert.ok(ids.length <= RECENT_STREAMS + 100 && ids.includes(777));
+    for (const id of ids) seen.add(id);
+  }
+  assert.equal(seen.size, registry.size);
+  assert.deepEqual(new Subject(0).registry.nextIds(100), []);
+});
