@@ -283,7 +283,10 @@ export interface Coordinator {
   /** 16 bytes that every object of the store carries: the same for all who share the coordinator. */
   readonly storeId: Uint8Array;
 
-  /** Creates the stream, or returns the existing one of that name with its own config unchanged. */
+  /**
+   * Creates the stream, or returns the existing one of that name with its own config unchanged.
+   * `ERR_MILLRACE_TOO_MANY_STREAMS`: the coordinator has no room for another.
+   */
   createStream(
     name: string,
     config: StreamConfig,

@@ -95,6 +95,8 @@ export interface EmbeddedCoordinatorOptions {
   readonly times?: Partial<CoordinatorTimes>;
   /** Bytes that the log may reach, however small the snapshot, before a new snapshot replaces it. Default 4 MiB. */
   readonly logBytesMin?: number;
+  /** The size of the heap, which limits the number of streams. Default that of this thread. */
+  readonly heapBytes?: number;
   /** Told once when a write has failed: nothing is accepted any more. */
   readonly failed?: ((error: Error) => void) | undefined;
 }
@@ -104,16 +106,17 @@ const TOKEN_BYTES = 16;
 
 /**
  * Opens the manifest in a directory, or makes an empty one. Read-only, a missing one is `ERR_MILLRACE_STORE_NOT_FOUND`.
- * Throws `ERR_MILLRACE_MANIFEST_CORRUPT`, `ERR_MILLRACE_FOREIGN_FILE`, `ERR_MILLRACE_FORMAT_TOO_NEW`. Whoever opens it
- * for writing holds the store's lock.
+ * Throws `ERR_MILLRACE_MANIFEST_CORRUPT`, `ERR_MILLRACE_FOREIGN_FILE`, `ERR_MILLRACE_FORMAT_TOO_NEW`,
+ * `ERR_MILLRACE_TOO_MANY_STREAMS`. Whoever opens it for writing holds the store's lock.
  */
 export async function openEmbeddedCoordinator(options: EmbeddedCoordinatorOptions): Promise<EmbeddedCoordinator> {
   await loadChecksum();
   const { fileSystem, directory, storeId, clock = systemClock, logBytesMin = LOG_BYTES_MIN_DEFAULT } = options;
+  const place = { fileSystem, directory, storeId, heapBytes: options.heapBytes };
   const ledger =
     options.readOnly === true
-      ? await FollowingLedger.open({ fileSystem, directory, storeId }, clock)
-      : await WritingLedger.open({ fileSystem, directory, storeId, clock, logBytesMin, failed: options.failed });
+      ? await FollowingLedger.open(place, clock)
+      : await WritingLedger.open({ ...place, clock, logBytesMin, failed: options.failed });
   const times = { ...COORDINATOR_TIMES_DEFAULT, ...options.times };
   const pauseMark = new PauseMark(fileSystem, directory);
   return new EmbeddedCoordinator(storeId, ledger, options.random ?? systemRandom, times, pauseMark);

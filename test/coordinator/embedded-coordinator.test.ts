@@ -9,6 +9,7 @@ import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { makeStream } from '../../src/testing/coordinator/samples.ts';
 import { openOver } from './fixture.ts';
 import { optionalCalls } from './optional-calls.ts';
+import { streamFilters } from './stream-filters.ts';
 import { overtakenContract } from '../support/overtaken-contract.ts';
 
 const STORE_ID = new Uint8Array(16).fill(7);
@@ -41,6 +42,7 @@ function openWith(logBytesMin: number): OpenCoordinator {
 coordinatorContract('embedded', openWith(4 * 1024 * 1024));
 coordinatorContract('embedded, a snapshot after every batch', openWith(1));
 optionalCalls(openWith(4 * 1024 * 1024));
+streamFilters(openWith(4 * 1024 * 1024));
 
 for (const error of ['ENOSPC', 'EMFILE']) {
   test(`a correction of the clock that meets ${error} changes nothing, and commits go on`, async () => {

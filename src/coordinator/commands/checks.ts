@@ -21,16 +21,20 @@ export function checkEpoch(epoch: number): void {
   checkInteger(epoch, 'an epoch', 0, EPOCH_MAX);
 }
 
-/** What a name may look like beyond its size is for the public interface to judge. */
-export function checkStreamName(name: string): void {
+/**
+ * What a name may look like beyond its size is for the public interface to judge. Returns a copy to keep: the caller's
+ * string may be a slice that holds a much larger one in memory.
+ */
+export function checkStreamName(name: string): string {
   const bytes = Buffer.byteLength(name);
-  const survives = Buffer.from(name).toString() === name;
-  if (bytes === 0 || bytes > STREAM_NAME_BYTES_MAX || !survives) {
+  const copy = Buffer.from(name).toString();
+  if (bytes === 0 || bytes > STREAM_NAME_BYTES_MAX || copy !== name) {
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_STREAM_NAME',
       `stream name must be 1 to ${STREAM_NAME_BYTES_MAX} bytes of well-formed text, got ${bytes} bytes`,
     );
   }
+  return copy;
 }
 
 export function checkLabel(label: string, what: string): void {

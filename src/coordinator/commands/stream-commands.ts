@@ -7,6 +7,7 @@ import { logStartOf, reaches } from '../state/pending-trims.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import type { State } from '../state/state.ts';
+import { checkRoomToCreate } from '../state/stream-limit.ts';
 import { countBelow, trackingAnchor } from '../state/stream-runs.ts';
 import { checkConfig, checkEpoch, checkInteger, checkStreamName } from './checks.ts';
 import { conflict, decide, findStreamRow, type Decision } from './decision.ts';
@@ -16,10 +17,11 @@ export function createStream(
   name: string,
   config: StreamConfig,
 ): Decision<{ stream: StreamDescription; created: boolean }> {
-  checkStreamName(name);
+  const ownName = checkStreamName(name);
   const existing = state.streamsByName.get(name);
   if (existing !== undefined) return decide({ stream: describeStream(existing), created: false });
-  const stream = { streamId: state.nextStreamId, name, config: checkConfig(config) };
+  const stream = { streamId: state.nextStreamId, name: ownName, config: checkConfig(config) };
+  checkRoomToCreate(state, name);
   return decide({ stream, created: true }, { type: 'streamCreated', ...stream });
 }
 
@@ -28,7 +30,7 @@ export function configureStream(
   streamId: number,
   change: (config: StreamConfig) => StreamConfig,
 ): Decision<StreamDescription> {
-  const { name, config } = findStreamRow(state, streamId);
+  const { name, config } = describeStream(findStreamRow(state, streamId));
   const description = { streamId, name, config: checkConfig(change(config)) };
   return decide(description, { type: 'streamConfigured', streamId, config: description.config });
 }
@@ -67,7 +69,7 @@ export function trimUnflushed(state: State, streamId: number, beforeOffset: numb
 }
 
 export function dropPendingTrims(state: State): Decision<void> {
-  const streams = [...state.streams.values()].filter(({ pendingTrims }) => pendingTrims.length > 0);
+  const streams = [...state.trimming].sort((left, right) => left.streamId - right.streamId);
   return {
     answer: undefined,
     events: streams.map(({ streamId }): TrimsDropped => ({ type: 'trimsDropped', streamId })),

@@ -12,12 +12,12 @@ const VARINT_SCALE_MAX = 2 ** 49;
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export class ByteReader {
-  readonly #bytes: Uint8Array;
+  readonly #bytes: Buffer;
   readonly #view: DataView;
   #position = 0;
 
   constructor(bytes: Uint8Array) {
-    this.#bytes = bytes;
+    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#view = viewOf(bytes);
   }
 
@@ -67,10 +67,13 @@ export class ByteReader {
   text(limit: number): string {
     const length = this.unsigned();
     if (length > limit || length > this.remaining) throw new PayloadError(`a string of ${length} bytes is too long`);
-    const bytes = this.#bytes.subarray(this.#position, this.#position + length);
+    const start = this.#position;
     this.#position += length;
+    const text = this.#bytes.toString('utf8', start, this.#position);
+    // Invalid bytes become U+FFFD. The strict decoder, which tells them from a real one, is much slower.
+    if (!text.includes('\ufffd')) return text;
     try {
-      return decoder.decode(bytes);
+      return decoder.decode(this.#bytes.subarray(start, this.#position));
     } catch (cause) {
       throw new PayloadError('a string is not valid UTF-8', { cause });
     }

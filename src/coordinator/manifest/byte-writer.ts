@@ -85,11 +85,15 @@ export class ByteWriter {
 
   /** Length and UTF-8 bytes. */
   text(value: string): void {
-    const bytes = Buffer.from(value);
-    this.unsigned(bytes.length);
-    this.#ensure(bytes.length);
-    this.#bytes.set(bytes, this.#position);
-    this.#position += bytes.length;
+    const length = Buffer.byteLength(value);
+    this.unsigned(length);
+    this.#ensure(length);
+    if (length === value.length) {
+      for (let index = 0; index < length; index += 1) this.#bytes[this.#position + index] = value.charCodeAt(index);
+    } else {
+      this.#bytes.set(Buffer.from(value), this.#position);
+    }
+    this.#position += length;
   }
 
   #ensure(count: number): void {

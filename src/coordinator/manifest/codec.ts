@@ -155,7 +155,9 @@ export function variants<Value extends { readonly type: string }>(table: Variant
       const variant = byTag.get(tag);
       if (variant === undefined) throw new PayloadError(`tag ${tag} is unknown`);
       // Set in place: a copy of each of a million run rows would cost more than reading them.
-      return Object.assign(variant.codec.read(reader), { type: variant.type }) as unknown as Value;
+      const value: { type?: string } = variant.codec.read(reader);
+      value.type = variant.type;
+      return value as Value;
     },
   };
 }

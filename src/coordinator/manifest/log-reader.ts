@@ -33,6 +33,8 @@ export class LogReplay {
   #end: ChainEnd;
   #lastBlock: number;
   #tornBytes = 0;
+  /** Why a block was applied in part only: it cannot be tried again. */
+  #halfApplied: { readonly error: unknown } | undefined;
 
   constructor(handle: FileHandle, identity: FileIdentity, from: ChainEnd, state: State, reached?: ChainEnd) {
     this.#handle = handle;
@@ -63,6 +65,7 @@ export class LogReplay {
    * no sound block lies behind it, and is `ERR_MILLRACE_MANIFEST_CORRUPT` otherwise.
    */
   async advance(limit: number): Promise<void> {
+    if (this.#halfApplied !== undefined) throw this.#halfApplied.error;
     const window = new FileWindow(this.#handle, Math.min(this.#handle.sizeSync(), limit));
     for (;;) {
       const block = await readBlock(window, this.#identity, this.#end);
@@ -100,12 +103,15 @@ export class LogReplay {
   #apply(payload: Uint8Array): void {
     const state = this.#state;
     try {
-      const { now, events } = readBatch(payload);
+      const reader = new ByteReader(payload);
+      const now = reader.unsigned();
       if (now < state.now) throw new PayloadError(`time goes back from ${state.now} to ${now}`);
       advanceTime(state, now);
-      for (const event of events) apply(state, event);
+      // One at a time: the decoded events of a whole block would outweigh the state that they make.
+      while (reader.remaining > 0) apply(state, stateEvent.read(reader));
     } catch (error) {
-      throw contentFailure(this.#handle.path, this.#end.position, error);
+      this.#halfApplied = { error: contentFailure(this.#handle.path, this.#end.position, error) };
+      throw this.#halfApplied.error;
     }
   }
 }

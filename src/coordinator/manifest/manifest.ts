@@ -8,6 +8,7 @@ import { isSystemError } from '../../base/system-error.ts';
 import { TEMPORARY_SUFFIX, replaceFile, writeWhole } from '../../base/whole-file.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { writeFailure } from '../../errors/write-failure.ts';
+import { oldSpaceBytes } from '../../limits/heap.ts';
 import { State } from '../state/state.ts';
 import { readCurrentBlock } from './block-reader.ts';
 import { BlockWriter, type ChainEnd, type FileIdentity } from './block-writer.ts';
@@ -107,7 +108,7 @@ async function loadGeneration(
   const snapshotHandle = await fileSystem.open(snapshotPath, { access: 'read' });
   const window = new FileWindow(snapshotHandle, snapshotHandle.sizeSync());
   const identity = identityOf(place, BLOCK_KIND.snapshot, fileNumber);
-  const { state, end } = await readSnapshot(window, identity).finally(() => snapshotHandle.close());
+  const { state, end } = await readSnapshot(window, identity, 0, place.heapBytes).finally(() => snapshotHandle.close());
   if (end.previous !== previous) throw corrupt(snapshotPath, 0, 'it is not the snapshot that CURRENT names');
   // Before the log: a store that is closed meanwhile has reached further by then.
   const mark = await readCloseMark(place, fileNumber);
@@ -150,7 +151,7 @@ async function createManifest(place: ManifestPlace): Promise<Generation & { stat
     fileSystem.syncDirectorySync(dirname(directory));
     refuseLostCurrent(place);
     removeOthers(place, 0);
-    const state = new State();
+    const state = new State(place.heapBytes ?? oldSpaceBytes());
     return { state, fileNumber: 1, ...(await writeGeneration(place, 1, state)) };
   } catch (error) {
     throw writeFailure(directory, error);

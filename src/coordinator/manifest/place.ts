@@ -6,4 +6,6 @@ export interface ManifestPlace {
   /** Absolute path. Its parent exists. */
   readonly directory: string;
   readonly storeId: Uint8Array;
+  /** The size of the heap that its state is loaded into. Default that of this thread. */
+  readonly heapBytes?: number | undefined;
 }

@@ -1,10 +1,11 @@
 /** What events and snapshot rows have in common. */
 import { REFERENCE_BYTES_MAX, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
-import type { StreamConfig } from '../../record/stream-config.ts';
+import type { Mutable } from '../../record/run-columns.ts';
+import type { Retention, StreamConfig } from '../../record/stream-config.ts';
 import type { CommitRun, FlushedSlot, Truncation } from '../coordinator.ts';
 import { NONCE_LIMIT } from '../object-key.ts';
 import { PayloadError } from './byte-reader.ts';
-import { between, choice, fields, optional, text, unsigned, type Codec } from './codec.ts';
+import { between, boolean, choice, fields, optional, text, unsigned, type Codec } from './codec.ts';
 
 export const streamName: Codec<string> = text(STREAM_NAME_BYTES_MAX);
 /** Names of consumers and publishers. */
@@ -29,15 +30,16 @@ export const streamConfig: Codec<StreamConfig> = {
     optionalUnsigned.write(writer, config.deletionDeadline);
   },
   read: (reader) => {
-    const words = { compression: compression.read(reader), cleanup: cleanup.read(reader) };
-    const maxBytes = optionalUnsigned.read(reader);
-    const maxAge = optionalUnsigned.read(reader);
-    const deletionDeadline = optionalUnsigned.read(reader);
-    return {
-      ...words,
-      retention: { ...(maxBytes === undefined ? {} : { maxBytes }), ...(maxAge === undefined ? {} : { maxAge }) },
-      ...(deletionDeadline === undefined ? {} : { deletionDeadline }),
+    const retention: Mutable<Retention> = {};
+    const config: Mutable<StreamConfig> = {
+      compression: compression.read(reader),
+      cleanup: cleanup.read(reader),
+      retention,
     };
+    if (boolean.read(reader)) retention.maxBytes = reader.unsigned();
+    if (boolean.read(reader)) retention.maxAge = reader.unsigned();
+    if (boolean.read(reader)) config.deletionDeadline = reader.unsigned();
+    return config;
   },
 };
 

@@ -1,4 +1,5 @@
 /** Reads a snapshot back. It was synced before anything named it: any damage is an error. */
+import { oldSpaceBytes } from '../../limits/heap.ts';
 import type { State } from '../state/state.ts';
 import { readBlock } from './block-reader.ts';
 import type { ChainEnd, FileIdentity } from './block-writer.ts';
@@ -14,9 +15,14 @@ export interface LoadedSnapshot {
   readonly end: ChainEnd;
 }
 
-/** `position`: where it begins in its file. */
-export async function readSnapshot(window: FileWindow, identity: FileIdentity, position = 0): Promise<LoadedSnapshot> {
-  const loader = new StateLoader();
+/** `position`: where it begins in its file. `heapBytes`: see `State`. */
+export async function readSnapshot(
+  window: FileWindow,
+  identity: FileIdentity,
+  position = 0,
+  heapBytes: number = oldSpaceBytes(),
+): Promise<LoadedSnapshot> {
+  const loader = new StateLoader(heapBytes);
   let end: ChainEnd = { sequence: 0, previous: 0n, position };
   for (;;) {
     const block = await readBlock(window, identity, end);

@@ -128,6 +128,26 @@ const objectChecksum: Codec<string> = {
   read: (reader) => optionalChecksum.read(reader) ?? '',
 };
 
+/** Written out by hand, as runs are. */
+const streamRow: Codec<StreamFacts> = {
+  write: (writer, stream) => {
+    writer.unsigned(stream.streamId);
+    streamName.write(writer, stream.name);
+    streamConfig.write(writer, stream.config);
+    writer.unsigned(stream.firstOffset);
+    writer.unsigned(stream.nextOffset);
+    writer.unsigned(stream.epoch);
+  },
+  read: (reader) => ({
+    streamId: reader.unsigned(),
+    name: streamName.read(reader),
+    config: streamConfig.read(reader),
+    firstOffset: reader.unsigned(),
+    nextOffset: reader.unsigned(),
+    epoch: reader.unsigned(),
+  }),
+};
+
 const runRow: Codec<Omit<RunSnapshotRow, 'type'>> = {
   write: (writer, { objectNumber, endOffset, run }) => {
     writer.unsigned(objectNumber);
@@ -165,17 +185,7 @@ export const snapshotRow: VariantCodec<SnapshotRow> = variants<SnapshotRow>({
       answer: optional(list(answeredOffset)),
     }),
   },
-  stream: {
-    tag: 4,
-    codec: fields({
-      streamId: unsigned,
-      name: streamName,
-      config: streamConfig,
-      firstOffset: unsigned,
-      nextOffset: unsigned,
-      epoch: unsigned,
-    }),
-  },
+  stream: { tag: 4, codec: streamRow },
   run: { tag: 5, codec: runRow },
   job: {
     tag: 6,

@@ -71,8 +71,10 @@ function headOf({ now, nextStreamId, nextObjectNumber, nextJobId }: State): Snap
 
 function* streamRowsOf(state: State): Generator<SnapshotRow> {
   for (const stream of state.streams.values()) {
-    yield { type: 'stream', ...stream };
+    const { streamId, name, config, firstOffset, nextOffset, epoch } = stream;
+    yield { type: 'stream', streamId, name, config, firstOffset, nextOffset, epoch };
     for (let index = 0; index < stream.runs.length; index += 1) yield runRowOf(state, stream.runs.at(index));
+    if (stream.extras === undefined) continue;
     for (const [reference, offset] of stream.consumers) yield { type: 'consumer', reference, offset };
     for (const [reference, mark] of stream.publishers) yield { type: 'publisher', reference, ...mark };
     for (const trim of stream.pendingTrims) yield { type: 'pendingTrim', ...trim };

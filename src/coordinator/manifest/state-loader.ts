@@ -1,6 +1,6 @@
 /** Builds a state from the rows of a snapshot. Whatever does not fit together is a `PayloadError`. */
 import { countObject } from '../state/object-changes.ts';
-import { newObjectRow, newStreamRow, type ObjectRow, type StreamRow } from '../state/rows.ts';
+import { newObjectRow, type ObjectRow, type StreamRow } from '../state/rows.ts';
 import { addRun, countTracking, countVisible, isBelow } from '../state/run-links.ts';
 import { RUN } from '../state/run-table.ts';
 import { State } from '../state/state.ts';
@@ -16,12 +16,16 @@ import type {
 } from './snapshot-rows.ts';
 
 export class StateLoader {
-  readonly #state: State = new State();
+  readonly #state: State;
   readonly #deleting: ObjectRow[] = [];
   readonly #gone: ObjectRow[] = [];
   #stream: StreamRow | undefined;
   #rows = 0;
   #ended = false;
+
+  constructor(heapBytes: number) {
+    this.#state = new State(heapBytes);
+  }
 
   add(row: SnapshotRow): void {
     if (this.#ended) throw new PayloadError('a row follows the end of the snapshot');
@@ -46,14 +50,14 @@ export class StateLoader {
         this.#addRun(row);
         break;
       case 'consumer':
-        this.#lastStream().consumers.set(row.reference, row.offset);
+        this.#lastStream().writableConsumers().set(row.reference, row.offset);
         break;
       case 'publisher':
         this.#addPublisher(row);
         break;
       case 'pendingTrim': {
         const { firstOffset, epoch, trimmedAt } = row;
-        this.#lastStream().pendingTrims.push({ firstOffset, epoch, trimmedAt });
+        this.#state.addPendingTrim(this.#lastStream(), { firstOffset, epoch, trimmedAt });
         break;
       }
       case 'job':
@@ -112,15 +116,14 @@ export class StateLoader {
   #addStream(row: StreamSnapshotRow): void {
     this.#checkWatermark();
     const state = this.#state;
-    if (row.streamId >= state.nextStreamId || state.streams.has(row.streamId) || state.streamsByName.has(row.name)) {
+    const count = state.streams.size;
+    const stream = state.addStream(row.streamId, row.name, row.config);
+    if (row.streamId >= state.nextStreamId || state.streams.size === count || state.streamsByName.size === count) {
       throw new PayloadError(`stream ${row.streamId} was never created, or is listed twice`);
     }
-    const stream = newStreamRow(row.streamId, row.name, row.config);
     stream.firstOffset = row.firstOffset;
     stream.nextOffset = row.nextOffset;
     stream.epoch = row.epoch;
-    state.streams.set(stream.streamId, stream);
-    state.streamsByName.set(stream.name, stream);
     this.#stream = stream;
   }
 
@@ -150,7 +153,7 @@ export class StateLoader {
   #addPublisher({ reference, publishingId, offset }: PublisherSnapshotRow): void {
     const stream = this.#lastStream();
     if (stream.publishers.has(reference)) throw new PayloadError(`publisher ${reference} is listed twice`);
-    stream.publishers.set(reference, { publishingId, offset });
+    stream.writablePublishers().set(reference, { publishingId, offset });
     stream.publisherCount += 1;
   }
 

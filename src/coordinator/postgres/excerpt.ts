@@ -11,9 +11,9 @@ import { addRun } from '../state/run-links.ts';
 import { newObjectRow, type ObjectRow } from '../state/rows.ts';
 import { State } from '../state/state.ts';
 import {
+  addStreamRow,
   keptRunOf,
   objectRowOf,
-  streamRowOf,
   type ObjectRecord,
   type RunRecord,
   type StreamRecord,
@@ -41,11 +41,9 @@ export class Excerpt {
   readonly #listed: Set<number> = new Set();
 
   addStream(record: StreamRecord): void {
-    const stream = streamRowOf(record);
+    const stream = addStreamRow(this.state, record);
     this.heldElsewhere.set(stream.streamId, stream.heldRuns);
     stream.heldRuns = 0;
-    this.state.streams.set(stream.streamId, stream);
-    this.state.streamsByName.set(stream.name, stream);
     this.nextPositions.set(stream.streamId, record.next_position);
   }
 

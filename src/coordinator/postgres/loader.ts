@@ -100,7 +100,7 @@ export class Loader {
     assert(this.excerpt.lockedStreams.has(streamId), 'consumers are read under the lock of their stream');
     const text = `SELECT * FROM ${this.tables.consumer_offsets} WHERE stream_id = $1`;
     for (const { reference, stored_offset } of await this.session.rows<ConsumerRecord>(text, [streamId])) {
-      this.excerpt.state.stream(streamId).consumers.set(reference, stored_offset);
+      this.excerpt.state.stream(streamId).writableConsumers().set(reference, stored_offset);
     }
   }
 
@@ -115,7 +115,7 @@ export class Loader {
       ORDER BY marked_offset LIMIT ${excess}`;
     const text = excess > 0 ? `(${named}) UNION ALL (${oldest})` : named;
     for (const mark of await this.session.rows<PublisherRecord>(text, [streamId, references])) {
-      stream.publishers.set(mark.reference, { publishingId: mark.publishing_id, offset: mark.marked_offset });
+      stream.writablePublishers().set(mark.reference, { publishingId: mark.publishing_id, offset: mark.marked_offset });
     }
   }
 

@@ -25,6 +25,7 @@ import {
   type PublisherMark,
   type Reservation,
   type RetentionResult,
+  type StreamFilter,
   type StreamTotals,
   type TrackedOffsets,
   type Trimmed,
@@ -35,6 +36,7 @@ import { openConnections } from './connections.ts';
 import { correctClock } from './correct-clock.ts';
 import { Database } from './database.ts';
 import { claim, finish, giveUp, renew } from './job-changes.ts';
+import { listStreams } from './list-streams.ts';
 import { prepareSchema } from './migrate.ts';
 import { abort, advance, commit, confirm, expireAll, reserve } from './object-changes.ts';
 import {
@@ -52,14 +54,7 @@ import { keepRetention } from './retention.ts';
 import { LONG_SILENCE } from './session.ts';
 import { compactionPaused, readStoreId, setCompactionPaused } from './store-row.ts';
 import { configure, makeStream, removeStream, trim, truncate } from './stream-changes.ts';
-import {
-  describeStreams,
-  findRuns,
-  findTrackingRuns,
-  flushedSlots,
-  listOffsets,
-  streamTotals,
-} from './stream-queries.ts';
+import { findStream, findRuns, findTrackingRuns, flushedSlots, listOffsets, streamTotals } from './stream-queries.ts';
 import { tablesOf } from './tables.ts';
 import { verify } from './verify.ts';
 
@@ -119,13 +114,12 @@ export class PostgresCoordinator implements Coordinator {
     return removeStream(this.#database, streamId);
   }
 
-  async findStream(name: string): Promise<StreamDescription | undefined> {
-    const [stream] = await describeStreams(this.#database, name);
-    return stream;
+  findStream(name: string): Promise<StreamDescription | undefined> {
+    return findStream(this.#database, name);
   }
 
-  streams(): Promise<StreamDescription[]> {
-    return describeStreams(this.#database);
+  streams(filter: StreamFilter = {}): Promise<StreamDescription[]> {
+    return listStreams(this.#database, filter);
   }
 
   reserveObjects(count: number): Promise<Reservation> {

@@ -4,7 +4,7 @@ import type { FoundRun, ObjectState } from '../coordinator.ts';
 import type { JobKind } from '../job.ts';
 import { parseObjectKey } from '../object-key.ts';
 import type { KeptRun } from '../runs.ts';
-import { newObjectRow, newStreamRow, type JobRow, type ObjectRow, type StreamRow } from '../state/rows.ts';
+import { newObjectRow, type JobRow, type ObjectRow, type StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import { keyOf, type State } from '../state/state.ts';
 import { required } from '../../base/assert.ts';
@@ -101,9 +101,8 @@ export function isStorable(text: string): boolean {
   return !text.includes('\0') && Buffer.from(text).toString() === text;
 }
 
-export function streamRowOf(record: StreamRecord): StreamRow {
-  return {
-    ...newStreamRow(record.stream_id, record.name, checkConfig(record.config)),
+export function addStreamRow(state: State, record: StreamRecord): StreamRow {
+  return Object.assign(state.addStream(record.stream_id, record.name, checkConfig(record.config)), {
     firstOffset: record.first_offset,
     nextOffset: record.next_offset,
     epoch: record.epoch,
@@ -116,7 +115,7 @@ export function streamRowOf(record: StreamRecord): StreamRow {
     snapshotRuns: record.snapshot_runs,
     trackingRuns: record.tracking_runs,
     publisherCount: record.publishers,
-  };
+  });
 }
 
 /** `heldElsewhere`: held runs that were not loaded, and so have not changed. */

@@ -6,7 +6,7 @@ import { checkConfig } from '../commands/checks.ts';
 import type { FindLimits, FlushedSlot, FoundRun, FoundRuns, StreamTotals } from '../coordinator.ts';
 import type { Database } from './database.ts';
 import { FAR } from './loader.ts';
-import { foundRunOf, type RunRecord, type StreamRecord } from './records.ts';
+import { foundRunOf, isStorable, type RunRecord, type StreamRecord } from './records.ts';
 
 /** A run with the key of its object. */
 export type KeyedRun = RunRecord & { readonly key: string };
@@ -14,16 +14,17 @@ export type KeyedRun = RunRecord & { readonly key: string };
 /** One answer holds no more runs than this, whatever was asked for: the caller asks again behind the last one. */
 const RUNS_MAX = 10_000;
 
-export async function describeStreams(database: Database, name?: string): Promise<StreamDescription[]> {
-  if (name?.includes('\0') === true) return [];
-  const condition = name === undefined ? '' : 'WHERE name = $1';
-  const text = `SELECT stream_id, name, config FROM ${database.tables.streams} ${condition} ORDER BY stream_id`;
-  const rows = await database.read((session) => {
-    return session.rows<Pick<StreamRecord, 'stream_id' | 'name' | 'config'>>(text, name === undefined ? [] : [name]);
-  });
-  // A name that is no well-formed text arrives as another one.
-  const named = rows.filter((row) => name === undefined || row.name === name);
-  return named.map((row) => ({ streamId: row.stream_id, name: row.name, config: checkConfig(row.config) }));
+export type DescriptionRecord = Pick<StreamRecord, 'stream_id' | 'name' | 'config'>;
+
+export async function findStream(database: Database, name: string): Promise<StreamDescription | undefined> {
+  if (!isStorable(name)) return undefined;
+  const text = `SELECT stream_id, name, config FROM ${database.tables.streams} WHERE name = $1`;
+  const [row] = await database.read((session) => session.rows<DescriptionRecord>(text, [name]));
+  return row === undefined ? undefined : descriptionOf(row);
+}
+
+export function descriptionOf(row: DescriptionRecord): StreamDescription {
+  return { streamId: row.stream_id, name: row.name, config: checkConfig(row.config) };
 }
 
 /** A run, or nulls, beside what is asked of its stream. */
@@ -163,7 +164,7 @@ export function storableId(streamId: number): number {
 }
 
 /** A limit or an offset as a column can hold it. */
-function bounded(value: number, most: number = FAR): number {
+export function bounded(value: number, most: number = FAR): number {
   return Math.max(0, Math.min(most, Math.floor(value)));
 }
 

@@ -1,24 +1,57 @@
 /** Questions about streams and their runs. They judge nothing, and change nothing but what is counted for the next. */
+import { required } from '../../base/assert.ts';
 import type { FindLimits, FoundRun, FoundRuns, StreamFilter, StreamTotals } from '../coordinator.ts';
-import { applyFilter } from '../select-streams.ts';
+import { applyFilter, isByName } from '../select-streams.ts';
 import { type Mutable, small } from '../../record/run-columns.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
-import type { ObjectRow, PendingTrim, StreamRow } from '../state/rows.ts';
+import type { ObjectRow, PendingTrim, StreamExtras, StreamRow } from '../state/rows.ts';
 import { ObjectCounts } from '../state/object-counts.ts';
 import { logStartOf } from '../state/pending-trims.ts';
 import { isDense } from '../state/run-links.ts';
 import { keptRunOf, RUN } from '../state/run-table.ts';
 import { RunTimes } from '../state/run-times.ts';
+import { copyConfig } from '../state/shared-config.ts';
 import { keyOf, type State } from '../state/state.ts';
 import { indexBeyond, trackingAnchor } from '../state/stream-runs.ts';
 
+/** A list of fewer runs is walked for each question, which keeps nothing in memory. */
+const SUMMARY_RUNS_MIN = 64;
+/** Below this share of all streams, sorting the configured ones is cheaper than finding them among the names. */
+const FEW_CONFIGURED_SHARE = 1 / 64;
+
 export function describeStream({ streamId, name, config }: StreamRow): StreamDescription {
-  return { streamId, name, config };
+  return { streamId, name, config: copyConfig(config) };
 }
 
 export function listStreams(state: State, filter: StreamFilter): StreamDescription[] {
-  const named = filter.streamIds && [...new Set(filter.streamIds)].flatMap((id) => state.streams.get(id) ?? []);
-  return applyFilter(named ?? state.streams.values(), filter).map(describeStream);
+  return streamRows(state, filter).map(describeStream);
+}
+
+function streamRows(state: State, filter: StreamFilter): StreamRow[] {
+  const { streamIds, configured = false } = filter;
+  if (streamIds !== undefined) {
+    const named = [...new Set(streamIds)].map((streamId) => state.streams.get(streamId));
+    return applyFilter(
+      named.filter((stream) => stream !== undefined),
+      filter,
+    );
+  }
+  if (!isByName(filter)) return configured ? applyFilter(state.configured, filter) : [...state.streams.values()];
+  const areFew = configured && state.configured.size <= state.streams.size * FEW_CONFIGURED_SHARE;
+  return areFew ? applyFilter(state.configured, filter) : pageOfStreams(state, filter);
+}
+
+function pageOfStreams(
+  state: State,
+  { prefix = '', after = '', limit = Infinity, configured }: StreamFilter,
+): StreamRow[] {
+  const found: StreamRow[] = [];
+  for (const name of state.names.from(after > prefix ? after : prefix)) {
+    if (found.length + 1 > limit || !name.startsWith(prefix)) break;
+    const stream = required(state.streamsByName.get(name), 'every indexed name has its stream');
+    if (name !== after && (configured !== true || state.configured.has(stream))) found.push(stream);
+  }
+  return found;
 }
 
 /** `key`: that of the run's object, where it is known. */
@@ -94,7 +127,7 @@ export function streamTotals(state: State, stream: StreamRow): StreamTotals {
 /** The latest one of each stream that has any, by stream id. */
 export function pendingTrims(state: State): Map<number, PendingTrim> {
   const latest = new Map<number, PendingTrim>();
-  for (const stream of state.streams.values()) {
+  for (const stream of state.trimming) {
     const trim = stream.pendingTrims.at(-1);
     if (trim !== undefined) latest.set(stream.streamId, trim);
   }
@@ -102,18 +135,32 @@ export function pendingTrims(state: State): Map<number, PendingTrim> {
 }
 
 function timesOf(state: State, stream: StreamRow): RunTimes {
-  return (stream.times ??= new RunTimes(state.runs, stream.runs));
+  const times = stream.extras?.times ?? new RunTimes(state.runs, stream.runs);
+  keepSummary(stream, 'times', times);
+  return times;
 }
 
-/** Counted once; from then on `countVisible` keeps it. */
+/** Once it is kept, `countVisible` keeps it current. */
 function objectCountsOf(state: State, stream: StreamRow): ObjectCounts {
-  if (stream.objectCounts !== undefined) return stream.objectCounts;
-  const counts = new ObjectCounts();
-  for (let index = stream.heldRuns; index < stream.runs.length; index += 1) {
-    counts.add(state.runs.get(stream.runs.at(index), RUN.objectNumber), 1);
+  let counts = stream.extras?.objectCounts;
+  if (counts === undefined) {
+    counts = new ObjectCounts();
+    for (let index = stream.heldRuns; index < stream.runs.length; index += 1) {
+      counts.add(state.runs.get(stream.runs.at(index), RUN.objectNumber), 1);
+    }
   }
-  stream.objectCounts = counts;
+  keepSummary(stream, 'objectCounts', counts);
   return counts;
+}
+
+/** Keeps it for the next question while the stream has many runs. */
+function keepSummary<Name extends 'times' | 'objectCounts'>(
+  stream: StreamRow,
+  name: Name,
+  summary: StreamExtras[Name],
+): void {
+  if (stream.runs.length >= SUMMARY_RUNS_MIN) (stream.extras ??= {})[name] = summary;
+  else if (stream.extras?.[name] !== undefined) stream.extras[name] = undefined;
 }
 
 /** Records of a dense run that the log start cuts off. */

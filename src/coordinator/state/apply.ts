@@ -5,7 +5,7 @@ import { applyJobCommitted } from './apply-job.ts';
 import type { StateEvent } from './event.ts';
 import { countObject, endJob, markCommitted, moveObject, settleObject } from './object-changes.ts';
 import { addPendingTrim, applyPendingTrims } from './pending-trims.ts';
-import { ANSWER_DELETED, ANSWER_REFUSED, newObjectRow, newStreamRow } from './rows.ts';
+import { ANSWER_DELETED, ANSWER_REFUSED, newObjectRow } from './rows.ts';
 import { addRun } from './run-links.ts';
 import type { State } from './state.ts';
 import { markPublishers, storeOffsets } from './references.ts';
@@ -16,11 +16,11 @@ type EventOf<Type extends StateEvent['type']> = Extract<StateEvent, { readonly t
 
 const CHANGES: { readonly [Type in StateEvent['type']]: (state: State, event: EventOf<Type>) => void } = {
   streamCreated: createStream,
-  streamConfigured: (state, { streamId, config }) => (state.stream(streamId).config = config),
+  streamConfigured: (state, { streamId, config }) => state.setConfig(state.stream(streamId), config),
   streamDeleted: deleteStream,
   streamTrimmed: (state, { streamId, firstOffset }) => trimRuns(state, state.stream(streamId), firstOffset),
   trimPending: addPendingTrim,
-  trimsDropped: (state, { streamId }) => state.stream(streamId).pendingTrims.splice(0),
+  trimsDropped: (state, { streamId }) => state.endPendingTrims(state.stream(streamId), Infinity),
   streamTruncated: truncateStream,
   objectsReserved: reserveObjects,
   objectCommitted: commitObject,
@@ -52,17 +52,14 @@ export function advanceTime(state: State, now: number): void {
 function createStream(state: State, { streamId, name, config }: EventOf<'streamCreated'>): void {
   assert(streamId === state.nextStreamId, 'stream ids count up');
   assert(!state.streamsByName.has(name), 'a name belongs to one stream');
-  const stream = newStreamRow(streamId, name, config);
-  state.streams.set(streamId, stream);
-  state.streamsByName.set(name, stream);
+  state.addStream(streamId, name, config);
   state.nextStreamId = streamId + 1;
 }
 
 function deleteStream(state: State, { streamId }: EventOf<'streamDeleted'>): void {
   const stream = state.stream(streamId);
   dropRuns(state, stream);
-  state.streams.delete(streamId);
-  state.streamsByName.delete(stream.name);
+  state.removeStream(stream);
 }
 
 function reserveObjects(state: State, event: EventOf<'objectsReserved'>): void {
@@ -100,7 +97,7 @@ function commitObject(state: State, event: EventOf<'objectCommitted'>): void {
     appendRun(state, stream, addRun(state, object, run, run.nextOffset));
   }
   // Only now: the death of its only run so far would make the object deleting.
-  for (const { streamId } of event.runs) {
+  for (const { streamId } of state.trimming.size > 0 ? event.runs : []) {
     const stream = state.streams.get(streamId);
     if (stream !== undefined) applyPendingTrims(state, stream);
   }

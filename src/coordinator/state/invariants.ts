@@ -1,6 +1,7 @@
 /** What always holds, checked from the rows up: sums are computed again, lists walked both ways. */
 import { PUBLISHERS_MAX, REFERENCES_MAX } from '../../limits/limits.ts';
 import type { ObjectState } from '../coordinator.ts';
+import { isConfigured } from '../select-streams.ts';
 import { logStartOf } from './pending-trims.ts';
 import type { ObjectRow, StreamRow } from './rows.ts';
 import { isBelow, recordsOf } from './run-links.ts';
@@ -41,6 +42,8 @@ function checkStream(state: State, stream: StreamRow, inStreams: Set<number>, fo
   }
   if (stream.streamId >= state.nextStreamId) found.push(`${where}: its id was never assigned`);
   if (state.streamsByName.get(stream.name) !== stream) found.push(`${where}: its name maps to another stream`);
+  if (state.configured.has(stream) !== isConfigured(stream.config)) found.push(`${where}: its config is not indexed`);
+  if (state.trimming.has(stream) !== stream.pendingTrims.length > 0) found.push(`${where}: its trims are not indexed`);
   const sums = { records: 0, userBytes: 0, trackingBytes: 0, storedBytes: 0, heldBytes: 0, heldRuns: 0 };
   const marks = { snapshotRuns: 0, trackingRuns: 0 };
   const objects = new Set<number>();
@@ -74,7 +77,7 @@ function checkStream(state: State, stream: StreamRow, inStreams: Set<number>, fo
   const end = expected ?? stream.firstOffset;
   if (end !== stream.nextOffset) found.push(`${where}: runs end at ${end}, the high watermark is ${stream.nextOffset}`);
   compareSums(where, stream, { ...sums, ...marks, publisherCount: stream.publishers.size }, found);
-  const segments = stream.objectCounts?.objects ?? objects.size;
+  const segments = stream.extras?.objectCounts?.objects ?? objects.size;
   if (segments !== objects.size) found.push(`${where}: segments are counted as ${segments} and are ${objects.size}`);
   checkReferences(stream, found);
 }

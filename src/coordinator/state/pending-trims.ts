@@ -21,7 +21,7 @@ export function reaches(
 export function addPendingTrim(state: State, { streamId, firstOffset, epoch }: TrimPending): void {
   const stream = state.stream(streamId);
   assert(firstOffset >= logStartOf(stream), 'a trim never lowers the log start');
-  stream.pendingTrims.push({ firstOffset, epoch, trimmedAt: state.now });
+  state.addPendingTrim(stream, { firstOffset, epoch, trimmedAt: state.now });
   applyPendingTrims(state, stream);
 }
 
@@ -30,5 +30,5 @@ export function applyPendingTrims(state: State, stream: StreamRow): void {
   if (stream.pendingTrims.length === 0) return;
   trimRuns(state, stream, Math.min(logStartOf(stream), stream.nextOffset));
   const open = stream.pendingTrims.findIndex((trim) => !reaches(stream, trim));
-  stream.pendingTrims.splice(0, open < 0 ? Infinity : open);
+  state.endPendingTrims(stream, open < 0 ? Infinity : open);
 }

@@ -7,7 +7,7 @@ import type { StreamRow } from './rows.ts';
 
 /** Consumers below the log start were not counted against the limit: they go when they are too many. */
 export function storeOffsets(stream: StreamRow, { stored, removed }: OffsetsStored): void {
-  const { consumers } = stream;
+  const consumers = stream.writableConsumers();
   for (const reference of removed) consumers.delete(reference);
   for (const { reference, offset } of stored) consumers.set(reference, offset);
   for (const reference of crowdedOut(consumers, stream.firstOffset)) consumers.delete(reference);
@@ -15,7 +15,7 @@ export function storeOffsets(stream: StreamRow, { stored, removed }: OffsetsStor
 }
 
 export function markPublishers(stream: StreamRow, { marks, forgotten }: PublishersMarked): void {
-  const { publishers } = stream;
+  const publishers = stream.writablePublishers();
   for (const { reference, publishingId, offset } of marks) {
     assert(offset < stream.nextOffset, 'a mark names a committed record');
     if (!publishers.has(reference)) stream.publisherCount += 1;

@@ -15,23 +15,36 @@ export interface PendingTrim {
   trimmedAt: number;
 }
 
-export interface StreamRow {
+/** What few streams have. */
+export interface StreamExtras {
+  /** Made for those who ask, of streams with many runs. */
+  times?: RunTimes | undefined;
+  objectCounts?: ObjectCounts | undefined;
+  pendingTrims?: PendingTrim[];
+  consumers?: Map<string, number>;
+  publishers?: Map<string, PublisherMark>;
+  publisherCount?: number;
+}
+
+const NO_TRIMS: readonly PendingTrim[] = [];
+const NO_REFERENCES: ReadonlyMap<string, never> = new Map<string, never>();
+
+/** A store may have millions: each field costs 8 bytes in all of them. */
+export class StreamRow {
   readonly streamId: number;
   readonly name: string;
   config: StreamConfig;
   /** Live runs in offset order: they tile [first offset of the first, `nextOffset`). */
-  readonly runs: RunList;
-  /** Made for those who ask: most streams are never asked for what they know. */
-  times: RunTimes | undefined;
-  objectCounts: ObjectCounts | undefined;
+  readonly runs: RunList = new RunList();
   /** How many runs at the front lie wholly below the log start, kept for their tracking alone. */
-  heldRuns: number;
-  /** Of them, their stored bytes. */
+  heldRuns = 0;
+  /** Live runs, held ones too, that begin with a snapshot; and those with tracking bytes. */
+  snapshotRuns = 0;
+  trackingRuns = 0;
+  /** Of the held runs, their stored bytes. */
   heldBytes: number;
   /** Log start of the runs: never above the high watermark. */
   firstOffset: number;
-  /** Oldest first. */
-  readonly pendingTrims: PendingTrim[];
   /** High watermark. */
   nextOffset: number;
   epoch: number;
@@ -40,41 +53,48 @@ export interface StreamRow {
   userBytes: number;
   trackingBytes: number;
   storedBytes: number;
-  /** Live runs, held ones too, that begin with a snapshot; and those with tracking bytes. */
-  snapshotRuns: number;
-  trackingRuns: number;
-  /** Offsets of consumers by reference; also those below the log start, and eviction markers. */
-  readonly consumers: Map<string, number>;
-  /** By reference. */
-  readonly publishers: Map<string, PublisherMark>;
-  /** How many publishers there are, loaded or not. */
-  publisherCount: number;
-}
+  extras: StreamExtras | undefined;
 
-export function newStreamRow(streamId: number, name: string, config: StreamConfig): StreamRow {
-  return {
-    streamId,
-    name,
-    config,
-    runs: new RunList(),
-    times: undefined,
-    objectCounts: undefined,
-    heldRuns: 0,
-    heldBytes: 0,
-    firstOffset: 0,
-    pendingTrims: [],
-    nextOffset: 0,
-    epoch: 0,
-    records: 0,
-    userBytes: 0,
-    trackingBytes: 0,
-    storedBytes: 0,
-    snapshotRuns: 0,
-    trackingRuns: 0,
-    consumers: new Map(),
-    publishers: new Map(),
-    publisherCount: 0,
-  };
+  constructor(streamId: number, name: string, config: StreamConfig) {
+    this.streamId = streamId;
+    this.name = name;
+    this.config = config;
+    // These start as `undefined`, or V8 would box the field in every row as soon as one value exceeds 31 bits.
+    this.heldBytes = this.firstOffset = this.nextOffset = this.epoch = 0;
+    this.records = this.userBytes = this.trackingBytes = this.storedBytes = 0;
+  }
+
+  /** Oldest first. */
+  get pendingTrims(): readonly PendingTrim[] {
+    return this.extras?.pendingTrims ?? NO_TRIMS;
+  }
+
+  /** Offsets of consumers by reference; also those below the log start, and eviction markers. */
+  get consumers(): ReadonlyMap<string, number> {
+    return this.extras?.consumers ?? NO_REFERENCES;
+  }
+
+  /** By reference. */
+  get publishers(): ReadonlyMap<string, PublisherMark> {
+    return this.extras?.publishers ?? NO_REFERENCES;
+  }
+
+  /** How many publishers there are, loaded or not. */
+  get publisherCount(): number {
+    return this.extras?.publisherCount ?? 0;
+  }
+
+  set publisherCount(count: number) {
+    (this.extras ??= {}).publisherCount = count;
+  }
+
+  writableConsumers(): Map<string, number> {
+    return ((this.extras ??= {}).consumers ??= new Map<string, number>());
+  }
+
+  writablePublishers(): Map<string, PublisherMark> {
+    return ((this.extras ??= {}).publishers ??= new Map<string, PublisherMark>());
+  }
 }
 
 export const ANSWER_DELETED = -1;

@@ -4,10 +4,14 @@
  */
 import { assert } from '../../base/assert.ts';
 
-const CAPACITY_MIN = 4;
+/** A typed array costs 200 bytes before its first element, and most streams of a large store have a few runs. */
+const PLAIN_CAPACITY_MAX = 32;
+
+type Rows = number[] | Uint32Array;
 
 export class RunList {
-  #rows: Uint32Array = new Uint32Array(0);
+  /** A number is the only row. */
+  #rows: number | Rows = 0;
   #head = 0;
   #length = 0;
   /** Places below held the same rows when `takeChanged` was last called. */
@@ -31,19 +35,25 @@ export class RunList {
 
   at(index: number): number {
     assert(index >= 0 && index < this.#length, 'a run index is inside its list');
-    return this.#rows[this.#head + index] as number;
+    return typeof this.#rows === 'number' ? this.#rows : (this.#rows[this.#head + index] as number);
   }
 
   push(row: number): void {
-    if (this.#head + this.#length === this.#rows.length) this.#makeRoom(1);
-    this.#rows[this.#head + this.#length] = row;
+    if (this.#length === 0) {
+      this.#rows = row >>> 0;
+      this.#head = 0;
+      this.#unchanged = 0;
+    } else {
+      const rows = this.withRoom(1);
+      rows[this.#head + this.#length] = row >>> 0;
+    }
     this.#length += 1;
   }
 
   pop(): void {
     assert(this.#length > 0, 'an empty run list has no last run');
     this.#length -= 1;
-    this.#changeFrom(this.#head + this.#length);
+    this.#unchanged = Math.min(this.#unchanged, this.#head + this.#length);
   }
 
   /** Removes the first `count` rows. */
@@ -56,26 +66,33 @@ export class RunList {
   /** Replaces `count` rows from `index` on by `rows`. */
   replace(index: number, count: number, rows: readonly number[]): void {
     assert(index >= 0 && count >= 0 && index + count <= this.#length, 'a replaced stretch is inside its list');
+    if (count === this.#length) {
+      this.#length = 0;
+      for (const row of rows) this.push(row);
+      return;
+    }
     const growth = rows.length - count;
-    if (growth > 0 && this.#head + this.#length + growth > this.#rows.length) this.#makeRoom(growth);
+    const target = this.withRoom(growth);
     const at = this.#head + index;
-    this.#rows.copyWithin(at + rows.length, at + count, this.#head + this.#length);
-    this.#rows.set(rows, at);
+    target.copyWithin(at + rows.length, at + count, this.#head + this.#length);
+    for (const [step, row] of rows.entries()) target[at + step] = row >>> 0;
     this.#length += growth;
-    this.#changeFrom(at);
+    this.#unchanged = Math.min(this.#unchanged, at);
   }
 
-  #changeFrom(place: number): void {
-    this.#unchanged = Math.min(this.#unchanged, place);
-  }
-
-  /** Moves the rows to the front, of a larger array when they fill more than half of this one. */
-  #makeRoom(count: number): void {
+  /**
+   * The array, with room for `count` more rows. When it has none, the rows move to the front of a new one. Not a
+   * `#private` method, which would add a field to every list.
+   */
+  private withRoom(count: number): Rows {
     const needed = this.#length + count;
-    const target = needed * 2 > this.#rows.length ? new Uint32Array(Math.max(CAPACITY_MIN, needed * 2)) : this.#rows;
-    target.set(this.#rows.subarray(this.#head, this.#head + this.#length));
-    this.#rows = target;
+    if (typeof this.#rows !== 'number' && this.#head + needed <= this.#rows.length) return this.#rows;
+    const capacity = Math.max(needed, this.#length * 2);
+    const rows = capacity <= PLAIN_CAPACITY_MAX ? new Array<number>(capacity).fill(0) : new Uint32Array(capacity);
+    for (let index = 0; index < this.#length; index += 1) rows[index] = this.at(index);
+    this.#rows = rows;
     this.#head = 0;
-    this.#changeFrom(0);
+    this.#unchanged = 0;
+    return rows;
   }
 }

@@ -2,11 +2,16 @@
  * Everything the coordinator knows, in memory. No clock, no I/O, no randomness: `apply` alone changes it, from events.
  */
 import { required } from '../../base/assert.ts';
+import type { StreamConfig } from '../../record/stream-config.ts';
 import type { FlushedSlot, ObjectState } from '../coordinator.ts';
 import { formatObjectKey, parseObjectKey } from '../object-key.ts';
-import type { FinishedJob, JobRow, ObjectRow, StreamRow } from './rows.ts';
+import { isConfigured } from '../select-streams.ts';
+import { NameIndex } from './name-index.ts';
+import { type FinishedJob, type JobRow, type ObjectRow, type PendingTrim, StreamRow } from './rows.ts';
 import { RunTable } from './run-table.ts';
 import type { StreamIndex, StreamKey } from './stream-index.ts';
+import { SharedConfigs } from './shared-config.ts';
+import { checkRoomToLoad, heapBytesOf } from './stream-limit.ts';
 
 export class State {
   /** The coordinator's time; never less than before. It counts from 1, since rows say 0 for "never". */
@@ -18,6 +23,10 @@ export class State {
   readonly runs: RunTable = new RunTable();
   readonly streams: Map<number, StreamRow> = new Map();
   readonly streamsByName: Map<string, StreamRow> = new Map();
+  /** Streams with a setting that differs from its default. */
+  readonly configured: Set<StreamRow> = new Set();
+  /** Streams with pending trims. */
+  readonly trimming: Set<StreamRow> = new Set();
   /** By ascending number: objects are inserted in that order. */
   readonly objects: Map<number, ObjectRow> = new Map();
   /**
@@ -40,6 +49,59 @@ export class State {
   /** Derived from the rows, and in no snapshot. */
   readonly indexes: Map<StreamKey, StreamIndex> = new Map();
   reconfigurations = 0;
+  /** What the streams count against `heapBytes`. */
+  catalogueBytes = 0;
+  readonly heapBytes: number;
+  readonly #configs: SharedConfigs = new SharedConfigs();
+  #names: NameIndex | undefined;
+
+  /** `heapBytes`: the size of the heap that it lives in, which limits the number of streams. */
+  constructor(heapBytes: number = Infinity) {
+    this.heapBytes = heapBytes;
+  }
+
+  /** Sorted when somebody first asks, and kept in order from then on. */
+  get names(): NameIndex {
+    return (this.#names ??= new NameIndex(this.streamsByName.keys()));
+  }
+
+  /** Throws `ERR_MILLRACE_TOO_MANY_STREAMS` when the heap cannot hold it. */
+  addStream(streamId: number, name: string, config: StreamConfig): StreamRow {
+    const stream = new StreamRow(streamId, name, this.#configs.share(config));
+    this.streams.set(streamId, stream);
+    this.streamsByName.set(name, stream);
+    this.#names?.add(name);
+    if (isConfigured(config)) this.configured.add(stream);
+    this.catalogueBytes += heapBytesOf(name);
+    checkRoomToLoad(this);
+    return stream;
+  }
+
+  removeStream(stream: StreamRow): void {
+    this.streams.delete(stream.streamId);
+    this.streamsByName.delete(stream.name);
+    this.#names?.delete(stream.name);
+    this.configured.delete(stream);
+    this.trimming.delete(stream);
+    this.catalogueBytes -= heapBytesOf(stream.name);
+  }
+
+  setConfig(stream: StreamRow, config: StreamConfig): void {
+    stream.config = this.#configs.share(config);
+    if (isConfigured(config)) this.configured.add(stream);
+    else this.configured.delete(stream);
+  }
+
+  addPendingTrim(stream: StreamRow, trim: PendingTrim): void {
+    ((stream.extras ??= {}).pendingTrims ??= []).push(trim);
+    this.trimming.add(stream);
+  }
+
+  /** Forgets the oldest `count`. */
+  endPendingTrims(stream: StreamRow, count: number): void {
+    stream.extras?.pendingTrims?.splice(0, count);
+    if (stream.pendingTrims.length === 0) this.trimming.delete(stream);
+  }
 
   stream(streamId: number): StreamRow {
     return required(this.streams.get(streamId), 'an event names an existing stream');

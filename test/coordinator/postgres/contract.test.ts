@@ -5,6 +5,7 @@ import { overtakenContract } from '../../support/overtaken-contract.ts';
 import { openForContract } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 import { optionalCalls } from '../optional-calls.ts';
+import { streamFilters } from '../stream-filters.ts';
 
 /** A step of a history takes a hundred times longer here than in memory. */
 const HISTORIES = 6;
@@ -38,6 +39,7 @@ if ('missing' in postgres) {
     after(() => server.stop());
     coordinatorContract('PostgreSQL', (clock, times) => openForContract(server, clock, times));
     optionalCalls((clock, times) => openForContract(server, clock, times));
+    streamFilters((clock, times) => openForContract(server, clock, times));
     overtakenContract('PostgreSQL', (clock, times) => openForContract(server, clock, times));
   });
 }

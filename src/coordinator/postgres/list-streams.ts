@@ -1,0 +1,38 @@
+/** A `StreamFilter` as one statement. */
+import { STREAM_CONFIG_DEFAULT, type StreamDescription } from '../../record/stream-config.ts';
+import type { StreamFilter } from '../coordinator.ts';
+import { applyFilter, isByName } from '../select-streams.ts';
+import type { Database } from './database.ts';
+import { isStorable } from './records.ts';
+import { bounded, descriptionOf, type DescriptionRecord, storableId } from './stream-queries.ts';
+
+/**
+ * Bytes that order names as JavaScript does, whatever the collation. UTF-8 does, except that UTF-16 puts U+E000 to
+ * U+FFFF last: their first bytes, EE and EF, become FE and FF. Backslashes are spelled in octal first, so that what
+ * follows one in a name is not taken for an escape.
+ */
+const NAME_KEY = String.raw`decode(replace(replace(replace(encode(convert_to(name, 'UTF8'), 'escape'),
+  E'\\\\', E'\\134'), E'\\356', E'\\376'), E'\\357', E'\\377'), 'escape')`;
+
+function nameKeyOf(name: string): Buffer {
+  return Buffer.from(Buffer.from(name).map((byte) => (byte === 0xee || byte === 0xef ? byte + 0x10 : byte)));
+}
+
+export async function listStreams(database: Database, filter: StreamFilter): Promise<StreamDescription[]> {
+  const { prefix = '', after = '', limit = Infinity, streamIds, configured } = filter;
+  const values: unknown[] = [];
+  const parameter = (value: unknown): string => `$${values.push(value)}`;
+  const conditions = ['true'];
+  if (streamIds !== undefined) conditions.push(`stream_id = ANY (${parameter(streamIds.map(storableId))}::bigint[])`);
+  if (configured === true) conditions.push(`config <> ${parameter(JSON.stringify(STREAM_CONFIG_DEFAULT))}::jsonb`);
+  let order = '';
+  // Text that the server cannot take, such as half a surrogate pair, is left to `applyFilter`.
+  if (isByName(filter) && isStorable(prefix) && isStorable(after)) {
+    if (prefix !== '') conditions.push(`starts_with(name, ${parameter(prefix)})`);
+    if (after !== '') conditions.push(`${NAME_KEY} > ${parameter(nameKeyOf(after))}`);
+    if (limit !== Infinity) order = `ORDER BY ${NAME_KEY} LIMIT ${parameter(bounded(limit))}`;
+  }
+  const text = `SELECT stream_id, name, config FROM ${database.tables.streams} WHERE ${conditions.join(' AND ')} ${order}`;
+  const rows = await database.read((session) => session.rows<DescriptionRecord>(text, values));
+  return applyFilter(rows.map(descriptionOf), filter);
+}

@@ -1,0 +1,38 @@
+/** Streams with equal settings share one config object. It never leaves the state: callers get a copy. */
+import { STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
+
+/** Beyond so many different configs, sharing starts over. */
+const KNOWN_MAX = 1024;
+
+export class SharedConfigs {
+  readonly #known: Map<string, StreamConfig> = new Map();
+  #latest: StreamConfig = copyConfig(STREAM_CONFIG_DEFAULT);
+
+  /** An equal config that nobody else can change. */
+  share(config: StreamConfig): StreamConfig {
+    if (isSame(config, this.#latest)) return this.#latest;
+    const { compression, cleanup, retention, deletionDeadline } = config;
+    const key = [compression, cleanup, retention.maxBytes, retention.maxAge, deletionDeadline].join();
+    let shared = this.#known.get(key);
+    if (shared === undefined) {
+      if (this.#known.size === KNOWN_MAX) this.#known.clear();
+      this.#known.set(key, (shared = copyConfig(config)));
+    }
+    this.#latest = shared;
+    return shared;
+  }
+}
+
+export function copyConfig(config: StreamConfig): StreamConfig {
+  return { ...config, retention: { ...config.retention } };
+}
+
+function isSame(left: StreamConfig, right: StreamConfig): boolean {
+  return (
+    left.compression === right.compression &&
+    left.cleanup === right.cleanup &&
+    left.retention.maxBytes === right.retention.maxBytes &&
+    left.retention.maxAge === right.retention.maxAge &&
+    left.deletionDeadline === right.deletionDeadline
+  );
+}

@@ -1,0 +1,51 @@
+/** The catalogue lives on the JavaScript heap, whose exhaustion ends the process. It is refused well before that. */
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { MIB, STREAMS_MAX } from '../../limits/limits.ts';
+
+/** More than a row, its run list and its index entries take, also while a table is rehashed. */
+const ROW_HEAP_BYTES = 512;
+/** Creation leaves the rest of the heap to the program, to handles and to flushes. */
+const CREATE_SHARE = 0.5;
+/** A store that a process with a larger heap has filled opens as long as it fits at all. */
+const LOAD_SHARE = 0.9;
+
+/** What the limit looks at. */
+interface Catalogue {
+  readonly streams: { readonly size: number };
+  readonly catalogueBytes: number;
+  readonly heapBytes: number;
+}
+
+/** What a stream counts against the heap. */
+export function heapBytesOf(name: string): number {
+  return ROW_HEAP_BYTES + 2 * name.length;
+}
+
+/** Throws unless a stream of that name may be created. */
+export function checkRoomToCreate({ streams, catalogueBytes, heapBytes }: Catalogue, name: string): void {
+  const isAtMaximum = streams.size >= STREAMS_MAX;
+  if (!isAtMaximum && catalogueBytes + heapBytesOf(name) <= heapBytes * CREATE_SHARE) return;
+  const problem = isAtMaximum
+    ? 'which is the maximum: delete streams, or use another store'
+    : `the limit for ${heapOf(heapBytes)}: delete streams, or ${remedy(heapBytes)}`;
+  throw tooMany(`cannot create stream ${name}: the store has ${streams.size} streams, ${problem}`, streams, heapBytes);
+}
+
+/** Throws when the streams that are loaded so far leave no room. */
+export function checkRoomToLoad({ streams, catalogueBytes, heapBytes }: Catalogue): void {
+  if (catalogueBytes <= heapBytes * LOAD_SHARE) return;
+  const problem = `the store has ${streams.size} streams or more, too many for ${heapOf(heapBytes)}`;
+  throw tooMany(`${problem}: ${remedy(heapBytes)}`, streams, heapBytes);
+}
+
+function heapOf(heapBytes: number): string {
+  return `a heap of ${Math.round(heapBytes / MIB)} MiB`;
+}
+
+function remedy(heapBytes: number): string {
+  return `start Node with a larger heap, such as --max-old-space-size=${Math.ceil((2 * heapBytes) / MIB)}`;
+}
+
+function tooMany(message: string, streams: Catalogue['streams'], heapBytes: number): MillraceError {
+  return new MillraceError('ERR_MILLRACE_TOO_MANY_STREAMS', message, { details: { streams: streams.size, heapBytes } });
+}

@@ -1,0 +1,17 @@
+/** How much this thread may keep on the JavaScript heap. */
+import { getHeapStatistics } from 'node:v8';
+import { MIB } from './limits.ts';
+
+/** V8's heap limit includes the young generation, which keeps nothing: this much in Node 20, more in later versions. */
+const YOUNG_BYTES = 48 * MIB;
+const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size=([1-9][0-9]*)/g;
+
+/** The size of the old generation, from V8's heap limit and Node's flags, of which the last one counts. */
+export function oldSpaceBytes(
+  heapLimitBytes: number = getHeapStatistics().heap_size_limit,
+  flags: string = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' '),
+): number {
+  const given = [...flags.matchAll(OLD_SPACE_FLAG)].at(-1)?.[1];
+  if (given !== undefined) return Math.min(Number(given) * MIB, heapLimitBytes);
+  return Math.max(heapLimitBytes - YOUNG_BYTES, heapLimitBytes / 4);
+}

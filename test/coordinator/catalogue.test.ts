@@ -1,0 +1,119 @@
+/** What a stream costs in the embedded coordinator, and what a question about a few of many costs. */
+import assert from 'node:assert/strict';
+import { suite, test } from 'node:test';
+import fc from 'fast-check';
+import { dropPendingTrims } from '../../src/coordinator/commands/stream-commands.ts';
+import { listOffsets, listStreams, pendingTrims, streamTotals } from '../../src/coordinator/queries/stream-queries.ts';
+import { selectStreams } from '../../src/coordinator/select-streams.ts';
+import { apply } from '../../src/coordinator/state/apply.ts';
+import { NameIndex } from '../../src/coordinator/state/name-index.ts';
+import { setTimeBack } from '../../src/coordinator/state/set-time-back.ts';
+import { State } from '../../src/coordinator/state/state.ts';
+import type { StreamConfig } from '../../src/record/stream-config.ts';
+import { PLAIN, sampleRun } from '../../src/testing/coordinator/samples.ts';
+
+function create(state: State, name: string, config: StreamConfig = PLAIN): void {
+  apply(state, { type: 'streamCreated', streamId: state.nextStreamId, name, config });
+}
+
+function commit(state: State, streamId: number, count: number): void {
+  const objectNumber = state.nextObjectNumber;
+  apply(state, { type: 'objectsReserved', firstNumber: objectNumber, count: 1, nonce: 0, deadline: 9 });
+  const { nextOffset } = state.stream(streamId);
+  const runs = Array.from({ length: count }, (_, index) => sampleRun(streamId, nextOffset + index, 1));
+  const facts = { bytes: 200, checksum: '0000000000000000', generation: 0, relative: false, wal: undefined };
+  apply(state, { type: 'objectCommitted', objectNumber, ...facts, truncations: [], runs, refused: [] });
+}
+
+function forbidWalks({ streams, streamsByName }: State): void {
+  for (const method of ['keys', 'values', 'entries', 'forEach', Symbol.iterator]) {
+    for (const map of [streams, streamsByName]) Reflect.set(map, method, () => assert.fail('walked all streams'));
+  }
+}
+
+suite('the catalogue', () => {
+  test('a name index is what a sorted array would be', () => {
+    const stretch = fc.record({ adds: fc.boolean(), from: fc.nat(2_000), count: fc.nat(1_500) });
+    fc.assert(
+      fc.property(fc.nat(700), fc.array(stretch, { maxLength: 8 }), fc.nat(4_000), (initial, stretches, first) => {
+        const model = new Set(Array.from({ length: initial }, (_, number) => String(number * 3)));
+        const index = new NameIndex(model);
+        for (const { adds, from, count } of stretches) {
+          for (let number = from; number < from + count; number += 1) {
+            const name = String(number);
+            if (adds === model.has(name)) continue;
+            for (const names of [model, index]) names[adds ? 'add' : 'delete'](name);
+          }
+          const sorted = [...model].sort();
+          assert.deepEqual([...index.from('')], sorted);
+          assert.deepEqual(
+            [...index.from(String(first))],
+            sorted.filter((name) => name >= String(first)),
+          );
+        }
+      }),
+      { numRuns: 30 },
+    );
+  });
+
+  test('after the first listing, no page, filter or pending trim walks all streams', (t) => {
+    const state = new State();
+    for (let number = 1_000; number < 2_000; number += 1) create(state, `s${number}`);
+    listStreams(state, { limit: 1 });
+    forbidWalks(state);
+    create(state, 's15', { ...PLAIN, cleanup: 'compact' });
+    apply(state, { type: 'trimPending', streamId: 7, firstOffset: 3, epoch: 0 });
+    const lookUps = t.mock.method(state.streamsByName, 'get');
+    const names = (filter: Parameters<typeof listStreams>[1]): string[] =>
+      listStreams(state, filter).map(({ name }) => name);
+    assert.deepEqual(names({ after: 's1499', limit: 2 }), ['s15', 's1500']);
+    assert.deepEqual(names({ prefix: 's1700' }), ['s1700']);
+    assert.deepEqual(names({ streamIds: [2] }), ['s1001']);
+    assert.deepEqual(names({ configured: true }), ['s15']);
+    assert.deepEqual(names({ configured: true, limit: 5 }), ['s15']);
+    assert.equal(lookUps.mock.callCount(), 4);
+    setTimeBack(state, 1);
+    assert.deepEqual([...pendingTrims(state).keys()], [7]);
+    for (const event of dropPendingTrims(state).events) apply(state, event);
+    assert.equal(state.trimming.size, 0);
+  });
+
+  test('equal configs are one object, which no caller can change', () => {
+    const state = new State();
+    const given = [1, 2, 1].map((maxAge) => ({ ...PLAIN, retention: { maxAge } }));
+    for (const [number, config] of given.entries()) create(state, `s${number}`, config);
+    assert.equal(state.stream(1).config, state.stream(3).config);
+    for (const { retention } of [...given, ...listStreams(state, {}).map(({ config }) => config)]) {
+      Object.assign(retention, { maxAge: 9 });
+    }
+    assert.deepEqual(
+      listStreams(state, {}).map(({ config }) => config.retention.maxAge),
+      [1, 2, 1],
+    );
+  });
+
+  test('questions leave a summary behind only while a stream has many runs', () => {
+    const state = new State();
+    create(state, 's');
+    const stream = state.stream(1);
+    const ask = (): number[] => [streamTotals(state, stream).segments, listOffsets(state, stream, -Infinity) ?? -1];
+    commit(state, 1, 2);
+    assert.deepEqual([ask(), stream.extras], [[1, 0], undefined]);
+    commit(state, 1, 100);
+    assert.deepEqual(ask(), [2, 0]);
+    assert.ok(stream.extras?.times !== undefined && stream.extras.objectCounts !== undefined);
+    apply(state, { type: 'streamTrimmed', streamId: 1, firstOffset: 100 });
+    assert.deepEqual([ask(), stream.extras.times, stream.extras.objectCounts], [[1, 100], undefined, undefined]);
+  });
+
+  test('the filter is applied for a coordinator that ignores it', async () => {
+    const all = ['b2', 'a', 'b1', 'b3'].map((name, index) => {
+      return { streamId: index + 1, name, config: index === 2 ? { ...PLAIN, deletionDeadline: 1 } : PLAIN };
+    });
+    const released = { streams: () => Promise.resolve([...all]) };
+    assert.deepEqual(await selectStreams(released, { prefix: 'b', limit: 2 }), [all[2], all[0]]);
+    assert.deepEqual(await selectStreams(released, { after: 'b2' }), [all[3]]);
+    assert.deepEqual(await selectStreams(released, { streamIds: [4, 2, 9] }), [all[1], all[3]]);
+    assert.deepEqual(await selectStreams(released, { configured: true }), [all[2]]);
+  });
+});
