@@ -346,7 +346,7 @@ function keyBytesOf(outputs: readonly LayoutOutput[], index: KeyIndexLimits): nu
     }
   }
   if (records.size === 0) return 0;
-  const most = Math.max(...records.values());
+  const most = [...records.values()].reduce((left, right) => Math.max(left, right));
   return keyIndexBytes(index) + keySpillBytes(index, most) + Math.ceil(most / 8);
 }
 

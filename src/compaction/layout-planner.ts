@@ -43,7 +43,8 @@ export function layOut(
     for (const { output, parents } of groupsOf(stream, assigner, job.hints['joinRuns'] !== false)) {
       const run = layOutRun(stream, parents, tracking?.[0], names);
       if (run === undefined) {
-        dropped.push(...parents.map(({ run: { objectKey, byteOffset } }) => ({ objectKey, byteOffset })));
+        for (const { run: parent } of parents)
+          dropped.push({ objectKey: parent.objectKey, byteOffset: parent.byteOffset });
         continue;
       }
       (runs[output] ??= []).push(run);
