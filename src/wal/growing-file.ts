@@ -34,11 +34,16 @@ export class GrowingFile implements SlotWriteHandle {
   readonly mode: WriteMode;
   /** The header page, in the ring. */
   readonly #header: Uint8Array;
+  readonly #slotBytes: number;
+  readonly #limit: () => number;
   #bytes: number;
 
   /** Opens a file whose header recovery has read into the ring. Throws a coded error. */
   constructor(fileSystem: FileSystem, path: string, lane: LaneRing, slotIndex: number) {
     this.#header = headerPage(lane, slotIndex);
+    this.#slotBytes = lane.geometry.slotBytes;
+    const words = new LaneWords(lane.ring);
+    this.#limit = (): number => words.slotLimit(slotIndex, this.#slotBytes);
     this.#bytes = readSlotHeader(viewOf(this.#header)).fileBytes;
     try {
       ({ file: this.file, mode: this.mode } = openForWriting(fileSystem, path, this.#header));
@@ -47,13 +52,18 @@ export class GrowingFile implements SlotWriteHandle {
     }
   }
 
-  /** Makes room for a write up to `end`, and for some more within `limit`. */
-  cover(end: number, limit: number): void {
-    if (end > this.#bytes) this.grow(Math.max(end, Math.min(end + Math.min(end, STEP_BYTES), limit)));
+  get isGrown(): boolean {
+    return this.#bytes >= this.#slotBytes;
+  }
+
+  /** Makes room for a write up to `end`, and for some more within the slot's limit. */
+  cover(end: number): void {
+    if (end > this.#bytes) this.grow(Math.max(end, Math.min(end + Math.min(end, STEP_BYTES), this.#limit())));
   }
 
   /** One step towards twice what a filling uses up to `end`, or one full write more. False when none is due. */
-  growAhead(end: number, limit: number): boolean {
+  growAhead(end: number): boolean {
+    const limit = this.#limit();
     if (this.#bytes >= Math.min(end + Math.min(end, WRITE_BYTES_MAX), limit)) return false;
     this.grow(Math.min(this.#bytes + Math.min(this.#bytes, STEP_BYTES), limit));
     return true;
@@ -62,7 +72,7 @@ export class GrowingFile implements SlotWriteHandle {
   /** Keeps the bytes in front of `kept`. After it throws, the file must not be written again. */
   grow(bytes: number, kept = 0): void {
     const header = readSlotHeader(viewOf(this.#header));
-    assert(bytes > this.#bytes && bytes <= header.slotBytes, 'a file grows within its slot');
+    assert(bytes > this.#bytes && bytes <= this.#slotBytes, 'a file grows within its slot');
     try {
       this.#writeZeros(Math.max(this.#bytes, kept), bytes);
       // Also after direct writes: a new size is in the journal, which only a sync checks.

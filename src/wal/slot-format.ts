@@ -19,7 +19,7 @@ import { PAGE_BYTES, readUint64, viewOf, writeUint64 } from '../base/bytes.ts';
 import { STORE_ID_BYTES } from '../ring/block-format.ts';
 
 export const SLOT_MAGIC = 0x4c57524d;
-export const SLOT_VERSION = 1;
+const SLOT_VERSION = 1;
 export const SLOT_VERSION_GROWING = 2;
 export const SLOT_CHECKED_BYTES = 40;
 const FILE_BYTES = 48;

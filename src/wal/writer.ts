@@ -164,7 +164,7 @@ class LaneWriter implements WrittenLane {
     const writable = this.#handover?.writable(next, closed, end) ?? closed;
     if (writable === next.block) return 0;
     const { from, length, isCompressed, behind } = this.#batch(writable, end);
-    this.handleOf(slotIndex).cover(behind.position, this.#words.slotLimit(slotIndex, geometry.slotBytes));
+    this.handleOf(slotIndex).cover(behind.position);
     const begun = this.#now();
     this.#write(from, next.position, length);
     this.#next = behind;
@@ -178,12 +178,12 @@ class LaneWriter implements WrittenLane {
 
   /** One step of growth of the file that is being filled. Returns whether one was due. Throws as `step` does. */
   growAhead(): boolean {
-    const { geometry } = this.#assignment;
     const { slotSequence, position } = this.#next;
-    const slotIndex = slotIndexOf(geometry, slotSequence);
+    const slotIndex = slotIndexOf(this.#assignment.geometry, slotSequence);
+    const file = this.handleOf(slotIndex);
     // Until its first write, the file may hold a filling that awaits its flush.
-    if (position === FIRST_BLOCK_POSITION || this.#words.slotEnd(slotIndex, slotSequence) !== NOT_ENDED) return false;
-    return this.handleOf(slotIndex).growAhead(position, this.#words.slotLimit(slotIndex, geometry.slotBytes));
+    if (position === FIRST_BLOCK_POSITION || file.isGrown) return false;
+    return this.#words.slotEnd(slotIndex, slotSequence) === NOT_ENDED && file.growAhead(position);
   }
 
   /** Whether closed blocks wait for the compressor. */

@@ -66,7 +66,7 @@ export async function makeCompressed(dir: string): Promise<void> {
   environment.dispose();
 }
 
-function copyOut(disk: SimulatedDisk, from: string, to: string): void {
+export function copyOut(disk: SimulatedDisk, from: string, to: string): void {
   mkdirSync(to, { recursive: true });
   for (const name of disk.listSync(from)) {
     if (disk.statSync(`${from}/${name}`)?.kind === 'directory') copyOut(disk, `${from}/${name}`, join(to, name));

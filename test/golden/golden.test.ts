@@ -36,6 +36,12 @@ function manifestVersion(dir: string): number {
   return version;
 }
 
+function formatVersion(dir: string): number {
+  const slots = filesBelow(dir).filter((file) => file.endsWith('.wal'));
+  if (slots.some((file) => readSlotHeader(viewOf(readBytes(join(dir, file)))).version > 1)) return 4;
+  return compressedBlocksIn(dir) > 0 ? 3 : manifestVersion(dir);
+}
+
 async function assertHolds(name: string, dir: string, content: unknown): Promise<void> {
   const found = await (name === 'manifest' ? contentOfManifest(dir) : contentOfStore(dir));
   assertIncludes(JSON.parse(JSON.stringify(found)), content, name);
@@ -65,7 +71,7 @@ suite('golden stores', () => {
     test(`what is written today holds the same: version ${version}, ${name}`, async (t) => {
       const dir = scratch(t, name);
       await make(dir, scratch(t, 'scratch'));
-      assert.equal(compressedBlocksIn(dir) > 0 ? 3 : manifestVersion(dir), version);
+      assert.equal(formatVersion(dir), version);
       await assertHolds(name, dir, goldenContent(name, version));
     });
   }
@@ -89,6 +95,19 @@ suite('golden stores', () => {
     const kindOf = ({ stored, writeStart }: (typeof blocks)[number]): string =>
       stored === undefined ? 'raw' : stored.position === writeStart ? 'first' : 'packed';
     assert.deepEqual(blocks.map(kindOf), ['first', 'packed', 'packed', 'raw', 'first', 'packed', 'first']);
+  });
+
+  test('of version 4 have a grown file, one whose growth was interrupted, and one as it was created', () => {
+    const sizes = filesBelow(join(goldenPath('killed', 4), 'wal')).map((file) => {
+      const image = readBytes(join(goldenPath('killed', 4), 'wal', file));
+      const { version, fileBytes } = readSlotHeader(viewOf(image));
+      return [version, fileBytes, image.length];
+    });
+    assert.deepEqual(sizes, [
+      [1, 65_536, 65_536],
+      [2, 24_576, 49_152],
+      [2, 8_192, 8_192],
+    ]);
   });
 
   test('are small enough to have every bit changed', () => {

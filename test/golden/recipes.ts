@@ -10,6 +10,7 @@ import { PLAIN } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { DIRECTORY, EVENTFUL, openOver } from '../coordinator/fixture.ts';
 import { makeCompressed } from './compressed-recipe.ts';
+import { makeGrowing } from './growing-recipe.ts';
 
 /** Far from any age at which something happens by itself. */
 const NEVER = 3_600_000;
@@ -220,6 +221,7 @@ export const RECIPES: readonly Recipe[] = [
   { name: 'trimmed', version: 2, holds: 'a store that was killed with trims pending', make: makeTrimmed },
   { name: 'manifest', version: 2, holds: 'a manifest with pending trims as rows and events', make: makePendingTrims },
   { name: 'killed', version: 3, holds: 'a store that was killed with compressed writes', make: makeCompressed },
+  { name: 'killed', version: 4, holds: 'a store that was killed while a WAL file grew', make: makeGrowing },
 ];
 
 /** Sockets and locks of the process that has it open stay behind. */

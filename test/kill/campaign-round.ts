@@ -25,6 +25,8 @@ const GEOMETRIES: readonly WalOptions[] = [
   { slots: 2, slotBytes: 64 * 1024 },
   { slots: 3, slotBytes: 64 * 1024 },
   { slots: 4, slotBytes: 256 * 1024 },
+  // Its files grow.
+  { slots: 4, slotBytes: 4 * 1024 * 1024 },
 ];
 
 export interface RoundOptions {

@@ -40,7 +40,11 @@ const FULL = { code: 'ERR_MILLRACE_DISK_FULL', message: /free disk space/ };
 
 test('a store for which there is no room is not half made', smallDisk, async (t) => {
   const { child, dir, disk } = await onSmallDisk(t);
-  for (const wal of [{}, { slots: 4, slotBytes: 2 ** 21 }]) {
+  for (const wal of [
+    { preallocate: true },
+    { slots: 4, slotBytes: 2 ** 21, preallocate: true },
+    { slots: 64, slotBytes: 2 ** 20 },
+  ]) {
     await assert.rejects(child.call('open', { dir, wal }), FULL);
     assert.deepEqual(await child.call('list', disk), []);
   }
@@ -112,12 +116,35 @@ test(
   },
 );
 
+test('a default store leaves room for its segments on a disk that is smaller than its ring', smallDisk, async (t) => {
+  const { child, dir } = await onSmallDisk(t);
+  await child.call('open', { dir, wal: {} });
+  const values = Array.from({ length: 2_000 }, (_, index) => `${index}`.padEnd(8_000, 'x'));
+  await child.call('appendMany', 'a', values);
+  await child.call('close');
+  await child.call('open', { dir, wal: {} });
+  assert.deepEqual(await child.call('values', 'a'), values);
+});
+
+test('a disk that fills up before the WAL has grown refuses appends, and loses nothing', smallDisk, async (t) => {
+  const { child, dir, disk } = await onSmallDisk(t);
+  await child.call('open', { dir, wal: {} });
+  await child.call('append', 'a', numbered(10));
+  await child.call('fill', join(disk, 'ballast'), 2 ** 24);
+  assert.deepEqual(await child.call('append', 'a', ['x'.repeat(300_000)]), [{ code: 'ERR_MILLRACE_DISK_FULL' }]);
+  await child.call('close');
+  await child.call('remove', join(disk, 'ballast'));
+  await child.call('open', { dir, wal: {} });
+  assert.deepEqual(await child.call('values', 'a'), numbered(10));
+  assert.deepEqual(await child.call('append', 'a', ['x'.repeat(300_000)]), [{ offset: 10 }]);
+});
+
 test('a disk without room for other WAL files keeps the ones it has', smallDisk, async (t) => {
   const { child, dir } = await onSmallDisk(t);
   await child.call('open', { dir, wal: SMALL_WAL });
   await child.call('append', 'a', numbered(10));
   await child.call('close');
-  await assert.rejects(child.call('open', { dir, wal: { slots: 4, slotBytes: 2 ** 22 } }), FULL);
+  await assert.rejects(child.call('open', { dir, wal: { slots: 64, slotBytes: 2 ** 22 } }), FULL);
   await child.call('open', { dir, wal: {} });
   assert.deepEqual(await child.call('values', 'a'), numbered(10));
   assert.deepEqual(

@@ -41,6 +41,8 @@ export interface LaneSettings {
   readonly epochs: ReadonlyMap<number, number>;
   readonly salvage: boolean;
   readonly compression: WalCompression;
+  /** What new files start with. Default that of a store. */
+  readonly fileBytes?: number;
   /** Where it goes on after a clean close. */
   readonly clean?: LaneStart;
   /** Times commits. */
@@ -121,7 +123,12 @@ export class SteppedLane {
   static async open(fileSystem: FileSystem, settings: Partial<LaneSettings> = {}): Promise<SteppedLane> {
     const { geometry, lane } = { ...DEFAULTS, ...settings };
     const born = fileSystem.listSync(DIRECTORY).some((name) => parseSlotFileName(name)?.lane === lane);
-    if (!born) await createSlotFiles({ fileSystem, directory: DIRECTORY, storeId: STORE_ID, lane }, geometry);
+    if (!born)
+      await createSlotFiles(
+        { fileSystem, directory: DIRECTORY, storeId: STORE_ID, lane },
+        geometry,
+        settings.fileBytes,
+      );
     const { recovered, ring } = await recover(fileSystem, settings);
     await rebuildSlotFiles(fileSystem, DIRECTORY, lane, geometry, ring, recovered.unusableFiles);
     return new SteppedLane(fileSystem, { ...DEFAULTS, ...settings }, recovered, ring);

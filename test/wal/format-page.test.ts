@@ -8,7 +8,7 @@ import { BLOCK_HEADER_BYTES, readBlockHeader } from '../../src/ring/block-format
 import { FIRST_BLOCK_POSITION } from '../../src/ring/geometry.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
 import { findBlocks } from '../../src/wal/scan.ts';
-import { readSlotHeader } from '../../src/wal/slot-format.ts';
+import { readSlotHeader, writeSlotHeader } from '../../src/wal/slot-format.ts';
 import { FormatPage } from '../support/format-page.ts';
 import { exampleSlot, EXAMPLE } from '../support/slot-example.ts';
 
@@ -61,7 +61,10 @@ describe('the page of the WAL format', () => {
   });
 
   it('names every field of the slot header, where the code reads it', () => {
-    assertRows('Slot header', dumped, readSlotHeader(viewOf(dumped)), 48);
+    const page = Buffer.alloc(FIRST_BLOCK_POSITION);
+    writeSlotHeader(viewOf(page), { ...readSlotHeader(viewOf(dumped)), fileBytes: 8_192 }, xxh64);
+    const header = { ...readSlotHeader(viewOf(page)), secondChecksum: xxh64(page.subarray(0, 56)) };
+    assertRows('Slot header', page, header, 64);
   });
 
   it('names every field of a block, where the code reads it', () => {

@@ -97,7 +97,7 @@ describe('a slot file', () => {
 
   it('F4: is refused, and left as it is, when a newer version wrote it', async () => {
     rewriteHeader(0, (view) => {
-      view.setUint16(4, 2, true);
+      view.setUint16(4, 3, true);
     });
     const content = disk.contentOf(slotPath(0)).slice();
     await rejectsWith('ERR_MILLRACE_FORMAT_TOO_NEW', 'F4', 0);

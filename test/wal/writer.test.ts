@@ -180,7 +180,7 @@ describe('a WAL writer', () => {
 
   it('takes at most 8 MiB in one call, and a larger block alone', async () => {
     const geometry = { slots: 2, slotBytes: 32 * MIB };
-    const lane = await SteppedLane.open(disk, { geometry });
+    const lane = await SteppedLane.open(disk, { geometry, fileBytes: geometry.slotBytes });
     disk.calls.length = 0;
     const mebibyte = 'm'.repeat(MIB - PAGE_BYTES);
     for (let count = 0; count < 9; count += 1) lane.block(1, mebibyte);

@@ -14,6 +14,7 @@ import { allocateDoorbell, Doorbell } from '../../../src/ring/doorbell.ts';
 import { allocateRing, CONTROL_BYTES, type RingGeometry, slotBase } from '../../../src/ring/geometry.ts';
 import { RingProducer, type SealedSlot } from '../../../src/ring/producer.ts';
 import { findBlocks } from '../../../src/wal/scan.ts';
+import { writeSlotHeader } from '../../../src/wal/slot-format.ts';
 import type { ConsumerData } from './consumer.worker.ts';
 import type { Access, Order } from './explorer.ts';
 import { installGates } from './gate.ts';
@@ -96,6 +97,10 @@ class Model {
 
   async #run(): Promise<void> {
     this.#reset();
+    for (let slotIndex = 0; slotIndex < GEOMETRY.slots; slotIndex += 1) {
+      const header = new DataView(this.#ring, slotBase(GEOMETRY, slotIndex));
+      writeSlotHeader(header, { ...IDENTITY, ...GEOMETRY, slotIndex }, () => 0n);
+    }
     const program = new Program(this.#ring, this.#doorbell, this.#memory, this.#lockstep);
     const answer = once(this.#worker, 'message') as Promise<[{ failure: string | undefined }]>;
     this.#worker.postMessage('run');
