@@ -21,7 +21,7 @@ import {
 
 const geometry = { slots: 4, slotBytes: 128 * KIB };
 const SMALL = { geometry, fileBytes: 2 * PAGE_BYTES };
-const VALUE_BYTES = [10, 10, 9_000, 10, 30_000, 10, 70_000, 20_000, 10];
+const VALUE_BYTES = [10, 10, 9_000, 10, 30_000, 10, 50_000, 20_000, 10];
 
 const newDisk = (direct = true) => new SimulatedDisk({ directories: [DIRECTORY], direct });
 const sizeOf = (disk: SimulatedDisk, slot = 0) => disk.statSync(slotPath(slot))?.size ?? 0;
@@ -64,7 +64,7 @@ for (const direct of [true, false]) {
       let acknowledged = 0;
       disk.onStep = () => steps.push([disk.snapshot(), disk.copy(), acknowledged]);
       write(lane, () => (acknowledged += 1));
-      assert.deepEqual([headerOf(disk).version, sizeOf(disk), headerOf(disk, 2).version], [1, geometry.slotBytes, 2]);
+      assert.deepEqual([headerOf(disk).version, sizeOf(disk), headerOf(disk, 1).version], [1, geometry.slotBytes, 2]);
       for (const [snapshot, killed, count] of steps) {
         await assertResumes(killed, count, random);
         for (let loss = 0; loss < 4; loss += 1) {

@@ -11,7 +11,7 @@ import type { StreamOptions } from '../../stream/stream-options.ts';
 export interface ProducerOptions {
   /** Slots of the producer's ring. Default: as the store's. */
   readonly slots?: number;
-  /** Bytes of a slot. Default: as the store's. The ring takes `slots` times this of memory, and as much disk. */
+  /** Bytes of a slot. Default: as the store's. The ring grows to `slots` times this of memory, and as much disk. */
   readonly slotBytes?: number;
 }
 
