@@ -1,4 +1,4 @@
-/** Checks the list of upstream bugs in docs/testing.md against the tests that it names. */
+/** Checks the list of upstream bugs in prior-art.md against the tests that it names. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,8 +16,7 @@ function pathOf(name: string): string {
 }
 
 test('every upstream bug is credited and names existing tests', () => {
-  const sections = text('docs/testing.md').split('\n## ');
-  const [, ...entries] = sections.find((section) => section.startsWith('Upstream bugs'))?.split('\n- ') ?? [];
+  const [, ...entries] = text('test/docs/prior-art.md').split('\n- ');
   assert.ok(entries.length > 50, 'the list of upstream bugs is missing or incomplete');
   for (const entry of entries) {
     assert.match(entry, CREDIT);

@@ -151,7 +151,7 @@ function verdictOf([, measure, , target]: Row): string {
   if (target === undefined) return '';
   const relative = 'share' in target;
   const { value, failed } = (relative ? over(measure, () => measure('reference')) : measure)('millrace');
-  const text = `≤${relative ? `${ratio(target.share)} the reference` : target.text}`;
+  const text = `≤${relative ? ratio(target.share) : target.text}`;
   if (Number.isNaN(value)) return `${text}: ${failed ? 'missed' : 'not judged'}`;
   const verdict = value <= (relative ? target.share : target.limit) ? 'met' : 'missed';
   return `${text}: ${relative ? `${ratio(value)}, ` : ''}${verdict}`;

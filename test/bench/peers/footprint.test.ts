@@ -23,15 +23,7 @@ function series(workload: string, step: Step, engine: string, count: number, ...
 
 suite('a footprint run', () => {
   test('fills every row for millrace, without the peers', async () => {
-    const { phases, streams } = parsePlan([
-      '--quick',
-      '--streams',
-      '50',
-      '--against',
-      CHECKOUT,
-      '--peers',
-      'reference',
-    ]);
+    const { phases, streams } = parsePlan(['--quick', '--streams', '50', '--peers', 'millrace']);
     const all = await runPhases(phases, dir, quiet);
     assert.deepEqual(
       all.flatMap(({ failure }) => failure ?? []),
@@ -69,7 +61,7 @@ suite('footprint verdicts', () => {
     const text = footprintText(all, STREAMS_DEFAULT);
     assert.match(text, /disk \| 8\.00 MiB .* ≤8 MiB: met/);
     assert.match(text, /bare Node \| 49\.0 MiB .* ≤48 MiB: missed/);
-    assert.match(text, /append \| 150 ms \| 600 ms \| ≤0\.20x the reference: 0\.25x, missed/);
+    assert.match(text, /append \| 150 ms \| 600 ms \| ≤0\.20x: 0\.25x, missed/);
     assert.match(footprintText(all.slice(0, 2), STREAMS_DEFAULT), /append \| 150 ms .* not judged/);
   });
 
@@ -83,7 +75,7 @@ suite('footprint verdicts', () => {
     ];
     const text = footprintText(all, STREAMS_DEFAULT);
     assert.match(text, /idle stream \| 1,024 B .* ≤1 KiB: met/);
-    assert.match(text, /reopening \| 450 ms \| 1\.80 s \| ≤0\.25x the reference: 0\.25x, met/);
+    assert.match(text, /reopening \| 450 ms \| 1\.80 s \| ≤0\.25x: 0\.25x, met/);
     assert.match(text, /peak RSS \| 1\.51 GB \| 2\.00 GB at 300,000 \| ≤1\.5 GB: missed/);
     assert.match(text, /creating \| 1\.20x/);
     assert.doesNotMatch(footprintText(all, 1_000), /\b(met|missed)\b/);
