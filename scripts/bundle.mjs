@@ -5,7 +5,7 @@
  * worker is a
  * process of its own in that respect, and bundled by itself.
  */
-import { copyFileSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { inLayers } from './bundle-layers.mjs';
 import { filesBelow, ROOT } from './paths.mjs';
@@ -32,8 +32,6 @@ const OPTIONS = {
   // What is loaded only when it is used stays apart: optional peers, commands, jobs.
   splitting: true,
   packages: 'external',
-  // Nothing of a user's is in a trace or in a heap snapshot under a name that the bundler made up.
-  keepNames: true,
   legalComments: 'none',
   // For debugging here. The package has none, and a bundler of a user would miss those that a file names.
   sourcemap: 'external',
@@ -64,6 +62,23 @@ function filesIn(folder) {
   };
   return { name: 'files-in-the-bundle', setup };
 }
+
+/** The head of a class that esbuild has renamed: numbered after a collision, or `_Name` if it refers to itself. */
+const RENAMED_CLASS = /^var ([A-Za-z0-9]*[A-Za-z])(?:\d = class|\d? = class _\w+)(?: extends [\w.]+)? \{$/gm;
+
+/** Classes show in `inspect` and heap snapshots. `keepNames` would also name every function and closure, at run time. */
+const CLASS_NAMES = {
+  name: 'class-names',
+  setup: ({ initialOptions, onEnd }) =>
+    onEnd(({ metafile }) => {
+      if (initialOptions.write === false || metafile === undefined) return;
+      for (const file of Object.keys(metafile.outputs).filter((name) => name.endsWith('js'))) {
+        const text = readFileSync(join(ROOT, file), 'utf8');
+        const named = text.replace(RENAMED_CLASS, '$& static { Object.defineProperty(this, "name", { value: "$1" }); }');
+        if (named !== text) writeFileSync(join(ROOT, file), named);
+      }
+    }),
+};
 
 /** Needs the compiled modules in `dist`. */
 export async function bundle() {
@@ -115,7 +130,7 @@ async function buildGroup(entryPoints, outdir, folder, { plugins = [], ...option
     outdir,
     // Beside their entry, whose modules name each other's files.
     chunkNames: `${dirname(Object.keys(entryPoints)[0])}/[name]-[hash]`,
-    plugins: [filesIn(folder), ...plugins],
+    plugins: [filesIn(folder), CLASS_NAMES, ...plugins],
   });
 }
 

@@ -107,12 +107,13 @@ export function checkManifest(fileSystem: FileSystem, paths: StorePaths): void {
 
 /** Makes the folders of a new store, empty: a birth that was cut short may have left files in them. */
 export function makeFolders(fileSystem: FileSystem, paths: StorePaths): void {
-  for (const folder of [paths.manifest, paths.wal, paths.objects]) {
+  const folders = [paths.manifest, paths.wal, paths.objects];
+  for (const folder of folders) {
     fileSystem.makeDirectorySync(folder);
     clearFolder(fileSystem, folder);
-    fileSystem.syncDirectorySync(folder);
   }
-  fileSystem.syncDirectorySync(paths.root);
+  // After all changes, so that they share one commit of the file system's journal.
+  for (const folder of [...folders, paths.root]) fileSystem.syncDirectorySync(folder);
   syncParents(fileSystem, paths.root);
 }
 

@@ -16,6 +16,7 @@ import {
   fstatSync,
   mkdirSync,
   openSync,
+  readdirSync,
   realpathSync,
   rmSync,
   statSync,
@@ -80,7 +81,9 @@ export async function lockByFlock(
 ): Promise<FencedLock | undefined> {
   const path = join(directory, LOCK_FILE);
   const searched = platform.hasNamedPipes ? [] : FLOCK_DIRECTORIES;
-  const env = { ...process.env, PATH: [process.env['PATH'], ...searched].filter(Boolean).join(delimiter) };
+  const PATH = [process.env['PATH'], ...searched].filter(Boolean).join(delimiter);
+  // Spares the program the loading of a locale.
+  const env = { ...process.env, PATH, LC_ALL: 'C' };
   for (;;) {
     if (!hasDescriptors(1 + LOOP_DESCRIPTORS)) throw shortageError(`${directory} cannot be locked`);
     const descriptor = openLockFile(path);
@@ -155,7 +158,7 @@ async function hold(directory: string, descriptor: number, claim: Claim, platfor
     systemTimers.every(FENCE_INTERVAL, () => fence.poll()),
   );
   // Outlasts the lease of a writer whose lock has just been deleted. No timer: the caller's may be fake.
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, FENCE_LEASE);
+  if (!isVacant(directory)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, FENCE_LEASE);
   return {
     fence,
     release: async (failed) => {
@@ -166,6 +169,15 @@ async function hold(directory: string, descriptor: number, claim: Claim, platfor
       releaseAll();
     },
   };
+}
+
+/** Whether there is no file that an earlier writer could still write to. */
+function isVacant(directory: string): boolean {
+  try {
+    return readdirSync(directory).every((name) => name === LOCK_FILE || name === LOCK_SOCKET);
+  } catch {
+    return false;
+  }
 }
 
 function isMarker(path: string): boolean {
