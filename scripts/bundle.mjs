@@ -74,7 +74,10 @@ const CLASS_NAMES = {
       if (initialOptions.write === false || metafile === undefined) return;
       for (const file of Object.keys(metafile.outputs).filter((name) => name.endsWith('js'))) {
         const text = readFileSync(join(ROOT, file), 'utf8');
-        const named = text.replace(RENAMED_CLASS, '$& static { Object.defineProperty(this, "name", { value: "$1" }); }');
+        const named = text.replace(
+          RENAMED_CLASS,
+          '$& static { Object.defineProperty(this, "name", { value: "$1" }); }',
+        );
         if (named !== text) writeFileSync(join(ROOT, file), named);
       }
     }),

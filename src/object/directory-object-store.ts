@@ -12,6 +12,7 @@ import { isInPages } from '../base/page-memory.ts';
 import { type Clock, systemClock } from '../base/clock.ts';
 import type { FileHandle, FileStat, FileSystem } from '../base/file-system.ts';
 import { NodeFileSystem } from '../base/node-file-system.ts';
+import { type SyncDirectory, syncDirectory } from '../base/sync-directory.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { type Random, systemRandom } from '../base/random.ts';
 import { TEMPORARY_SUFFIX } from '../base/whole-file.ts';
@@ -51,6 +52,8 @@ export interface DirectoryObjectStoreOptions {
   readonly maxOpenFiles?: number;
   /** Bypass the page cache in writes and large reads, where the file system offers it. Default true. */
   readonly direct?: boolean;
+  /** @internal With it, no write or sync of a writer blocks. */
+  readonly syncDirectory?: SyncDirectory | undefined;
 }
 
 interface FolderEntry {
@@ -64,6 +67,7 @@ export class DirectoryObjectStore implements ObjectStore {
   readonly #handles: OpenHandles;
   readonly #directHandles: OpenHandles;
   readonly #direct: boolean;
+  readonly #syncOffThread: SyncDirectory | undefined;
   #directReads: boolean;
   readonly #random: Random;
   readonly #clock: Clock;
@@ -76,16 +80,24 @@ export class DirectoryObjectStore implements ObjectStore {
     this.#directHandles = new OpenHandles(this.#fileSystem, options.maxOpenFiles ?? OPEN_FILES_DEFAULT, true);
     this.#direct = options.direct ?? true;
     this.#directReads = this.#direct;
+    this.#syncOffThread = options.syncDirectory;
     this.#random = options.random ?? systemRandom;
     this.#clock = options.clock ?? systemClock;
   }
 
   async create(key: string): Promise<ObjectWriter> {
-    const path = this.#prepare(key);
+    const path = await this.#prepare(key);
     // Unique, so that what a crash left of an earlier attempt is never in the way.
     const nonce = Buffer.from(this.#random.bytes(NONCE_BYTES)).toString('hex');
     const temporaryPath = `${path}.${nonce}${TEMPORARY_SUFFIX}`;
-    return new DirectoryWriter({ fileSystem: this.#fileSystem, key, path, temporaryPath, direct: this.#direct });
+    return new DirectoryWriter({
+      fileSystem: this.#fileSystem,
+      key,
+      path,
+      temporaryPath,
+      direct: this.#direct,
+      syncDirectory: this.#syncOffThread,
+    });
   }
 
   async read(
@@ -245,9 +257,9 @@ export class DirectoryObjectStore implements ObjectStore {
     }
   }
 
-  #prepare(key: string): string {
+  async #prepare(key: string): Promise<string> {
     try {
-      return this.#folders.prepare(key);
+      return await this.#folders.prepare(key, this.#syncOffThread);
     } catch (error) {
       throw writeFailed(join(this.#folders.root, key), error);
     }
@@ -307,14 +319,14 @@ export class DirectoryObjectStore implements ObjectStore {
 
 /** What a worker thread needs to build the same store. */
 export function describeDirectoryStore(
-  options: Omit<DirectoryObjectStoreOptions, 'fileSystem' | 'random' | 'clock'>,
+  options: Omit<DirectoryObjectStoreOptions, 'fileSystem' | 'random' | 'clock' | 'syncDirectory'>,
 ): ObjectStoreDescriptor {
   return { module: DIRECTORY_MODULE, options: { ...options } };
 }
 
 /** Builds the store a descriptor of this module describes. */
 export async function openObjectStore(options: ObjectStoreDescriptor['options']): Promise<DirectoryObjectStore> {
-  const { root, maxOpenFiles, direct, fence } = options;
+  const { root, maxOpenFiles, direct, fence, nonBlocking } = options;
   const valid =
     typeof root === 'string' &&
     (maxOpenFiles === undefined || (Number.isInteger(maxOpenFiles) && Number(maxOpenFiles) > 0)) &&
@@ -332,5 +344,6 @@ export async function openObjectStore(options: ObjectStoreDescriptor['options'])
       : { fileSystem: fencedFileSystem(new NodeFileSystem(), new Fence(fence as FenceData)) }),
     ...(maxOpenFiles === undefined ? {} : { maxOpenFiles: Number(maxOpenFiles) }),
     ...(direct === undefined ? {} : { direct }),
+    ...(nonBlocking === true ? { syncDirectory } : {}),
   });
 }

@@ -11,6 +11,7 @@ import { dirname } from 'node:path';
 import { assert } from '../base/assert.ts';
 import { PAGE_BYTES } from '../base/bytes.ts';
 import type { FileHandle, FileSystem } from '../base/file-system.ts';
+import type { SyncDirectory } from '../base/sync-directory.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { KIB, WRITE_BYTES_MAX } from '../limits/limits.ts';
 import { diskFull, objectExists, writeFailed } from './object-errors.ts';
@@ -27,6 +28,8 @@ export interface DirectoryWriterOptions {
   readonly path: string;
   /** Whether to bypass the page cache where the file system offers it. */
   readonly direct: boolean;
+  /** With it, no write or sync blocks. */
+  readonly syncDirectory?: SyncDirectory | undefined;
 }
 
 export class DirectoryWriter implements ObjectWriter {
@@ -42,9 +45,11 @@ export class DirectoryWriter implements ObjectWriter {
   constructor(options: DirectoryWriterOptions) {
     this.#options = options;
     this.#direct = options.direct;
-    this.#guard(() => {
+    try {
       this.#file = this.#create();
-    });
+    } catch (error) {
+      throw this.#failed(error);
+    }
   }
 
   async write(bytes: Uint8Array): Promise<void> {
@@ -64,15 +69,19 @@ export class DirectoryWriter implements ObjectWriter {
   async commit(): Promise<number> {
     assert(this.#state === 'open', 'a writer commits once, and not after a failure');
     assert(this.#writing === undefined, 'a commit syncs what was written, so nothing may still be on its way');
-    const { fileSystem, key, path, temporaryPath } = this.#options;
-    this.#guard(() => {
-      this.#openFile().syncSync();
+    const { fileSystem, key, path, temporaryPath, syncDirectory } = this.#options;
+    try {
+      if (syncDirectory === undefined) this.#openFile().syncSync();
+      else await this.#openFile().sync();
       this.#closeFile();
       if (fileSystem.statSync(path) !== undefined) throw objectExists(key, dirname(path));
       fileSystem.renameSync(temporaryPath, path);
       this.#renamed = true;
-      fileSystem.syncDirectorySync(dirname(path));
-    });
+      if (syncDirectory === undefined) fileSystem.syncDirectorySync(dirname(path));
+      else await syncDirectory(dirname(path));
+    } catch (error) {
+      throw this.#failed(error);
+    }
     this.#state = 'committed';
     return this.#bytes;
   }
@@ -128,7 +137,8 @@ export class DirectoryWriter implements ObjectWriter {
 
   #writeAt(bytes: Uint8Array, offset: number, length: number): number | Promise<number> {
     const file = this.#openFile();
-    if (length < BESIDE_BYTES_MIN) return file.writeSync(bytes, offset, length, this.#bytes);
+    const blocks = length < BESIDE_BYTES_MIN && this.#options.syncDirectory === undefined;
+    if (blocks) return file.writeSync(bytes, offset, length, this.#bytes);
     return file.write(bytes, offset, length, this.#bytes);
   }
 
@@ -148,14 +158,6 @@ export class DirectoryWriter implements ObjectWriter {
     const file = this.#file;
     this.#file = undefined;
     file?.closeSync();
-  }
-
-  #guard(action: () => void): void {
-    try {
-      action();
-    } catch (error) {
-      throw this.#failed(error);
-    }
   }
 
   /** Any failure ends the writer: what the file holds is not known any more. */

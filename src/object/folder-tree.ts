@@ -5,6 +5,7 @@
 import { dirname, join, sep } from 'node:path';
 import type { FileStat, FileSystem } from '../base/file-system.ts';
 import { lru } from '../base/lru.ts';
+import type { SyncDirectory } from '../base/sync-directory.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { notPlain } from './object-errors.ts';
 import { checkObjectKey } from './object-key.ts';
@@ -46,10 +47,12 @@ export class FolderTree {
     return join(this.root, key);
   }
 
-  /** As `locate`, and makes the folders on the way exist, durably. */
-  prepare(key: string): string {
+  /** As `locate`, and makes the folders on the way exist, durably. Without `syncDirectory`, its syncs block. */
+  async prepare(key: string, syncDirectory?: SyncDirectory): Promise<string> {
     checkObjectKey(key);
-    for (const folder of this.#foldersOf(key)) this.#makeDurable(folder);
+    for (const folder of this.#foldersOf(key)) {
+      if (!this.#durable.has(folder)) await this.#makeDurable(folder, syncDirectory);
+    }
     return join(this.root, key);
   }
 
@@ -62,18 +65,18 @@ export class FolderTree {
     return folders;
   }
 
-  #makeDurable(folder: string): void {
-    if (this.#durable.has(folder)) return;
+  async #makeDurable(folder: string, syncDirectory: SyncDirectory | undefined): Promise<void> {
     if (this.#folderStat(folder) === undefined) this.#fileSystem.makeDirectorySync(folder);
     // Also for a folder that was there: whoever made it may have been stopped before the sync.
-    this.#syncAbove(folder);
+    await this.#syncAbove(folder, syncDirectory);
     if (this.#durable.size >= REMEMBERED_FOLDERS_MAX) this.#durable.clear();
     this.#durable.add(folder);
   }
 
-  #syncAbove(folder: string): void {
+  async #syncAbove(folder: string, syncDirectory: SyncDirectory | undefined): Promise<void> {
     try {
-      this.#fileSystem.syncDirectorySync(dirname(folder));
+      if (syncDirectory === undefined) this.#fileSystem.syncDirectorySync(dirname(folder));
+      else await syncDirectory(dirname(folder));
     } catch (error) {
       // The root may be a file system of its own, below one that cannot be written: then nobody made it there.
       if (folder !== this.root || !isSystemError(error, 'EROFS')) throw error;

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { allocatePages } from '../../src/base/page-memory.ts';
@@ -201,4 +201,17 @@ test('a folder that cannot be made fails the create with the path', async () => 
     throw systemError('ENOSPC');
   });
   await assert.rejects(store.create('k'), withCode('ERR_MILLRACE_DISK_FULL'));
+});
+
+test('a writer that does not block makes the same calls in the same order', async () => {
+  await putObject(store, 'a/one', alignedBytes(8192));
+  const expected = changes();
+  rmSync(root, { recursive: true });
+  disk.calls.length = 0;
+  const syncDirectory = async (path: string): Promise<void> => {
+    await new Promise(setImmediate);
+    disk.syncDirectorySync(path);
+  };
+  await putObject(new DirectoryObjectStore({ root, fileSystem: disk, syncDirectory }), 'a/one', alignedBytes(8192));
+  assert.deepEqual(changes(), expected);
 });

@@ -1,11 +1,12 @@
 /** Pool jobs on worker threads. */
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import type { CopyJob, CopyRunner } from '../../backup/copy-job.ts';
+import { type Clock, systemClock } from '../../base/clock.ts';
 import type { CompactionRunner, RewriteJob, RewriteResult } from '../../compaction/rewrite-job.ts';
 import type { FlushedSegment, FlushJob } from '../../flush/flush-job.ts';
 import { type PackedSegment, unpackSegment } from '../../flush/segment-message.ts';
 import type { JobAnswer, JobRunner } from '../../flush/job-runner.ts';
-import { MIB } from '../../limits/limits.ts';
+import { KIB, MIB } from '../../limits/limits.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
 import { RequestCounts, type RequestTally } from '../../object/request-tally.ts';
@@ -32,6 +33,10 @@ const REWRITE_YOUNG_MIB = 6;
  */
 const FLUSHED_HERE_BYTES_MAX: number = MIB;
 
+/** A store is quiet when it flushes so little after so many milliseconds, which is just under the default interval. */
+const QUIET_BYTES_MAX: number = 64 * KIB;
+const QUIET_PAUSE = 9_000;
+
 /** Two pools: a flush frees the ring that appends wait for, and never queues behind a merge. */
 export class WorkerPool implements JobRunner, CompactionRunner {
   /** Requests to the object store by what they were for: `flush`, or the kind of a compaction job. */
@@ -39,12 +44,17 @@ export class WorkerPool implements JobRunner, CompactionRunner {
   readonly #flushes: WorkerGroup;
   readonly #rewrites: WorkerGroup;
   readonly #turns = new JobTurns();
+  readonly #clock: Clock;
+  /** When the last flush began, or the pool was made. */
+  #flushedAt: number;
   /** Bytes of the log. */
   #flushedHere = 0;
   #lastFlush: Promise<void> = Promise.resolve();
 
   /** `flushesAtOnce`: of one thread. */
-  constructor(threads: number, rewriteThreads: number, flushesAtOnce = 1) {
+  constructor(threads: number, rewriteThreads: number, flushesAtOnce = 1, clock: Clock = systemClock) {
+    this.#clock = clock;
+    this.#flushedAt = clock.monotonic();
     this.#flushes = new WorkerGroup(threads, flushesAtOnce);
     this.#rewrites = new WorkerGroup(rewriteThreads, 1, REWRITE_YOUNG_MIB);
   }
@@ -54,6 +64,13 @@ export class WorkerPool implements JobRunner, CompactionRunner {
     if (brief && !this.#flushes.hasThreads && flushedHere <= FLUSHED_HERE_BYTES_MAX) {
       this.#flushedHere = flushedHere;
       return this.#flushHere(job);
+    }
+    const now = this.#clock.monotonic();
+    const isQuiet = now - this.#flushedAt >= QUIET_PAUSE && isTiny(job);
+    this.#flushedAt = now;
+    if (isQuiet && job.objects.module === DIRECTORY_MODULE) {
+      const options = { ...job.objects.options, nonBlocking: true };
+      return this.#flushHere({ ...job, objects: { ...job.objects, options } });
     }
     const run = (): Promise<FlushedSegment> =>
       this.#turns.run(async () => {
@@ -117,6 +134,12 @@ function mostlyCopies(job: FlushJob): boolean {
   const areas = new CompressedAreas(job.ring, job.geometry);
   const reused = job.slots.reduce((bytes, slot) => bytes + (areas.of(slot.slotSequence)?.reusedBytes ?? 0), 0);
   return job.objects.module === DIRECTORY_MODULE && 2 * reused > logBytes(job);
+}
+
+function isTiny(job: FlushJob): boolean {
+  let bytes = logBytes(job);
+  for (const { entries } of job.snapshots.values()) bytes += entries.length;
+  return bytes <= QUIET_BYTES_MAX;
 }
 
 function logBytes({ slots }: FlushJob): number {
