@@ -6,6 +6,7 @@ import { READ_COST } from '../base/loop-share.ts';
 import { Turns } from '../base/turns.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { oldSpaceBytes } from '../limits/heap.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import { checkStreamName } from '../stream/name.ts';
@@ -13,6 +14,7 @@ import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Stream } from '../stream/stream.ts';
 import { configOf, type StreamOptions } from '../stream/stream-options.ts';
+import { checkRoomToOpen } from './open-limit.ts';
 import { OpenStream, type Refusals } from './open-stream.ts';
 import type { StoreParts } from './parts.ts';
 import { RECENT_STREAMS, StreamRegistry } from './stream-registry.ts';
@@ -28,6 +30,7 @@ export class OpenStreams {
   readonly #segments: SegmentAccess;
   readonly #context: StreamContext;
   readonly #streams = new StreamRegistry<OpenStream>((streamId) => this.#released(streamId));
+  readonly #heapBytes = oldSpaceBytes();
   readonly #refusals: Refusals = new Map();
   /** Openings that no user waits for: one at a time, however many streams retention has trimmed. */
   readonly #reopening = new Turns();
@@ -48,7 +51,7 @@ export class OpenStreams {
       keepUntilFlushed: (stream) => holds.keep(stream),
     });
     // A store with stranded lanes has failed from the start, and never flushes them.
-    if (failure === undefined) holds.afterFlush(() => (recovered as Map<number, unknown>).clear());
+    if (failure === undefined) holds.afterFlush(() => recovered.clear());
   }
 
   /** Makes the stream where there is none, and takes over what `options` give. */
@@ -118,8 +121,7 @@ export class OpenStreams {
     const { coordinator, writer, shared } = this.#parts;
     const known = this.#streams.use(name);
     if (known !== undefined && writer !== undefined && !shared) return known;
-    // Within one turn of the event loop, the collector takes nothing that a weak reference was made of.
-    if (this.#streams.size >= RECENT_STREAMS) await this.#context.loopShare.pause(READ_COST);
+    if (known === undefined && this.#streams.size >= RECENT_STREAMS) await this.#makeRoom(name);
     // Looked for first: a store that has stopped takes no commands, and its streams can still be read.
     let description = await coordinator.findStream(name);
     if (description === undefined && writer !== undefined) {
@@ -139,6 +141,13 @@ export class OpenStreams {
       this.#forget(known);
     }
     return this.#make(description);
+  }
+
+  async #makeRoom(name: string): Promise<void> {
+    // Within one turn of the event loop, the collector takes nothing that a weak reference was made of.
+    await this.#context.loopShare.pause(READ_COST);
+    const trackers = this.#parts.writer?.trackers.size ?? 0;
+    checkRoomToOpen(name, { streams: this.#streams.size, trackers }, this.#heapBytes);
   }
 
   async #make(description: StreamDescription): Promise<OpenStream> {

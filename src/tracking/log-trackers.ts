@@ -52,8 +52,7 @@ export class LogTrackers extends Trackers<StreamTracker> {
     const loaded = await loadTracking(this.#coordinator, segments, stream.streamId, recovered);
     stream.firstOffset = loaded.firstOffset;
     if (loaded.state.isEmpty && loaded.debt.runs === 0 && !loaded.held) return undefined;
-    const tracker = this.#trackerOf(stream, loaded);
-    stream.tracker = tracker;
+    const tracker = this.adopt(stream, this.#trackerOf(stream, loaded));
     return () => {
       this.changed(stream);
       if (loaded.debt.runs > 0) this.#logged.add(stream.streamId);

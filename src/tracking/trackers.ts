@@ -49,7 +49,13 @@ export abstract class Trackers<Kind extends Tracker = Tracker> {
   #streams: TrackedStreams | undefined;
   /** By stream id. They keep their streams open. */
   readonly #buffering = new Map<number, Kind>();
+  /** Ids of the open streams that have a tracker. */
+  readonly #made = new Set<number>();
   readonly #totals = new TrackingTotals((streamId) => this.streams.find(streamId));
+
+  get size(): number {
+    return this.#made.size;
+  }
 
   /** The store calls it before it opens a stream. */
   attach(streams: TrackedStreams): void {
@@ -73,7 +79,7 @@ export abstract class Trackers<Kind extends Tracker = Tracker> {
   protected abstract make(stream: TrackedStream): Kind;
 
   of(stream: TrackedStream): Kind {
-    return (stream.tracker ??= this.make(stream)) as Kind;
+    return (stream.tracker as Kind | undefined) ?? this.adopt(stream, this.make(stream));
   }
 
   /** Makes all buffered offsets durable. Waits for every stream before it reports a failure. */
@@ -86,6 +92,7 @@ export abstract class Trackers<Kind extends Tracker = Tracker> {
   close(streamId: number): void {
     this.#buffering.get(streamId)?.discard();
     this.#buffering.delete(streamId);
+    this.#made.delete(streamId);
     this.#totals.remove(streamId);
   }
 
@@ -99,6 +106,12 @@ export abstract class Trackers<Kind extends Tracker = Tracker> {
 
   protected get streams(): TrackedStreams {
     return required(this.#streams, 'trackers are attached to the open streams');
+  }
+
+  protected adopt(stream: TrackedStream, tracker: Kind): Kind {
+    stream.tracker = tracker;
+    this.#made.add(stream.streamId);
+    return tracker;
   }
 
   /** The tracker of an open stream, if it has one. */

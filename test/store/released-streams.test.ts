@@ -3,8 +3,10 @@ import assert from 'node:assert/strict';
 import { suite, test, type TestContext } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { SeededRandom } from '../../src/base/random.ts';
+import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { attachProducer, type OpenOptions, type Store, type Stream } from '../../src/index.ts';
 import { RECENT_STREAMS } from '../../src/store/stream-registry.ts';
+import { coordinatorBehind, SimulatedDisk, UnreliableService } from '../../src/testing/index.ts';
 import { until } from '../support/child-processes.ts';
 import { collectGarbage } from '../support/garbage.ts';
 import { SEED } from '../support/seed.ts';
@@ -196,6 +198,23 @@ test('retention frees the runs of a released stream that are kept for its tracki
   const { firstOffset, heldBytes } = await subject.use('a', (stream) => stream.info());
   assert.deepEqual([firstOffset, heldBytes], [1, 0]);
   assert.equal(await subject.use('a', (stream) => stream.queryOffset('c')), 0);
+});
+
+test('a deletion that fails leaves the stream to a new handle, and appends keep their order', async (t) => {
+  const place = { fileSystem: new SimulatedDisk(), directory: '/manifest', storeId: new Uint8Array(16).fill(1) };
+  const coordinator = coordinatorBehind(
+    await openEmbeddedCoordinator(place),
+    new UnreliableService(new SeededRandom(1), {}),
+  );
+  const deleteStream = (): Promise<never> => Promise.reject(new Error('not now'));
+  const failing = new Proxy(coordinator, {
+    get: (target, name): unknown => (name === 'deleteStream' ? deleteStream : Reflect.get(target, name)),
+  });
+  const { store } = await subjectOf(t, { ...MODES['without a WAL'], coordinator: { open: async () => failing } });
+  const first = (await store.stream('a')).append('first');
+  await assert.rejects(store.deleteStream('a'), /not now/);
+  const second = (await store.stream('a')).append('second');
+  assert.deepEqual([await first, await second], [0, 1]);
 });
 
 class Model {

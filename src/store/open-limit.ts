@@ -1,0 +1,41 @@
+/** Open streams live on the JavaScript heap, whose exhaustion ends the process. One more is refused before that. */
+import { getHeapSpaceStatistics } from 'node:v8';
+import { MillraceError } from '../errors/millrace-error.ts';
+import { MIB } from '../limits/limits.ts';
+
+/** About what an open stream takes, and its tracker besides. */
+const STREAM_HEAP_BYTES = 448;
+const TRACKER_HEAP_BYTES = 1_536;
+/**
+ * Both must be exceeded. V8 collects before half of the free heap is garbage, so streams that only await their
+ * collection cannot exceed the first share in a heap that exceeds the second.
+ */
+const OPEN_SHARE = 0.25;
+const USED_SHARE = 0.75;
+
+export interface OpenCounts {
+  readonly streams: number;
+  readonly trackers: number;
+}
+
+/** Throws unless the stream may be opened in a heap of `heapBytes`. */
+export function checkRoomToOpen(
+  name: string,
+  { streams, trackers }: OpenCounts,
+  heapBytes: number,
+  usedBytes: () => number = usedOldBytes,
+): void {
+  if (streams * STREAM_HEAP_BYTES + trackers * TRACKER_HEAP_BYTES <= heapBytes * OPEN_SHARE) return;
+  if (usedBytes() <= heapBytes * USED_SHARE) return;
+  throw new MillraceError(
+    'ERR_MILLRACE_TOO_MANY_STREAMS',
+    `cannot open stream ${name}: ${streams} streams are open, and the heap of ${Math.round(heapBytes / MIB)} MiB is ` +
+      'nearly full: drop handles and call store.flush(), or start Node with a larger --max-old-space-size',
+    { details: { stream: name, openStreams: streams, heapBytes } },
+  );
+}
+
+function usedOldBytes(): number {
+  const spaces = getHeapSpaceStatistics().filter((space) => !space.space_name.startsWith('new_'));
+  return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
+}
