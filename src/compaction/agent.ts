@@ -232,7 +232,7 @@ export class CompactionAgent {
   async #round(request: Omit<PlanRequest, 'view' | 'settings'>): Promise<Round> {
     const { signal } = this.#stopping;
     const isRequested = request.requestedAt !== undefined;
-    const loaded = await this.#views.load(request.force, isRequested, signal);
+    const loaded = await this.#views.load(request.force, isRequested, signal, request.streamId !== undefined);
     this.counters.survey = surveyOf(loaded);
     const view = isRequested ? loaded : this.#resting.without(loaded);
     return this.#runAll(planJobs({ ...request, view, settings: this.#settings }), signal);

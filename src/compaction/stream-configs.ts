@@ -1,5 +1,5 @@
 /** The configs that planning needs, fetched for the streams in question and not for all. */
-import type { Coordinator, StreamRules } from '../coordinator/coordinator.ts';
+import type { Coordinator, FoundRun, StreamRules } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { STREAM_CONFIG_DEFAULT, type StreamConfig, type StreamDescription } from '../record/stream-config.ts';
 
@@ -7,6 +7,8 @@ export interface ConfigChanges extends Omit<StreamRules, 'reconfigurations'> {
   /** The streams whose config may have changed since the last refresh. */
   readonly changed: ReadonlySet<number> | 'all';
 }
+
+export type ConfigLookup = Pick<ReadonlyMap<number, StreamConfig>, 'get'>;
 
 export class StreamConfigs {
   readonly #coordinator: Coordinator;
@@ -32,10 +34,11 @@ export class StreamConfigs {
   }
 
   /** For the streams of one object: a coordinator that ignores filters must not be asked for each. */
-  async ofLive(streamIds: readonly number[]): Promise<Map<number, StreamConfig>> {
+  async ofLive(runs: readonly FoundRun[], shared: StreamConfig | undefined): Promise<ConfigLookup> {
     const configured = this.#configured;
-    if (configured === undefined) return this.of(streamIds);
-    return new Map(streamIds.map((streamId) => [streamId, configured.get(streamId) ?? STREAM_CONFIG_DEFAULT]));
+    if (shared !== undefined) return { get: () => shared };
+    if (configured !== undefined) return { get: (streamId) => configured.get(streamId) ?? STREAM_CONFIG_DEFAULT };
+    return this.of(runs.map(({ streamId }) => streamId));
   }
 
   async #list(): Promise<ConfigChanges> {

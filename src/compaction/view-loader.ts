@@ -9,7 +9,7 @@ import { type DeadPart, DeadRecords, type FooterReader } from './dead-records.ts
 import { rewriteByOf } from './deadlines.ts';
 import type { CompactionSettings } from './settings.ts';
 import { classOf } from './stream-class.ts';
-import { type ConfigChanges, StreamConfigs } from './stream-configs.ts';
+import { type ConfigChanges, type ConfigLookup, StreamConfigs } from './stream-configs.ts';
 import { type Superseded, SupersededTracking } from './superseded-tracking.ts';
 import { cleanBytesOf, type CompactionView, type KeyedPart, type ObjectFacts } from './view.ts';
 
@@ -42,8 +42,8 @@ export class ViewLoader {
     this.#configs = new StreamConfigs(coordinator);
   }
 
-  /** `thorough`: read as many footers as it takes, and the streams of every object. `signal` ends the wait for footers. */
-  async load(force = false, thorough = false, signal?: AbortSignal): Promise<CompactionView> {
+  /** `thorough`: read as many footers as it takes. `signal` ends the wait for them. `withStreams`: of every object. */
+  async load(force = false, thorough = false, signal?: AbortSignal, withStreams = false): Promise<CompactionView> {
     const objects = await this.#coordinator.listObjects({ state: 'committed' });
     const { now } = await this.#coordinator.stats();
     const { shortestDeadline, sharedConfig, changed } = await this.#configs.refresh();
@@ -57,7 +57,7 @@ export class ViewLoader {
     const tracked = objects.filter(({ liveTrackingBytes: bytes, liveBytes }) => {
       return bytes > 0 && (force || bytes >= liveBytes * this.#settings.trackingRatio);
     });
-    const needsStreams = thorough || tracked.length > 0;
+    const needsStreams = withStreams || tracked.length > 0;
     const known = new Map<string, Known>();
     for (const object of objects) known.set(object.key, await this.#factsOf(object, sharedConfig, needsStreams));
     await this.#addSuperseded(known, tracked);
@@ -92,7 +92,7 @@ export class ViewLoader {
     const evident = needsStreams ? undefined : evidentFacts(object, shared, expiryBucket);
     if (evident !== undefined) return { liveRuns, facts: evident };
     const runs = await this.#coordinator.objectRuns(key);
-    const configs = await this.#configs.ofLive(runs.map(({ streamId }) => streamId));
+    const configs = await this.#configs.ofLive(runs, shared);
     return { liveRuns, facts: runFacts(runs, configs, expiryBucket) };
   }
 
@@ -145,11 +145,7 @@ function withFacts(
 }
 
 /** Sums runs up by class and, for keyed streams, by stream. */
-export function runFacts(
-  runs: readonly FoundRun[],
-  configs: ReadonlyMap<number, StreamConfig>,
-  expiryBucket: number,
-): RunFacts {
+export function runFacts(runs: readonly FoundRun[], configs: ConfigLookup, expiryBucket: number): RunFacts {
   const classes = new Map<string, number>();
   const keyed = new Map<number, KeyedPart>();
   const streamIds = new Set<number>();

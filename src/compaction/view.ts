@@ -43,7 +43,7 @@ export interface ObjectFacts {
   /** Tracking of live runs that later snapshots replace. */
   readonly supersededBytes: number;
   readonly keyedParts: readonly KeyedPart[];
-  /** Streams with live runs, ascending. A background view may lack them. */
+  /** Streams with live runs, ascending. A view may lack them unless it was asked for them. */
   readonly streamIds: Uint32Array | undefined;
 }
 
@@ -68,5 +68,5 @@ export function dirtyRatioOf(object: Pick<ObjectFacts, 'bytes' | 'cleanBytes'>):
 }
 
 export function holdsStream(object: ObjectFacts, streamId: number): boolean {
-  return required(object.streamIds, 'a thorough view knows the streams').includes(streamId);
+  return required(object.streamIds, 'a view for one stream knows where it is').includes(streamId);
 }

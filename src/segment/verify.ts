@@ -14,7 +14,7 @@ import { type ExpectedSegment, type FooterRun, SEGMENT_HEADER_BYTES } from './fo
 import { parseSegmentHeader } from './header.ts';
 import { SegmentReader } from './reader.ts';
 import { RunTotals } from './run-totals.ts';
-import { readRange, type SegmentSource } from './source.ts';
+import { readingAhead, readRange, type SegmentSource } from './source.ts';
 
 export interface SegmentReport {
   readonly objectKey: string;
@@ -60,7 +60,10 @@ class Verification {
     const { objectKey } = this.#expected;
     const header = await readRange(this.#source, objectKey, 0, Math.min(SEGMENT_HEADER_BYTES, this.#source.size));
     await this.attempt(async () => parseSegmentHeader(header, this.#expected));
-    const reader = await SegmentReader.open(this.#source, this.#expected);
+    let runsEnd = 0;
+    const source = readingAhead(this.#source, () => runsEnd);
+    const reader = await SegmentReader.open(source, this.#expected);
+    ({ runsEnd } = reader.footer);
     await this.attempt(() => this.#checkPadding(reader));
     for (const run of reader.footer.listRuns()) {
       if (this.#problems.length >= PROBLEMS_MAX) return;

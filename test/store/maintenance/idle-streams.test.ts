@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { EmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
 import type { OpenOptions, StreamOptions } from '../../../src/index.ts';
+import { DirectoryObjectStore } from '../../../src/object/directory-object-store.ts';
 import { InProcessPool } from '../../../src/testing/in-process-pool.ts';
 import { SimulatedHost } from '../../support/simulated-host.ts';
 import { numbered } from '../../support/test-store.ts';
@@ -104,4 +105,14 @@ test('among many open streams without compression, a flush job is told the codec
     flush.mock.calls.map(({ arguments: [job] }) => [...job.compression.values()]),
     [['none']],
   );
+});
+
+test('verify does not take a request for each small run', async (t) => {
+  const host = new SimulatedHost(t);
+  await populate(host, 300, { options: {} });
+  const store = await host.open(OPTIONS);
+  const read = t.mock.method(DirectoryObjectStore.prototype, 'read');
+  const { records, problems } = await store.verify();
+  assert.deepEqual([records, problems], [300, []]);
+  assert.ok(read.mock.callCount() > 0 && read.mock.callCount() < 10, `${read.mock.callCount()} reads`);
 });
