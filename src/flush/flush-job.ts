@@ -38,7 +38,7 @@ export interface FlushJob {
   readonly compression: ReadonlyMap<number, Compression>;
   /** As of the end of the filling, by stream; also of streams that have no frame in it. */
   readonly snapshots: ReadonlyMap<number, TrackingSnapshot>;
-  /** Of the streams of the fillings that still exist, by id: what is dead need not be written. Default: everything is. */
+  /** Of its streams that still exist, by id: what is dead need not be written. Default: everything is. */
   readonly logStarts?: ReadonlyMap<number, number> | undefined;
   /** The coordinator assigns offsets: those in the frames are counted by this process. */
   readonly relative: boolean;

@@ -35,7 +35,7 @@ test('once an index is built, it visits only the streams of an event', () => {
     apply(state, { type: 'streamCreated', streamId, name: `s${streamId}`, config });
   }
   const visited: number[] = [];
-  const deadline: StreamKey = (_, stream) => {
+  const deadline: StreamKey<State> = (_, stream) => {
     visited.push(stream.streamId);
     return stream.config.deletionDeadline ?? Infinity;
   };

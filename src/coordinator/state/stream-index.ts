@@ -4,10 +4,16 @@
  */
 import type { StateEvent } from './event.ts';
 import type { StreamRow } from './rows.ts';
-import type { State } from './state.ts';
 
 /** What an index orders by; `Infinity` leaves the stream out. Only an event of the stream may change it. */
-export type StreamKey = (state: State, stream: StreamRow) => number;
+export type StreamKey<State = never> = (state: State, stream: StreamRow) => number;
+
+/** The part of the state that is needed here; `State` imports this file. */
+interface Indexed {
+  readonly streams: Pick<ReadonlyMap<number, StreamRow>, 'get'> & { values(): Iterable<StreamRow> };
+  readonly indexes: Map<StreamKey, StreamIndex>;
+  reconfigurations: number;
+}
 
 const BLOCK_STREAMS = 256;
 
@@ -62,7 +68,7 @@ export class StreamIndex {
   }
 }
 
-export function indexBy(state: State, keyOf: StreamKey): StreamIndex {
+export function indexBy<State extends Indexed>(state: State, keyOf: StreamKey<State>): StreamIndex {
   let index = state.indexes.get(keyOf);
   if (index !== undefined) return index;
   index = new StreamIndex();
@@ -75,17 +81,17 @@ export function indexBy(state: State, keyOf: StreamKey): StreamIndex {
 }
 
 /** Brings the indexes up to date with streams that have changed, or were deleted. */
-export function reindex(state: State, streamIds: Iterable<number>): void {
+export function reindex(state: Indexed, streamIds: Iterable<number>): void {
   for (const streamId of streamIds) {
     const stream = state.streams.get(streamId);
     for (const [keyOf, index] of state.indexes) {
-      index.set(streamId, stream === undefined ? Infinity : keyOf(state, stream));
+      index.set(streamId, stream === undefined ? Infinity : (keyOf as StreamKey<Indexed>)(state, stream));
     }
   }
 }
 
 /** After an event was applied. A job reindexes its streams itself, since its event does not name them all. */
-export function reindexAfter(state: State, event: StateEvent): void {
+export function reindexAfter(state: Indexed, event: StateEvent): void {
   if (event.type === 'streamConfigured') state.reconfigurations += 1;
   if (state.indexes.size === 0) return;
   if ('streamId' in event) reindex(state, [event.streamId]);
