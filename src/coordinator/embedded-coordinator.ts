@@ -151,7 +151,7 @@ export class EmbeddedCoordinator implements Coordinator {
 
   findStream(name: string): Promise<StreamDescription | undefined> {
     return this.#ledger.read((state) => {
-      const stream = state.streamsByName.get(name);
+      const stream = state.streams.named(name);
       return stream === undefined ? undefined : describeStream(stream);
     });
   }

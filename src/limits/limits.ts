@@ -11,7 +11,7 @@ export const GIB: number = 1024 * MIB;
 
 /** UTF-8 bytes of a stream name. */
 export const STREAM_NAME_BYTES_MAX = 255;
-/** Streams of a store with the embedded coordinator: a `Map` with deletions may fail to grow beyond 2^23 entries. */
+/** Streams of a store with the embedded coordinator: a `Set` with deletions may fail to grow beyond 2^23 entries. */
 export const STREAMS_MAX = 8_000_000;
 /** UTF-8 bytes of a consumer or publisher reference: its length is one byte on disk. */
 export const REFERENCE_BYTES_MAX = 255;

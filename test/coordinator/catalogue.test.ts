@@ -7,8 +7,10 @@ import { listOffsets, listStreams, pendingTrims, streamTotals } from '../../src/
 import { selectStreams } from '../../src/coordinator/select-streams.ts';
 import { apply } from '../../src/coordinator/state/apply.ts';
 import { NameIndex } from '../../src/coordinator/state/name-index.ts';
+import { StreamRow } from '../../src/coordinator/state/rows.ts';
 import { setTimeBack } from '../../src/coordinator/state/set-time-back.ts';
 import { State } from '../../src/coordinator/state/state.ts';
+import { StreamTable } from '../../src/coordinator/state/stream-table.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
 import { PLAIN, sampleRun } from '../../src/testing/coordinator/samples.ts';
 
@@ -23,12 +25,6 @@ function commit(state: State, streamId: number, count: number): void {
   const runs = Array.from({ length: count }, (_, index) => sampleRun(streamId, nextOffset + index, 1));
   const facts = { bytes: 200, checksum: '0000000000000000', generation: 0, relative: false, wal: undefined };
   apply(state, { type: 'objectCommitted', objectNumber, ...facts, truncations: [], runs, refused: [] });
-}
-
-function forbidWalks({ streams, streamsByName }: State): void {
-  for (const method of ['keys', 'values', 'entries', 'forEach', Symbol.iterator]) {
-    for (const map of [streams, streamsByName]) Reflect.set(map, method, () => assert.fail('walked all streams'));
-  }
 }
 
 suite('the catalogue', () => {
@@ -56,14 +52,47 @@ suite('the catalogue', () => {
     );
   });
 
+  test('a stream table is what a map would be', () => {
+    fc.assert(
+      fc.property(
+        fc.constantFrom(1, 2 ** 32 - 20),
+        fc.array(fc.nat(60), { maxLength: 300, size: 'max' }),
+        (firstId, toggled) => {
+          const table = new StreamTable();
+          const model = new Map<string, StreamRow>();
+          for (const [step, number] of toggled.entries()) {
+            const name = `s${number}`;
+            const stream = model.get(name) ?? new StreamRow(firstId + step, name, PLAIN);
+            assert.equal(table.named(name), model.get(name));
+            if (model.delete(name)) table.delete(stream);
+            else table.add(model.set(name, stream).get(name)!);
+            assert.equal(table.get(stream.streamId), model.get(name));
+          }
+          assert.deepEqual([table.size, ...table.values()], [model.size, ...model.values()]);
+          for (const [name, stream] of model) assert.equal(table.named(name), stream);
+          for (const streamId of [0, -1, firstId + 0.5, NaN]) assert.equal(table.has(streamId), false);
+        },
+      ),
+    );
+  });
+
+  test('names whose hashes are equal stay apart', () => {
+    // Of 200,000 scattered names, nine pairs are expected to share a hash of 31 bits.
+    const table = new StreamTable();
+    const nameOf = (streamId: number): string => (streamId * 2_654_435_761).toString(36);
+    for (let streamId = 1; streamId <= 200_000; streamId += 1)
+      table.add(new StreamRow(streamId, nameOf(streamId), PLAIN));
+    for (const stream of table.values()) assert.equal(table.named(stream.name), stream);
+  });
+
   test('after the first listing, no page, filter or pending trim walks all streams', (t) => {
     const state = new State();
     for (let number = 1_000; number < 2_000; number += 1) create(state, `s${number}`);
     listStreams(state, { limit: 1 });
-    forbidWalks(state);
+    t.mock.method(state.streams, 'values', () => assert.fail('walked all streams'));
     create(state, 's15', { ...PLAIN, cleanup: 'compact' });
     apply(state, { type: 'trimPending', streamId: 7, firstOffset: 3, epoch: 0 });
-    const lookUps = t.mock.method(state.streamsByName, 'get');
+    const lookUps = t.mock.method(state.streams, 'named');
     const names = (filter: Parameters<typeof listStreams>[1]): string[] =>
       listStreams(state, filter).map(({ name }) => name);
     assert.deepEqual(names({ after: 's1499', limit: 2 }), ['s15', 's1500']);

@@ -58,7 +58,11 @@ const faults: [string, RegExp, (state: State, row: number) => void][] = [
   ['a total that is off', /committedBytes is counted as 1/, (state) => (state.committedBytes = 1)],
   ['a claim that nobody holds', /names job 9/, (state) => (state.object(2).jobId = 9)],
   ['a claim that is forgotten', /is held by 1/, (state) => (state.object(1).jobId = undefined)],
-  ['a name that leads elsewhere', /its name maps to another stream/, (state) => state.streamsByName.delete('a')],
+  [
+    'a name that leads elsewhere',
+    /its name maps to another stream/,
+    (state) => Object.assign(state.stream(1), { name: 'b' }),
+  ],
 ];
 
 suite('invariants', () => {

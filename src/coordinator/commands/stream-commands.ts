@@ -18,7 +18,7 @@ export function createStream(
   config: StreamConfig,
 ): Decision<{ stream: StreamDescription; created: boolean }> {
   const ownName = checkStreamName(name);
-  const existing = state.streamsByName.get(name);
+  const existing = state.streams.named(name);
   if (existing !== undefined) return decide({ stream: describeStream(existing), created: false });
   const stream = { streamId: state.nextStreamId, name: ownName, config: checkConfig(config) };
   checkRoomToCreate(state, name);

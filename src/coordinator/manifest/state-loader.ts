@@ -116,11 +116,10 @@ export class StateLoader {
   #addStream(row: StreamSnapshotRow): void {
     this.#checkWatermark();
     const state = this.#state;
-    const count = state.streams.size;
-    const stream = state.addStream(row.streamId, row.name, row.config);
-    if (row.streamId >= state.nextStreamId || state.streams.size === count || state.streamsByName.size === count) {
+    if (row.streamId >= state.nextStreamId || state.streams.has(row.streamId) || state.streams.named(row.name)) {
       throw new PayloadError(`stream ${row.streamId} was never created, or is listed twice`);
     }
+    const stream = state.addStream(row.streamId, row.name, row.config);
     stream.firstOffset = row.firstOffset;
     stream.nextOffset = row.nextOffset;
     stream.epoch = row.epoch;

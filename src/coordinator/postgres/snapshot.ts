@@ -83,7 +83,8 @@ function countersOf({ nextStreamId, nextObjectNumber, nextJobId }: State): Rows 
 
 function streamsOf({ state, nextPositions, heldElsewhere }: Excerpt): Rows {
   const rows: Rows = new Map();
-  for (const [streamId, stream] of state.streams) {
+  for (const stream of state.streams.values()) {
+    const { streamId } = stream;
     const held = heldElsewhere.get(streamId) ?? 0;
     rows.set(String(streamId), streamRecordOf(stream, nextPositions.get(streamId) ?? 1, held));
   }

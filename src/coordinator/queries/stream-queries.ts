@@ -48,7 +48,7 @@ function pageOfStreams(
   const found: StreamRow[] = [];
   for (const name of state.names.from(after > prefix ? after : prefix)) {
     if (found.length + 1 > limit || !name.startsWith(prefix)) break;
-    const stream = required(state.streamsByName.get(name), 'every indexed name has its stream');
+    const stream = required(state.streams.named(name), 'every indexed name has its stream');
     if (name !== after && (configured !== true || state.configured.has(stream))) found.push(stream);
   }
   return found;

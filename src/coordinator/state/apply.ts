@@ -51,7 +51,6 @@ export function advanceTime(state: State, now: number): void {
 
 function createStream(state: State, { streamId, name, config }: EventOf<'streamCreated'>): void {
   assert(streamId === state.nextStreamId, 'stream ids count up');
-  assert(!state.streamsByName.has(name), 'a name belongs to one stream');
   state.addStream(streamId, name, config);
   state.nextStreamId = streamId + 1;
 }

@@ -41,7 +41,7 @@ function checkStream(state: State, stream: StreamRow, inStreams: Set<number>, fo
     found.push(`${where}: a pending trim is not applied to its runs`);
   }
   if (stream.streamId >= state.nextStreamId) found.push(`${where}: its id was never assigned`);
-  if (state.streamsByName.get(stream.name) !== stream) found.push(`${where}: its name maps to another stream`);
+  if (state.streams.named(stream.name) !== stream) found.push(`${where}: its name maps to another stream`);
   if (state.configured.has(stream) !== isConfigured(stream.config)) found.push(`${where}: its config is not indexed`);
   if (state.trimming.has(stream) !== stream.pendingTrims.length > 0) found.push(`${where}: its trims are not indexed`);
   const sums = { records: 0, userBytes: 0, trackingBytes: 0, storedBytes: 0, heldBytes: 0, heldRuns: 0 };

@@ -12,6 +12,7 @@ import { RunTable } from './run-table.ts';
 import type { StreamIndex, StreamKey } from './stream-index.ts';
 import { SharedConfigs } from './shared-config.ts';
 import { checkRoomToLoad, heapBytesOf } from './stream-limit.ts';
+import { StreamTable } from './stream-table.ts';
 
 export class State {
   /** The coordinator's time; never less than before. It counts from 1, since rows say 0 for "never". */
@@ -21,8 +22,7 @@ export class State {
   nextJobId = 1;
 
   readonly runs: RunTable = new RunTable();
-  readonly streams: Map<number, StreamRow> = new Map();
-  readonly streamsByName: Map<string, StreamRow> = new Map();
+  readonly streams: StreamTable = new StreamTable();
   /** Streams with a setting that differs from its default. */
   readonly configured: Set<StreamRow> = new Set();
   /** Streams with pending trims. */
@@ -62,14 +62,13 @@ export class State {
 
   /** Sorted when somebody first asks, and kept in order from then on. */
   get names(): NameIndex {
-    return (this.#names ??= new NameIndex(this.streamsByName.keys()));
+    return (this.#names ??= new NameIndex(Array.from(this.streams.values(), ({ name }) => name)));
   }
 
   /** Throws `ERR_MILLRACE_TOO_MANY_STREAMS` when the heap cannot hold it. */
   addStream(streamId: number, name: string, config: StreamConfig): StreamRow {
     const stream = new StreamRow(streamId, name, this.#configs.share(config));
-    this.streams.set(streamId, stream);
-    this.streamsByName.set(name, stream);
+    this.streams.add(stream);
     this.#names?.add(name);
     if (isConfigured(config)) this.configured.add(stream);
     this.catalogueBytes += heapBytesOf(name);
@@ -78,8 +77,7 @@ export class State {
   }
 
   removeStream(stream: StreamRow): void {
-    this.streams.delete(stream.streamId);
-    this.streamsByName.delete(stream.name);
+    this.streams.delete(stream);
     this.#names?.delete(stream.name);
     this.configured.delete(stream);
     this.trimming.delete(stream);

@@ -2,7 +2,7 @@
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { MIB, STREAMS_MAX } from '../../limits/limits.ts';
 
-/** More than a row, its run list and its index entries take, also while a table is rehashed. */
+/** More than a row, its run list and its index entries take. */
 const ROW_HEAP_BYTES = 512;
 /** Creation leaves the rest of the heap to the program, to handles and to flushes. */
 const CREATE_SHARE = 0.5;
