@@ -11,8 +11,7 @@ export class SharedConfigs {
   /** An equal config that nobody else can change. */
   share(config: StreamConfig): StreamConfig {
     if (isSame(config, this.#latest)) return this.#latest;
-    const { compression, cleanup, retention, deletionDeadline } = config;
-    const key = [compression, cleanup, retention.maxBytes, retention.maxAge, deletionDeadline].join();
+    const key = JSON.stringify(config);
     let shared = this.#known.get(key);
     if (shared === undefined) {
       if (this.#known.size === KNOWN_MAX) this.#known.clear();
@@ -27,12 +26,14 @@ export function copyConfig(config: StreamConfig): StreamConfig {
   return { ...config, retention: { ...config.retention } };
 }
 
+/** The order of the keys counts: it shows in JSON, and a decoded config has `cleanup` second where a new one has not. */
 function isSame(left: StreamConfig, right: StreamConfig): boolean {
   return (
     left.compression === right.compression &&
     left.cleanup === right.cleanup &&
     left.retention.maxBytes === right.retention.maxBytes &&
     left.retention.maxAge === right.retention.maxAge &&
-    left.deletionDeadline === right.deletionDeadline
+    left.deletionDeadline === right.deletionDeadline &&
+    Object.keys(left)[1] === Object.keys(right)[1]
   );
 }
