@@ -38,7 +38,8 @@ export class OpenStream implements TrackedStream {
     return this.#refusals.get(this.streamId);
   }
 
-  set refusals(refusals: Map<string, RefusedIds>) {
-    this.#refusals.set(this.streamId, refusals);
+  set refusals(refusals: Map<string, RefusedIds> | undefined) {
+    if (refusals === undefined) this.#refusals.delete(this.streamId);
+    else this.#refusals.set(this.streamId, refusals);
   }
 }

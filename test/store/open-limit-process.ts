@@ -13,7 +13,7 @@ while (refusal === undefined) {
   const names = Array.from({ length: 500 }, (_, index) => `stream ${held.length + index}`);
   refusal = (await Promise.allSettled(names.map(hold))).find((outcome) => outcome.status === 'rejected')?.reason;
 }
-if (!isMillraceError(refusal)) throw refusal;
+if (!isMillraceError(refusal)) throw new Error('not a coded refusal', { cause: refusal });
 const offset = await held[0]?.append('still works');
 const isCreated = (await store.streams({ prefix: String(refusal.details['stream']) })).length > 0;
 console.log(JSON.stringify({ code: refusal.code, isOpening: 'openStreams' in refusal.details, isCreated, offset }));
