@@ -14,10 +14,11 @@ import { countJob, type CompactionCounters, newCounters } from './counters.ts';
 import { type JobEnvironment, type JobReport, runPlan } from './job-run.ts';
 import { planJobs } from './plan.ts';
 import { planReclaim, planShare, type Room } from './plan-share.ts';
-import type { PlanRequest } from './plan-groups.ts';
+import { JOB_RUNS_MAX, type PlanRequest } from './plan-groups.ts';
 import { RestingInputs } from './resting-inputs.ts';
 import type { CompactionSettings } from './settings.ts';
 import { surveyOf } from './survey.ts';
+import type { CompactionView } from './view.ts';
 import { ViewLoader } from './view-loader.ts';
 import { isShortage } from '../base/descriptors.ts';
 import { Turns } from '../base/turns.ts';
@@ -74,6 +75,8 @@ const WAKING_BYTES: number = 32 * MIB;
 const SHARE_BYTES: number = 256 * MIB;
 /** Or what a throttled job reads in so many seconds: one that closing gives up is work lost, at every close. */
 const SHARE_SECONDS = 2;
+/** Jobs with more runs take turns: each run takes kilobytes of heap, here and in the worker. */
+const LARGE_JOB_RUNS: number = JOB_RUNS_MAX / 2;
 
 interface Round {
   readonly planned: number;
@@ -139,7 +142,7 @@ export class CompactionAgent {
       const view = this.#resting.without(await this.#views.load(false, false, signal));
       requestedAt ??= view.now;
       const { plans, bytes } = planShare({ view, settings: this.#settings, requestedAt }, budget);
-      if ((await this.#runAll(plans, signal)).reports.length === 0) return;
+      if ((await this.#runAll(plans, view, signal)).reports.length === 0) return;
       budget -= bytes;
     }
   }
@@ -149,7 +152,7 @@ export class CompactionAgent {
     const step = async (): Promise<boolean> => {
       const view = this.#resting.without(await this.#views.load());
       const plan = planReclaim({ view, settings: this.#settings }, room.outputBytes);
-      const round = plan && (await room.lend(() => this.#runAll([plan], signal)));
+      const round = plan && (await room.lend(() => this.#runAll([plan], view, signal)));
       return round?.reports.length === 1;
     };
     while (!signal.aborted && room.isFull()) if (!(await this.#turns.take(step))) return;
@@ -235,12 +238,18 @@ export class CompactionAgent {
     const loaded = await this.#views.load(request.force, isRequested, signal, request.streamId !== undefined);
     this.counters.survey = surveyOf(loaded);
     const view = isRequested ? loaded : this.#resting.without(loaded);
-    return this.#runAll(planJobs({ ...request, view, settings: this.#settings }), signal);
+    return this.#runAll(planJobs({ ...request, view, settings: this.#settings }), view, signal);
   }
 
-  async #runAll(plans: readonly JobPlan[], signal: AbortSignal): Promise<Round> {
+  async #runAll(plans: readonly JobPlan[], view: CompactionView, signal: AbortSignal): Promise<Round> {
     const reports: JobReport[] = [];
     const errors: MillraceError[] = [];
+    const runs = new Map(view.objects.map(({ key, liveRuns }) => [key, liveRuns]));
+    const large = new Turns();
+    const run = (plan: JobPlan): Promise<JobReport | undefined> =>
+      plan.inputKeys.reduce((sum, key) => sum + (runs.get(key) ?? 0), 0) <= LARGE_JOB_RUNS
+        ? this.#run(plan, signal)
+        : large.take(async () => (signal.aborted ? undefined : this.#run(plan, signal)));
     const queue = plans[Symbol.iterator]();
     const lanes = Math.min(plans.length, this.#options.settings.maxConcurrentJobs);
     await Promise.all(
@@ -248,7 +257,7 @@ export class CompactionAgent {
         for (const plan of queue) {
           if (signal.aborted) return;
           try {
-            const report = await this.#run(plan, signal);
+            const report = await run(plan);
             if (report !== undefined) reports.push(report);
           } catch (error) {
             errors.push(codedError(error));

@@ -165,6 +165,19 @@ suite('an agent', () => {
     await world.check();
   });
 
+  test('runs jobs of very many runs one at a time', async () => {
+    const { world } = await filled(6);
+    const list = world.coordinator.listObjects.bind(world.coordinator);
+    world.coordinator.listObjects = async (filter) =>
+      (await list(filter)).map((object) => ({ ...object, liveRuns: 30_000 }));
+    const { runner, release, calls } = heldRunner(world);
+    const compaction = world.agent({ maxConcurrentJobs: 3 }, { runner }).compact(force);
+    await turns(100);
+    assert.equal(calls(), 1);
+    release();
+    assert.ok((await compaction).jobs >= 3);
+  });
+
   test('compacts one stream when asked to, and knows which there are', async () => {
     const { world, id } = await filled(3);
     const other = await world.stream('other', { cleanup: 'compact' });
