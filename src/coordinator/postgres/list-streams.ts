@@ -32,7 +32,8 @@ export async function listStreams(database: Database, filter: StreamFilter): Pro
     if (after !== '') conditions.push(`${NAME_KEY} > ${parameter(nameKeyOf(after))}`);
     if (limit !== Infinity) order = `ORDER BY ${NAME_KEY} LIMIT ${parameter(bounded(limit))}`;
   }
-  const text = `SELECT stream_id, name, config FROM ${database.tables.streams} WHERE ${conditions.join(' AND ')} ${order}`;
+  const text = `SELECT stream_id, name, config FROM ${database.tables.streams}
+    WHERE ${conditions.join(' AND ')} ${order}`;
   const rows = await database.read((session) => session.rows<DescriptionRecord>(text, values));
   return applyFilter(rows.map(descriptionOf), filter);
 }

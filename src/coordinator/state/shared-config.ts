@@ -26,7 +26,7 @@ export function copyConfig(config: StreamConfig): StreamConfig {
   return { ...config, retention: { ...config.retention } };
 }
 
-/** The order of the keys counts: it shows in JSON, and a decoded config has `cleanup` second where a new one has not. */
+/** Key order shows in JSON, so it counts: only a decoded config has `cleanup` second. */
 function isSame(left: StreamConfig, right: StreamConfig): boolean {
   return (
     left.compression === right.compression &&
