@@ -66,7 +66,7 @@ function filesIn(folder) {
 /** The head of a class that esbuild has renamed: numbered after a collision, or `_Name` if it refers to itself. */
 const RENAMED_CLASS = /^var ([A-Za-z0-9]*[A-Za-z])(?:\d = class|\d? = class _\w+)(?: extends [\w.]+)? \{$/gm;
 
-/** Classes show in `inspect` and heap snapshots. `keepNames` would also name every function and closure, at run time. */
+/** Classes show in `inspect` and heap snapshots. `keepNames` would name every closure too, at run time. */
 const CLASS_NAMES = {
   name: 'class-names',
   setup: ({ initialOptions, onEnd }) =>

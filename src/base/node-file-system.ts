@@ -243,3 +243,17 @@ export function freeBytes(path: string): number {
     return Infinity;
   }
 }
+
+export type SyncDirectory = (path: string) => Promise<void>;
+
+/** As `NodeFileSystem.syncDirectorySync`, off the calling thread. */
+export async function syncDirectory(path: string): Promise<void> {
+  if (!systemPlatform.syncsDirectories) return;
+  const directory = await withDescriptor(() => promises.open(path, 'r'));
+  try {
+    await directory.sync();
+    await askJournal(directory.fd);
+  } finally {
+    await directory.close();
+  }
+}

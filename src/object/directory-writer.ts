@@ -11,7 +11,7 @@ import { dirname } from 'node:path';
 import { assert } from '../base/assert.ts';
 import { PAGE_BYTES } from '../base/bytes.ts';
 import type { FileHandle, FileSystem } from '../base/file-system.ts';
-import type { SyncDirectory } from '../base/sync-directory.ts';
+import type { SyncDirectory } from '../base/node-file-system.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { KIB, WRITE_BYTES_MAX } from '../limits/limits.ts';
 import { diskFull, objectExists, writeFailed } from './object-errors.ts';

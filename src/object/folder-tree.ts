@@ -5,7 +5,7 @@
 import { dirname, join, sep } from 'node:path';
 import type { FileStat, FileSystem } from '../base/file-system.ts';
 import { lru } from '../base/lru.ts';
-import type { SyncDirectory } from '../base/sync-directory.ts';
+import type { SyncDirectory } from '../base/node-file-system.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { notPlain } from './object-errors.ts';
 import { checkObjectKey } from './object-key.ts';
