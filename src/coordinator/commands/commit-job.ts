@@ -10,6 +10,7 @@ import type { JobRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import { keyOf, type State } from '../state/state.ts';
 import { checkContent, checkInteger } from './checks.ts';
+import { placedRun } from './commit-object.ts';
 import { conflict, decide, type Decision } from './decision.ts';
 import { findJob } from './job-commands.ts';
 import { checkReserved } from './object-commands.ts';
@@ -43,7 +44,7 @@ function placeOutput(state: State, output: JobOutput, parents: Parents): Replaci
   const runs = output.runs.map((run) => {
     if (run.streamId >= state.nextStreamId) throw conflict(`stream ${run.streamId} was never created`);
     if (run.parents.length === 0) throw conflict(`a run of ${output.key} at ${run.byteOffset} has no parent`);
-    return { ...run, parents: parents.takeAll(run.parents, run.streamId) };
+    return Object.assign(placedRun(run, 0), { parents: parents.takeAll(run.parents, run.streamId) });
   });
   return { objectNumber: object.number, bytes, checksum, generation, runs };
 }

@@ -78,7 +78,7 @@ interface StreamPlace {
 }
 
 /** The run without its claims, `shift` further on. Spelled out: a spread costs 3 us, and a commit has thousands. */
-function placedRun(run: CommitRun, shift: number): CommitRun {
+export function placedRun(run: CommitRun, shift: number): CommitRun {
   return {
     streamId: run.streamId,
     firstOffset: run.firstOffset + shift,

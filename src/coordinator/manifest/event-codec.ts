@@ -49,7 +49,7 @@ const replacingRun: Codec<ReplacingRun> = {
     commitRun.write(writer, run);
     runKeys.write(writer, run.parents);
   },
-  read: (reader) => ({ ...commitRun.read(reader), parents: runKeys.read(reader) }),
+  read: (reader) => Object.assign(commitRun.read(reader), { parents: runKeys.read(reader) }),
 };
 
 const replacingObject: Codec<ReplacingObject> = fields<ReplacingObject>({

@@ -116,7 +116,7 @@ export class StateLoader {
   #addStream(row: StreamSnapshotRow): void {
     this.#checkWatermark();
     const state = this.#state;
-    if (row.streamId >= state.nextStreamId || state.streams.has(row.streamId) || state.streams.named(row.name)) {
+    if (row.streamId >= state.nextStreamId || state.streams.has(row.streamId)) {
       throw new PayloadError(`stream ${row.streamId} was never created, or is listed twice`);
     }
     const stream = state.addStream(row.streamId, row.name, row.config);

@@ -45,7 +45,7 @@ function checkStream(state: State, stream: StreamRow, inStreams: Set<number>, fo
   if (state.configured.has(stream) !== isConfigured(stream.config)) found.push(`${where}: its config is not indexed`);
   if (state.trimming.has(stream) !== stream.pendingTrims.length > 0) found.push(`${where}: its trims are not indexed`);
   const sums = { records: 0, userBytes: 0, trackingBytes: 0, storedBytes: 0, heldBytes: 0, heldRuns: 0 };
-  const marks = { snapshotRuns: 0, trackingRuns: 0 };
+  const marks = { snapshotRuns: 0, trackingRuns: 0, publisherCount: stream.publishers.size };
   const objects = new Set<number>();
   let expected: number | undefined;
   for (let index = 0; index < stream.runs.length; index += 1) {
@@ -76,7 +76,8 @@ function checkStream(state: State, stream: StreamRow, inStreams: Set<number>, fo
   }
   const end = expected ?? stream.firstOffset;
   if (end !== stream.nextOffset) found.push(`${where}: runs end at ${end}, the high watermark is ${stream.nextOffset}`);
-  compareSums(where, stream, { ...sums, ...marks, publisherCount: stream.publishers.size }, found);
+  compareSums(where, stream, sums, found);
+  compareSums(where, stream, marks, found);
   const segments = stream.extras?.objectCounts?.objects ?? objects.size;
   if (segments !== objects.size) found.push(`${where}: segments are counted as ${segments} and are ${objects.size}`);
   checkReferences(stream, found);
