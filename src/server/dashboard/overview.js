@@ -95,20 +95,19 @@ function drawRing({ ring, wal, flush, isReadOnly }) {
 function drawDisk({ objects, ring, wal }) {
   const log = ring === undefined || wal === undefined ? 0 : ring.slots * ring.slotBytes;
   const dead = Math.max(0, objects.committedBytes - objects.liveBytes);
-  const total = objects.committedBytes + objects.deletingBytes + log;
+  const total = objects.committedBytes + objects.deletingBytes;
   const share = (value) => (total === 0 ? 0 : value / total);
   setBar(byId('disk-bar'), [
     { share: share(objects.liveBytes), tone: 'one' },
     { share: share(dead), tone: 'two' },
     { share: share(objects.deletingBytes), tone: 'three' },
-    { share: share(log), tone: 'none' },
   ]);
   setPairs(byId('disk'), [
     ['Live', bytes(objects.liveBytes), 'one'],
     ['Dead, until rewritten', bytes(dead), 'two'],
     ['Pending deletion', bytes(objects.deletingBytes), 'three'],
-    ...(log === 0 ? [] : [['WAL, at most', bytes(log), 'none']]),
-    ['Total', bytes(total)],
+    ['All segments', bytes(total)],
+    ...(log === 0 ? [] : [['WAL, at most', bytes(log)]]),
   ]);
 }
 
