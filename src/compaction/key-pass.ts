@@ -64,7 +64,7 @@ export async function selectStream(
     withTombstones.add(walked);
   };
   const checkCancelled = (): void => reader.checkCancelled();
-  const kept = await selectLatest(pass, { ...options, records, completeUpTo, onTombstoneKept, checkCancelled });
+  const kept = await selectLatest(pass, { records, completeUpTo, onTombstoneKept, checkCancelled, ...options });
   return { kept, withTombstones, ordinalOf: (parent) => ordinals.get(runName(parent)) ?? 0 };
 }
 

@@ -131,7 +131,7 @@ function layOutRun(
   const end = (group.at(-1) as PlacedParent).run.endOffset;
   // Few are copied: a job may have tens of thousands.
   const parents = group.map(({ run }): LayoutParent => {
-    return names?.has(runName(run)) === true ? { ...run, tracking: true } : run;
+    return names?.has(runName(run)) === true ? { tracking: true, ...run } : run;
   });
   const oldestName = oldest && runName(oldest);
   const snapshot = oldestName !== undefined && group.some(({ run }) => runName(run) === oldestName);

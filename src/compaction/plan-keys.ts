@@ -84,8 +84,8 @@ function partsByStream(
     for (const part of object.keyedParts) {
       if (!dirty.has(part.streamId)) continue;
       const parts = streams.get(part.streamId);
-      if (parts === undefined) streams.set(part.streamId, [{ ...part, object }]);
-      else parts.push({ ...part, object });
+      if (parts === undefined) streams.set(part.streamId, [{ object, ...part }]);
+      else parts.push({ object, ...part });
     }
   }
   for (const parts of streams.values()) parts.sort((left, right) => left.firstOffset - right.firstOffset);

@@ -13,7 +13,7 @@ import { objectKeyHash } from './format.ts';
 import { readRange, type SegmentSource } from './source.ts';
 
 /** Bytes of one read. While its chunks are consumed, the next one is under way. */
-const STREAM_READ_BYTES: number = 1024 * 1024;
+export const STREAM_READ_BYTES: number = 1024 * 1024;
 
 /** Memory for a run shorter than a read comes in multiples of this: thousands of small stores would fill the heap. */
 const SMALL_READ_BYTES: number = 32 * 1024;

@@ -6,7 +6,7 @@ import type { SpareMemory } from '../base/spare-memory.ts';
 import { memoryInPlace } from '../codec/in-place.ts';
 import { KIB } from '../limits/limits.ts';
 import { type StoredChunk, readStoredChunk } from './chunk-reader.ts';
-import { streamChunks } from './chunk-stream.ts';
+import { STREAM_READ_BYTES, streamChunks } from './chunk-stream.ts';
 import { segmentCorrupt } from './errors.ts';
 import { checkSegmentSize, parseFooter, parseTail } from './footer-parser.ts';
 import type { SegmentFooter } from './footer.ts';
@@ -97,7 +97,9 @@ export class SegmentReader {
     const length = run.byteOffset + run.byteLength - position;
     const { objectKey } = this;
     const { keyHash } = this.footer;
-    const chunks = { ...range, objectKey, keyHash, position, length, streamId: run.streamId };
+    // A spread here would leave a kilobyte in the old generation for each run.
+    const { base = 0, readBytes = STREAM_READ_BYTES } = range;
+    const chunks = { base, readBytes, objectKey, keyHash, position, length, streamId: run.streamId };
     for await (const chunk of streamChunks(this.#source, chunks)) {
       this.#checkIndexed(chunk, index);
       index += 1;

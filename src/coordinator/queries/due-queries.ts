@@ -1,5 +1,5 @@
 /** What timers ask about all streams. Each answer costs its size. */
-import type { StreamConfig } from '../../record/stream-config.ts';
+import { STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
 import type { StreamRules } from '../coordinator.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
@@ -10,12 +10,18 @@ import { indexBy } from '../state/stream-index.ts';
 const models = new WeakMap<State, StreamConfig>();
 
 export function streamRules(state: State): StreamRules {
-  const isUniform = indexBy(state, unlikeModel).least() === Infinity;
   return {
-    shortestDeadline: indexBy(state, deadlineOf).least(),
+    shortestDeadline: indexBy(state, deadlineOf, state.configured).least(),
     reconfigurations: state.reconfigurations,
-    sharedConfig: isUniform ? models.get(state) : undefined,
+    sharedConfig: sharedConfig(state),
   };
+}
+
+function sharedConfig(state: State): StreamConfig | undefined {
+  const { configured, streams } = state;
+  if (configured.size === 0) return STREAM_CONFIG_DEFAULT;
+  if (configured.size < streams.size) return undefined;
+  return indexBy(state, unlikeModel, configured).least() === Infinity ? models.get(state) : undefined;
 }
 
 function deadlineOf(_: State, { config }: StreamRow): number {
@@ -36,7 +42,7 @@ function isAlike(left: StreamConfig, right: StreamConfig): boolean {
 
 /** Streams whose oldest records may be past `retention.maxAge`. */
 export function streamsWithExpiredRecords(state: State, now: number): number[] {
-  return [...indexBy(state, firstExpiry).below(now)];
+  return [...indexBy(state, firstExpiry, state.configured).below(now)];
 }
 
 /** A run that is stamped in the future does not hold up those behind it. */

@@ -68,11 +68,16 @@ export class StreamIndex {
   }
 }
 
-export function indexBy<State extends Indexed>(state: State, keyOf: StreamKey<State>): StreamIndex {
+/** `keyed`: the only streams that can have a key. Default all. */
+export function indexBy<State extends Indexed>(
+  state: State,
+  keyOf: StreamKey<State>,
+  keyed?: Iterable<StreamRow>,
+): StreamIndex {
   let index = state.indexes.get(keyOf);
   if (index !== undefined) return index;
   index = new StreamIndex();
-  for (const stream of state.streams.values()) {
+  for (const stream of keyed ?? state.streams.values()) {
     const key = keyOf(state, stream);
     if (key < Infinity) index.set(stream.streamId, key);
   }
