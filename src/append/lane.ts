@@ -8,7 +8,7 @@ import { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import { nextTick, queueMicrotask, setImmediate } from '../base/event-loop.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
-import { MIB } from '../limits/limits.ts';
+import { HELD_STREAMS_MAX, MIB } from '../limits/limits.ts';
 import type { LatencyHistogram } from '../metrics/latency-histogram.ts';
 import { Memtable } from '../memtable/memtable.ts';
 import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
@@ -462,6 +462,9 @@ export class Lane {
 
   readonly #closeTick = (): void => {
     this.#closeScheduled = false;
-    if (this.#failure === undefined) this.producer.closeBlock();
+    if (this.#failure !== undefined) return;
+    // Every stream becomes a run, and the runs of a segment are handled together.
+    if (this.memtable.streamsAtLeastIn(this.producer.slotSequence) > HELD_STREAMS_MAX) this.seal();
+    else this.producer.closeBlock();
   };
 }

@@ -52,6 +52,11 @@ export class Memtable {
   /** Streams with frames in a filling. */
   streamsIn(slotSequence: number): number {
     this.#indexRecent();
+    return this.streamsAtLeastIn(slotSequence);
+  }
+
+  /** As `streamsIn`, without the frames that are not indexed yet: cheap enough for every tick. */
+  streamsAtLeastIn(slotSequence: number): number {
     return this.#slots.get(slotSequence)?.length ?? 0;
   }
 
