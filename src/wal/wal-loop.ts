@@ -70,8 +70,8 @@ export class WalService {
   }
 
   /**
-   * Writes what is closed, once, or else grows a file, and takes a step of an erasure. Returns whether there may be more
-   * to do.
+   * Writes what is closed, once, or else grows a file, and takes a step of an erasure. Returns whether there may be
+   * more to do.
    */
   step(): boolean {
     let wrote = false;

@@ -306,24 +306,24 @@ export class WalWriter {
 
   /** One step of every lane. Returns the bytes written; 0 when all are idle. */
   step(): number {
-    if (this.#failure !== undefined) throw this.#failure.error;
-    const begun = this.#target.clock?.monotonic();
-    let bytes = 0;
-    try {
+    return this.#unlessFailed(() => {
+      const begun = this.#target.clock?.monotonic();
+      let bytes = 0;
       for (const lane of this.#lanes) bytes += lane.step();
       if (begun !== undefined && bytes > 0) this.#timed(bytes, begun);
-    } catch (error) {
-      this.#failure = { error };
-      throw error;
-    }
-    return bytes;
+      return bytes;
+    });
   }
 
   /** One step of growth, for a moment without commits. Returns whether one was due. */
   growAhead(): boolean {
+    return this.#unlessFailed(() => this.#lanes.some((lane) => lane.growAhead()));
+  }
+
+  #unlessFailed<T>(write: () => T): T {
     if (this.#failure !== undefined) throw this.#failure.error;
     try {
-      return this.#lanes.some((lane) => lane.growAhead());
+      return write();
     } catch (error) {
       this.#failure = { error };
       throw error;

@@ -120,7 +120,7 @@ for (const [what, work] of Object.entries(WORKS)) {
 test('a group of up to a block is there whole or not at all, wherever in the ring it lies', { skip }, async (t) => {
   const folder = new StoreFolder(t);
   const faults = new Faults(folder.dir, folder.parent);
-  const wal = { slots: 2, slotBytes: 2 * 1024 * 1024, flushInterval: 3_600_000 };
+  const wal = { slots: 2, slotBytes: 2 * 1024 * 1024, flushInterval: 3_600_000, preallocate: true };
   await (await folder.open({ wal })).close();
   const size = 60;
   let groups = 0;

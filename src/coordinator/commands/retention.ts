@@ -42,7 +42,7 @@ export function enforceRetention(
 
 /** Streams of which retention lets a run go, by ascending id. */
 export function streamsWithExcessRuns(state: State, now: number): Iterable<number> {
-  return indexBy(state, firstExcess).below(now);
+  return indexBy(state, firstExcess, state.configured).below(now);
 }
 
 function firstExcess(state: State, stream: StreamRow): number {
