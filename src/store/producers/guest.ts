@@ -224,8 +224,8 @@ export class Producer {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) throw new MillraceError('ERR_MILLRACE_CLOSED', `stream ${streamId} was released`);
     await this.#lane.appendTracking(stream.state, sourceOf(contents));
-    // On its way back: the store takes all of the stream to be flushed, and may release it.
-    if (stream.isBarred) this.#lane.seal();
+    // On its way back: the store waits for this answer, and flushes the fillings that have ended by then.
+    if (stream.isBarred || this.#closing !== undefined) this.#lane.seal();
   }
 
   #fail(error: MillraceError): void {

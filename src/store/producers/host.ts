@@ -57,6 +57,10 @@ export class ProducerHost {
   readonly #options: ProducerHostOptions;
   readonly #calls: PortCalls<StoreRequest, ProducerRequest>;
   readonly #held = new Map<number, WritableStreamState>();
+  /** Calls that write tracking and have no answer yet. */
+  readonly #tracking = new Set<Promise<unknown>>();
+  /** By stream id. */
+  readonly #returning = new Map<number, Promise<void>>();
   #attached = false;
   #failure: MillraceError | undefined;
   /** The lane is free, and may be another producer's already. */
@@ -144,6 +148,11 @@ export class ProducerHost {
     if (this.#ending === undefined && this.view.isFilling) this.#calls.tell({ type: 'seal' });
   }
 
+  /** Settles when a stream that the producer is giving back has arrived; `undefined` for any other. */
+  returning(streamId: number): Promise<void> | undefined {
+    return this.#returning.get(streamId);
+  }
+
   /** Writes tracking of a stream that the producer has; rejects with `ERR_MILLRACE_CLOSED` when it is gone. */
   async track(streamId: number, source: TrackingSource): Promise<Uint8Array[] | undefined> {
     const contents: Uint8Array[] = [];
@@ -151,8 +160,10 @@ export class ProducerHost {
       contents.push(content);
       source.placed();
     }
+    const call = this.#calls.call({ type: 'track', streamId, contents });
+    this.#tracking.add(call);
     try {
-      await this.#calls.call({ type: 'track', streamId, contents });
+      await call.finally(() => this.#tracking.delete(call));
       return undefined;
     } catch (error) {
       if (!isMillraceError(error, 'ERR_MILLRACE_CLOSED') || this.#failure !== undefined) throw error;
@@ -210,14 +221,27 @@ export class ProducerHost {
         return undefined;
       }
       case 'release':
-        this.look();
-        await this.#options.flush.drain();
-        this.#giveBack(request.streamId);
+        await this.#return([request.streamId], async () => {
+          this.look();
+          await this.#options.flush.drain();
+          this.#giveBack(request.streamId);
+        });
         return undefined;
       case 'close':
-        this.#ending ??= this.#end();
+        this.#ending ??= this.#return([...this.#held.keys()], () => this.#end());
         await this.#ending;
         return undefined;
+    }
+  }
+
+  /** Tracking that crossed the producer's request enters its lane before `flush` runs; later tracking waits. */
+  async #return(streamIds: readonly number[], flush: () => Promise<void>): Promise<void> {
+    const returned = Promise.allSettled(this.#tracking).then(flush);
+    for (const streamId of streamIds) this.#returning.set(streamId, returned);
+    try {
+      await returned;
+    } finally {
+      for (const streamId of streamIds) this.#returning.delete(streamId);
     }
   }
 

@@ -1,5 +1,6 @@
 /** The producers of a store: which lanes there are, who has them, and which streams they hold. */
 import { MessageChannel } from 'node:worker_threads';
+import { setImmediate } from '../../base/event-loop.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import type { FlushScheduler } from '../../flush/scheduler.ts';
@@ -60,6 +61,8 @@ interface Holder {
   readonly host: ProducerHost;
   /** The stream is on its way from the store's own lane; `undefined` once it has arrived. */
   moving: Promise<unknown> | undefined;
+  /** It has arrived, and the answer that tells the producer may not be sent yet. */
+  untold?: Promise<void> | undefined;
 }
 
 export class Producers {
@@ -117,8 +120,9 @@ export class Producers {
     const holder = this.#holders.get(stream.streamId);
     if (holder === undefined) return this.#host.own().appendTracking(stream, source);
     const again = (): Promise<void> => this.track(stream, source);
-    // In the store's own lane it could come behind the last filling that the stream has there.
-    if (holder.moving !== undefined) return holder.moving.then(again, again);
+    // In the lane that the stream leaves, it could come behind the stream's last filling.
+    const passing = holder.moving ?? holder.untold ?? holder.host.returning(stream.streamId);
+    if (passing !== undefined) return passing.then(again, again);
     return this.#trackThere(holder.host, stream, source);
   }
 
@@ -259,6 +263,7 @@ export class Producers {
     try {
       await holder.moving;
       holder.moving = undefined;
+      holder.untold = new Promise<void>((resolve) => setImmediate(resolve)).then(() => (holder.untold = undefined));
       return state;
     } catch (error) {
       this.#holders.delete(state.streamId);
