@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { assert } from '../base/assert.ts';
-import { viewOf } from '../base/bytes.ts';
+import { PAGE_BYTES, viewOf } from '../base/bytes.ts';
 import type { FileHandle, FileSystem } from '../base/file-system.ts';
 import { allocatePages } from '../base/page-memory.ts';
 import { writeWholeSync } from '../base/whole-file.ts';
@@ -107,7 +107,9 @@ export function preallocate(place: LanePlace, lane: LaneRing, fillings: readonly
     const growing = new GrowingFile(place.fileSystem, path, lane, index);
     try {
       const filling = fillings.find(({ slotSequence }) => slotIndexOf(geometry, slotSequence) === index);
-      growing.grow(geometry.slotBytes, filling?.endPosition);
+      const size = growing.file.sizeSync();
+      // A salvaged filling may end behind its file.
+      growing.grow(geometry.slotBytes, Math.min(filling?.endPosition ?? 0, size - (size % PAGE_BYTES)));
     } finally {
       growing.file.closeSync();
     }

@@ -163,6 +163,21 @@ test('blocks behind the size in an outdated header are recovered, and preallocat
   assert.equal(await recoveredCount(disk), VALUE_BYTES.length);
 });
 
+test('preallocation after a salvage that gave up the end of a filling fills the file', async () => {
+  const disk = newDisk();
+  const lane = await SteppedLane.open(disk, SMALL);
+  lane.batch(1, 'kept');
+  lane.batch(1, 'damaged');
+  lane.seal();
+  lane.batch(1, 'later');
+  disk.flipBit(slotPath(0), 2 * PAGE_BYTES + 100, 0);
+  const { ring, recovered } = await recover(disk, { geometry, salvage: true });
+  const place = { fileSystem: disk, directory: DIRECTORY, storeId: STORE_ID, lane: 0 };
+  preallocate(place, { ring, geometry }, recovered.fillings);
+  assert.equal(sizeOf(disk), geometry.slotBytes);
+  assert.deepEqual((await recover(disk, { geometry, salvage: true })).recovered.report, recovered.report);
+});
+
 test('erasure leaves files at their size', async () => {
   const disk = newDisk();
   const lane = await SteppedLane.open(disk, SMALL);
