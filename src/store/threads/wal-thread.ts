@@ -20,6 +20,8 @@ import type { WalObserver, WalRunner } from './wal-runner.ts';
 /** For the lock, the manifest and the slot files, which are opened while the worker loads. */
 const RECOVERY_DESCRIPTORS = 12;
 
+const NOBODY: WalObserver = { ready: () => undefined, failed: () => undefined };
+
 interface Waiting {
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
@@ -131,8 +133,9 @@ export class WalThread implements WalRunner {
   }
 
   async stop(): Promise<void> {
-    if (this.#observer === undefined) await this.#worker?.terminate();
-    else await this.#stopWorker();
+    // Terminating a worker that is still loading would leak the descriptors of its modules.
+    if (this.#observer === undefined && this.#worker !== undefined) this.start('', [], NOBODY);
+    await this.#stopWorker();
     await this.#compressor?.stop();
   }
 

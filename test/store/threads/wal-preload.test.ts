@@ -50,6 +50,17 @@ test('an opening that fails leaves no worker', async (t) => {
   );
 });
 
+test('an opening that fails lets the worker end by itself, which leaks no descriptor', async (t) => {
+  const workers = watchWorkers(t);
+  const replies: unknown[] = [];
+  const opening = openAfter(new StoreFolder(t), async () => {
+    workers[0]?.on('message', (reply) => replies.push(reply));
+    throw new Error('no lock');
+  });
+  await assert.rejects(opening, /no lock/);
+  assert.deepEqual(replies, [{ type: 'stopped' }]);
+});
+
 test('a worker that ends during the opening is replaced', async (t) => {
   const folder = new StoreFolder(t);
   const workers = watchWorkers(t);
