@@ -92,7 +92,10 @@ for (const direct of [true, false]) {
         } catch (thrown) {
           failure = thrown;
         }
-        if (calls.length <= failing) return assert.ok(failing > 20);
+        if (calls.length <= failing) {
+          assert.ok(failing > 20);
+          return;
+        }
         assert.equal((failure as { code?: string }).code, code);
         assert.throws(() => lane.writer.step(), { code });
         assert.throws(() => lane.writer.growAhead(), { code });
