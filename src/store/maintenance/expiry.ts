@@ -5,9 +5,10 @@
 import type { Clock } from '../../base/clock.ts';
 import { Turns } from '../../base/turns.ts';
 import { StreamConfigs } from '../../compaction/stream-configs.ts';
+import { CLOCK_LEAD_MAX } from '../../coordinator/coordinator.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import { ClockTrust } from './clock-trust.ts';
-import { describeStreams, dueStreams, expiredPrefix, type RecordSource, type RetainedFrom } from './retained.ts';
+import { boundStreams, describeStreams, expiredPrefix, type RecordSource, type RetainedFrom } from './retained.ts';
 import type { Trimming } from './trimming.ts';
 
 /** Streams that are looked at side by side, and whose trims share a sync. */
@@ -38,7 +39,7 @@ export class Expiry {
       // Also when nothing is due: a jump counts from the look that notices it.
       this.#clockTrust.check();
       const monotonic = this.#clock.monotonic();
-      const expiring = await dueStreams(coordinator, 'records');
+      const expiring = await this.#expiring();
       await this.#endRests(expiring, monotonic);
       const due = await describeStreams(
         coordinator,
@@ -56,6 +57,14 @@ export class Expiry {
         }
       }
     });
+  }
+
+  /** A coordinator whose time is ahead takes a run from the future for a young one, and looks no further. */
+  async #expiring(): Promise<number[]> {
+    const { coordinator } = this.#source;
+    const due = await coordinator.dueStreams?.('records');
+    const isComplete = due !== undefined && (await coordinator.stats()).now - this.#clock.now() <= CLOCK_LEAD_MAX;
+    return isComplete ? due : boundStreams(coordinator, 'records');
   }
 
   /** A rest also ends with the run that was cut, and with a new config, which may have a shorter period. */

@@ -24,8 +24,11 @@ export interface RetainedFrom {
 
 /** The streams that retention may shorten now, by whole `runs` or by single `records`; at the cost of their number. */
 export async function dueStreams(coordinator: Coordinator, unit: 'runs' | 'records'): Promise<number[]> {
-  const due = await coordinator.dueStreams?.(unit);
-  if (due !== undefined) return due;
+  return (await coordinator.dueStreams?.(unit)) ?? boundStreams(coordinator, unit);
+}
+
+/** The streams with such a retention, due or not. */
+export async function boundStreams(coordinator: Coordinator, unit: 'runs' | 'records'): Promise<number[]> {
   const bound = (await selectStreams(coordinator, { configured: true })).filter(({ config: { retention } }) => {
     return retention.maxAge !== undefined || (unit === 'runs' && retention.maxBytes !== undefined);
   });
