@@ -2,8 +2,8 @@
 import { lru } from '../base/lru.ts';
 import type { TrackerStats } from './tracker.ts';
 
-/** Streams that the statistics name, and that may wait to be counted. */
-const STREAMS_LISTED = 1_024;
+/** Streams that the statistics look at, and that may wait to be counted. */
+export const STREAMS_LISTED = 1_024;
 
 /** Of all streams together. */
 export interface TrackingStats {
@@ -14,10 +14,15 @@ export interface TrackingStats {
   readonly deltas: number;
   readonly snapshots: number;
   readonly bytes: number;
-  /** The largest in `streams`: milliseconds that a delta gathers, and tracking as a share of recent bytes. */
+  /**
+   * The largest of the 1,024 streams whose tracking changed last: milliseconds that a delta gathers, and tracking as a
+   * share of recent bytes.
+   */
   readonly interval: number;
   readonly share: number;
-  /** By name, the open streams with any tracking: at most the 1,024 in which it changed last. */
+  /** Open streams with any tracking. */
+  readonly streamCount: number;
+  /** Those streams by name. More than 1,024 are collected when this property is first read. */
   readonly streams: Readonly<Record<string, TrackerStats>>;
 }
 
@@ -63,17 +68,24 @@ export class TrackingTotals {
 
   stats(): TrackingStats {
     this.#countChanged();
+    const isFew = this.#counted.size <= STREAMS_LISTED;
+    const listed = this.#byName(isFew ? this.#counted.keys() : this.#listed.keys());
+    const largest = (of: 'interval' | 'share'): number => Math.max(0, ...Object.values(listed).map((one) => one[of]));
+    const totals = { ...this.#total, interval: largest('interval'), share: largest('share') };
+    const stats = { ...totals, streamCount: this.#counted.size, streams: listed };
+    if (isFew) return stats;
+    let all: TrackingStats['streams'] | undefined;
+    return Object.defineProperty(stats, 'streams', { get: () => (all ??= this.#byName(this.#counted.keys())) });
+  }
+
+  #byName(streamIds: Iterable<number>): TrackingStats['streams'] {
     const streams: [string, TrackerStats][] = [];
-    let [interval, share] = [0, 0];
-    for (const streamId of [...this.#listed.keys()].sort((left, right) => left - right)) {
+    for (const streamId of [...streamIds].sort((left, right) => left - right)) {
       const stream = this.#find(streamId);
       const stats = stream && this.#count(stream);
-      if (stream === undefined || stats === undefined) continue;
-      streams.push([stream.name, stats]);
-      interval = Math.max(interval, stats.interval);
-      share = Math.max(share, stats.share);
+      if (stream !== undefined && stats !== undefined) streams.push([stream.name, stats]);
     }
-    return { ...this.#total, interval, share, streams: Object.fromEntries(streams) };
+    return Object.fromEntries(streams);
   }
 
   #countChanged(): void {

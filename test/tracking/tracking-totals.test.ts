@@ -20,13 +20,22 @@ test('the sums cover all streams, and asking again visits only those that change
   const { totals, asked } = totalsOf(5_000);
   totals.stats();
   const before = asked();
-  const { references, deltas, streams } = totals.stats();
+  const stats = totals.stats();
+  const { references, deltas } = stats;
   assert.deepEqual([references, deltas, asked() - before], [10_000, 15_000, 1_024]);
-  assert.deepEqual([Object.keys(streams).length, streams['s5000'], streams['s1']], [1_024, STATS, undefined]);
+  const { streams } = stats;
+  assert.deepEqual([Object.keys(streams).length, streams['s5000'], streams['s1']], [5_000, STATS, STATS]);
 });
 
 test('a stream that is no longer open leaves the gauges, and stays in the counters', () => {
   const { totals } = totalsOf(2);
   totals.remove(1);
-  assert.deepEqual(totals.stats(), { ...STATS, deltas: 6, snapshots: 2, bytes: 20, streams: { s2: STATS } });
+  assert.deepEqual(totals.stats(), {
+    ...STATS,
+    deltas: 6,
+    snapshots: 2,
+    bytes: 20,
+    streamCount: 1,
+    streams: { s2: STATS },
+  });
 });
