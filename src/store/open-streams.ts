@@ -151,11 +151,10 @@ export class OpenStreams {
   }
 
   async #make(description: StreamDescription): Promise<OpenStream> {
-    const { coordinator, writer, compression, recovered } = this.#parts;
-    const { streamId, config } = description;
+    const { coordinator, writer, recovered } = this.#parts;
+    const { streamId } = description;
     const removals = this.#context.removals.count;
-    writer?.erasure?.noteDeadline(config.deletionDeadline);
-    if (config.compression !== 'lz4') compression.set(streamId, config.compression);
+    this.#context.configured(description);
     // Memory first: what a flush takes from there meanwhile is in the coordinator's answer.
     const found = recovered.get(streamId);
     const unflushedEnd = found?.nextOffset ?? writer?.lane.memtable.durableNextOffset(streamId, Infinity);

@@ -55,8 +55,9 @@ export async function openLog(base: OpenedBase, born: boolean): Promise<OpenedLo
     const place = { fileSystem, directory: paths.wal, storeId, lane: LANE };
     await createSlotFiles(place, geometry, settings.wal.preallocate ? geometry.slotBytes : undefined);
   }
-  const log = await recoverLog(base, LANE, existing ?? geometry, !born);
-  if (existing === undefined || sameGeometry(existing, geometry)) return log;
+  if (existing === undefined || sameGeometry(existing, geometry)) return recoverLog(base, LANE, geometry, !born);
+  const wal = { ...settings.wal, preallocate: false };
+  const log = await recoverLog({ ...base, settings: { ...settings, wal } }, LANE, existing);
   await flushRecovered(base, LANE, log);
   await replaceWalFolder(fileSystem, paths, storeId, LANE, geometry);
   return { ...(await recoverLog(base, LANE, geometry)), report: log.report, replaced: true };
