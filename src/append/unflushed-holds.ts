@@ -17,6 +17,11 @@ export class UnflushedHolds {
     this.#ring = ring;
   }
 
+  /** Objects that are kept, once for each filling. */
+  get size(): number {
+    return [...this.#fillings.values()].reduce((sum, { objects }) => sum + objects.size, 0);
+  }
+
   /** Keeps `object` from the garbage collector. */
   keep(object: object): void {
     this.#newest()?.objects.add(object);

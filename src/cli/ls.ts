@@ -53,7 +53,7 @@ async function list(dir: string, options: LsOptions): Promise<void> {
   const store = await open({ dir, readOnly: true });
   try {
     const log = await inspectLog(dir, 'unflushed');
-    const printer = options.json === true ? jsonPrinter(dir, log) : tablePrinter(dir, log);
+    const printer = options.json === true ? jsonPrinter(dir, log) : tablePrinter(dir, log, options);
     let after: string | undefined;
     for await (const page of streamPages(store, options)) {
       await printer.add(await infoOf(store, page));
@@ -95,7 +95,7 @@ function jsonPrinter(dir: string, log: LogInspection): Printer {
   };
 }
 
-function tablePrinter(dir: string, log: LogInspection): Printer {
+function tablePrinter(dir: string, log: LogInspection, { prefix, after }: LsOptions): Printer {
   const rows: Cell[][] = [];
   let hasHeading = false;
   const printRows = async (): Promise<void> => {
@@ -110,7 +110,7 @@ function tablePrinter(dir: string, log: LogInspection): Printer {
     },
     end: async (next) => {
       if (rows.length > 0) await printRows();
-      if (!hasHeading) await print('no streams\n');
+      if (!hasHeading) await print((prefix ?? after) === undefined ? 'no streams\n' : 'no matching streams\n');
       if (next !== undefined) note(`more streams follow: continue with --after ${shellWord(next)}`, false);
       const text = noteOn(dir, 'its streams', unflushedTotal(log));
       if (text !== undefined) note(text, false);

@@ -56,7 +56,7 @@ export const ERROR_CODES = {
   /** A stream has reached its maximum number of consumers. */
   ERR_MILLRACE_TOO_MANY_REFERENCES: { kind: 'limit', retryable: false },
   /**
-   * A store has as many streams as the heap allows, or too many to open. Delete streams, or raise Node's
+   * The heap has no room for more streams or open handles. Delete streams or drop handles, or raise Node's
    * `--max-old-space-size`.
    */
   ERR_MILLRACE_TOO_MANY_STREAMS: { kind: 'limit', retryable: false },

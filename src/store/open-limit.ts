@@ -12,10 +12,16 @@ const TRACKER_HEAP_BYTES = 1_536;
  */
 const OPEN_SHARE = 0.25;
 const USED_SHARE = 0.75;
+const UNFLUSHED_SHARE = 0.05;
 
 export interface OpenCounts {
   readonly streams: number;
   readonly trackers: number;
+}
+
+/** Whether so many streams, open only because their tracking is unflushed, should be flushed before more are opened. */
+export function needsFlush(unflushed: number, heapBytes: number): boolean {
+  return unflushed * (STREAM_HEAP_BYTES + TRACKER_HEAP_BYTES) > heapBytes * UNFLUSHED_SHARE;
 }
 
 /** Throws unless the stream may be opened in a heap of `heapBytes`. */
@@ -30,7 +36,7 @@ export function checkRoomToOpen(
   throw new MillraceError(
     'ERR_MILLRACE_TOO_MANY_STREAMS',
     `cannot open stream ${name}: ${streams} streams are open, and the heap of ${Math.round(heapBytes / MIB)} MiB is ` +
-      'nearly full: drop handles and call store.flush(), or start Node with a larger --max-old-space-size',
+      'nearly full: drop handles, or start Node with a larger --max-old-space-size',
     { details: { stream: name, openStreams: streams, heapBytes } },
   );
 }

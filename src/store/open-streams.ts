@@ -14,7 +14,7 @@ import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Stream } from '../stream/stream.ts';
 import { configOf, type StreamOptions } from '../stream/stream-options.ts';
-import { checkRoomToOpen } from './open-limit.ts';
+import { checkRoomToOpen, needsFlush } from './open-limit.ts';
 import { OpenStream, type Refusals } from './open-stream.ts';
 import type { StoreParts } from './parts.ts';
 import { RECENT_STREAMS, StreamRegistry } from './stream-registry.ts';
@@ -146,7 +146,12 @@ export class OpenStreams {
   async #makeRoom(name: string): Promise<void> {
     // Within one turn of the event loop, the collector takes nothing that a weak reference was made of.
     await this.#context.loopShare.pause(READ_COST);
-    const trackers = this.#parts.writer?.trackers.size ?? 0;
+    const { writer } = this.#parts;
+    if (writer?.lane.failure === undefined && needsFlush(writer?.lane.holds.size ?? 0, this.#heapBytes)) {
+      // A failed flush stops appends, but not the opening of streams.
+      await writer?.flushOwn?.().catch(() => undefined);
+    }
+    const trackers = writer?.trackers.size ?? 0;
     checkRoomToOpen(name, { streams: this.#streams.size, trackers }, this.#heapBytes);
   }
 

@@ -9,6 +9,7 @@ import type { FileHandle, FileSystem } from '../base/file-system.ts';
 import { allocatePages } from '../base/page-memory.ts';
 import { writeWholeSync } from '../base/whole-file.ts';
 import { xxh64 } from '../codec/checksum.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
 import { isDiskFull, writeFailure } from '../errors/write-failure.ts';
 import { MIB, WRITE_BYTES_MAX } from '../limits/limits.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase, slotIndexOf } from '../ring/geometry.ts';
@@ -99,8 +100,20 @@ export class GrowingFile implements SlotWriteHandle {
 }
 
 /** Gives the files of a recovered lane the size of their slots, before it is written. Throws a coded error. */
-export function preallocate(place: LanePlace, lane: LaneRing, fillings: readonly SealedSlot[]): void {
+export function preallocate(
+  place: LanePlace,
+  lane: LaneRing,
+  fillings: readonly SealedSlot[],
+  freeBytes = Infinity,
+): void {
   const { geometry } = lane;
+  const needed = fileSizes(lane).reduce((sum, bytes) => sum + geometry.slotBytes - bytes, 0);
+  // Files never shrink, so a failed attempt would keep its room.
+  if (needed > freeBytes) {
+    const problem = `wal.preallocate needs ${needed} bytes, and ${freeBytes} are free`;
+    const message = `${place.directory}: ${problem}: free disk space, or open without that option`;
+    throw new MillraceError('ERR_MILLRACE_DISK_FULL', message, { details: { directory: place.directory } });
+  }
   for (const [index, bytes] of fileSizes(lane).entries()) {
     if (bytes === geometry.slotBytes) continue;
     const path = join(place.directory, slotFileName(place.lane, index));

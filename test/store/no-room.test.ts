@@ -122,6 +122,7 @@ test('a default store leaves room for its segments on a disk that is smaller tha
   const values = Array.from({ length: 2_000 }, (_, index) => `${index}`.padEnd(8_000, 'x'));
   await child.call('appendMany', 'a', values);
   await child.call('close');
+  await assert.rejects(child.call('open', { dir, wal: { preallocate: true } }), { ...FULL, message: /preallocate/ });
   // Only the new files are preallocated.
   await child.call('open', { dir, wal: { slotBytes: 2 ** 19, preallocate: true } });
   assert.deepEqual(await child.call('values', 'a'), values);

@@ -87,7 +87,8 @@ export async function recoverLog(
     salvage: settings.salvage,
   });
   await rebuildSlotFiles(fileSystem, paths.wal, lane, geometry, ring, recovered.unusableFiles);
-  if (settings.wal.preallocate) preallocate(place, { ring, geometry }, recovered.fillings);
+  if (settings.wal.preallocate)
+    preallocate(place, { ring, geometry }, recovered.fillings, environment.freeBytes?.(paths.wal));
   const wasClean = clean !== undefined;
   return { geometry, ring, recovered, report: recovered.report, replaced: false, wasClean };
 }
