@@ -104,7 +104,7 @@ export function preallocate(
   place: LanePlace,
   lane: LaneRing,
   fillings: readonly SealedSlot[],
-  freeBytes = Infinity,
+  freeBytes: number = Infinity,
 ): void {
   const { geometry } = lane;
   const needed = fileSizes(lane).reduce((sum, bytes) => sum + geometry.slotBytes - bytes, 0);
