@@ -63,7 +63,7 @@ function recordsMax({ request, context }: Exchange): number {
 function appenderOf(exchange: Exchange): AppendBody {
   const mediaType = mediaTypeOf(exchange);
   // Whoever says how lines are to be read sends lines, whatever a client such as curl calls them.
-  const isOfLines = ['format', 'keyField', 'raw', 'crlf'].some((name) => exchange.query(name) !== undefined);
+  const isOfLines = ['format', 'keyField'].some((name) => exchange.query(name) !== undefined);
   if (LINES.has(mediaType) || isOfLines) return appendLines.bind(undefined, exchange, readerOf(exchange));
   if (SINGLE.has(mediaType)) return appendOne.bind(undefined, exchange, optionsOf(exchange));
   const known = 'application/x-ndjson for many records, application/octet-stream for one';
