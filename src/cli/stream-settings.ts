@@ -14,6 +14,8 @@ export interface StreamSettings {
   readonly compression?: Compression;
   readonly cleanup?: Cleanup;
   readonly deletionDeadline?: Limit;
+  /** No setting itself: the others may delete records without a question. */
+  readonly yes?: true;
 }
 
 export function withStreamSettings(command: Command): Command {
@@ -26,7 +28,8 @@ export function withStreamSettings(command: Command): Command {
       '--deletion-deadline <ms>',
       'deadline for erasing the bytes of removed records, such as 24h, or none',
       parseAge,
-    );
+    )
+    .option('-y, --yes', 'do not ask on a terminal before a setting deletes existing records');
 }
 
 /** What the settings change in a stream that has `config`: a retention limit that is not named stays. */

@@ -1,0 +1,118 @@
+/** On a terminal, asks before a setting deletes records that a stream holds. */
+import { createInterface } from 'node:readline';
+import { MillraceError } from '../errors/millrace-error.ts';
+import { MIB } from '../limits/limits.ts';
+import type { ReadFrom } from '../read/read-options.ts';
+import type { StreamInfo } from '../read/stream-info.ts';
+import { interruptible } from './interruption.ts';
+import type { StreamSettings } from './stream-settings.ts';
+import { bytes, count, counted, duration, size, time } from './text.ts';
+
+interface SeenRecord {
+  readonly offset: number;
+  readonly timestamp: number;
+  readonly key: Buffer | null;
+  readonly value: Buffer | null;
+}
+
+/** Reads the stream, wherever it is. Its totals know neither keys nor the timestamps of unflushed records. */
+export type ReadRecords = (options: { readonly from: ReadFrom; readonly limit: number }) => AsyncIterable<SeenRecord>;
+
+export interface Terminal {
+  readonly input: NodeJS.ReadableStream & { readonly isTTY?: boolean };
+  readonly output: NodeJS.WritableStream & { readonly isTTY?: boolean };
+}
+
+/** How far the search for a replaced key goes before the question is asked without an answer. */
+const SEARCH_RECORDS_MAX = 100_000;
+const SEARCH_BYTES_MAX: number = 64 * MIB;
+/** A record that is further ahead does not hold back the expiry of those behind it. */
+const DAY = 86_400_000;
+
+/**
+ * Call before the settings are applied; `info` is `undefined` for a new stream. Rejects with `ERR_MILLRACE_ABORTED`
+ * unless the user agrees. Reads nothing and asks nothing with `--yes` or without a terminal.
+ */
+export async function confirmSettings(
+  settings: StreamSettings,
+  info: StreamInfo | undefined,
+  read: ReadRecords,
+  terminal: Terminal = { input: process.stdin, output: process.stderr },
+): Promise<void> {
+  if (settings.yes === true || info === undefined || info.records === 0) return;
+  if (terminal.input.isTTY !== true || terminal.output.isTTY !== true) return;
+  const found = [await ageLoss(settings, info, read), sizeLoss(settings, info), await keyLoss(settings, info, read)];
+  const losses = found.filter((loss) => loss !== undefined);
+  if (losses.length === 0) return;
+  const holds = `${info.name} holds ${counted(info.records, 'record')} (${bytes(info.userBytes)}).`;
+  if (await agrees(terminal, [holds, ...losses, 'Deleted records cannot be recovered. Continue? [y/N] '])) return;
+  throw new MillraceError(
+    'ERR_MILLRACE_ABORTED',
+    `not confirmed: the settings and records of ${info.name} are unchanged; --yes skips the question`,
+  );
+}
+
+async function ageLoss({ maxAge }: StreamSettings, info: StreamInfo, read: ReadRecords): Promise<string | undefined> {
+  if (typeof maxAge !== 'number' || maxAge >= (info.config.retention.maxAge ?? Infinity)) return undefined;
+  const now = Date.now();
+  const cutoff = now - maxAge;
+  if (cutoff <= 0) return undefined;
+  const loss = (which: string): string => `--max-age ${duration(maxAge)} deletes ${which} from before ${time(cutoff)}.`;
+  const kept = await firstOf(read, { timestamp: cutoff });
+  if (kept === undefined) return loss('all of them: they are');
+  if (kept.timestamp > now + DAY && (info.firstTimestamp ?? cutoff) < cutoff) return loss('the oldest, which are');
+  const oldest = await firstOf(read, 'first');
+  if (oldest === undefined || oldest.offset >= kept.offset) return undefined;
+  // Key compaction leaves offsets without a record.
+  const about = info.records === info.durableOffset - info.firstOffset ? '' : 'up to ';
+  return loss(`${about}${count(Math.min(kept.offset - oldest.offset, info.records))} of them,`);
+}
+
+async function firstOf(read: ReadRecords, from: ReadFrom): Promise<SeenRecord | undefined> {
+  for await (const record of read({ from, limit: 1 })) return record;
+  return undefined;
+}
+
+function sizeLoss({ maxBytes }: StreamSettings, { config, userBytes }: StreamInfo): string | undefined {
+  if (typeof maxBytes !== 'number' || maxBytes >= Math.min(config.retention.maxBytes ?? Infinity, userBytes)) {
+    return undefined;
+  }
+  const excess = bytes(userBytes - maxBytes);
+  return `--max-bytes ${size(maxBytes)} deletes the oldest ${excess}, in whole runs: now, or as new records arrive.`;
+}
+
+async function keyLoss({ cleanup }: StreamSettings, info: StreamInfo, read: ReadRecords): Promise<string | undefined> {
+  if (cleanup !== 'compact' || info.config.cleanup === 'compact') return undefined;
+  const loss = '--cleanup compact deletes tombstones and all but the latest record of each key';
+  const offsets = new Map<string, number>();
+  let records = 0;
+  let searchedBytes = 0;
+  for await (const { offset, key, value } of read({ from: 'first', limit: SEARCH_RECORDS_MAX })) {
+    if (key !== null) {
+      const name = key.toString('latin1');
+      const lost = offsets.get(name) ?? (value === null ? offset : undefined);
+      if (lost !== undefined) return `${loss}, such as offset ${lost}.`;
+      offsets.set(name, offset);
+    }
+    records += 1;
+    searchedBytes += (key?.length ?? 0) + (value?.length ?? 0);
+    if (searchedBytes > SEARCH_BYTES_MAX) break;
+  }
+  if (records >= info.records) return undefined;
+  return `${loss}: none of the first ${count(records)}, but the rest were not checked.`;
+}
+
+/** The terminal keeps its own line editing, so Ctrl-C arrives as a signal and Ctrl-D as the end of the input. */
+function agrees({ input, output }: Terminal, question: readonly string[]): Promise<boolean> {
+  return interruptible(async (signal) => {
+    const lines = createInterface({ input, terminal: false, signal });
+    output.write(question.join('\n'));
+    try {
+      for await (const line of lines) return /^y(es)?$/i.test(line.trim());
+      output.write('\n');
+      return false;
+    } finally {
+      lines.close();
+    }
+  });
+}
