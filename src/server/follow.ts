@@ -1,84 +1,107 @@
 /** `GET /v1/streams/{stream}/follow`: records as server-sent events, each with its offset as the event's id. */
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../base/event-loop.ts';
-import { isMillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import { isOutage } from '../read/outages.ts';
-import type { ReadOptions } from '../read/read-options.ts';
+import type { CursorStart } from '../read/batch-cursor.ts';
+import type { ReadFrom, ReadOptions } from '../read/read-options.ts';
 import type { Stream } from '../stream/stream.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
-import { badRequest, HttpError, problemOf } from './problem.ts';
+import { FollowPosition } from './follow-position.ts';
+import { HttpError, problemOf } from './problem.ts';
 import { partsOf, readOptionsOf } from './read.ts';
 
 const EVENTS_MEDIA_TYPE = 'text/event-stream';
-/** The milliseconds that a client waits before it connects again. */
-const RETRY = 'retry: 2000\n\n';
 const HEARTBEAT = ': heartbeat\n\n';
-/** How long a refusal, such as of an offset out of range, may take to get a status of its own. */
-const START_WAIT = 20;
-const WHOLE = /^\d{1,16}$/;
+/** How long the start may take to be found, before the answer begins without it. */
+const START_WAIT = 1_000;
+/** How long a failure to read the first records may then take to get a status of its own. */
+const READ_WAIT = 20;
 
 export async function follow(exchange: Exchange): Promise<void> {
-  const { metrics, settings, store } = exchange.context;
-  if (metrics.followers >= settings.maxFollowers) {
-    throw new HttpError(
-      429,
-      'ERR_MILLRACE_TOO_MANY_REQUESTS',
-      `too many followers: the limit of ${settings.maxFollowers} concurrent follow requests is reached`,
-    );
+  const { headers } = exchange.request;
+  const isEventSource = headers.accept?.includes(EVENTS_MEDIA_TYPE) === true;
+  const refusal = refusalOf(exchange);
+  if (refusal !== undefined && !isEventSource) throw refusal;
+  const asked = readOptionsOf(exchange, 'next');
+  const limit = exchange.queryNumber('limit', Number.MAX_SAFE_INTEGER, 0, Number.MAX_SAFE_INTEGER);
+  const position = new FollowPosition(asked.from ?? 'next', String(headers['last-event-id'] ?? ''), isEventSource);
+  try {
+    if (refusal === undefined) await admit(exchange, { ...asked, limit }, position);
+    else await refuse(exchange, position, refusal);
+  } catch (error) {
+    // An `EventSource` gives up for good at any status but 200: it is told by an event what passes, and comes again.
+    const { problem } = problemOf(error);
+    if (!isEventSource || exchange.response.headersSent || !(problem.retryable || problem.status === 503)) throw error;
+    exchange.send(200, EVENTS_MEDIA_TYPE, position.tell() + event('problem', problem));
   }
+}
+
+function refusalOf({ context: { metrics, settings, stopping } }: Exchange): MillraceError | undefined {
+  if (stopping.aborted) return new MillraceError('ERR_MILLRACE_ABORTED', 'the server is stopping: connect again');
+  if (metrics.followers < settings.maxFollowers) return undefined;
+  return new HttpError(
+    429,
+    'ERR_MILLRACE_TOO_MANY_REQUESTS',
+    `too many followers: the limit of ${settings.maxFollowers} concurrent follow requests is reached`,
+  );
+}
+
+/** Finds the start first: the client takes a 200 for being subscribed, and must get what is appended meanwhile. */
+async function refuse(exchange: Exchange, position: FollowPosition, refusal: MillraceError): Promise<never> {
+  if (position.next !== undefined) throw refusal;
+  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  const start = await findStart(stream, position.from, position.begunAt);
+  if (start !== undefined) position.start(start);
+  throw refusal;
+}
+
+async function admit(exchange: Exchange, asked: ReadOptions, position: FollowPosition): Promise<void> {
+  const { metrics, store } = exchange.context;
   metrics.followers += 1;
   try {
-    const stream = await streamOf(store, exchange.parameter('stream')).catch((error: unknown) => {
-      putOff(exchange, error);
+    const stream = await streamOf(store, exchange.parameter('stream'));
+    const options = { ...asked, follow: true, signal: exchange.leaving };
+    await send(exchange, stream, { ...options, from: position.from }, position).catch(async (error: unknown) => {
+      // A consumer that comes back at its stored offset skips what was removed, as it would without an id.
+      const { from } = asked;
+      const isConsumer = typeof from === 'object' && 'reference' in from;
+      if (!isConsumer || !isMillraceError(error, 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE')) throw error;
+      if ((await findStart(stream, from))?.offset !== position.from) throw error;
+      await send(exchange, stream, options, position);
     });
-    if (stream === undefined) return;
-    const limit = exchange.queryNumber('limit', Number.MAX_SAFE_INTEGER, 0, Number.MAX_SAFE_INTEGER);
-    const options = resumed(exchange, readOptionsOf(exchange, 'next'));
-    await send(exchange, stream, { ...options, limit, follow: true, signal: exchange.leaving });
   } finally {
     metrics.followers -= 1;
   }
 }
 
-/** An `EventSource` gives up for good at any status but 200: it is told of an outage by an event, and comes again. */
-function putOff(exchange: Exchange, error: unknown): void {
-  if (!isOutage(error) || exchange.request.headers.accept?.includes(EVENTS_MEDIA_TYPE) !== true) throw error;
-  exchange.send(200, EVENTS_MEDIA_TYPE, RETRY + event('problem', problemOf(error).problem));
-}
-
-/** Behind the last event that the client has seen, wherever it began. */
-function resumed(exchange: Exchange, options: ReadOptions): ReadOptions {
-  const id = exchange.request.headers['last-event-id'];
-  if (id === undefined || id === '') return options;
-  if (typeof id === 'string' && WHOLE.test(id)) return { ...options, from: Number(id) + 1 };
-  throw badRequest(400, `Last-Event-ID must be a record offset, got ${JSON.stringify(id)}`);
-}
-
-async function send(exchange: Exchange, stream: Stream, options: ReadOptions): Promise<void> {
-  let skipped = '';
-  const batches = stream.readBatches({
-    ...options,
-    skipped: (from, to) => {
-      skipped += event('skipped', { from, to });
-    },
+async function send(exchange: Exchange, stream: Stream, options: ReadOptions, position: FollowPosition): Promise<void> {
+  const { response, context } = exchange;
+  const tell = (): void => {
+    if (response.headersSent && !response.writableEnded) response.write(position.tell());
+  };
+  const skipped = (from: number, to: number): void => {
+    position.moveTo(to, event('skipped', { from, to }));
+    tell();
+  };
+  const { batches, first, started } = startReading(stream, { ...options, skipped }, position.begunAt, (start) => {
+    position.start(start);
+    tell();
   });
-  const first = batches.next();
-  await begun(first);
+  // What cannot be begun is refused with a status; what waits for its first record has begun.
+  await within(START_WAIT, first, started);
+  await within(READ_WAIT, first);
   if (!exchange.begin(EVENTS_MEDIA_TYPE, { 'x-accel-buffering': 'no' })) {
     await batches.return(undefined);
     return;
   }
   const heartbeat = setInterval(() => {
-    if (!exchange.response.writableNeedDrain) exchange.response.write(HEARTBEAT);
-  }, exchange.context.settings.heartbeatInterval);
+    if (!response.writableNeedDrain) response.write(HEARTBEAT);
+  }, context.settings.heartbeatInterval);
   try {
-    await exchange.write(RETRY);
+    await exchange.write(position.tell());
     for (let next = await first; next.done !== true; next = await batches.next()) {
-      const before = skipped;
-      skipped = '';
-      await exchange.write(before);
       for (const part of partsOf(next.value)) await exchange.write(eventsOf(part));
     }
     await exchange.write(event('end', {}));
@@ -90,19 +113,57 @@ async function send(exchange: Exchange, stream: Stream, options: ReadOptions): P
     clearInterval(heartbeat);
     await batches.return(undefined);
   }
-  exchange.response.end();
+  // A connection that is kept would hold up the stop, and lead the client back to this server.
+  const { socket } = exchange.request;
+  response.end(() => {
+    if (context.stopping.aborted) socket.destroySoon();
+  });
 }
 
-/** What cannot be begun is refused with a status; what waits for its first record has begun. */
-async function begun(first: Promise<unknown>): Promise<void> {
+interface Reading {
+  readonly batches: AsyncGenerator<RecordBatch, undefined>;
+  readonly first: Promise<IteratorResult<RecordBatch, undefined>>;
+  readonly started: Promise<void>;
+}
+
+function startReading(
+  stream: Stream,
+  options: ReadOptions,
+  begunAt: number | undefined,
+  onStart: (start: CursorStart) => void,
+): Reading {
+  let resolve: () => void;
+  const started = new Promise<void>((settle) => (resolve = settle));
+  const batches = stream.readWatched(options, {
+    begunAt,
+    started: (start) => {
+      onStart(start);
+      resolve();
+    },
+  });
+  return { batches, first: batches.next(), started };
+}
+
+/** Where a follower would start; `undefined` when that takes too long. */
+async function findStart(stream: Stream, from: ReadFrom, begunAt?: number): Promise<CursorStart | undefined> {
+  let found: CursorStart | undefined;
+  const { batches, first, started } = startReading(stream, { from, follow: true }, begunAt, (start) => (found = start));
+  try {
+    await within(START_WAIT, first, started);
+  } finally {
+    await batches.return(undefined);
+  }
+  return found;
+}
+
+/** Waits for the first of them, but no longer than this. */
+async function within(milliseconds: number, ...awaited: Promise<unknown>[]): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const waited = new Promise((resolve) => {
-    timer = setTimeout(resolve, START_WAIT);
+    timer = setTimeout(resolve, milliseconds);
   });
-  // The client may leave before anybody waits for it.
-  first.catch(() => undefined);
   try {
-    await Promise.race([first, waited]);
+    await Promise.race([...awaited, waited]);
   } finally {
     clearTimeout(timer);
   }

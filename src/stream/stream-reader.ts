@@ -27,6 +27,7 @@ export async function* readStream(
       before = truncations();
       start = await startOf(context, stream, options, halt);
     } while (start === undefined || truncations() !== before);
+    stream.started?.(start);
     if (typeof from === 'object' && 'reference' in from)
       yield* resume(context, stream, from.reference, start, options, halt);
     else yield* readBatchesFrom(context, stream, start, options, halt);
@@ -55,8 +56,8 @@ async function startOf(
   halt: Halt,
 ): Promise<CursorStart | undefined> {
   const patience = new Patience(context.outages, options.follow, halt);
-  const begunAt = options.follow === true ? context.clock.now() : undefined;
-  for (let hasFailed = false; ; hasFailed = true) {
+  const begunAt = options.follow === true ? (stream.begunAt ?? context.clock.now()) : undefined;
+  for (let hasFailed = stream.begunAt !== undefined; ; hasFailed = true) {
     try {
       stream.check();
       return await placeOf(context, stream, options, halt, { begunAt, hasFailed });

@@ -19,7 +19,15 @@ interface Attempt {
   readonly hasFailed: boolean;
 }
 
-export interface ReadStream extends CursorTarget {
+/** For a follower that may have to go on in another reading before it has had a record. */
+export interface StartWatch {
+  /** When an earlier reading began that never found its start: `next` and `last` mean those of that time. */
+  readonly begunAt?: number | undefined;
+  /** Told where the reading starts, before anything is read or skipped. */
+  readonly started?: ((start: CursorStart) => void) | undefined;
+}
+
+export interface ReadStream extends CursorTarget, StartWatch {
   /** Where appends go on, durably or not, if this process assigns their offsets. */
   readonly assigned: StoredEnd;
   /** Throws when it can no longer be read. */

@@ -38,7 +38,7 @@ import { checkReference } from '../tracking/reference.ts';
 import { type StoredRange, streamInfo, type StreamInfo } from '../read/stream-info.ts';
 import { configOf, type StreamOptions } from './stream-options.ts';
 import { readStream } from './stream-reader.ts';
-import type { ReadStream } from './stream-start.ts';
+import type { ReadStream, StartWatch } from './stream-start.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
 import type { TrackedStream } from '../tracking/trackers.ts';
 import { Turns } from '../base/turns.ts';
@@ -153,9 +153,17 @@ export class Stream {
     return this.#iterate(options);
   }
 
-  #iterate(options: BatchReadOptions): BatchIterator {
+  /** @internal As `readBatches`, for a reader that has to know where it starts. */
+  readWatched(options: BatchReadOptions, watch: StartWatch): AsyncGenerator<RecordBatch, undefined> {
+    checkBatchReadOptions(options);
+    return this.#iterate(options, watch);
+  }
+
+  #iterate(options: BatchReadOptions, watch?: StartWatch): BatchIterator {
     const { streamId, name } = this.#description;
     const stream: ReadStream = {
+      begunAt: watch?.begunAt,
+      started: watch?.started,
       streamId,
       name,
       assigned: this.#state,

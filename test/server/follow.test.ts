@@ -1,70 +1,21 @@
 /** Followers over HTTP: server-sent events that go on where the client was, and end when it leaves. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import type { ClientRequest, IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { suite, test } from 'node:test';
 import { MillraceError } from '../../src/index.ts';
 import { until } from '../support/child-processes.ts';
 import { overtake } from '../support/consumer-gaps.ts';
 import { numbered } from '../support/test-store.ts';
-import { responseOf, served, type ServedStore } from './server-fixture.ts';
+import { FOLLOW, Follower } from './follower.ts';
+import { responseOf, served } from './server-fixture.ts';
 import { collectGarbage } from '../support/garbage.ts';
-
-const FOLLOW = '/v1/streams/orders/follow';
 
 /** What is reachable, in bytes. */
 function memoryInUse(): number {
   collectGarbage();
   const { heapUsed, external } = process.memoryUsage();
   return heapUsed + external;
-}
-
-/** A client that reads event by event. */
-class Follower {
-  readonly request: ClientRequest;
-  readonly #blocks: AsyncGenerator<string>;
-
-  private constructor(request: ClientRequest, response: IncomingMessage) {
-    this.request = request;
-    this.#blocks = blocksOf(response);
-  }
-
-  static async start(client: ServedStore, query = '', headers: Record<string, string> = {}): Promise<Follower> {
-    const request = client.start('GET', FOLLOW + query, headers);
-    const response = responseOf(request);
-    request.end();
-    assert.equal((await response).headers['content-type'], 'text/event-stream');
-    const follower = new Follower(request, await response);
-    assert.equal(await follower.next(), 'retry: 2000');
-    return follower;
-  }
-
-  /** The next event or comment; `undefined` at the end. */
-  async next(): Promise<string | undefined> {
-    return ((await this.#blocks.next()) as IteratorResult<string, undefined>).value;
-  }
-
-  async values(count: number): Promise<unknown[]> {
-    const values: unknown[] = [];
-    while (values.length < count) {
-      const [, id, data] = /^id: (\d+)\ndata: (.*)$/.exec((await this.next()) ?? '') ?? [];
-      const record = JSON.parse(data ?? '{}') as { offset?: number; value?: string };
-      assert.equal(String(record.offset), id, 'the id of an event is the offset of its record');
-      values.push(record.value);
-    }
-    return values;
-  }
-}
-
-async function* blocksOf(response: IncomingMessage): AsyncGenerator<string> {
-  let text = '';
-  for await (const chunk of response) {
-    text += String(chunk);
-    const blocks = text.split('\n\n');
-    text = blocks.pop() ?? '';
-    yield* blocks;
-  }
 }
 
 suite('followers', () => {
@@ -106,6 +57,7 @@ suite('followers', () => {
     await orders.trim(8);
     const follower = await Follower.start(client, '?onTrimmed=skip', { 'last-event-id': '2' });
     assert.equal(await follower.next(), 'event: skipped\ndata: {"from":3,"to":8}');
+    assert.equal(await follower.next(), 'retry: 2000\nid: 7');
     assert.deepEqual(await follower.values(2), ['record 8', 'record 9']);
     follower.request.destroy();
     assert.equal((await client.get(FOLLOW, { 'last-event-id': '2' })).status, 416);
@@ -155,7 +107,7 @@ suite('followers', () => {
       await Promise.all(
         next.map((socket) => {
           socket.write(follow);
-          return text(socket, 'retry: 2000\n\n');
+          return text(socket, 'id: -1\n\n');
         }),
       );
     }

@@ -1,0 +1,67 @@
+/** Where a follower stands, as the event id that brings it back there. */
+import { systemClock } from '../base/clock.ts';
+import { quote } from '../errors/quote.ts';
+import type { CursorStart } from '../read/batch-cursor.ts';
+import type { ReadFrom } from '../read/read-options.ts';
+import { badRequest } from './problem.ts';
+
+/** The milliseconds that a client waits before it connects again. */
+const RETRY = 'retry: 2000\n';
+/** The offset before the next record, or the time at which a follower first asked for `next` or `last`. */
+const ID = /^(?:(?<offset>-1|\d{1,16})|@(?<time>\d{1,16}))$/;
+
+export class FollowPosition {
+  /** Where the request starts: behind the last id that the client has seen, wherever it began. */
+  readonly from: ReadFrom;
+  /** Set when an earlier request could not be told its offset. */
+  readonly begunAt: number | undefined;
+  #next: number | undefined;
+  #untold = '';
+  readonly #since: number | undefined;
+
+  /** `takesTime`: whether the client may be given an id that is no number. */
+  constructor(asked: ReadFrom, lastId: string, takesTime: boolean) {
+    const id = ID.exec(lastId)?.groups;
+    if (id === undefined && lastId !== '') {
+      throw badRequest(400, `Last-Event-ID must be a record offset or an id sent by this route, got ${quote(lastId)}`);
+    }
+    const { offset, time } = id ?? {};
+    this.from = offset === undefined ? asked : Number(offset) + 1;
+    this.begunAt = time === undefined ? undefined : Number(time);
+    this.#next = typeof this.from === 'number' ? this.from : undefined;
+    const isMoving = asked === 'next' || asked === 'last';
+    this.#since = isMoving && takesTime ? (this.begunAt ?? systemClock.now()) : undefined;
+  }
+
+  /** The offset of the next record, as far as no record has been sent. */
+  get next(): number | undefined {
+    return this.#next;
+  }
+
+  /** A start by time gets no id: records before that time may still come, and the same query finds the same start. */
+  start({ offset, timestamp }: CursorStart): void {
+    if (timestamp === undefined) this.moveTo(offset, '');
+  }
+
+  /** `event` tells why. It goes first, so that no client is past a gap without having heard of it. */
+  moveTo(offset: number, event: string): void {
+    this.#next = offset;
+    this.#untold += event + this.#block();
+  }
+
+  /** The moves since this was last called; without any, where the follower stands. */
+  tell(): string {
+    const text = this.#untold || this.#block();
+    this.#untold = '';
+    return text;
+  }
+
+  /**
+   * A block without data sets the id and dispatches no event. The id shares the block with `retry`, which parsers have
+   * to pass over anyway. It is repeated to a client that has it: by the standard, each response starts without one.
+   */
+  #block(): string {
+    if (this.#next !== undefined) return `${RETRY}id: ${this.#next - 1}\n\n`;
+    return this.#since === undefined ? `${RETRY}\n` : `${RETRY}id: @${this.#since}\n\n`;
+  }
+}

@@ -1,0 +1,198 @@
+/** Followers that come again before their first record, and what must not make an `EventSource` give up. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { suite, test } from 'node:test';
+import { MillraceError } from '../../src/index.ts';
+import { serve } from '../../src/server.ts';
+import { atEnd } from '../support/at-end.ts';
+import { until } from '../support/child-processes.ts';
+import { startChromium } from '../support/chromium.ts';
+import { numbered } from '../support/test-store.ts';
+import { FOLLOW, Follower } from './follower.ts';
+import { served, type ServedStore } from './server-fixture.ts';
+
+const EVENTS = { accept: 'text/event-stream' };
+
+/** Leaves, and comes again with the same query after `meanwhile`. */
+async function again(client: ServedStore, query: string, left: Follower, meanwhile: () => unknown): Promise<Follower> {
+  left.request.destroy();
+  await meanwhile();
+  return Follower.start(client, query, { ...EVENTS, 'last-event-id': left.lastId });
+}
+
+async function expectPutOff(follower: Follower, code: string): Promise<void> {
+  assert.match((await follower.next()) ?? '', new RegExp(`^event: problem\ndata: .*"${code}"`));
+  assert.equal(await follower.next(), undefined);
+}
+
+suite('a follower that reconnects before its first record', () => {
+  for (const [query, held, id] of [
+    ['', 3, '2'],
+    ['', 0, '-1'],
+    ['?from=first', 3, '-1'],
+    ['?from=last', 3, '1'],
+    ['?from=last', 0, '-1'],
+    ['?from=3', 3, '2'],
+    ['?consumer=billing', 3, '0'],
+  ] as const) {
+    test(`misses nothing and repeats nothing: "${query}" with ${held} records`, async (t) => {
+      const client = await served(t);
+      const orders = await client.store.stream('orders');
+      const records = numbered(held + 3);
+      for (const record of records.slice(0, held)) await orders.append(record);
+      if (held > 0) await orders.storeOffset('billing', 0);
+      const follower = await Follower.start(client, query);
+      assert.equal(follower.lastId, id);
+      const resumed = await again(client, query, follower, async () => {
+        await orders.appendMany(records.slice(held));
+        await orders.storeOffset('billing', 2);
+      });
+      assert.equal(resumed.lastId, id);
+      const expected = records.slice(Number(id) + 1);
+      assert.deepEqual(await resumed.values(expected.length), expected);
+    });
+  }
+
+  test('from a time gets no record from before that time', async (t) => {
+    const client = await served(t);
+    const orders = await client.store.stream('orders');
+    const timestamp = Date.now() + 3_600_000;
+    const query = `?from=@${timestamp}`;
+    const resumed = await again(client, query, await Follower.start(client, query), () =>
+      orders.appendMany(['early', { value: 'due', timestamp }, 'later']),
+    );
+    assert.deepEqual(await resumed.values(2), ['due', 'later']);
+  });
+
+  test('hears of a gap once, also when no record follows it', async (t) => {
+    const client = await served(t);
+    const orders = await client.store.stream('orders');
+    await orders.appendMany(numbered(10));
+    await orders.trim(10);
+    const query = '?from=3&onTrimmed=skip';
+    const follower = await Follower.start(client, query);
+    assert.equal(await follower.next(), 'event: skipped\ndata: {"from":3,"to":10}');
+    assert.equal(await follower.next(), 'retry: 2000\nid: 9');
+    assert.deepEqual(await (await again(client, query, follower, () => orders.append('new'))).values(1), ['new']);
+  });
+
+  test('as a consumer that was overtaken meanwhile skips, unless it had read past its offset', async (t) => {
+    const client = await served(t);
+    const orders = await client.store.stream('orders');
+    await orders.appendMany(numbered(3));
+    await orders.storeOffset('billing', 2);
+    const query = '?consumer=billing';
+    const resumed = await again(client, query, await Follower.start(client, query), async () => {
+      await orders.appendMany(numbered(7));
+      await orders.trim(8);
+    });
+    assert.equal(await resumed.next(), 'event: skipped\ndata: {"from":3,"to":8}');
+    assert.equal((await client.get(FOLLOW + query, { 'last-event-id': '4' })).status, 416);
+  });
+
+  test('after an outage that hid its start gets what was appended since it first asked', async (t) => {
+    const client = await served(t);
+    const orders = await client.store.stream('orders');
+    await orders.append('before', { timestamp: Date.now() - 1 });
+    const outage = new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'the database is down');
+    const lookup = t.mock.method(client.store, 'findStream', () => Promise.reject(outage));
+    const first = await Follower.start(client, '', EVENTS);
+    await expectPutOff(first, outage.code);
+    const second = await again(client, '', first, () => orders.append('meanwhile'));
+    await expectPutOff(second, outage.code);
+    assert.equal(second.lastId, first.lastId);
+    const third = await again(client, '', second, () => lookup.mock.restore());
+    assert.equal(third.lastId, '0');
+    assert.deepEqual(await third.values(1), ['meanwhile']);
+  });
+});
+
+suite('an EventSource is told to come again, where other clients get a status', () => {
+  test('when there are too many followers', async (t) => {
+    const client = await served(t, { maxFollowers: 1 });
+    const orders = await client.store.stream('orders');
+    await orders.append('before');
+    const other = await Follower.start(client);
+    const refused = await Follower.start(client, '', EVENTS);
+    await expectPutOff(refused, 'ERR_MILLRACE_TOO_MANY_REQUESTS');
+    assert.equal((await client.get(FOLLOW)).status, 429);
+    const resumed = await again(client, '', refused, async () => {
+      await orders.append('meanwhile', { timestamp: 1 });
+      other.request.destroy();
+      await until('room for another', async () => (await client.get('/metrics')).text.includes('http_followers 0\n'));
+    });
+    assert.deepEqual(await resumed.values(1), ['meanwhile']);
+  });
+
+  test('when the store is closed before the server', async (t) => {
+    const client = await served(t);
+    await client.store.stream('orders');
+    const refused = await again(client, '', await Follower.start(client), () => client.store.close());
+    await expectPutOff(refused, 'ERR_MILLRACE_CLOSED');
+    assert.equal(refused.lastId, '-1');
+    assert.equal((await client.get(FOLLOW)).status, 503);
+  });
+
+  for (const [accept, expected] of [
+    ['text/event-stream', /HTTP\/1.1 200 [^]*\nid: 0\n\nevent: problem\n.*"ERR_MILLRACE_ABORTED"/],
+    ['*/*', /HTTP\/1.1 503 [^]*"ERR_MILLRACE_ABORTED"/],
+  ] as const) {
+    test(`when it asks on a kept connection while the server stops: ${accept}`, async (t) => {
+      const client = await served(t, { shutdownGrace: 240_000 });
+      const orders = await client.store.stream('orders');
+      const { hostname, port, host } = new URL(client.server.url);
+      const socket = connect(Number(port), hostname);
+      const append = 'POST /v1/streams/orders/records?format=lines';
+      socket.write(`${append} HTTP/1.1\r\nHost: ${host}\r\nContent-Length: 3\r\n\r\na\n`);
+      await orders.read({ follow: true, limit: 1 }).next();
+      await orders.trim(1);
+      const closed = client.server.close();
+      const follow = `GET ${FOLLOW}?from=first HTTP/1.1\r\nHost: ${host}\r\nAccept: ${accept}\r\n\r\n`;
+      socket.write(`b${follow}`);
+      assert.match((await socket.toArray()).join(''), expected);
+      await closed;
+    });
+  }
+});
+
+test('a follower that keeps its connection does not hold up a stop', async (t) => {
+  const client = await served(t, { shutdownGrace: 3_600_000, idleTimeout: 3_600_000 });
+  await client.store.stream('orders');
+  const { hostname, port, host } = new URL(client.server.url);
+  const socket = connect(Number(port), hostname);
+  socket.write(`GET ${FOLLOW} HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
+  await once(socket, 'readable');
+  await client.server.close();
+  assert.match((await socket.toArray()).join(''), /\r\n0\r\n\r\n$/, 'the response is complete');
+});
+
+test('a real EventSource gets every record once across a restart before its first', async (t) => {
+  const chromium = await startChromium();
+  if ('missing' in chromium) return t.skip(chromium.missing);
+  atEnd(t, () => chromium.browser.close());
+  const client = await served(t);
+  await client.store.stream('orders');
+  const page = await chromium.browser.newPage();
+  await page.goto(client.server.url);
+  await page.evaluate(`
+    globalThis.seen = [];
+    globalThis.source = new EventSource('${FOLLOW}');
+    source.onmessage = ({ data }) => seen.push(JSON.parse(data).value);
+    source.addEventListener('problem', ({ data }) => seen.push(JSON.parse(data).code));
+    new Promise((resolve) => (source.onopen = () => resolve()));
+  `);
+  const seen = (): Promise<string[]> => page.evaluate<string[]>('[...new Set(seen)]');
+  await client.store.close();
+  await until('a reconnect to the closed store', async () => (await page.evaluate<number>('seen.length')) > 1);
+  client.store = await client.folder.open();
+  const orders = await client.store.stream('orders');
+  await orders.appendMany(['one', 'two']);
+  await client.server.close();
+  client.server = await serve(client.store, { port: Number(new URL(client.server.url).port) });
+  await until('the missed records', async () => (await seen()).includes('two'));
+  await orders.append('three');
+  await until('the next record', async () => (await seen()).includes('three'));
+  const records = await page.evaluate<string[]>("seen.filter((text) => text !== 'ERR_MILLRACE_CLOSED')");
+  assert.deepEqual(records, ['one', 'two', 'three']);
+});
