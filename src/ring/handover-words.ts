@@ -1,7 +1,7 @@
 /**
  * The words by which the WAL worker hands a lane's closed blocks to the compressor, and takes them back. While the
  * compressor has the lane, the WAL worker writes no block that it has not passed on, so a block is never recycled under
- * it. `docs/threads.md` has the protocol.
+ * it.
  */
 import { CONTROL_BYTES } from './geometry.ts';
 
