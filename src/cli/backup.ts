@@ -30,8 +30,8 @@ export function backupCommand(): Command {
     .summary('back up a store')
     .description(
       'Copies a store into a directory or a bucket. Backups are atomic, and after the first only new segments ' +
-        'are copied. If another process has the store open, the backup holds the flushed records; otherwise the ' +
-        'write-ahead log is recovered first.',
+        'are copied. Needs only read access. If another process has the store open, or it cannot be written, the ' +
+        'backup holds the flushed records; otherwise the write-ahead log is recovered first.',
     )
     .argument('<dir>', 'directory of the store', parseDirectory)
     .argument('<target>', `${TARGET_HELP}; one target per store`, parseTarget)
@@ -79,6 +79,9 @@ const READ_ONLY_AFTER: ReadonlySet<ErrorCode> = new Set([
   'ERR_MILLRACE_UNSUPPORTED',
   'ERR_MILLRACE_DISK_FULL',
   'ERR_MILLRACE_DIRECTORY_UNUSABLE',
+  'ERR_MILLRACE_WRITE_FAILED',
+  // Also of WAL files that cannot be opened for writing. What cannot be read at all fails again.
+  'ERR_MILLRACE_READ_FAILED',
 ]);
 
 /** For writing, so that what is in the log comes along; beside another writer for reading. */

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
+import { atEnd } from '../support/at-end.ts';
+import { run, runSync } from '../support/child-processes.ts';
 import { numbered, StoreFolder } from '../support/test-store.ts';
-import { CliHost, succeed } from './cli-process.ts';
+import { CliHost, MAIN, succeed } from './cli-process.ts';
 
 const host = new CliHost();
 after(() => {
@@ -42,6 +44,32 @@ suite('backup, backups, restore', () => {
     assert.match(stdout, /^backup 1: 1 record of 1 stream/);
     assert.match(stderr, /note: 1 newer record/);
   });
+
+  for (const part of ['.', 'wal', 'objects']) {
+    test(`without write access to ${part}, the flushed records are backed up`, async (t) => {
+      const folder = new StoreFolder(t);
+      const store = await folder.open();
+      const stream = await store.stream('s');
+      await stream.append('one');
+      await store.flush();
+      await stream.append('two');
+      const dir = folder.kill();
+      runSync('chmod', '-R', 'a-w', join(dir, part));
+      atEnd(t, () => void runSync('chmod', '-R', 'u+w', dir));
+      const unprivileged = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-dac_override'] : [];
+      const command = [
+        ...unprivileged,
+        process.execPath,
+        MAIN,
+        'backup',
+        dir,
+        join(folder.parent, 'backups'),
+        '--json',
+      ];
+      const { records, unflushedRecords } = JSON.parse(await run('env', command)) as Record<string, number>;
+      assert.deepEqual({ records, unflushedRecords }, { records: 1, unflushedRecords: 1 });
+    });
+  }
 
   test('what is wrong is said with its code and the exit code', async (t) => {
     const folder = new StoreFolder(t);
