@@ -29,7 +29,7 @@ export interface Survey {
   readonly deadlineOverdue: number;
 }
 
-export interface Bounded {
+interface Bounded {
   readonly bound: number;
   readonly objects: number;
 }

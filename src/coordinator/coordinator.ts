@@ -245,6 +245,8 @@ export interface StreamFilter {
   readonly streamIds?: readonly number[] | undefined;
   /** Only streams with a setting that differs from its default. */
   readonly configured?: true | undefined;
+  /** A hint, which may be ignored: streams for which `storeOffsets` has stored nothing are not needed. */
+  readonly withOffsets?: true | undefined;
 }
 
 /** Which objects are listed. */

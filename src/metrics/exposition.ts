@@ -1,6 +1,6 @@
 /** Writes metrics in the Prometheus text format, version 0.0.4. */
 
-export type MetricType = 'counter' | 'gauge' | 'histogram';
+export type MetricType = 'counter' | 'gauge' | 'histogram' | 'untyped';
 
 export interface Sample {
   /** Behind the metric's name: `_bucket`, `_sum` and `_count` of a histogram. */

@@ -21,7 +21,8 @@ export function getStats(exchange: Exchange): void {
   exchange.json(exchange.context.store.stats());
 }
 
-export function getMetrics(exchange: Exchange): void {
+export async function getMetrics(exchange: Exchange): Promise<void> {
   const { store, metrics } = exchange.context;
-  exchange.send(200, METRICS_MEDIA_TYPE, store.metrics() + exposition(metrics.metrics()));
+  const text = await exchange.patiently(store.freshMetrics());
+  exchange.send(200, METRICS_MEDIA_TYPE, text + exposition(metrics.metrics()));
 }

@@ -78,6 +78,18 @@ export class OpenStreams {
     return found;
   }
 
+  /** The streams that were used last. */
+  recent(): Iterable<OpenStream> {
+    return this.#streams.recent();
+  }
+
+  /** `undefined` where the segments or the coordinator hold all of the stream's tracking. */
+  async trackerOf({ streamId, name }: StreamDescription): Promise<OpenStream['tracker']> {
+    const isInLog = (this.#parts.recovered.get(streamId)?.tracking.length ?? 0) > 0;
+    if (isInLog) await this.find(name);
+    return this.#streams.find(streamId)?.tracker;
+  }
+
   /** Opens the stream for a producer, which goes on where it ends; `take` is called before it can be deleted. */
   async hand<Taken>(name: string, options: StreamOptions, take: (state: WritableStreamState) => Taken): Promise<Taken> {
     await this.open(name, options);

@@ -20,6 +20,8 @@ import type { StreamOptions } from '../stream/stream-options.ts';
 import { backUp } from './backup/backup.ts';
 import type { BackupTarget } from './backup/backup-target.ts';
 import { CatalogueGauge } from './stats/catalogue-gauge.ts';
+import { LagGauge } from './stats/lag-gauge.ts';
+import { lagSource } from './lag-source.ts';
 import { closeAll } from './closing.ts';
 import { type DescribedObject, describeObject } from './maintenance/describe-object.ts';
 import { ExitFlush } from '../tracking/exit-flush.ts';
@@ -52,6 +54,7 @@ const VERIFY_OPTIONS: ReadonlySet<string> = new Set(['signal', 'progress']);
 export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable {
   readonly #parts: StoreParts;
   readonly #gauge: CatalogueGauge;
+  readonly #lags: LagGauge;
   readonly #streams: OpenStreams;
   readonly #exitFlush: ExitFlush;
   /** Absent in a read-only store, like the janitor. */
@@ -89,6 +92,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
       trimming: () => this.#requireTrimming(),
     });
     this.#streams = new OpenStreams(parts, segments, context);
+    this.#lags = new LagGauge(lagSource(context, this.#streams), parts.clock, parts.timers);
     if (parts.writer?.producers !== undefined) {
       parts.writer.producers.openStream = async (name, options, take) => {
         this.#check();
@@ -294,9 +298,21 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     return statsOf(this.#parts, { objects: this.#gauge.latest, housekeeping, orphans: this.#orphans });
   }
 
-  /** The same in the Prometheus text format. */
+  /**
+   * The same in the Prometheus text format, and consumer lag. Lag that memory does not hold is looked up in the
+   * background, and appears in the next call.
+   */
   metrics(): string {
-    return exposition(metricsOf(this.stats()));
+    const text = this.#exposition();
+    void this.#lags.refresh();
+    return text;
+  }
+
+  /** @internal As `metrics`, after a short wait for the lag. */
+  async freshMetrics(): Promise<string> {
+    this.#check();
+    await this.#lags.refresh();
+    return this.#exposition();
   }
 
   /** @internal Resolves when the store can answer everything at once. */
@@ -341,6 +357,10 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
       async () => lock?.release(),
     ]);
     await closing.finally(() => emitLater(this, 'close'));
+  }
+
+  #exposition(): string {
+    return exposition([...metricsOf(this.stats()), ...this.#lags.metrics()]);
   }
 
   #check(): void {

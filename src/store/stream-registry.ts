@@ -91,6 +91,10 @@ export class StreamRegistry<Open extends Named> {
     this.#recent.delete(streamId);
   }
 
+  recent(): Iterable<Open> {
+    return this.#recent.values();
+  }
+
   /** Ids of the recently used streams and of up to `limit` more. Successive calls go round all streams. */
   nextIds(limit: number): number[] {
     const ids = new Set(this.#recent.keys());

@@ -41,17 +41,24 @@ export async function consumerOffsets(
   streamId: number,
   references: StreamReferences | undefined,
 ): Promise<ConsumerOffset[]> {
-  const { offsets, firstOffset, nextOffset } = await tracked(source, streamId, references);
+  const tracked = await trackedOffsets(source, streamId, references);
+  return lagsOf(tracked)
+    .filter(({ offset }) => !isOvertaken(offset, tracked.firstOffset))
+    .sort((left, right) => (left.reference < right.reference ? -1 : 1));
+}
+
+/** Overtaken ones too. */
+export function lagsOf({ offsets, nextOffset }: TrackedOffsets): ConsumerOffset[] {
   return (
     [...offsets]
-      .filter(([reference, offset]) => !isOvertaken(offset, firstOffset) && !isEvictionMarker(reference))
+      .filter(([reference]) => !isEvictionMarker(reference))
       // An offset may be stored before its record is durable.
       .map(([reference, offset]) => ({ reference, offset, lag: Math.max(0, nextOffset - offset - 1) }))
-      .sort((left, right) => (left.reference < right.reference ? -1 : 1))
   );
 }
 
-async function tracked(
+/** `references` is absent in a read-only store, and for a stream that is not open. */
+export async function trackedOffsets(
   source: Source,
   streamId: number,
   references: StreamReferences | undefined,
@@ -61,13 +68,14 @@ async function tracked(
   return references.tracked(() => source.durableNextOffset(streamId, stored));
 }
 
-/** For a read-only store: what the log or the coordinator says. */
-async function storedOffsets({ coordinator, segments }: Source, streamId: number): Promise<TrackedOffsets> {
+/** What the segments or the coordinator say. */
+async function storedOffsets(source: Source, streamId: number): Promise<TrackedOffsets> {
+  const { coordinator, segments } = source;
   // Both are asked in one turn: between turns a read-only coordinator may take in what another process has committed.
-  const [{ state, firstOffset }, { nextOffset }] = await withoutLosing(coordinator, () =>
+  const [{ state, firstOffset }, stored] = await withoutLosing(coordinator, () =>
     Promise.all([readTracking(coordinator, segments, streamId, []), coordinator.findRuns(streamId, 0, ONE_RUN)]),
   );
   // A store without a WAL has no tracking in its log, and one with a WAL has none with the coordinator.
   if (state.offsets.size === 0) return coordinator.trackedOffsets(streamId, { belowStart: true });
-  return { offsets: state.offsets, firstOffset, nextOffset };
+  return { offsets: state.offsets, firstOffset, nextOffset: source.durableNextOffset(streamId, stored) };
 }

@@ -7,7 +7,10 @@ import { openStore } from '../support/test-store.ts';
 const ROOT: string = join(import.meta.dirname, '..', '..', '..');
 
 test('the dashboard asks for metrics that exist', async (t) => {
-  const text = (await openStore(t)).metrics();
+  const store = await openStore(t);
+  const stream = await store.stream('s');
+  await stream.storeOffset('consumer', await stream.append('value'));
+  const text = store.metrics();
   const names = new Set([...text.matchAll(/^# TYPE (\S+) /gm)].map(([, name]) => name));
   const dashboard = readFileSync(join(ROOT, 'examples/grafana/millrace.json'), 'utf8');
   const { panels } = JSON.parse(dashboard) as { panels: { title: string; targets: { expr: string }[] }[] };

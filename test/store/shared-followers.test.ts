@@ -53,6 +53,22 @@ async function sharesQueries(t: TestContext): Promise<void> {
   assert.equal(calls('findRuns'), atOpening);
 }
 
+async function exportsLag(t: TestContext): Promise<void> {
+  const openShared = openerOf(t);
+  const writer = await openShared();
+  await Promise.all(numbered(20).map((name) => writer.stream(name)));
+  const stream = await writer.stream('s');
+  await stream.appendMany(numbered(5));
+  await stream.storeOffset('billing', 1, { durable: true });
+  for (const store of [writer, await openShared(), await openShared({}, { readOnly: true })]) {
+    const calls = (): number => store.stats().coordinator['trackedOffsets']?.durations.count ?? 0;
+    const before = calls();
+    await until('the survey', async () => (await store.freshMetrics()).includes('lag_timestamp'));
+    assert.equal(calls() - before, 1);
+    assert.match(store.metrics(), /^millrace_consumer_lag_records\{stream="s",consumer="billing"\} 3$/m);
+  }
+}
+
 async function waitsThrough(t: TestContext, mode: 'fast' | 'immediate'): Promise<void> {
   const openShared = openerOf(t);
   const [writer, reader] = [await openShared(), await openShared()];
@@ -105,6 +121,7 @@ describe('followers on PostgreSQL', { skip: 'missing' in postgres && postgres.mi
   after(() => server.stop());
 
   test('share one query a poll, and timers send none for each stream', sharesQueries);
+  test('have their lag exported by every process, at one query for each stream with consumers', exportsLag);
   test('wait through a restart', (t) => waitsThrough(t, 'fast'));
   test('wait through a crash', (t) => waitsThrough(t, 'immediate'));
   test('end when the password is refused', endsAtRefusal);

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { whyNoCeph } from './ceph-server.ts';
+import { hasProgram } from './child-processes.ts';
 import { startChromium } from './chromium.ts';
 import { whyNoShim } from './fault-shim.ts';
 import { findPostgres } from './postgres-server.ts';
@@ -14,6 +15,8 @@ test('PostgreSQL is installed', () => {
 test('the S3 server is installed', () => assert.equal(whyNoCeph(), undefined, whyNoCeph()));
 
 test('a C compiler for the fault shim is installed', () => assert.equal(whyNoShim(), undefined, whyNoShim()));
+
+test('promtool is installed', () => assert.ok(hasProgram('promtool'), 'run scripts/install-services'));
 
 test('Chromium starts', async () => {
   const chromium = await startChromium();

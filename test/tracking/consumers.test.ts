@@ -55,7 +55,7 @@ for (const [where, isShared] of [
       claim: () => undefined,
     };
     const references = isShared ? new SharedReferences(streamId, host) : undefined;
-    const durableNextOffset = (): number => assert.fail('only a process that assigns offsets knows better');
+    const durableNextOffset = (_: number, stored: { nextOffset: number }): number => stored.nextOffset;
     const found = await consumerOffsets({ coordinator, segments, durableNextOffset }, streamId, references);
     const [quick] = found;
     assert.ok(quick !== undefined && quick.offset >= 4);

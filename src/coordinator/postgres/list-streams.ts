@@ -19,12 +19,13 @@ function nameKeyOf(name: string): Buffer {
 }
 
 export async function listStreams(database: Database, filter: StreamFilter): Promise<StreamDescription[]> {
-  const { prefix = '', after = '', limit = Infinity, streamIds, configured } = filter;
+  const { prefix = '', after = '', limit = Infinity, streamIds, configured, withOffsets } = filter;
   const values: unknown[] = [];
   const parameter = (value: unknown): string => `$${values.push(value)}`;
   const conditions = ['true'];
   if (streamIds !== undefined) conditions.push(`stream_id = ANY (${parameter(streamIds.map(storableId))}::bigint[])`);
   if (configured === true) conditions.push(`config <> ${parameter(JSON.stringify(STREAM_CONFIG_DEFAULT))}::jsonb`);
+  if (withOffsets === true) conditions.push(`stream_id IN (SELECT stream_id FROM ${database.tables.consumer_offsets})`);
   let order = '';
   // Text that the server cannot take, such as half a surrogate pair, is left to `applyFilter`.
   if (isByName(filter) && isStorable(prefix) && isStorable(after)) {

@@ -1,5 +1,5 @@
 /** Metrics of objects, requests and compaction: what a bucket costs, and whether the store keeps up. */
-import type { Bounded, Survey } from '../../compaction/survey.ts';
+import type { Survey } from '../../compaction/survey.ts';
 import type { Sample } from '../../metrics/exposition.ts';
 import { histogramSamples } from '../../metrics/latency-histogram.ts';
 import type { RequestTally } from '../../object/request-tally.ts';
@@ -158,13 +158,9 @@ export const COMPACTION_METRICS: readonly MetricRow[] = [
   surveyed('millrace_generation_bytes', 'Bytes of committed objects by generation.', ({ generations }) =>
     Object.entries(generations).map(([generation, { bytes }]) => ({ labels: { generation }, value: bytes })),
   ),
-  surveyed('millrace_objects_by_bytes', 'Committed objects with a size of at most `le`.', ({ sizes }) => below(sizes)),
-  surveyed('millrace_objects_by_age_seconds', 'Committed objects with an age of at most `le`.', ({ ages }) =>
-    below(ages, SECOND),
-  ),
-  surveyed('millrace_objects_by_dirty_ratio', 'Committed objects with a dead-byte ratio of at most `le`.', ({ dirt }) =>
-    below(dirt),
-  ),
+  bucketed('millrace_objects_by_bytes', 'Committed objects with a size of at most `le`.', 'sizes'),
+  bucketed('millrace_objects_by_age_seconds', 'Committed objects with an age of at most `le`.', 'ages', SECOND),
+  bucketed('millrace_objects_by_dirty_ratio', 'Committed objects with a dead-byte ratio of at most `le`.', 'dirt'),
   surveyed(
     'millrace_dead_bytes',
     'Bytes of committed objects that a rewrite would free.',
@@ -213,8 +209,11 @@ function surveyed(name: string, help: string, value: (survey: Survey) => number 
   };
 }
 
-function below(counts: readonly Bounded[], unit = 1): Sample[] {
-  return counts.map(({ bound, objects }) => ({ labels: { le: boundText(bound / unit) }, value: objects }));
+/** Buckets that can shrink. The text format has no type for them: a histogram only grows, and a gauge has no `le`. */
+function bucketed(name: string, help: string, of: 'sizes' | 'ages' | 'dirt', unit: number = 1): MetricRow {
+  const samples = (survey: Survey): Sample[] =>
+    survey[of].map(({ bound, objects }) => ({ labels: { le: boundText(bound / unit) }, value: objects }));
+  return { ...surveyed(name, help, samples), type: 'untyped' };
 }
 
 function boundText(bound: number): string {

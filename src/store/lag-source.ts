@@ -1,0 +1,53 @@
+/** The consumers of all streams, for the lag metric. Opens no stream, which would push others out of memory. */
+import { READ_COST } from '../base/loop-share.ts';
+import { selectStreams } from '../coordinator/select-streams.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
+import type { StreamDescription } from '../record/stream-config.ts';
+import { lagToNewestRecord } from '../stream/consumer-lag.ts';
+import type { StreamContext } from '../stream/context.ts';
+import { type ConsumerOffset, lagsOf, trackedOffsets } from '../tracking/consumers.ts';
+import { StreamTracker } from '../tracking/tracker.ts';
+import type { OpenStreams } from './open-streams.ts';
+import type { LagSource } from './stats/lag-gauge.ts';
+import { streamPages } from './stream-listing.ts';
+
+export function lagSource(context: StreamContext, streams: OpenStreams): LagSource {
+  const hint = context.shared ? ({ withOffsets: true } as const) : {};
+  return {
+    async *all() {
+      const pages = streamPages({ streams: (page) => selectStreams(context.coordinator, { ...page, ...hint }) }, {});
+      for await (const page of pages) {
+        for (const stream of page) {
+          await context.loopShare.pause(READ_COST);
+          context.closing.throwIfAborted();
+          const consumers = await consumersOf(context, streams, stream).catch(unlessOutage);
+          if (consumers.length > 0) yield [stream.name, consumers];
+        }
+      }
+    },
+    *atHand() {
+      for (const open of streams.recent()) {
+        const { tracker, streamId, name, firstOffset } = open;
+        // Where key compaction removes records, only a read finds the newest.
+        if (!(tracker instanceof StreamTracker) || open.handle.config.cleanup === 'compact') continue;
+        const nextOffset = context.durableNextOffset(streamId, open);
+        yield [name, lagsOf({ offsets: tracker.offsets(), firstOffset, nextOffset })];
+      }
+    },
+  };
+}
+
+async function consumersOf(
+  context: StreamContext,
+  streams: OpenStreams,
+  stream: StreamDescription,
+): Promise<ConsumerOffset[]> {
+  const tracked = await trackedOffsets(context, stream.streamId, await streams.trackerOf(stream));
+  return lagToNewestRecord(context, stream, lagsOf(tracked));
+}
+
+/** A stream that was deleted meanwhile, or is corrupt, must not hide the others. */
+function unlessOutage(error: unknown): ConsumerOffset[] {
+  if (isMillraceError(error) && !error.retryable) return [];
+  throw error;
+}

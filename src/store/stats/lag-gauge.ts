@@ -1,0 +1,108 @@
+/**
+ * The largest consumer lags as they were last surveyed. A survey may read the tracking of every stream, so it runs only
+ * when metrics are asked for, and a long one is followed by a longer rest.
+ */
+import type { Clock } from '../../base/clock.ts';
+import type { Timers } from '../../base/timers.ts';
+import type { Metric } from '../../metrics/exposition.ts';
+import type { ConsumerOffset } from '../../tracking/consumers.ts';
+
+export const LAG_SERIES_MAX = 1_000;
+/** Milliseconds. A survey that ends sooner may be repeated at once. */
+const SHORT_SURVEY = 250;
+const REST_FACTOR = 20;
+/** Milliseconds that a scrape waits for a survey. */
+const PATIENCE = 2_000;
+const SECOND = 1_000;
+
+/** A stream's name and its consumers. */
+export type StreamLags = readonly [string, readonly ConsumerOffset[]];
+
+export interface LagSource {
+  /** Every stream that has consumers. */
+  all(): AsyncIterable<StreamLags>;
+  /** Some streams that memory answers for. */
+  atHand(): Iterable<StreamLags>;
+}
+
+interface Lag {
+  readonly stream: string;
+  readonly consumer: string;
+  readonly lag: number;
+}
+
+export class LagGauge {
+  readonly #source: LagSource;
+  readonly #clock: Clock;
+  readonly #timers: Timers;
+  #largest: readonly Lag[] = [];
+  #surveyedAt: number | undefined;
+  #surveying: Promise<void> | undefined;
+  #restsUntil = -Infinity;
+
+  constructor(source: LagSource, clock: Clock, timers: Timers) {
+    this.#source = source;
+    this.#clock = clock;
+    this.#timers = timers;
+  }
+
+  /** Starts a survey if one is due. Resolves when it ends or has taken long; never rejects. */
+  refresh(): Promise<void> {
+    if (this.#surveying === undefined && this.#clock.monotonic() >= this.#restsUntil) {
+      this.#surveying = new Promise((resolve) => {
+        const cancel = this.#timers.after(PATIENCE, resolve);
+        void this.#survey().then(cancel).then(resolve);
+      });
+    }
+    return this.#surveying ?? Promise.resolve();
+  }
+
+  metrics(): Metric[] {
+    const current = new Map(this.#source.atHand());
+    const lags = this.#largest.filter(({ stream }) => !current.has(stream));
+    for (const stream of current) add(lags, stream);
+    return [
+      {
+        name: 'millrace_consumer_lag_records',
+        type: 'gauge',
+        help: `Offsets from a consumer's stored offset to the newest record; the ${LAG_SERIES_MAX} largest.`,
+        samples: keepLargest(lags).map(({ lag, ...labels }) => ({ labels, value: lag })),
+      },
+      {
+        name: 'millrace_consumer_lag_timestamp_seconds',
+        type: 'gauge',
+        help: 'Start of the last complete survey of consumer lag.',
+        samples: this.#surveyedAt === undefined ? [] : [{ value: this.#surveyedAt / SECOND }],
+      },
+    ];
+  }
+
+  async #survey(): Promise<void> {
+    const [startedAt, begun] = [this.#clock.now(), this.#clock.monotonic()];
+    const lags: Lag[] = [];
+    try {
+      for await (const stream of this.#source.all()) add(lags, stream);
+      this.#largest = keepLargest(lags);
+      this.#surveyedAt = startedAt;
+    } catch {
+      // An outage leaves the lags as they were, and their timestamp tells of it.
+    }
+    const ended = this.#clock.monotonic();
+    this.#restsUntil = ended + REST_FACTOR * (ended - begun - SHORT_SURVEY);
+    this.#surveying = undefined;
+  }
+}
+
+function add(lags: Lag[], [stream, consumers]: StreamLags): void {
+  for (const { reference, lag } of consumers) {
+    if (lags.push({ stream, consumer: reference, lag }) === 2 * LAG_SERIES_MAX) keepLargest(lags);
+  }
+}
+
+/** Equal lags are chosen by name, so that the series stay the same from one scrape to the next. */
+function keepLargest(lags: Lag[]): Lag[] {
+  const order = (left: string, right: string): number => Number(left > right) - Number(left < right);
+  lags.sort((a, b) => b.lag - a.lag || order(a.stream, b.stream) || order(a.consumer, b.consumer));
+  lags.splice(LAG_SERIES_MAX);
+  return lags;
+}
