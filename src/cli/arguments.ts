@@ -6,20 +6,23 @@ import type { Compression } from '../record/stream-config.ts';
 import { checkStreamName } from '../stream/name.ts';
 import { checkReference } from '../tracking/reference.ts';
 import type { ReadFrom } from '../read/read-options.ts';
+import { readPlace } from '../units/place.ts';
+import { DURATION_UNITS, readDuration, readSize } from '../units/quantities.ts';
 import { usageError } from './failure.ts';
-import { BYTE_UNITS, DURATION_UNITS, time } from './text.ts';
 
-const PLACES: ReadonlySet<string> = new Set(['first', 'last', 'next']);
-const FROM_HELP = 'Use first, last, next, an offset such as 42, or @ and a time such as @2026-01-31T12:00:00Z.';
 const PORT_MAX = 65_535;
 const WHOLE = /^\d+$/;
-/** Fewer milliseconds are of 1973 or earlier: somebody has a number of seconds in hand, or a year. */
-const SECONDS_BELOW = 1e11;
 
 export function parseDirectory(text: string): string {
   if (text === '' || text.includes('\0')) throw new InvalidArgumentError('Use a directory path.');
   if (isDirectoryPath(text)) return text;
   // An error of the argument would repeat it, and a URL may hold a password.
+  if (/^https?:/i.test(text)) {
+    throw usageError(
+      'a directory path is required, not a URL: only ingest, read, ls, info, offsets, configure and trim take the URL ' +
+        'of a server',
+    );
+  }
   throw usageError(
     '<dir> must be a directory path, not a URL: use --coordinator for a database and --objects for a bucket',
   );
@@ -62,24 +65,31 @@ export function parsePositive(text: string): number {
 
 /** Milliseconds. */
 export function parseDuration(text: string): number {
-  return scaled(
-    text,
-    DURATION_UNITS,
-    'Use a positive number of milliseconds, or a number with ms, s, m, h or d, such as 7d.',
-  );
+  return checked(() => readDuration(text));
+}
+
+/** Whole seconds, from 0, for an option whose bare numbers are seconds. */
+export function parseSeconds(text: string): number {
+  const seconds = /^[\d\s.]*$/.test(text) ? wholeNumber(text) : checked(() => readDuration(text, 0)) / DURATION_UNITS.s;
+  if (seconds !== undefined && Number.isInteger(seconds)) return seconds;
+  throw new InvalidArgumentError('Use whole seconds, such as 30, 90s or 5m.');
+}
+
+export function parsePositiveSeconds(text: string): number {
+  const seconds = parseSeconds(text);
+  if (seconds === 0) throw new InvalidArgumentError('Use at least 1 second.');
+  return seconds;
 }
 
 export function parseBytes(text: string): number {
-  return scaled(text, BYTE_UNITS, 'Use a positive number of bytes, or a number with a unit, such as 10GiB or 500MB.');
+  return checked(() => readSize(text));
 }
 
 /** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. */
 export function parseFrom(text: string): ReadFrom {
-  if (PLACES.has(text)) return text as ReadFrom;
-  if (text.startsWith('@')) return { timestamp: parseTime(text.slice(1)) };
-  const offset = wholeNumber(text);
-  if (offset === undefined) throw new InvalidArgumentError(FROM_HELP);
-  return offset;
+  const { from, doubt } = checked(() => readPlace(text));
+  if (doubt !== undefined) throw new InvalidArgumentError(`It would be ${doubt}.`);
+  return from;
 }
 
 export function parseLimit(text: string): number {
@@ -100,34 +110,15 @@ export function parseCompression(text: string): Compression {
   throw new InvalidArgumentError('Use lz4 or none.');
 }
 
-/** Digits are milliseconds, as every `timestamp` that millrace prints; anything else is a date. */
-function parseTime(text: string): number {
-  const timestamp = wholeNumber(text) ?? Date.parse(text);
-  if (Number.isNaN(timestamp)) throw new InvalidArgumentError(FROM_HELP);
-  if (timestamp > 0 && timestamp < SECONDS_BELOW && WHOLE.test(text)) {
-    throw new InvalidArgumentError(`It would be ${time(timestamp)}: use milliseconds, or a date such as @2026-01-31.`);
-  }
-  return timestamp;
-}
-
 function wholeNumber(text: string): number | undefined {
   const value = Number(text);
   return WHOLE.test(text) && Number.isSafeInteger(value) ? value : undefined;
 }
 
-/** A whole number, alone or with one of `units` behind it. */
-function scaled(text: string, units: Readonly<Record<string, number>>, help: string): number {
-  const unit = Object.keys(units).find((name) => WHOLE.test(text.slice(0, -name.length)) && text.endsWith(name));
-  const count = wholeNumber(unit === undefined ? text : text.slice(0, -unit.length));
-  const value = (count ?? 0) * (unit === undefined ? 1 : (units[unit] as number));
-  if (value < 1 || !Number.isSafeInteger(value)) throw new InvalidArgumentError(help);
-  return value;
-}
-
 /** What the library refuses is a usage error here. */
-function checked(check: () => void): void {
+function checked<T>(check: () => T): T {
   try {
-    check();
+    return check();
   } catch (error) {
     throw isMillraceError(error) ? new InvalidArgumentError(sentence(error.message)) : error;
   }

@@ -1,7 +1,9 @@
 /** `millrace gc`: deletes objects that the store does not know. */
 import { Command } from 'commander';
 import type { OrphanOptions, OrphanReport } from '../store/maintenance/orphans.ts';
-import { parsePositive } from './arguments.ts';
+import { bareDurationWarning } from '../units/quantities.ts';
+import { parseDuration } from './arguments.ts';
+import { warnOfBareNumbers } from './bare-numbers.ts';
 import { judgeDeletion } from './deletion-note.ts';
 import { examples } from './help.ts';
 import { note, print, printJson } from './output.ts';
@@ -16,7 +18,7 @@ interface GcOptions extends PlaceOptions {
 }
 
 export function gcCommand(): Command {
-  return withPlace(new Command('gc'))
+  return warnOfBareNumbers(withPlace(new Command('gc')), { 'min-age': bareDurationWarning })
     .summary('find and delete orphaned objects')
     .description(
       "Lists all objects and deletes the orphans, which the store's metadata does not reference. A process that " +
@@ -26,7 +28,7 @@ export function gcCommand(): Command {
         'store in a directory, except with --dry-run.',
     )
     .option('--dry-run', 'list orphans without deleting them')
-    .option('--min-age <ms>', 'minimum age of an orphan (default: one day, at least one hour)', parsePositive)
+    .option('--min-age <duration>', 'minimum age of an orphan (default: 1d, at least 1h)', parseDuration)
     .option('--json', 'print the report as a JSON object')
     .addHelpText('after', examples('millrace gc ./data --dry-run', `millrace gc ${PLACE_EXAMPLE}`))
     .action((dir: string | undefined, options: GcOptions) => collect(dir, options));

@@ -1,6 +1,7 @@
 /** Standard output: every write waits for the reader, and a reader that has gone ends the command quietly. */
 import { isSystemError } from '../base/system-error.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { printable } from '../errors/quote.ts';
 
 /** Whoever read the output has seen enough (`| head`): nothing is left to do, and nothing went wrong. */
 export class BrokenPipe extends Error {
@@ -34,7 +35,18 @@ export function printJson(value: object): Promise<void> {
 
 /** A remark beside the output, which stays what it would be without it. */
 export function note(text: string, json: boolean): void {
-  process.stderr.write(json ? `${JSON.stringify({ note: text })}\n` : `millrace: note: ${text}\n`);
+  remark('note', text, json);
+}
+
+/** A remark that the command is about to do what was hardly meant. */
+export function warn(text: string, json: boolean): void {
+  remark('warning', text, json);
+}
+
+function remark(kind: 'note' | 'warning', text: string, json: boolean): void {
+  // Only the frames of a stack trace get lines of their own.
+  const lines = json ? [JSON.stringify({ [kind]: text })] : `millrace: ${kind}: ${text}`.split(/\n(?= {4}at )/);
+  process.stderr.write(`${lines.map(printable).join('\n')}\n`);
 }
 
 function isGone(error: Error): boolean {

@@ -6,7 +6,7 @@ import { PORT_DEFAULT } from '../server/options.ts';
 import { serve } from '../server/server.ts';
 import { open } from './engine.ts';
 import type { Store } from '../store/store.ts';
-import { parseDirectory, parseLimit, parsePort, parsePositive } from './arguments.ts';
+import { parseBytes, parseDirectory, parseLimit, parsePort } from './arguments.ts';
 import { asUsage } from './failure.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
@@ -44,7 +44,7 @@ export function serveCommand(): Command {
       `bearer token that requests must carry; prefer ${TOKEN_VARIABLE}, which other users cannot see`,
     )
     .option('--allow-host <name...>', "additional Host header values to accept, such as a proxy's name")
-    .option('--max-body <bytes>', 'maximum size of a request body (default: 1 GiB)', parsePositive)
+    .option('--max-body <size>', 'maximum size of a request body (default: 1 GiB)', parseBytes)
     .option('--max-followers <n>', 'maximum concurrent followers (default: 256)', parseLimit)
     .option('--read-only', 'serve flushed records only; another process may have the store open')
     .addOption(objectsOption())

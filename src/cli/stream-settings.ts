@@ -2,7 +2,9 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Cleanup, Compression, Retention, StreamConfig } from '../record/stream-config.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
+import { bareDurationWarning, bareSizeWarning, isNoLimit } from '../units/quantities.ts';
 import { parseBytes, parseCompression, parseDuration } from './arguments.ts';
+import { warnOfBareNumbers } from './bare-numbers.ts';
 import { type Cell, duration, size } from './text.ts';
 
 /** `none` takes a limit away. */
@@ -19,13 +21,14 @@ export interface StreamSettings {
 }
 
 export function withStreamSettings(command: Command): Command {
-  return command
-    .option('--max-bytes <n>', 'retention: key and value bytes to keep, such as 10GiB, or none', parseSize)
-    .option('--max-age <ms>', 'retention: how long to keep a record after its timestamp, such as 7d, or none', parseAge)
+  const judges = { 'max-bytes': bareSizeWarning, 'max-age': bareDurationWarning, 'deletion-deadline': bareDurationWarning };
+  return warnOfBareNumbers(command, judges)
+    .option('--max-bytes <size>', 'retention: key and value bytes to keep, such as 10GiB, or none', parseSize)
+    .option('--max-age <duration>', 'retention: how long to keep a record after its timestamp, such as 7d, or none', parseAge)
     .option('--compression <codec>', 'lz4 (default) or none; applies to new data', parseCompression)
     .option('--cleanup <policy>', 'delete, or compact to keep the latest record of each key', parseCleanup)
     .option(
-      '--deletion-deadline <ms>',
+      '--deletion-deadline <duration>',
       'deadline for erasing the bytes of removed records, such as 24h, or none',
       parseAge,
     )
@@ -69,11 +72,11 @@ function retentionOf(before: Retention, maxBytes: Limit | undefined, maxAge: Lim
 }
 
 function parseAge(text: string): Limit {
-  return text === 'none' ? text : parseDuration(text);
+  return isNoLimit(text) ? 'none' : parseDuration(text);
 }
 
 function parseSize(text: string): Limit {
-  return text === 'none' ? text : parseBytes(text);
+  return isNoLimit(text) ? 'none' : parseBytes(text);
 }
 
 function parseCleanup(text: string): Cleanup {

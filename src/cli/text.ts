@@ -1,25 +1,11 @@
 /** Numbers, times and tables for people. */
+import { BYTE_UNITS, DURATION_UNITS } from '../units/quantities.ts';
 
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'] as const;
 const UNIT_STEP = 1_000;
 /** Where one decimal more would be noise. */
 const DECIMALS_BELOW = 100;
 const GAP = '  ';
-
-/** Of options and of what is printed of them, in milliseconds. */
-export const DURATION_UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-
-/** The same of sizes. */
-export const BYTE_UNITS: Readonly<Record<string, number>> = {
-  kB: 1e3,
-  KiB: 2 ** 10,
-  MB: 1e6,
-  MiB: 2 ** 20,
-  GB: 1e9,
-  GiB: 2 ** 30,
-  TB: 1e12,
-  TiB: 2 ** 40,
-};
 
 /** `1234567`, a whole number, as `1,234,567`. Without `toLocaleString`, whose first call takes 25 ms of a command. */
 export function count(value: number): string {

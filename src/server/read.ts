@@ -1,9 +1,12 @@
 /** Reads of a stream's records: a range as lines, and one as it is. */
 import { isUtf8 } from 'node:buffer';
+import { messageOf } from '../base/any-error.ts';
+import { quote } from '../errors/quote.ts';
 import { KIB } from '../limits/limits.ts';
 import { jsonLinesOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { ReadFrom, ReadOptions } from '../read/read-options.ts';
+import { type Place, readPlace } from '../units/place.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { previewLinesOf } from './preview-lines.ts';
@@ -20,8 +23,9 @@ const RECORDS_AT_ONCE = 1_024;
 /** Clients refuse headers that are much longer: such a key is told of by its length. */
 const HEADER_KEY_BYTES_MAX = 2_048;
 
-const PLACES: ReadonlySet<string> = new Set(['first', 'last', 'next']);
 const WHOLE = /^\d{1,16}$/;
+/** A `+` that is not percent-encoded arrives as a space: before a year of six digits, or before an offset from UTC. */
+const LOST_PLUS = /(?<=^@) (?=\d{6}(?:-|$))|(?<=(?::\d\d|gmt|utc).*) (?=(?:[01]?\d(?::?\d\d)?)(?: \d{4}| UTC)?(?: \(.*\))?$)/i;
 
 /** `GET /v1/streams/{stream}/records`. The first batch is read before the answer begins: so errors have a status. */
 export async function readRange(exchange: Exchange): Promise<void> {
@@ -63,17 +67,27 @@ export function readOptionsOf(exchange: Exchange, fallback: ReadFrom): ReadOptio
   }
   const onTrimmed = exchange.queryChoice('onTrimmed', 'error', ['error', 'skip']);
   if (consumer !== undefined) return { from: { reference: consumer }, onTrimmed };
-  return { from: from === undefined ? fallback : placeOf(from), onTrimmed };
+  return { from: from === undefined ? fallback : placeOf(exchange, from), onTrimmed };
 }
 
-/** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. */
-function placeOf(text: string): ReadFrom {
-  if (PLACES.has(text)) return text as ReadFrom;
-  if (WHOLE.test(text)) return Number(text);
-  const time = text.startsWith('@') ? text.slice(1) : '';
-  const timestamp = WHOLE.test(time) ? Number(time) : Date.parse(time);
-  if (!Number.isNaN(timestamp)) return { timestamp };
-  throw badRequest(400, `from must be first, last, next, an offset or @<time>, got ${JSON.stringify(text)}`);
+/** A time that looks like seconds is answered all the same, since programs may mean it. */
+function placeOf(exchange: Exchange, text: string): ReadFrom {
+  const { from, doubt } = placeInQuery(text);
+  if (doubt !== undefined) exchange.response.setHeader('millrace-warning', `from looks like seconds, but means ${doubt}`);
+  return from;
+}
+
+function placeInQuery(text: string): Place {
+  let failure: unknown;
+  for (const reading of [text, text.replace(LOST_PLUS, '+')]) {
+    try {
+      return readPlace(reading);
+    } catch (error) {
+      failure ??= error;
+    }
+  }
+  const plus = text.includes(' ') ? '; a + in a query must be written as %2B' : '';
+  throw badRequest(400, `from cannot be ${quote(text)}: ${messageOf(failure)}${plus}`);
 }
 
 /** `GET /v1/streams/{stream}/records/{offset}`: the bytes of the value, and the rest in headers. */

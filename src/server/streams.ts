@@ -8,6 +8,7 @@ import { objectOf } from './body.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { HttpError } from './problem.ts';
+import { settingsOf } from './stream-settings.ts';
 
 const LIST_DEFAULT = 100;
 const LIST_MAX = 1_000;
@@ -62,21 +63,21 @@ export async function getStream(exchange: Exchange): Promise<void> {
 export async function putStream(exchange: Exchange): Promise<void> {
   const { store } = exchange.context;
   const name = exchange.parameter('stream');
-  const options = await objectOf(exchange);
+  const { options, warnings } = settingsOf(await objectOf(exchange));
   const known = await store.findStream(name);
   const stream = await store.stream(name, options);
-  answerConfig(exchange, stream, known === undefined ? 201 : 200);
+  answerConfig(exchange, stream, warnings, known === undefined ? 201 : 200);
 }
 
 export async function patchStream(exchange: Exchange): Promise<void> {
-  const options = await objectOf(exchange);
+  const { options, warnings } = settingsOf(await objectOf(exchange));
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
   await stream.configure(options);
-  answerConfig(exchange, stream, 200);
+  answerConfig(exchange, stream, warnings, 200);
 }
 
-function answerConfig(exchange: Exchange, { name, config }: Stream, status: number): void {
-  exchange.json({ name, config }, status);
+function answerConfig(exchange: Exchange, { name, config }: Stream, warnings: readonly string[], status: number): void {
+  exchange.json({ name, config, ...(warnings.length === 0 ? {} : { warnings }) }, status);
 }
 
 export async function deleteStream(exchange: Exchange): Promise<void> {

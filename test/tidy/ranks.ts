@@ -3,7 +3,7 @@ import { importsOf } from './imports.ts';
 import { type SourceFile, type Violation, violationAt } from './repository.ts';
 
 const RANKS: readonly (readonly string[])[] = [
-  ['base', 'errors', 'limits', 'metrics'],
+  ['base', 'errors', 'limits', 'metrics', 'units'],
   ['codec', 'ring', 'thread'],
   ['record'],
   ['wal', 'memtable', 'segment', 'object', 'coordinator'],
