@@ -4,6 +4,7 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
 import type { ReadFrom } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
+import { DURATION_UNITS } from '../units/quantities.ts';
 import { interruptible } from './interruption.ts';
 import type { StreamSettings } from './stream-settings.ts';
 import { bytes, count, counted, duration, size, time } from './text.ts';
@@ -23,11 +24,9 @@ export interface Terminal {
   readonly output: NodeJS.WritableStream & { readonly isTTY?: boolean };
 }
 
-/** How far the search for a replaced key goes before the question is asked without an answer. */
+/** How much is read to find out what a setting deletes. */
 const SEARCH_RECORDS_MAX = 100_000;
 const SEARCH_BYTES_MAX: number = 64 * MIB;
-/** A record that is further ahead does not hold back the expiry of those behind it. */
-const DAY = 86_400_000;
 
 /**
  * Call before the settings are applied; `info` is `undefined` for a new stream. Rejects with `ERR_MILLRACE_ABORTED`
@@ -57,15 +56,32 @@ async function ageLoss({ maxAge }: StreamSettings, info: StreamInfo, read: ReadR
   const now = Date.now();
   const cutoff = now - maxAge;
   if (cutoff <= 0) return undefined;
-  const loss = (which: string): string => `--max-age ${duration(maxAge)} deletes ${which} from before ${time(cutoff)}.`;
-  const kept = await firstOf(read, { timestamp: cutoff });
-  if (kept === undefined) return loss('all of them: they are');
-  if (kept.timestamp > now + DAY && (info.firstTimestamp ?? cutoff) < cutoff) return loss('the oldest, which are');
   const oldest = await firstOf(read, 'first');
-  if (oldest === undefined || oldest.offset >= kept.offset) return undefined;
+  if (oldest === undefined) return undefined;
+  let kept = await firstOf(read, { timestamp: cutoff });
+  const horizon = now + DURATION_UNITS.d;
+  if (kept !== undefined && kept.timestamp > horizon) kept = await keptDespiteFuture(read, kept, cutoff, horizon);
+  if (kept !== undefined && kept.offset <= oldest.offset) return undefined;
+  const lost = Math.min((kept?.offset ?? Infinity) - oldest.offset, info.records);
   // Key compaction leaves offsets without a record.
   const about = info.records === info.durableOffset - info.firstOffset ? '' : 'up to ';
-  return loss(`${about}${count(Math.min(kept.offset - oldest.offset, info.records))} of them,`);
+  const which = kept === undefined ? 'all' : `${about}${count(lost)}`;
+  return `--max-age ${duration(maxAge)} deletes ${which} of them: it keeps nothing from before ${time(cutoff)}.`;
+}
+
+/** The first record that stays. Those beyond `horizon`, such as `future`, go with a later one that expires. */
+async function keptDespiteFuture(
+  read: ReadRecords,
+  future: SeenRecord,
+  cutoff: number,
+  horizon: number,
+): Promise<SeenRecord | undefined> {
+  let kept: SeenRecord | undefined;
+  for await (const record of read({ from: future.offset, limit: SEARCH_RECORDS_MAX })) {
+    kept = record.timestamp < cutoff ? undefined : (kept ?? record);
+    if (record.timestamp >= cutoff && record.timestamp <= horizon) break;
+  }
+  return kept;
 }
 
 async function firstOf(read: ReadRecords, from: ReadFrom): Promise<SeenRecord | undefined> {

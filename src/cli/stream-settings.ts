@@ -21,10 +21,18 @@ export interface StreamSettings {
 }
 
 export function withStreamSettings(command: Command): Command {
-  const judges = { 'max-bytes': bareSizeWarning, 'max-age': bareDurationWarning, 'deletion-deadline': bareDurationWarning };
+  const judges = {
+    'max-bytes': bareSizeWarning,
+    'max-age': bareDurationWarning,
+    'deletion-deadline': bareDurationWarning,
+  };
   return warnOfBareNumbers(command, judges)
     .option('--max-bytes <size>', 'retention: key and value bytes to keep, such as 10GiB, or none', parseSize)
-    .option('--max-age <duration>', 'retention: how long to keep a record after its timestamp, such as 7d, or none', parseAge)
+    .option(
+      '--max-age <duration>',
+      'retention: how long to keep a record after its timestamp, such as 7d, or none',
+      parseAge,
+    )
     .option('--compression <codec>', 'lz4 (default) or none; applies to new data', parseCompression)
     .option('--cleanup <policy>', 'delete, or compact to keep the latest record of each key', parseCleanup)
     .option(

@@ -6,6 +6,7 @@ import { KIB } from '../limits/limits.ts';
 import { jsonLinesOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { ReadFrom, ReadOptions } from '../read/read-options.ts';
+import { DATE_LENGTH_MAX } from '../units/dates.ts';
 import { type Place, readPlace } from '../units/place.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
@@ -25,7 +26,8 @@ const HEADER_KEY_BYTES_MAX = 2_048;
 
 const WHOLE = /^\d{1,16}$/;
 /** A `+` that is not percent-encoded arrives as a space: before a year of six digits, or before an offset from UTC. */
-const LOST_PLUS = /(?<=^@) (?=\d{6}(?:-|$))|(?<=(?::\d\d|gmt|utc).*) (?=(?:[01]?\d(?::?\d\d)?)(?: \d{4}| UTC)?(?: \(.*\))?$)/i;
+const LOST_YEAR_SIGN = /^@ (?=\d{6}(?!\d))/;
+const LOST_OFFSET_SIGN = /(:\d\d.*?|gmt|utc) (?=[01]?\d(?::?\d\d)?(?: \d{4}| utc)?(?: \(.*\))?$)/i;
 
 /** `GET /v1/streams/{stream}/records`. The first batch is read before the answer begins: so errors have a status. */
 export async function readRange(exchange: Exchange): Promise<void> {
@@ -73,13 +75,14 @@ export function readOptionsOf(exchange: Exchange, fallback: ReadFrom): ReadOptio
 /** A time that looks like seconds is answered all the same, since programs may mean it. */
 function placeOf(exchange: Exchange, text: string): ReadFrom {
   const { from, doubt } = placeInQuery(text);
-  if (doubt !== undefined) exchange.response.setHeader('millrace-warning', `from looks like seconds, but means ${doubt}`);
+  if (doubt !== undefined)
+    exchange.response.setHeader('millrace-warning', `from looks like seconds, but means ${doubt}`);
   return from;
 }
 
 function placeInQuery(text: string): Place {
   let failure: unknown;
-  for (const reading of [text, text.replace(LOST_PLUS, '+')]) {
+  for (const reading of [text, withPlusSigns(text)]) {
     try {
       return readPlace(reading);
     } catch (error) {
@@ -88,6 +91,10 @@ function placeInQuery(text: string): Place {
   }
   const plus = text.includes(' ') ? '; a + in a query must be written as %2B' : '';
   throw badRequest(400, `from cannot be ${quote(text)}: ${messageOf(failure)}${plus}`);
+}
+
+function withPlusSigns(text: string): string {
+  return text.length > DATE_LENGTH_MAX ? text : text.replace(LOST_YEAR_SIGN, '@+').replace(LOST_OFFSET_SIGN, '$1+');
 }
 
 /** `GET /v1/streams/{stream}/records/{offset}`: the bytes of the value, and the rest in headers. */

@@ -43,7 +43,10 @@ const FORMS = [
   String.raw`(?<one>\d\d?)_(?<other>\d\d?)_${LATE_YEAR}`,
 ].map(formOf);
 const YEARLESS = [`${NAME}_${DAY}`, `${DAY}_${NAME}`, `${DAY}_${MONTH}`].map(formOf);
-const SHORT_YEAR = [SHORT_YEAR_FORM, ...[String.raw`${NAME}_${DAY}_\d\d`, String.raw`${DAY}_${MONTH}_\d\d?`].map(formOf)];
+const SHORT_YEAR = [
+  SHORT_YEAR_FORM,
+  ...[String.raw`${NAME}_${DAY}_\d\d`, String.raw`${DAY}_${MONTH}_\d\d?`].map(formOf),
+];
 /** As RFC 2822 reads two digits. */
 const SHORT_YEAR_PIVOT = 50;
 

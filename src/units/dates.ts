@@ -4,7 +4,8 @@
  */
 import { type CalendarDay, notADate, readCalendarDay, twoDigits } from './calendar-day.ts';
 
-const LENGTH_MAX = 200;
+/** Bounds the backtracking of the patterns. */
+export const DATE_LENGTH_MAX = 200;
 /** Without a zone these are UTC, and all other forms local time, as in ECMAScript. */
 const ISO_DATE_ONLY = /^(\d{4}|[+-]\d{6})(-\d\d){0,2}$/;
 /** In any other form, a number on its own need not be a year. */
@@ -26,7 +27,7 @@ const MARK = '\0';
 const OFFSET = /(?:(?<![a-z])(z|utc?|gmt) ?|(?<=\0|\0.* |\0 \d{4}(?=\+)))([+-])(\d\d?)(?::?(\d\d))?(?![\d:])/;
 const CLOCK = new RegExp(
   // A minus before hours and minutes alone would begin an offset.
-  String.raw`(?:^|[ ,]|(?<=\d) ?t ?|(?<=\d{4}):|-(?=\d+:\d+:))` +
+  String.raw`(?:^|[ ,]|(?<=\d) ?t ?|(?<=\d{4}):|(?<=\d\W\w+\W\d+)-(?=\d+:\d+:))` +
     String.raw`(\d\d?):(\d\d?)(?::(\d\d?)(?:[.,](\d+)|:(\d{3}))?)?(?![\d:])(?: ?([ap])\.?m(?!\p{L})\.?)?`,
   'u',
 );
@@ -49,7 +50,7 @@ class Remainder {
 
 /** Milliseconds since the epoch. Throws `ERR_MILLRACE_INVALID_ARGUMENT` with the reason and the accepted form. */
 export function readDate(text: string): number {
-  if (text.length > LENGTH_MAX || text.includes(MARK)) throw notADate();
+  if (text.length > DATE_LENGTH_MAX || text.includes(MARK)) throw notADate();
   const plain = text.toLowerCase().replaceAll(/\s+/g, ' ').trim();
   const rest = new Remainder(plain.replace(ISO_BASIC, (_all, ...[a, b, c = '00']: string[]) => `${a}:${b}:${c}`));
   const [comment] = rest.take(/\((.*)\)/) ?? [];

@@ -11,7 +11,7 @@ after(() => {
 suite('settings, consumers and the beginning of a stream', () => {
   test('configure changes what it names and keeps the rest', async () => {
     const fixture = await storeWith({ values: ['a'] });
-    await host.succeed(['configure', fixture.store, 'values', '--max-bytes', '1000', '--max-age', '2000']);
+    await host.succeed(['configure', fixture.store, 'values', '--max-bytes', '1kB', '--max-age', '2s']);
     const changed = await host.succeed(['configure', fixture.store, 'values', '--max-age', 'none', '--json']);
     const { config } = JSON.parse(changed) as { config: object };
     assert.deepEqual(config, { compression: 'lz4', cleanup: 'delete', retention: { maxBytes: 1000 } });
@@ -33,7 +33,25 @@ suite('settings, consumers and the beginning of a stream', () => {
     assert.deepEqual(await limitsOf('12h', '3MiB'), { maxAge: 43_200_000, maxBytes: 3 * 2 ** 20 });
     assert.deepEqual(await limitsOf('5m', '1KiB'), { maxAge: 300_000, maxBytes: 1_024 });
     assert.deepEqual(await limitsOf('90s', '2TiB'), { maxAge: 90_000, maxBytes: 2 * 2 ** 40 });
-    assert.deepEqual(await limitsOf('250ms', '1'), { maxAge: 250, maxBytes: 1 });
+    assert.deepEqual(await limitsOf('250ms', '1B'), { maxAge: 250, maxBytes: 1 });
+    fixture.remove();
+  });
+
+  test('a number without a unit keeps its meaning, with a warning', async () => {
+    const fixture = await storeWith({ values: ['a'] });
+    const configure = ['configure', fixture.store, 'values'];
+    const bare = await host.run([...configure, '--max-age', '30', '--max-bytes', '10']);
+    assert.match(bare.stdout, /retention +10, 30ms/);
+    assert.match(
+      bare.stderr,
+      /^millrace: warning: --max-age 30 has no unit .*\nmillrace: warning: --max-bytes 10 .*\n$/,
+    );
+    const { code, stderr } = await host.run([...configure, '--deletion-deadline', '86400', '--json']);
+    assert.equal(code, 0);
+    assert.match((JSON.parse(stderr) as { warning: string }).warning, /means milliseconds/);
+    assert.match(await host.succeed([...configure, '--max-age', 'unlimited', '--max-bytes', '1 GB']), /retention +1GB/);
+    await host.succeed(['gc', fixture.store, '--dry-run', '--min-age', '2 days']);
+    assert.match((await host.run(['gc', fixture.store, '--dry-run', '--min-age', '7776000'])).stderr, /no unit/);
     fixture.remove();
   });
 
