@@ -19,8 +19,8 @@ export function parseDirectory(text: string): string {
   // An error of the argument would repeat it, and a URL may hold a password.
   if (/^https?:/i.test(text)) {
     throw usageError(
-      'a directory path is required, not a URL: only ingest, read, ls, info, offsets, configure and trim take the URL ' +
-        'of a server',
+      'a directory path is required, not a URL: only ingest, read, ls, info, offsets, configure and trim take the ' +
+        'URL of a server',
     );
   }
   throw usageError(

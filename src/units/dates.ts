@@ -26,8 +26,8 @@ const MARK = '\0';
 /** Anywhere else, a minus separates the parts of the date. */
 const OFFSET = /(?:(?<![a-z])(z|utc?|gmt) ?|(?<=\0|\0.* |\0 \d{4}(?=\+)))([+-])(\d\d?)(?::?(\d\d))?(?![\d:])/;
 const CLOCK = new RegExp(
-  // A minus before hours and minutes alone would begin an offset.
-  String.raw`(?:^|[ ,]|(?<=\d) ?t ?|(?<=\d{4}):|(?<=\d\W\w+\W\d+)-(?=\d+:\d+:))` +
+  // Behind an ISO date, a minus before hours and minutes alone would begin an offset.
+  String.raw`(?:^|[ ,]|(?<=\d) ?t ?|(?<=\d{4}|\d{4}-\d\d-\d\d):|(?<=/\w+/\d+)-|(?<=\d\W\w+\W\d+)-(?=\d+:\d+:))` +
     String.raw`(\d\d?):(\d\d?)(?::(\d\d?)(?:[.,](\d+)|:(\d{3}))?)?(?![\d:])(?: ?([ap])\.?m(?!\p{L})\.?)?`,
   'u',
 );
