@@ -1,55 +1,86 @@
 /** The input side of `millrace ingest`: its options, and standard input on the way to an appender. */
 import { fstatSync } from 'node:fs';
 import type { Readable } from 'node:stream';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { type LineMemory, lineMemory } from '../codec/line-memory.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { KIB, RECORD_BYTES_DEFAULT } from '../limits/limits.ts';
+import { KIB, LINE_BYTES_DEFAULT, RECORD_BYTES_DEFAULT } from '../limits/limits.ts';
 import type { BoundedAppender } from '../lines/bounded-appender.ts';
-import { LineAppender } from '../lines/line-appender.ts';
-import { lineReader } from '../lines/line-reader.ts';
+import type { OptionNames } from '../lines/input-forms.ts';
+import { appendLines } from '../lines/line-input.ts';
+import { LINE_FORMATS, type LineFormat } from '../lines/line-reader.ts';
+import { usageError } from './failure.ts';
 import { fileInput } from './file-input.ts';
-import { withoutByteOrderMark } from './input-text.ts';
 import { note } from './output.ts';
 import { startProgress } from './progress.ts';
 import { counted } from './text.ts';
 
 export interface InputOptions {
+  readonly format: LineFormat;
   readonly keyField?: string;
   readonly crlf?: true;
+  readonly raw?: true;
+  readonly json?: true;
 }
 
 /** What one read of a pipe gives. */
 const PIPE_BYTES: number = 64 * KIB;
 const STDIN = 0;
+const NAMES: OptionNames = { raw: '--raw', lines: '--format lines', records: '--format records' };
 
 export function withInputOptions(command: Command): Command {
+  const format = new Option(
+    '--format <format>',
+    'lines: each line is a value; records: lines as read --json prints them, with keys and timestamps',
+  );
   return command
+    .addOption(format.choices(LINE_FORMATS).default('lines'))
     .option('--key-field <name>', 'parse lines as JSON objects and take the key from this top-level field')
-    .option('--crlf', 'strip CRLF as well as LF line endings');
+    .option('--crlf', 'strip CRLF as well as LF line endings; otherwise the CR stays in the record')
+    .option('--raw', 'split at LF only, and do not decode gzip, byte order marks (UTF-8, UTF-16) or CR line endings')
+    .hook('preAction', () => {
+      const given = command.opts<InputOptions>();
+      if (given.format === 'lines' || given.keyField === undefined) return;
+      throw usageError('--key-field requires --format lines: records have their own keys');
+    });
 }
 
 export async function appendInput(
   appender: BoundedAppender,
-  { keyField, crlf }: InputOptions,
+  { format, keyField, crlf, raw, json }: InputOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const { memory, chunks, totalBytes } = openInput(signal);
-  const lines = new LineAppender(memory, appender, {
-    maxLineBytes: RECORD_BYTES_DEFAULT,
-    trim: crlf === true,
-    reader: lineReader('lines', keyField),
-  });
-  const progress = startProgress('ingest', totalBytes);
-  let doneBytes = 0;
-  try {
-    for await (const chunk of withoutByteOrderMark(chunks)) {
-      await lines.push(chunk);
+  let progress = startProgress('ingest', totalBytes);
+  async function* watched(): AsyncGenerator<Buffer> {
+    let doneBytes = 0;
+    for await (const chunk of chunks) {
+      yield chunk;
       doneBytes += chunk.length;
       progress.update(doneBytes, `${counted(appender.kept.records, 'record')} durable`);
     }
     // Of a line that the user cut off, nobody knows whether it was whole.
-    if (!signal.aborted) await lines.end();
+    signal.throwIfAborted();
+  }
+  try {
+    await appendLines(watched(), memory, appender, {
+      format,
+      keyField,
+      crlf: crlf === true,
+      raw: raw === true,
+      maxLineBytes: LINE_BYTES_DEFAULT,
+      maxRecordBytes: RECORD_BYTES_DEFAULT,
+      names: NAMES,
+      pace: (taken) => taken,
+      warn: (warning) => {
+        // The note must not land in the line of the progress.
+        progress.end();
+        note(warning, json === true);
+        progress = startProgress('ingest', totalBytes);
+      },
+    }).catch((error: unknown) => {
+      if (!signal.aborted || error !== signal.reason) throw error;
+    });
     await appender.finish();
   } finally {
     progress.end();

@@ -75,6 +75,12 @@ export const DISKLESS_INTERVAL_DEFAULT = 250;
 export const PRODUCERS_MAX = 64;
 
 export const RECORD_BYTES_DEFAULT: number = 16 * MIB;
+/** A line of input that carries a record. JSON writes a control character in six bytes. */
+export const LINE_BYTES_DEFAULT: number = 100 * MIB;
+assert(LINE_BYTES_DEFAULT > 6 * RECORD_BYTES_DEFAULT + KIB, 'whatever a read prints can be appended again');
+/** Arrays and objects inside each other, and values of any kind, in one line of JSON. */
+export const JSON_DEPTH_MAX = 100_000;
+export const JSON_VALUES_MAX = 10_000_000;
 export const QUEUED_BYTES_DEFAULT: number = 64 * MIB;
 export const CACHE_BYTES_DEFAULT: number = 32 * MIB;
 export const FLUSH_INTERVAL_DEFAULT = 10_000;

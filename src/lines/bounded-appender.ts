@@ -1,8 +1,9 @@
 /** Appends batch after batch with a bounded number of bytes on the way, and counts what is durable. */
 import { Signal } from '../base/signal.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
 import { PackedValues } from '../record/packed-values.ts';
-import type { RecordInput } from '../record/record-input.ts';
+import { exactValueRoom, isBareValue, type RecordInput } from '../record/record-input.ts';
 import type { Stream } from '../stream/stream.ts';
 
 /** Enough to keep the WAL worker busy with full writes. */
@@ -28,6 +29,7 @@ export interface Kept {
 interface Early {
   readonly records: Records;
   readonly bytes: number;
+  readonly weight: number;
 }
 
 export class BoundedAppender {
@@ -54,18 +56,20 @@ export class BoundedAppender {
 
   /**
    * Throws when the records are refused, or earlier ones were: nothing comes behind those. `bytes` is the sum of the
-   * values. The memory of packed values may be used again when it returns; `room` says when to go on.
+   * values, `keyBytes` that of the keys. The memory of packed values may be used again when it returns; `room` says
+   * when to go on.
    */
-  append(records: Records, bytes: number): void {
+  append(records: Records, bytes: number, keyBytes = 0): void {
     this.#throwFailure();
     if (records.length === 0) return;
-    this.#inFlightBytes += weightOf(records, bytes);
+    const weight = bytes + keyBytes + records.length * RECORD_OVERHEAD_BYTES;
+    this.#inFlightBytes += weight;
     if (this.#target === undefined) {
-      this.#early.push({ records: records instanceof PackedValues ? records.kept() : records, bytes });
+      this.#early.push({ records: records instanceof PackedValues ? records.kept() : records, bytes, weight });
       if (this.#early.length === 1) void this.#sendEarly();
       return;
     }
-    this.#send(this.#target, records, bytes);
+    this.#send(this.#target, records, bytes, weight);
     this.#throwFailure();
   }
 
@@ -90,9 +94,9 @@ export class BoundedAppender {
     } catch (error) {
       this.#failure = { error };
     }
-    for (const { records, bytes } of this.#early) {
-      if (this.#failure !== undefined || this.#target === undefined) this.#settle(weightOf(records, bytes));
-      else this.#send(this.#target, records, bytes);
+    for (const { records, bytes, weight } of this.#early) {
+      if (this.#failure !== undefined || this.#target === undefined) this.#settle(weight);
+      else this.#send(this.#target, records, bytes, weight);
     }
     this.#early = [];
   }
@@ -107,12 +111,13 @@ export class BoundedAppender {
   }
 
   /** Notes a refusal. Not async: that would keep the records, which are in the ring soon, until they are durable. */
-  #send(target: AppendTarget, records: Records, bytes: number): void {
-    const weight = weightOf(records, bytes);
+  #send(target: AppendTarget, records: Records, bytes: number, weight: number): void {
     let appended: Promise<number>;
     try {
       appended = target.appendOrThrow(records);
     } catch (error) {
+      if (records.length > 1 && isMillraceError(error, 'ERR_MILLRACE_RECORD_TOO_LARGE'))
+        this.#sendEach(target, records);
       this.#fail(error, weight);
       return;
     }
@@ -133,6 +138,16 @@ export class BoundedAppender {
     );
   }
 
+  /** Up to the one that is refused: which others share its batch depends on how the input was chunked. */
+  #sendEach(target: AppendTarget, records: Records): void {
+    for (const record of records instanceof PackedValues ? records.kept().values() : records) {
+      if (this.#failure !== undefined) return;
+      const bytes = exactValueRoom(isBareValue(record) ? record : record.value);
+      this.#inFlightBytes += RECORD_OVERHEAD_BYTES;
+      this.#send(target, [record], bytes, RECORD_OVERHEAD_BYTES);
+    }
+  }
+
   #fail(error: unknown, weight: number): void {
     this.#failure ??= { error };
     this.#settle(weight);
@@ -142,8 +157,4 @@ export class BoundedAppender {
     this.#inFlightBytes -= weight;
     this.#settled.notify();
   }
-}
-
-function weightOf(records: Records, bytes: number): number {
-  return bytes + records.length * RECORD_OVERHEAD_BYTES;
 }

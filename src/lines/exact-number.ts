@@ -1,22 +1,13 @@
 /** Whether a number in JSON is read as what it says. */
 
-/** So many digits, without an exponent, are never rounded to what other digits are rounded to. */
-const MAYBE_ROUNDED = /[\d.]{16}|\d[eE]/;
-/** Strings, to be passed over, or numbers. */
-const TOKEN = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
 const PARTS = /^(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
 
-/**
- * `json` is the valid JSON text that `value` was read from. Its source is not to be had from every version of Node: all
- * numbers of the text that are read as this one have to say it.
- */
-export function isExactNumber(value: number, json: string): boolean {
-  if (!MAYBE_ROUNDED.test(json)) return true;
-  const said = decimalOf(String(value));
-  for (const [token] of json.matchAll(TOKEN)) {
-    if (!token.startsWith('"') && Number(token) === value && decimalOf(token) !== said) return false;
-  }
-  return said !== undefined;
+/** `text` is the number as it is written. */
+export function isExactNumber(text: string): boolean {
+  const read = String(Number(text));
+  if (read === text) return true;
+  const said = decimalOf(text);
+  return said !== undefined && said === decimalOf(read);
 }
 
 /** Equal for two texts only when they are the same decimal number; `undefined` for what is none. */

@@ -2,59 +2,45 @@
  * A record whose key is a field of the JSON object that its value is. Two keys are equal only where the fields say the
  * same: what reading JSON would round or replace is refused, or one record would take the place of another.
  */
-import { isUtf8 } from 'node:buffer';
-import { messageOf } from '../base/any-error.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { quote } from '../errors/quote.ts';
 import { isExactNumber } from './exact-number.ts';
+import { refuse, scanLine } from './json-line.ts';
+import { OPEN_BRACE, OPEN_BRACKET, QUOTE } from './json-scanner.ts';
+import { isString, scalarText, stringBytes } from './json-values.ts';
 
 interface KeyedRecord {
   readonly value: Buffer;
-  readonly key: string;
+  readonly key: Buffer;
 }
+
+const KINDS = 'the key must be a top-level field with a string, a number or a boolean';
 
 /** `line` is the number of the line, from 1, for errors. The value stays as it was read, byte for byte. */
-export function keyedRecord(value: Buffer, field: string, line: number): KeyedRecord {
-  if (!isUtf8(value)) throw refuse(line, 'invalid UTF-8');
-  const text = value.toString();
-  return { value, key: keyOf(parse(text, line), text, field, line) };
-}
-
-function parse(text: string, line: number): object {
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(text);
-  } catch (error) {
-    throw refuse(line, `invalid JSON (${messageOf(error)})`);
-  }
-  if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed))
-    throw refuse(line, 'expected a JSON object');
-  return parsed;
-}
-
-function keyOf(parsed: object, text: string, field: string, line: number): string {
-  // Own fields only: every object inherits a `constructor`.
-  const key: unknown = Object.hasOwn(parsed, field) ? (parsed as Record<string, unknown>)[field] : undefined;
-  const problem = problemOf(key, text);
-  if (problem !== undefined) throw refuse(line, `field ${JSON.stringify(field)} ${problem}`);
-  return String(key);
-}
-
-function problemOf(key: unknown, text: string): string | undefined {
-  if (typeof key === 'boolean') return undefined;
-  if (typeof key === 'string') {
-    return key.isWellFormed() ? undefined : 'contains an unpaired surrogate, which UTF-8 cannot encode';
-  }
-  if (typeof key === 'number') {
-    // Also those beyond 2^53 that happen to be exact: their neighbours are not.
-    const isExact = (Number.isSafeInteger(key) || !Number.isInteger(key)) && isExactNumber(key, text);
-    return isExact ? undefined : 'is a number that would be rounded: make it a string';
-  }
-  const found = key === undefined ? 'is missing' : `is ${key === null ? 'null' : 'an array or an object'}`;
-  return `${found}: the key must be a top-level field with a string, a number or a boolean`;
-}
-
-function refuse(line: number, problem: string): MillraceError {
-  return new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', `line ${line}: ${problem}`, {
-    details: { line },
+export function keyedRecord(value: Buffer, field: Buffer, line: number): KeyedRecord {
+  let start = -1;
+  let end = -1;
+  // Of two fields with one name the last counts, as for `JSON.parse`.
+  scanLine(value, line, (nameStart, nameEnd, valueStart, valueEnd) => {
+    if (!isString(value, nameStart, nameEnd, field)) return;
+    start = valueStart;
+    end = valueEnd;
   });
+  const key = start < 0 ? `is missing: ${KINDS}` : keyOrProblem(value, start, end);
+  if (typeof key === 'string') throw refuse(line, `field ${quote(field.toString())} ${key}`);
+  return { value, key };
+}
+
+function keyOrProblem(json: Buffer, start: number, end: number): Buffer | string {
+  const first = json[start];
+  if (first === QUOTE)
+    return stringBytes(json, start, end) ?? 'contains an unpaired surrogate, which UTF-8 cannot encode';
+  if (first === OPEN_BRACE || first === OPEN_BRACKET) return `is an array or an object: ${KINDS}`;
+  const text = scalarText(json, start, end);
+  if (text === 'null') return `is null: ${KINDS}`;
+  if (text === 'true' || text === 'false') return json.subarray(start, end);
+  const number = Number(text);
+  // Also those beyond 2^53 that happen to be exact: their neighbours are not.
+  const isExact = (Number.isSafeInteger(number) || !Number.isInteger(number)) && isExactNumber(text);
+  if (!isExact) return 'is a number that would be rounded: make it a string';
+  return String(number) === text ? json.subarray(start, end) : Buffer.from(String(number));
 }

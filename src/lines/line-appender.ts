@@ -1,10 +1,11 @@
 /** Lines of a byte stream become records: cut, appended as they arrive, and bounded on the way. */
 import type { LineMemory } from '../codec/line-memory.ts';
 import type { PackedValues } from '../record/packed-values.ts';
-import type { RecordInput } from '../record/record-input.ts';
 import type { BoundedAppender } from './bounded-appender.ts';
+import type { FormWatch } from './input-forms.ts';
 import { LineCutter } from './line-cutter.ts';
 import type { LineReader } from './line-reader.ts';
+import type { LineRecord } from './record-line.ts';
 
 export interface LineOptions {
   /** Of a line, without what ends it. */
@@ -13,18 +14,22 @@ export interface LineOptions {
   readonly trim?: boolean;
   /** Makes the records of lines. Default lines as they are, which takes a small part of the time. */
   readonly reader?: LineReader | undefined;
+  /** Is shown the first lines. */
+  readonly watch?: FormWatch | undefined;
 }
 
 export class LineAppender {
   readonly #appender: BoundedAppender;
   readonly #cutter: LineCutter;
   readonly #reader: LineReader | undefined;
+  readonly #watch: FormWatch | undefined;
 
   /** Others may use the memory while a call waits. */
-  constructor(memory: LineMemory, appender: BoundedAppender, { maxLineBytes, trim, reader }: LineOptions) {
+  constructor(memory: LineMemory, appender: BoundedAppender, { maxLineBytes, trim, reader, watch }: LineOptions) {
     this.#appender = appender;
     this.#cutter = new LineCutter(memory, maxLineBytes, trim ?? false);
     this.#reader = reader;
+    this.#watch = watch;
   }
 
   /** Bytes that are kept of a line whose end has not arrived. */
@@ -40,29 +45,42 @@ export class LineAppender {
   /** Appends the last line, when no newline ended it. */
   async end(): Promise<void> {
     for (const lines of this.#cutter.end()) await this.#append(lines);
+    this.#watch?.end();
   }
 
   #append(lines: PackedValues): Promise<void> {
     const reader = this.#reader;
-    if (reader === undefined) this.#appender.append(lines, lines.valueBytes);
-    else this.#appendRecords(reader.views ? lines.kept() : lines, reader);
+    if (reader === undefined) {
+      this.#appender.append(lines, lines.valueBytes);
+      for (let index = 0; index < lines.length; index += 1) if (!this.#show(lines, index)) break;
+    } else this.#appendRecords(lines.kept(), reader);
     return this.#appender.room();
   }
 
+  /** Whether the watch wanted the line. */
+  #show(lines: PackedValues, index: number): boolean {
+    if (this.#watch === undefined || this.#watch.isDone) return false;
+    this.#watch.see(lines.value(index));
+    return true;
+  }
+
+  /** Records are views of their lines, whose memory has to stay. */
   #appendRecords(lines: PackedValues, reader: LineReader): void {
     const first = this.#cutter.lines - lines.length + 1;
-    const records: RecordInput[] = [];
+    const records: LineRecord[] = [];
     let bytes = 0;
+    let keyBytes = 0;
     try {
       for (let index = 0; index < lines.length; index += 1) {
-        const line = lines.value(index);
-        const record = reader.record(line, first + index);
+        const record = reader(lines.value(index), first + index);
         if (record === undefined) continue;
+        this.#show(lines, index);
         records.push(record);
-        bytes += line.length;
+        bytes += record.value?.length ?? 0;
+        keyBytes += record.key?.length ?? 0;
       }
     } finally {
-      this.#appender.append(records, bytes);
+      this.#appender.append(records, bytes, keyBytes);
     }
   }
 }

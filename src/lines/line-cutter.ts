@@ -4,6 +4,7 @@ import type { LineMemory } from '../codec/line-memory.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { PackedValues } from '../record/packed-values.ts';
 import { ByteCollector } from './byte-collector.ts';
+import { beginsLikeArray, JSON_ARRAY } from './input-forms.ts';
 
 const NEWLINE = 10;
 const CARRIAGE_RETURN = 13;
@@ -53,9 +54,10 @@ export class LineCutter {
       const ranges = this.#memory.cut(piece, this.#trim);
       const tooLong = piece.length > this.#maxLineBytes ? this.#firstTooLong(ranges) : -1;
       const good = tooLong < 0 ? ranges : ranges.subarray(0, 2 * tooLong);
+      const tooLongStart = tooLong < 0 ? 0 : ranges[2 * tooLong];
       const end = piece.lastIndexOf(NEWLINE) + 1;
       if (good.length > 0) yield this.#counted(new PackedValues(piece, good, this.#memory));
-      if (tooLong >= 0) throw this.#lineTooLong();
+      if (tooLong >= 0) throw this.#lineTooLong(rest.subarray(tooLongStart));
       // Of the chunk: the piece may have been overwritten meanwhile.
       if (end < piece.length) this.#keep(rest.subarray(end, piece.length));
       rest = rest.subarray(piece.length);
@@ -97,16 +99,19 @@ export class LineCutter {
   }
 
   #keep(part: Buffer): void {
-    // Before the end arrives: input without any newline must not fill the memory.
-    if (this.#pending.length + part.length > this.#maxLineBytes) throw this.#lineTooLong();
+    if (part.length === 0) return;
     this.#pending.push(part);
+    const trimmed = this.#trim && part.at(-1) === CARRIAGE_RETURN ? 1 : 0;
+    // Before the end arrives: input without any newline must not fill the memory.
+    if (this.#pending.length - trimmed > this.#maxLineBytes) throw this.#lineTooLong(this.#pending.take());
   }
 
-  #lineTooLong(): MillraceError {
+  #lineTooLong(beginning: Buffer): MillraceError {
     const line = this.#lines + 1;
+    const advice = beginsLikeArray(beginning) ? JSON_ARRAY : 'each record must be one line that ends with a newline';
     return new MillraceError(
       'ERR_MILLRACE_RECORD_TOO_LARGE',
-      `line ${line} exceeds ${this.#maxLineBytes} bytes: each record must be one line that ends with a newline`,
+      `line ${line} exceeds ${this.#maxLineBytes} bytes: ${advice}`,
       { details: { line, maxBytes: this.#maxLineBytes } },
     );
   }

@@ -1,12 +1,12 @@
-/**
- * Records as lines of a request: objects as reads give them, so that what was read can be appended again; or values as
- * they are.
- */
-import { isUtf8 } from 'node:buffer';
-import { messageOf } from '../base/any-error.ts';
+/** How lines that are parsed become records. */
 import { MillraceError } from '../errors/millrace-error.ts';
-import type { RecordInput } from '../record/record-input.ts';
+import { KEY_BYTES_MAX } from '../limits/limits.ts';
+import { recordTooLarge } from '../record/record-input.ts';
+import type { OptionNames, Warn } from './input-forms.ts';
+import { afterSpace } from './json-scanner.ts';
 import { keyedRecord } from './keyed-record.ts';
+import { type LineRecord, recordOf } from './record-line.ts';
+import { secondsWarning } from './seconds-warning.ts';
 
 /** What a line is. */
 export type LineFormat =
@@ -15,77 +15,49 @@ export type LineFormat =
   /** The value itself. */
   | 'lines';
 
-const NAMES: ReadonlySet<string> = new Set(['value', 'key', 'timestamp', 'offset']);
-const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
-const CARRIAGE_RETURN = 13;
+export const LINE_FORMATS: readonly LineFormat[] = ['lines', 'records'];
 
-/** How lines become records. */
-export interface LineReader {
-  /** The record of a line; `undefined` for one that holds none. `line` is its number, from 1, for errors. */
-  readonly record: (bytes: Buffer, line: number) => RecordInput | undefined;
-  /** Whether records are views of their lines, whose memory must stay then. */
-  readonly views: boolean;
+/** The record of a line, which may be a view of it; `undefined` for a blank one. `line` is its number, from 1. */
+export type LineReader = (bytes: Buffer, line: number) => LineRecord | undefined;
+
+export interface ReaderOptions {
+  readonly format: LineFormat;
+  /** Take the key from this field of the JSON object that the value is. */
+  readonly keyField?: string | undefined;
+  /** Of key and value together. */
+  readonly maxRecordBytes: number;
+  readonly names: OptionNames;
+  readonly warn: Warn;
 }
 
-const RECORDS: LineReader = { record: recordOf, views: false };
-
-/**
- * `keyField`: take the key from this field of the JSON object that the value is. `undefined` when lines are values as
- * they are, and need no reader.
- */
-export function lineReader(format: LineFormat, keyField: string | undefined): LineReader | undefined {
-  if (format === 'records') return RECORDS;
-  if (keyField === undefined) return undefined;
-  return { record: (bytes, line) => keyedRecord(bytes, keyField, line), views: true };
-}
-
-function recordOf(bytes: Buffer, line: number): RecordInput | undefined {
-  const end = bytes.at(-1) === CARRIAGE_RETURN ? bytes.length - 1 : bytes.length;
-  if (end === 0) return undefined;
-  if (!isUtf8(bytes)) throw refuse(line, 'invalid UTF-8');
-  const parsed = parse(bytes.toString('utf8', 0, end), line);
-  for (const name of Object.keys(parsed)) {
-    if (!NAMES.has(name))
-      throw refuse(line, `unknown field ${JSON.stringify(name)}: use value, key and timestamp, or format=lines`);
-  }
-  const { value, key, timestamp } = parsed;
-  if (value === undefined) throw refuse(line, 'value is missing: use null for a tombstone');
-  if (timestamp !== undefined && !Number.isSafeInteger(timestamp)) {
-    throw refuse(line, 'timestamp must be an integer number of milliseconds');
-  }
-  return {
-    value: contentOf(value, 'value', line),
-    ...(key === undefined ? {} : { key: contentOf(key, 'key', line) }),
-    ...(timestamp === undefined ? {} : { timestamp: timestamp as number }),
+/** `undefined` when lines are values as they are, and need no reader. */
+export function lineReader({ format, keyField, maxRecordBytes, names, warn }: ReaderOptions): LineReader | undefined {
+  if (format === 'lines' && keyField === undefined) return undefined;
+  const field = Buffer.from(keyField ?? '');
+  const advice = `; ${names.lines} stores lines unparsed`;
+  let warning: string | undefined;
+  return (bytes, line) => {
+    if (afterSpace(bytes, 0) === bytes.length) return undefined;
+    const record: LineRecord = format === 'records' ? recordOf(bytes, line, advice) : keyedRecord(bytes, field, line);
+    checkSize(record, line, maxRecordBytes);
+    if (warning === undefined) {
+      warning = secondsWarning(record.timestamp);
+      if (warning !== undefined) warn(`line ${line}: ${warning}`);
+    }
+    return record;
   };
 }
 
-function parse(text: string, line: number): Record<string, unknown> {
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(text);
-  } catch (error) {
-    throw refuse(line, `invalid JSON (${messageOf(error)})`);
-  }
-  if (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed)) return parsed as Record<string, unknown>;
-  throw refuse(line, 'expected a JSON object such as {"value":"text"}; format=lines stores lines unparsed');
-}
-
-/** Text, nothing, or bytes in base64. */
-function contentOf(content: unknown, name: string, line: number): string | Buffer | null {
-  if (content === null) return null;
-  if (typeof content === 'string') {
-    if (content.isWellFormed()) return content;
-    throw refuse(line, `${name} contains an unpaired surrogate, which UTF-8 cannot encode`);
-  }
-  const base64 = typeof content === 'object' && 'base64' in content ? content.base64 : undefined;
-  if (typeof base64 === 'string' && BASE64.test(base64)) return Buffer.from(base64, 'base64');
-  throw refuse(
-    line,
-    `${name} must be a string, null or {"base64":"<valid base64>"}; format=lines stores lines unparsed`,
-  );
-}
-
-function refuse(line: number, problem: string): MillraceError {
-  return new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', `line ${line}: ${problem}`, { details: { line } });
+/** The store would refuse the whole batch, and what that holds of the lines in front depends on the chunks. */
+function checkSize({ key, value }: LineRecord, line: number, maxRecordBytes: number): void {
+  const keyBytes = key?.length ?? 0;
+  const bytes = keyBytes + (value?.length ?? 0);
+  if (keyBytes <= KEY_BYTES_MAX && bytes <= maxRecordBytes) return;
+  const { message, details } =
+    keyBytes > KEY_BYTES_MAX
+      ? { message: `key of ${keyBytes} bytes exceeds the limit of ${KEY_BYTES_MAX}`, details: {} }
+      : recordTooLarge(bytes, maxRecordBytes);
+  throw new MillraceError('ERR_MILLRACE_RECORD_TOO_LARGE', `line ${line}: ${message}`, {
+    details: { ...details, line },
+  });
 }

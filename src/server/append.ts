@@ -1,13 +1,17 @@
 /** `POST /v1/streams/{stream}/records`: many records as lines, or one as it is. Answered when all of it is durable. */
 import { MillraceError, isMillraceError } from '../errors/millrace-error.ts';
+import { quote } from '../errors/quote.ts';
 import { MIB } from '../limits/limits.ts';
 import { BoundedAppender } from '../lines/bounded-appender.ts';
-import { LineAppender } from '../lines/line-appender.ts';
-import { type LineReader, lineReader } from '../lines/line-reader.ts';
+import type { OptionNames } from '../lines/input-forms.ts';
+import { appendLines, type LineInputOptions } from '../lines/line-input.ts';
+import { LINE_FORMATS } from '../lines/line-reader.ts';
+import { secondsWarning } from '../lines/seconds-warning.ts';
 import type { AppendOptions } from '../record/record-input.ts';
 import type { Stream } from '../stream/stream.ts';
 import { AppendTally, type PublisherPosition } from './append-tally.ts';
-import { bytesOf, chunksOf, mediaTypeOf } from './body.ts';
+import { LARGE_BYTES } from './body-memory.ts';
+import { boundedExpansion, bytesOf, chunksOf, mediaTypeOf } from './body.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
@@ -18,6 +22,7 @@ const LINES: ReadonlySet<string> = new Set(['application/x-ndjson', 'application
 const SINGLE: ReadonlySet<string> = new Set(['application/octet-stream', 'text/plain', 'application/json']);
 /** What one request has on the way into the ring: many may do the same. */
 const IN_FLIGHT_BYTES_MAX: number = 4 * MIB;
+const NAMES: OptionNames = { raw: 'raw=true', lines: 'format=lines', records: 'format=records' };
 const WHOLE = /^\d{1,16}$/;
 
 const PUBLISHER_HEADER = 'millrace-publisher';
@@ -28,6 +33,7 @@ interface Publishing extends PublisherPosition {
   readonly turn: PublisherTurn;
 }
 
+type LineQuery = Pick<LineInputOptions, 'format' | 'keyField' | 'raw' | 'crlf'>;
 type AppendBody = (stream: Stream, position?: Publishing) => Promise<void>;
 
 export async function append(exchange: Exchange): Promise<void> {
@@ -54,20 +60,26 @@ export async function append(exchange: Exchange): Promise<void> {
   }
 }
 
-/** The records of a body that was not read to its end cannot be counted, but each takes a byte. */
-function recordsMax({ request, context }: Exchange): number {
-  return Math.max(1, Number(request.headers['content-length'] ?? context.settings.maxBodyBytes));
+/** The records of a body that was not read to its end cannot be counted, but each takes a byte once it is decoded. */
+function recordsMax(exchange: Exchange): number {
+  const { headers } = exchange.request;
+  const isPlain = headers['content-encoding'] === undefined && exchange.query('raw') === 'true';
+  const bytes = isPlain || !isOfLines(exchange) ? headers['content-length'] : undefined;
+  return Math.max(1, Number(bytes ?? exchange.context.settings.maxBodyBytes));
+}
+
+/** Whoever says how lines are to be read sends lines, whatever a client such as curl calls them. */
+function isOfLines(exchange: Exchange): boolean {
+  return LINES.has(mediaTypeOf(exchange)) || ['format', 'keyField'].some((name) => exchange.query(name) !== undefined);
 }
 
 /** Checks the media type and the query, before a stream is created. */
 function appenderOf(exchange: Exchange): AppendBody {
   const mediaType = mediaTypeOf(exchange);
-  // Whoever says how lines are to be read sends lines, whatever a client such as curl calls them.
-  const isOfLines = ['format', 'keyField'].some((name) => exchange.query(name) !== undefined);
-  if (LINES.has(mediaType) || isOfLines) return appendLines.bind(undefined, exchange, readerOf(exchange));
+  if (isOfLines(exchange)) return appendMany.bind(undefined, exchange, lineQueryOf(exchange));
   if (SINGLE.has(mediaType)) return appendOne.bind(undefined, exchange, optionsOf(exchange));
   const known = 'application/x-ndjson for many records, application/octet-stream for one';
-  throw badRequest(415, `unsupported content type ${mediaType || '(none)'}: send ${known}`);
+  throw badRequest(415, `unsupported content type ${mediaType === '' ? '(none)' : quote(mediaType)}: send ${known}`);
 }
 
 async function targetOf(exchange: Exchange): Promise<Stream> {
@@ -83,16 +95,21 @@ async function appendOne(
   position?: Publishing,
 ): Promise<void> {
   // The store says what it takes; lines that carry a record take more bytes than it has.
-  const value = await bytesOf(exchange, exchange.context.settings.maxLineBytes);
+  const maxBytes = Math.min(exchange.context.settings.maxLineBytes, Math.max(LARGE_BYTES, stream.maxRecordBytes));
+  const value = await bytesOf(exchange, maxBytes);
   const answer =
     position?.publisher.append(position.firstPublishingId, value, options) ??
     stream.append(value, options).then((offset) => ({ offset, duplicate: false }));
   // The publisher's next request may share this one's commit.
   position?.turn.end();
-  exchange.json(await exchange.patiently(answer));
+  const warning = secondsWarning(options.timestamp);
+  exchange.json({ ...(await exchange.patiently(answer)), ...(warning === undefined ? {} : { warnings: [warning] }) });
 }
 
 function optionsOf(exchange: Exchange): AppendOptions {
+  if (exchange.queryFlag('crlf')) throw badRequest(400, 'query parameter crlf is only allowed when appending lines');
+  // Only checked: a single record is always raw.
+  exchange.queryFlag('raw');
   const key = exchange.query('key');
   const timestamp = exchange.query('timestamp');
   return {
@@ -101,33 +118,28 @@ function optionsOf(exchange: Exchange): AppendOptions {
   };
 }
 
-function readerOf(exchange: Exchange): LineReader | undefined {
+function lineQueryOf(exchange: Exchange): LineQuery {
   for (const name of ['key', 'timestamp']) {
     if (exchange.query(name) !== undefined) {
       throw badRequest(400, `query parameter ${name} is only allowed when appending a single record`);
     }
   }
   const keyField = exchange.query('keyField');
-  const format = exchange.queryChoice('format', 'records', ['records', 'lines']);
+  const format = exchange.queryChoice('format', 'records', LINE_FORMATS);
   if (keyField !== undefined && format !== 'lines')
     throw badRequest(400, 'query parameter keyField requires format=lines');
-  return lineReader(format, keyField);
+  return { format, keyField, raw: exchange.queryFlag('raw'), crlf: exchange.queryFlag('crlf') };
 }
 
-async function appendLines(
-  exchange: Exchange,
-  reader: LineReader | undefined,
-  stream: Stream,
-  position?: Publishing,
-): Promise<void> {
+async function appendMany(exchange: Exchange, query: LineQuery, stream: Stream, position?: Publishing): Promise<void> {
   const tally = new AppendTally(stream, position);
   // Were later ids taken while earlier ones are refused, sending those again would find them below the last one.
   const inFlightBytes = position === undefined ? IN_FLIGHT_BYTES_MAX : 0;
   const appender = new BoundedAppender(tally, inFlightBytes);
-  const { lineMemory, settings } = exchange.context;
-  const { maxLineBytes } = settings;
+  const warned: { warnings?: string[] } = {};
+  const warn = (warning: string): void => void (warned.warnings ??= []).push(warning);
   try {
-    await appendChunks(exchange, new LineAppender(lineMemory, appender, { maxLineBytes, reader }));
+    await appendChunks(exchange, appender, { ...query, maxRecordBytes: stream.maxRecordBytes, warn });
     await exchange.patiently(appender.finish());
   } catch (error) {
     // What is on its way may become durable, and is counted then.
@@ -136,22 +148,28 @@ async function appendLines(
     position?.turn.failed(error);
     const { problem, headers } = problemOf(error);
     for (const [name, value] of Object.entries(headers)) exchange.response.setHeader(name, value);
-    exchange.json({ ...problem, kept: tally.summary() }, problem.status, PROBLEM_MEDIA_TYPE);
+    exchange.json({ ...problem, kept: tally.summary(), ...warned }, problem.status, PROBLEM_MEDIA_TYPE);
     return;
   }
-  exchange.json(tally.summary());
+  exchange.json({ ...tally.summary(), ...warned });
 }
 
 /** Appends chunk by chunk; the lines in front of one that is refused are appended. */
-async function appendChunks(exchange: Exchange, lines: LineAppender): Promise<void> {
-  const { settings, bodyMemory } = exchange.context;
+async function appendChunks(
+  exchange: Exchange,
+  appender: BoundedAppender,
+  options: LineQuery & Pick<LineInputOptions, 'maxRecordBytes' | 'warn'>,
+): Promise<void> {
+  const { settings, bodyMemory, lineMemory } = exchange.context;
   const room = bodyMemory.claim();
   try {
-    for await (const chunk of chunksOf(exchange, settings.maxBodyBytes)) {
-      await exchange.patiently(lines.push(chunk));
-      await exchange.patiently(room.hold(lines.pendingBytes, exchange.gone));
-    }
-    await exchange.patiently(lines.end());
+    await appendLines(chunksOf(exchange, settings.maxBodyBytes), lineMemory, appender, {
+      ...options,
+      names: NAMES,
+      maxLineBytes: settings.maxLineBytes,
+      bound: (chunks) => boundedExpansion(chunks, settings.maxBodyBytes),
+      pace: (taken, heldBytes) => exchange.patiently(taken.then(() => room.hold(heldBytes(), exchange.gone))),
+    });
   } finally {
     room.release();
   }

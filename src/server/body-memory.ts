@@ -1,14 +1,16 @@
 /**
  * What requests keep of lines and records that have not arrived whole. Small ones go through; of large ones, so many at
- * once may grow as fit into a bound, each up to the largest there is. The others wait, and their clients with them.
- * Whoever has its room never needs more: so all of them come to an end.
+ * once may grow as fit into a bound, and of huge ones so many as fit into another. The others wait, and their clients
+ * with them. Whoever has the room of a huge one never needs more: so all of them come to an end.
  */
 import { KIB, MIB } from '../limits/limits.ts';
 
 /** What any request may keep: many times a usual record. */
 const FREE_BYTES: number = 64 * KIB;
-/** Of all large ones together, at the default of `maxLineBytes` eight. */
-const LARGE_BYTES: number = 256 * MIB;
+/** What a large one may keep: the largest usual record, in base64. */
+export const LARGE_BYTES: number = 32 * MIB;
+/** Of all large ones together, and of all huge ones. */
+const TOGETHER_BYTES: number = 256 * MIB;
 
 /** The room of one request. */
 export interface BodyRoom {
@@ -18,33 +20,47 @@ export interface BodyRoom {
 }
 
 export class BodyMemory {
+  /** The places that a request needs once it keeps more than `freeBytes`, in the order in which it takes them. */
+  readonly #sizes: readonly { readonly freeBytes: number; readonly places: Places }[];
+
+  constructor(maxLineBytes: number) {
+    this.#sizes = [
+      { freeBytes: FREE_BYTES, places: new Places(Math.min(maxLineBytes, LARGE_BYTES)) },
+      { freeBytes: LARGE_BYTES, places: new Places(maxLineBytes) },
+    ];
+  }
+
+  claim(): BodyRoom {
+    const taken = new Set<Places>();
+    return {
+      hold: async (bytes, gone) => {
+        for (const { freeBytes, places } of this.#sizes) {
+          if (bytes <= freeBytes) {
+            if (taken.delete(places)) places.leave();
+          } else if (!taken.has(places)) {
+            await places.enter(gone);
+            taken.add(places);
+          }
+        }
+      },
+      release: () => {
+        for (const places of taken) places.leave();
+        taken.clear();
+      },
+    };
+  }
+}
+
+class Places {
   #places: number;
   /** Those who wait for a place, in order. */
   readonly #queue: (() => void)[] = [];
 
-  constructor(maxLineBytes: number) {
-    this.#places = Math.max(1, Math.floor(LARGE_BYTES / maxLineBytes));
+  constructor(placeBytes: number) {
+    this.#places = Math.max(1, Math.floor(TOGETHER_BYTES / placeBytes));
   }
 
-  claim(): BodyRoom {
-    let has = false;
-    const release = (): void => {
-      if (has) this.#leave();
-      has = false;
-    };
-    return {
-      hold: async (bytes, gone) => {
-        if (bytes <= FREE_BYTES) release();
-        else if (!has) {
-          await this.#enter(gone);
-          has = true;
-        }
-      },
-      release,
-    };
-  }
-
-  #enter(gone: AbortSignal): Promise<void> {
+  enter(gone: AbortSignal): Promise<void> {
     gone.throwIfAborted();
     if (this.#places > 0) {
       this.#places -= 1;
@@ -65,7 +81,7 @@ export class BodyMemory {
   }
 
   /** The place goes to the one who has waited longest. */
-  #leave(): void {
+  leave(): void {
     const next = this.#queue.shift();
     if (next === undefined) this.#places += 1;
     else next();

@@ -1,40 +1,67 @@
 /** The bytes that a request brings. */
 import { isUtf8 } from 'node:buffer';
+import type { IncomingMessage } from 'node:http';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { quote } from '../errors/quote.ts';
 import { KIB } from '../limits/limits.ts';
 import { ByteCollector } from '../lines/byte-collector.ts';
+import { gunzipped, isGzip } from '../lines/gunzip.ts';
+import { type Chunks, startOf } from '../lines/input-decoder.ts';
+import { JsonProblem, scanJson } from '../lines/json-scanner.ts';
 import { ClientGone, type Exchange } from './exchange.ts';
 import { badRequest, type HttpError } from './problem.ts';
 
-/** Settings are small. */
+/** Settings are small, and this bounds the number of their values too. */
 const JSON_BYTES_MAX: number = 64 * KIB;
+const JSON_BODY_DEPTH_MAX = 64;
+const GZIP: ReadonlySet<string> = new Set(['gzip', 'x-gzip']);
 
 /** What the body is said to be, without parameters. */
 export function mediaTypeOf({ request }: Exchange): string {
   return (request.headers['content-type'] ?? '').split(';')[0]?.trim().toLowerCase() ?? '';
 }
 
-/** The chunks of the body. Throws 413 beyond `maxBytes`, and `ClientGone` when the client leaves midway. */
-export async function* chunksOf({ request }: Exchange, maxBytes: number): AsyncGenerator<Buffer> {
-  const encoding = request.headers['content-encoding'] ?? 'identity';
-  if (encoding !== 'identity')
-    throw badRequest(415, `unsupported content encoding ${encoding}: send the body unencoded`);
+/**
+ * The chunks of the body, without its content encoding. Throws 413 beyond `maxBytes`, as sent or as decoded, and
+ * `ClientGone` when the client leaves midway.
+ */
+export async function* chunksOf({ request, context }: Exchange, maxBytes: number): AsyncGenerator<Buffer> {
+  const encoding = (request.headers['content-encoding'] ?? 'identity').toLowerCase();
+  if (encoding !== 'identity' && !GZIP.has(encoding))
+    throw badRequest(415, `unsupported content encoding ${quote(encoding)}: send the body as gzip, or unencoded`);
   const announced = Number(request.headers['content-length'] ?? 0);
-  if (announced > maxBytes) throw tooLarge(announced, maxBytes);
+  if (announced > maxBytes) throw tooLarge(announced, maxBytes, 'bytes');
+  const sent = bounded(sentChunks(request), maxBytes, 'bytes');
+  if (encoding === 'identity') {
+    yield* sent;
+    return;
+  }
+  const start = await startOf(sent);
+  if (!isGzip(start.head)) {
+    await start.close();
+    throw badRequest(415, 'the body is not gzip, as Content-Encoding says: compress it, or remove the header');
+  }
+  yield* boundedExpansion(gunzipped(start.from(0)), Math.min(maxBytes, context.settings.maxBodyBytes));
+}
+
+/** Throws 413 when what a body is decompressed to exceeds `maxBytes`. */
+export function boundedExpansion(chunks: Chunks, maxBytes: number): Chunks {
+  return bounded(chunks, maxBytes, 'bytes when decompressed');
+}
+
+/** Gives all that is within the limit first: what is kept of a request must not depend on its chunks. */
+async function* bounded(chunks: Chunks, maxBytes: number, unit: string): AsyncGenerator<Buffer> {
   let bytes = 0;
-  const chunks = request.iterator({ destroyOnReturn: false }) as AsyncIterableIterator<Buffer>;
-  for (;;) {
-    const { value, done } = await next(chunks);
-    if (done === true) return;
-    bytes += value.length;
-    if (bytes > maxBytes) throw tooLarge(bytes, maxBytes);
-    yield value;
+  for await (const chunk of chunks) {
+    yield bytes + chunk.length > maxBytes ? chunk.subarray(0, maxBytes - bytes) : chunk;
+    bytes += chunk.length;
+    if (bytes > maxBytes) throw tooLarge(bytes, maxBytes, unit);
   }
 }
 
-async function next(chunks: AsyncIterator<Buffer>): Promise<IteratorResult<Buffer, unknown>> {
+async function* sentChunks(request: IncomingMessage): AsyncGenerator<Buffer> {
   try {
-    return await chunks.next();
+    yield* request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
   } catch {
     throw new ClientGone();
   }
@@ -60,19 +87,18 @@ export async function objectOf(exchange: Exchange): Promise<Record<string, unkno
   if (bytes.length === 0) return {};
   // A page of another origin can send other types without being asked whether it may.
   if (mediaTypeOf(exchange) !== 'application/json') throw badRequest(415, 'content type must be application/json');
-  const value = isUtf8(bytes) ? parsed(bytes.toString()) : undefined;
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Record<string, unknown>;
-  throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'request body must be a JSON object in UTF-8');
-}
-
-function parsed(text: string): unknown {
+  let problem = '';
   try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
+    if (isUtf8(bytes) && scanJson(bytes, undefined, JSON_BODY_DEPTH_MAX)) {
+      return JSON.parse(bytes.toString()) as Record<string, unknown>;
+    }
+  } catch (error) {
+    if (!(error instanceof JsonProblem)) throw error;
+    problem = `: ${error.message}`;
   }
+  throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', `request body must be a JSON object in UTF-8${problem}`);
 }
 
-function tooLarge(bytes: number, maxBytes: number): HttpError {
-  return badRequest(413, `request body must be at most ${maxBytes} bytes, got at least ${bytes}`);
+function tooLarge(bytes: number, maxBytes: number, unit: string): HttpError {
+  return badRequest(413, `request body must be at most ${maxBytes} ${unit}, got at least ${bytes}`);
 }

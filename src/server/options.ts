@@ -1,7 +1,7 @@
 /** What `serve` takes: plain data, checked once, with every default in one place. */
 import { checkFunction, invalid, shown } from '../errors/argument-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
-import { GIB, MIB } from '../limits/limits.ts';
+import { GIB, LINE_BYTES_DEFAULT } from '../limits/limits.ts';
 
 /** How a store is served over HTTP. */
 export interface ServeOptions {
@@ -15,7 +15,7 @@ export interface ServeOptions {
   readonly allowedHosts?: readonly string[];
   /** Bytes of one request's body. Default 1 GiB. */
   readonly maxBodyBytes?: number;
-  /** Bytes of one line of a body. Default 32 MiB: the largest usual record, in base64. */
+  /** Bytes of one line of a body. Default 100 MiB: the largest usual record, with every byte escaped. */
   readonly maxLineBytes?: number;
   /** Requests that follow a stream at once. Default 256. */
   readonly maxFollowers?: number;
@@ -45,7 +45,7 @@ const TIMEOUT_MAX: number = 2 ** 31 - 1;
 const NUMBERS = {
   port: { fallback: PORT_DEFAULT, from: 0, to: PORT_MAX },
   maxBodyBytes: { fallback: GIB, from: 1, to: Number.MAX_SAFE_INTEGER },
-  maxLineBytes: { fallback: 32 * MIB, from: 1, to: GIB },
+  maxLineBytes: { fallback: LINE_BYTES_DEFAULT, from: 1, to: GIB },
   maxFollowers: { fallback: 256, from: 0, to: 1_000_000 },
   maxConnections: { fallback: 4_096, from: 1, to: 1_000_000 },
   headerTimeout: { fallback: 10_000, from: 1, to: TIMEOUT_MAX },

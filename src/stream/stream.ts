@@ -141,6 +141,11 @@ export class Stream {
     return this.#lane().appendMany(this.#state, records, undefined, splits);
   }
 
+  /** @internal Of key and value together. Throws in a store that takes no appends. */
+  get maxRecordBytes(): number {
+    return this.#writer().maxRecordBytes;
+  }
+
   /** Reads record by record. Errors end the iteration; see `ReadOptions`. */
   read(options: ReadOptions = {}): AsyncIterableIterator<StreamRecord> {
     checkReadOptions(options);

@@ -24,7 +24,7 @@ test('two numbers that are taken for exact and read as one say the same', () => 
       const longer = `${mantissa}${mantissa.includes('.') ? '' : '.'}${digit}`;
       const other = exponent === undefined ? longer : `${longer}e${exponent}`;
       if (Number(text) !== Number(other)) return;
-      const exact = [text, other].filter((one) => isExactNumber(Number(one), `{"id":${one}}`));
+      const exact = [text, other].filter((one) => isExactNumber(one));
       assert.ok(exact.length < 2, `${text} and ${other}`);
     }),
   );
@@ -33,12 +33,7 @@ test('two numbers that are taken for exact and read as one say the same', () => 
 test('what is written out of a number is exact', () => {
   fc.assert(
     fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (value) => {
-      assert.ok(isExactNumber(value, JSON.stringify({ id: value })), String(value));
+      assert.ok(isExactNumber(JSON.stringify(value)), String(value));
     }),
   );
-});
-
-test('digits in strings and other numbers do not matter', () => {
-  const line = '{"id":7,"at":0.12345678901234567,"text":"\\"7.00000000000000000001","big":12345678901234567890}';
-  assert.ok(isExactNumber(7, line));
 });

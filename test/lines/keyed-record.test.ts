@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { keyedRecord } from '../../src/lines/keyed-record.ts';
 
 function keyIn(json: string | Buffer): unknown {
-  return keyedRecord(Buffer.from(json), 'id', 7).key;
+  return keyedRecord(Buffer.from(json), Buffer.from('id'), 7).key.toString();
 }
 
 test('a key is what the field says: text as it is, safe numbers, fractions and booleans as text', () => {
@@ -33,4 +33,13 @@ for (const [what, ids] of [
 test('bytes that are no UTF-8 are refused: they would all be the same character', () => {
   const line = Buffer.concat([Buffer.from('{"id":"'), Buffer.of(0xff), Buffer.from('"}')]);
   assert.throws(() => keyIn(line), { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /line 7: invalid UTF-8/ });
+});
+
+test('the key is that of the last top-level field with the name, however the name is written', () => {
+  assert.equal(keyIn('{"id":1,"i\\u0064":2,"i":3,"ids":4,"x":{"id":5},"y":[{"id":6}]}'), '2');
+});
+
+test('other numbers in the line do not matter, and one of a million digits is refused', () => {
+  assert.equal(keyIn('{"id":7,"near":7.00000000000000000001,"big":12345678901234567890}'), '7');
+  assert.throws(() => keyIn(`{"id":1.${'0'.repeat(1_000_000)}1}`), /would be rounded/);
 });

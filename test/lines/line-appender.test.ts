@@ -35,13 +35,15 @@ class Taker implements AppendTarget {
 }
 
 const OPTIONS = { maxLineBytes: 1_000 };
+const NAMES = { raw: 'raw', lines: 'lines', records: 'records' };
+const READING = { format: 'lines', maxRecordBytes: 1_000, names: NAMES, warn: () => undefined } as const;
 
 describe('an appender of lines', () => {
   for (const field of [undefined, 'k']) {
     it(`sends nothing behind what is refused, ${field === undefined ? 'of lines as they are' : 'with keys'}`, async () => {
       const taker = new Taker();
       const appender = new BoundedAppender(taker);
-      const reader = lineReader('lines', field);
+      const reader = lineReader({ ...READING, keyField: field });
       const lines = new LineAppender(lineMemory(1, 100), appender, { ...OPTIONS, reader });
       await lines.push(Buffer.from('{"k":1}\n{"k":2,"x":"'));
       await assert.rejects(lines.push(Buffer.from('?"}\n{"k":3}\n')), /refused/);
@@ -81,6 +83,18 @@ describe('an appender of lines', () => {
     await assert.rejects(appender.finish(), /no stream/);
     await appender.settled();
     await assert.rejects(lines.push(Buffer.from('b\n')), /no stream/);
+  });
+
+  it('counts keys as on the way, though not as kept', async () => {
+    const taker = new Taker();
+    const appender = new BoundedAppender(taker, 50);
+    const reader = lineReader({ ...READING, format: 'records' });
+    const lines = new LineAppender(lineMemory(1, 200), appender, { ...OPTIONS, reader });
+    const pushed = lines.push(Buffer.from(`{"key":"${'k'.repeat(60)}","value":"v"}\n`));
+    assert.equal(await Promise.race([pushed, setImmediate('waiting')]), 'waiting');
+    taker.settle();
+    await pushed;
+    assert.equal(appender.kept.bytes, 1);
   });
 
   it('waits while too much is on the way', async () => {

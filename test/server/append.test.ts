@@ -224,7 +224,9 @@ suite('one record', () => {
 const REFUSED = [
   ['no content type', '', {}, 'x', 415],
   ['a form', '', { 'content-type': 'application/x-www-form-urlencoded' }, 'x', 415],
-  ['a compressed body', '', { ...LINES, 'content-encoding': 'gzip' }, 'x', 415],
+  ['an unknown encoding', '', { ...LINES, 'content-encoding': 'br' }, 'x', 415],
+  ['a body that is not as encoded as it says', '', { ...LINES, 'content-encoding': 'gzip' }, 'x', 415],
+  ['line endings beside one record', '&crlf=true', BYTES, '', 400],
   ['a line that is too long', '', LINES, `{"value":"${'x'.repeat(3_000)}"}`, 413],
   ['a body that is too long', '', LINES, '{"value":"x"}\n'.repeat(1_000), 413],
   ['a record that is too long', '', BYTES, 'x'.repeat(3_000), 413],

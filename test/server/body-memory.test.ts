@@ -31,13 +31,13 @@ suite('bodies in memory', () => {
     assert.deepEqual([cutter.pendingBytes, bytes.take().equals(source)], [source.length, true]);
   });
 
-  test('so many large ones grow at once as fit, and the others go on in turn, or not at all', async () => {
+  test('so many huge ones grow at once as fit, and the others go on in turn, or not at all', async () => {
     const memory = new BodyMemory(128 * MIB);
     const gone = new AbortController();
     const rooms = Array.from({ length: 5 }, () => memory.claim());
     const done: number[] = [];
     const waits = rooms.map((room, index) =>
-      room.hold(MIB, index === 2 ? gone.signal : new AbortController().signal).then(
+      room.hold(33 * MIB, index === 2 ? gone.signal : new AbortController().signal).then(
         () => done.push(index),
         () => done.push(-index),
       ),
@@ -53,11 +53,22 @@ suite('bodies in memory', () => {
     await Promise.all(waits);
     assert.deepEqual(done, [0, 1, -2, 3, 4]);
     rooms[4]?.release();
-    await memory.claim().hold(MIB, new AbortController().signal);
+    await memory.claim().hold(33 * MIB, new AbortController().signal);
   });
 
-  test('a large record waits for the one before it to arrive, and for its client alone', async (t) => {
-    const serving = await served(t, { maxLineBytes: 256 * MIB }, { wal: { slots: 2, slotBytes: 4 * MIB } });
+  test('eight large ones grow at once, however large the largest may be', async () => {
+    const memory = new BodyMemory(128 * MIB);
+    const { signal } = new AbortController();
+    const rooms = Array.from({ length: 8 }, () => memory.claim());
+    for (const room of rooms) await room.hold(MIB, signal);
+    const ninth = memory.claim().hold(MIB, signal);
+    assert.equal(await Promise.race([ninth, setImmediate('waiting')]), 'waiting');
+    await rooms[0]?.hold(0, signal);
+    await ninth;
+  });
+
+  test('a large record waits for those before it to arrive, and for its client alone', async (t) => {
+    const serving = await served(t, {}, { wal: { slots: 2, slotBytes: 4 * MIB } });
     await serving.store.stream('s');
     const type = { 'content-type': 'application/octet-stream' };
     const half = Buffer.alloc(200_000, 'x');
@@ -65,15 +76,16 @@ suite('bodies in memory', () => {
       serving.start('POST', `/v1/streams/s/records?key=${key}`, type),
     );
     assert.ok(first !== undefined && second !== undefined && third !== undefined);
-    await new Promise((resolve) => first.write(half, resolve));
+    const others = Array.from({ length: 7 }, () => serving.start('POST', '/v1/streams/s/records', type));
+    for (const request of [...others, first]) await new Promise((resolve) => request.write(half, resolve));
     second.end(half);
     third.on('error', () => undefined);
     third.write(half);
-    const answers = [answerOf(first), answerOf(second)];
+    const answers = [first, second, ...others].map(answerOf);
     third.destroy();
-    first.end(half);
+    for (const request of [first, ...others]) request.end(half);
     for (const answer of await Promise.all(answers)) assert.equal(answer.status, 200);
     const { nextOffset } = await (await serving.store.stream('s')).info();
-    assert.equal(nextOffset, 2);
+    assert.equal(nextOffset, 9);
   });
 });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { test, type TestContext } from 'node:test';
+import { gzipSync } from 'node:zlib';
 import { until } from '../support/child-processes.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { texts } from '../support/test-store.ts';
@@ -13,7 +14,7 @@ const headersOf = (id: number) => ({
   'millrace-publisher': 'p',
   'millrace-publishing-id': id,
 });
-const post = (client: ServedStore, path: string, id: number, body: string) =>
+const post = (client: ServedStore, path: string, id: number, body: string | Buffer) =>
   client.ask('POST', path, { headers: headersOf(id), body });
 
 /** A request that has sent id 0 and is not finished. */
@@ -86,4 +87,12 @@ test('no id of a request that was refused unread is called a duplicate', async (
   assert.equal((await post(client, `${LINES}&key=k`, 0, 'a\nb\n')).status, 400);
   for (const id of [0, 2]) assert.equal((await post(client, PATH, id, 'v')).status, 200);
   assert.match((await post(client, PATH, 1, 'b')).text, /id 1 of publisher p is not stored/);
+});
+
+test('nor is one of a compressed request, which has more records than bytes', async (t) => {
+  const client = await served(t);
+  await client.store.stream('s');
+  assert.equal((await post(client, `${LINES}&key=k`, 0, gzipSync('a\n'.repeat(1_000)))).status, 400);
+  assert.equal((await post(client, PATH, 1_000, 'v')).status, 200);
+  assert.match((await post(client, PATH, 999, 'a')).text, /id 999 of publisher p is not stored/);
 });

@@ -1,0 +1,55 @@
+/** The one path from the bytes of an input to records, for the command line and for HTTP. */
+import type { LineMemory } from '../codec/line-memory.ts';
+import type { BoundedAppender } from './bounded-appender.ts';
+import { CrLines } from './cr-lines.ts';
+import { type Chunks, decoded } from './input-decoder.ts';
+import { FormWatch } from './input-forms.ts';
+import { LineAppender } from './line-appender.ts';
+import { lineReader, type ReaderOptions } from './line-reader.ts';
+
+export interface LineInputOptions extends ReaderOptions {
+  /** Decode nothing, and end lines at LF only. */
+  readonly raw: boolean;
+  /** Of `\r\n` at the end of a line neither is part of it. */
+  readonly crlf: boolean;
+  readonly maxLineBytes: number;
+  /** Limits what gzip expands to. */
+  readonly bound?: (chunks: Chunks) => Chunks;
+  /**
+   * Waits for the lines of a chunk to be taken, and for whatever else has to come before the next chunk. `heldBytes`
+   * says what is kept by then of lines that are not whole.
+   */
+  readonly pace: (taken: Promise<void>, heldBytes: () => number) => Promise<void>;
+}
+
+/**
+ * Resolves when all lines are handed to the appender. When it rejects, the whole lines in front of the fault are, and
+ * no part of a line. Each chunk is used up before the next is asked for.
+ */
+export async function appendLines(
+  input: Chunks,
+  memory: LineMemory,
+  appender: BoundedAppender,
+  options: LineInputOptions,
+): Promise<void> {
+  const { format, raw, names, warn, pace } = options;
+  const maxValueBytes = Math.min(options.maxLineBytes, options.maxRecordBytes);
+  const lines = new LineAppender(memory, appender, {
+    maxLineBytes: format === 'lines' ? maxValueBytes : options.maxLineBytes,
+    trim: options.crlf,
+    reader: lineReader(options),
+    watch: raw || format === 'records' ? undefined : new FormWatch(names, warn),
+  });
+  const crLines = raw ? undefined : new CrLines(maxValueBytes);
+  const heldBytes = (): number => lines.pendingBytes + (crLines?.heldBytes ?? 0);
+  const push = async (chunk: Buffer): Promise<void> => {
+    for (const part of crLines?.push(chunk) ?? [chunk]) if (part.length > 0) await lines.push(part);
+  };
+  const end = async (): Promise<void> => {
+    if (crLines !== undefined) await lines.push(crLines.end());
+    await lines.end();
+  };
+  for await (const chunk of raw ? input : await decoded(input, names, options.bound))
+    await pace(push(chunk), heldBytes);
+  await pace(end(), heldBytes);
+}

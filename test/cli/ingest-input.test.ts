@@ -1,0 +1,126 @@
+/** The input of `ingest` beside that of HTTP. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { join } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import fc from 'fast-check';
+import type { RecordInput, Store } from '../../src/index.ts';
+import { MIB, RECORD_BYTES_DEFAULT } from '../../src/limits/limits.ts';
+import { jsonLinesOf } from '../../src/lines/record-lines.ts';
+import { answerOf, served } from '../server/server-fixture.ts';
+import { atEnd } from '../support/at-end.ts';
+import { cutAt, fileOf, places } from '../support/input-samples.ts';
+import { type CliResult, finished, MAIN, runCli, succeed } from './cli-process.ts';
+import { storeWith, withStore } from './store-fixture.ts';
+
+async function directory(t: TestContext, streams: Record<string, RecordInput[]> = {}): Promise<string> {
+  const fixture = await storeWith(streams);
+  atEnd(t, () => fixture.remove());
+  return fixture.store;
+}
+
+/** Where `ingest` makes a store that takes records of the default size. */
+async function newPath(t: TestContext): Promise<string> {
+  return join(await directory(t), '..', 'new');
+}
+
+/** As `read --json` prints them, without the timestamps that the store has chosen. */
+async function contentsOf(store: Store, name: string): Promise<string> {
+  const stream = await store.findStream(name);
+  let lines = '';
+  if (stream !== undefined) for await (const batch of stream.readBatches()) lines += jsonLinesOf(batch);
+  return lines.replaceAll(/"timestamp":\d{13},/g, '');
+}
+
+function withSmallHeap(args: readonly string[], input: string): Promise<CliResult> {
+  const child = spawn(process.execPath, ['--max-old-space-size=128', MAIN, ...args]);
+  child.stdin.on('error', () => undefined).end(input);
+  return finished(child);
+}
+
+const MODES = [
+  [[], 'format=lines'],
+  [['--raw'], 'format=lines&raw=true'],
+  [['--crlf'], 'format=lines&crlf=true'],
+  [['--key-field', 'key'], 'format=lines&keyField=key'],
+  [['--format', 'records'], 'format=records'],
+] as const;
+
+for (const [flags, query] of MODES) {
+  test(`${query}: the same bytes give the same records, warnings and errors through ingest and HTTP`, async (t) => {
+    const [client, dir] = await Promise.all([served(t), directory(t)]);
+    const record = fc.record({
+      key: fc.string({ unit: 'grapheme' }),
+      value: fc.option(fc.string()),
+      timestamp: fc.constantFrom(-1, 1_800_000_000),
+    });
+    const good = record.map((fields) => JSON.stringify(fields));
+    const lines = fc.array(fc.oneof({ arbitrary: good, weight: 8 }, fc.constantFrom('', ' ', '[', '{"key":1}\r')));
+    let runs = 0;
+    await fc.assert(
+      fc.asyncProperty(lines.chain(fileOf), places, async (file, cuts) => {
+        const name = `s${(runs += 1)}`;
+        const request = client.start('POST', `/v1/streams/${name}/records?create=true&${query}`);
+        const answered = answerOf(request);
+        for (const chunk of cutAt(file, cuts)) await setImmediate(request.write(chunk));
+        request.end();
+        const answer = (await answered).json<{ code?: string; details?: object; warnings?: string[] }>();
+        const { stderr } = await runCli(['ingest', dir, name, '--json', ...flags], file);
+        const said = stderr.split('\n').filter((line) => line !== '');
+        const objects = said.map((line) => JSON.parse(line) as { note?: string; error?: typeof answer });
+        const error = objects.at(-1)?.error;
+        assert.deepEqual(
+          [objects.flatMap(({ note }) => note ?? []), error?.code, error?.details],
+          [answer.warnings ?? [], answer.code, answer.details],
+        );
+        const stored = await withStore({ dir, readOnly: true }, (store) => contentsOf(store, name));
+        assert.equal(stored, await contentsOf(client.store, name));
+      }),
+      { numRuns: 3, endOnFailure: true },
+    );
+  });
+}
+
+test('--format records copies the output of read --json, and without it there is a note', async (t) => {
+  const dir = await directory(t, {
+    from: [
+      { value: '\ufeffa\r\n"\\\0\u2028😀', key: 'k', timestamp: 0 },
+      { value: Buffer.of(0xff, 10), key: Buffer.of(0xfe), timestamp: Number.MAX_SAFE_INTEGER },
+      { value: null, key: '', timestamp: Number.MIN_SAFE_INTEGER },
+      { value: '', timestamp: -1 },
+    ],
+  });
+  const printed = await succeed(['read', dir, 'from', '--json']);
+  await succeed(['ingest', dir, 'to', '--format', 'records'], printed);
+  assert.equal(await succeed(['read', dir, 'to', '--json']), printed);
+  assert.match((await runCli(['ingest', dir, 'plain'], printed)).stderr, /^millrace: note: .*--format records.*\n$/);
+  assert.equal((await runCli(['ingest', dir, 'to', '--format', 'records', '--key-field', 'id'])).code, 2);
+});
+
+test('the largest records are taken in base64 and with every byte escaped, with a small heap', async (t) => {
+  const dir = await newPath(t);
+  const values = [0xff, 1].map((byte) => Buffer.alloc(RECORD_BYTES_DEFAULT, byte));
+  const input = `{"value":{"base64":"${values[0]?.toString('base64')}"}}\n{"value":"${'\\u0001'.repeat(16 * MIB)}"}\n`;
+  assert.equal((await withSmallHeap(['ingest', dir, 's', '--format', 'records'], input)).stderr, '');
+  await withStore({ dir, readOnly: true }, async (store) => {
+    const stream = await store.stream('s');
+    for (const [offset, value] of values.entries()) assert.ok((await stream.get(offset))?.value?.equals(value));
+  });
+});
+
+test('with a small heap, a line of millions of objects is taken and a deeply nested one refused', async (t) => {
+  const input = `{"x":[${'{},'.repeat(5e6)}0],"id":1}\n{"id":2,"x":${'['.repeat(7e6)}${']'.repeat(7e6)}}\n`;
+  const { code, stdout, stderr } = await withSmallHeap(['ingest', await newPath(t), 's', '--key-field', 'id'], input);
+  assert.equal(code, 1);
+  assert.match(stdout, /^1 record /);
+  assert.match(stderr, /^millrace: ERR_MILLRACE_INVALID_ARGUMENT: line 2: JSON must not be nested more than/);
+});
+
+test("the lines in front of one that exceeds a small store's limit are kept, though they came in its chunk", async (t) => {
+  const dir = await newPath(t);
+  await withStore({ dir, wal: { slots: 2, slotBytes: 65_536 } }, () => Promise.resolve());
+  const { stdout, stderr } = await runCli(['ingest', dir, 's'], `a\nbc\n${'x'.repeat(60_000)}\nd\n`);
+  assert.match(stdout, /^2 records \(3 B\)/);
+  assert.match(stderr, /ERR_MILLRACE_RECORD_TOO_LARGE/);
+});

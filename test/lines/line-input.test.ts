@@ -1,0 +1,245 @@
+/** From the bytes of an input to its records. */
+import assert from 'node:assert/strict';
+import { suite, test } from 'node:test';
+import { gzipSync } from 'node:zlib';
+import fc from 'fast-check';
+import { lineMemory } from '../../src/codec/line-memory.ts';
+import { isMillraceError } from '../../src/errors/millrace-error.ts';
+import { BoundedAppender } from '../../src/lines/bounded-appender.ts';
+import { appendLines, type LineInputOptions } from '../../src/lines/line-input.ts';
+import type { LineRecord } from '../../src/lines/record-line.ts';
+import { PackedValues } from '../../src/record/packed-values.ts';
+import { cutAt, fileOf, places } from '../support/input-samples.ts';
+
+const memory = lineMemory(1, 4_096);
+const KEYED = { keyField: 'id' };
+const RECORDS = { format: 'records' } as const;
+
+interface Outcome {
+  /** In Latin-1, which keeps every byte. */
+  readonly values: (string | undefined)[];
+  readonly warnings: string[];
+  error?: string;
+}
+
+/** `taken` sees the outcome each time that the next chunk is asked for. */
+async function outcomeOf(
+  chunks: readonly Buffer[],
+  options: Partial<LineInputOptions> = {},
+  taken?: (outcome: Outcome) => void,
+): Promise<Outcome> {
+  const outcome: Outcome = { values: [], warnings: [] };
+  const appender = new BoundedAppender({
+    appendOrThrow: (records) => {
+      const values =
+        records instanceof PackedValues ? records.values() : (records as LineRecord[]).map(({ value }) => value);
+      for (const value of values) outcome.values.push(value?.toString('latin1'));
+      return Promise.resolve(0);
+    },
+  });
+  // As of a file: each chunk overwrites the one before.
+  async function* input(): AsyncGenerator<Buffer> {
+    for (const chunk of chunks) {
+      const copy = Buffer.from(chunk);
+      yield await Promise.resolve(copy);
+      copy.fill(0xee);
+      taken?.(outcome);
+    }
+  }
+  await appendLines(input(), memory, appender, {
+    format: 'lines',
+    raw: false,
+    crlf: false,
+    maxLineBytes: 100_000,
+    maxRecordBytes: 100_000,
+    names: { raw: 'RAW', lines: 'LINES', records: 'RECORDS' },
+    warn: (warning) => outcome.warnings.push(warning),
+    pace: (work) => work,
+    ...options,
+  }).catch((error: unknown) => {
+    assert.ok(isMillraceError(error), String(error));
+    outcome.error = `${error.code}: ${error.message}`;
+  });
+  return outcome;
+}
+
+/** The outcome of an input, which has to be the same in one chunk as byte by byte. Text is taken as Latin-1. */
+async function read(input: string | Buffer, options: Partial<LineInputOptions> = {}): Promise<Outcome> {
+  const bytes = typeof input === 'string' ? Buffer.from(input, 'latin1') : input;
+  const whole = await outcomeOf([bytes], options);
+  assert.deepEqual(
+    await outcomeOf(
+      Array.from(bytes, (byte) => Buffer.of(byte)),
+      options,
+    ),
+    whole,
+  );
+  return whole;
+}
+
+async function refused(input: string | Buffer, kept: string[], error: RegExp, options = {}): Promise<void> {
+  const outcome = await read(input, options);
+  assert.deepEqual(outcome.values, kept);
+  assert.match(outcome.error ?? '', error);
+}
+
+suite('decoding', () => {
+  test('every form gives the lines that it holds, however it is chunked', async () => {
+    const line = fc.string({ unit: fc.constantFrom('a', ' ', 'ä', '€', '😀', '\u0a0d', '\u2028') });
+    const files = fc.array(line).chain((lines) => fc.tuple(fc.constant(lines), fileOf(lines)));
+    await fc.assert(
+      fc.asyncProperty(files, places, async ([lines, file], cuts) => {
+        const values = lines.map((text) => Buffer.from(text).toString('latin1'));
+        assert.deepEqual(await outcomeOf(cutAt(file, cuts)), { values, warnings: [] });
+      }),
+      { numRuns: 400 },
+    );
+  });
+
+  test('any bytes have the same outcome however they are chunked, and raw ones are only split at LF', async () => {
+    const bytes = fc.string({
+      unit: fc.constantFrom('\r', '\n', '\r\n', 'a', 'abc', '\0', '\xff\xfe', '\xd8', '\xef\xbb\xbf'),
+    });
+    await fc.assert(
+      fc.asyncProperty(bytes, fc.integer({ min: 1, max: 12 }), fc.boolean(), async (text, maxLineBytes, crlf) => {
+        await read(text, { maxLineBytes, crlf });
+        const values = text === '' ? [] : text.replace(/\n$/, '').split('\n');
+        assert.deepEqual(await read(text, { raw: true }), { values, warnings: [] });
+      }),
+      { numRuns: 2_000 },
+    );
+  });
+
+  test('a CR stays in text that has an LF and in binary, and text may begin like a signature', async () => {
+    for (const text of [
+      '1%\r2%\r\ndone\r\n',
+      'a\rb\0',
+      'BZh9 is text\n',
+      'PK\n',
+      '\x1f\x8b\n',
+      '\xef\xbb',
+      '[1]\n[2]\n',
+    ]) {
+      assert.deepEqual(await read(text), { values: text.replace(/\n$/, '').split('\n'), warnings: [] });
+    }
+  });
+
+  test('text with CR line ends may be longer than the longest line', async () => {
+    const { values } = await read('ab\rcd\ref\rgh\r\nij\nk', { maxLineBytes: 4 });
+    assert.deepEqual(values, ['ab', 'cd', 'ef', 'gh', 'ij', 'k']);
+  });
+
+  test('a line at the limit is taken with CRLF too', async () => {
+    assert.deepEqual((await read('abcd\r\nefgh\r\n', { maxLineBytes: 4, crlf: true })).values, ['abcd', 'efgh']);
+  });
+
+  test('a whole line never waits for the next chunk', async () => {
+    for (const chunks of [
+      [Buffer.from('B\n'), Buffer.from('a\rb\n')],
+      [gzipSync('a\n'), gzipSync('b\n')],
+      [Buffer.from('\ufeffa\n', 'utf16le'), Buffer.from('b\n', 'utf16le')],
+    ]) {
+      const counts: number[] = [];
+      await outcomeOf(chunks, {}, ({ values }) => counts.push(values.length));
+      assert.deepEqual(counts, [1, 2]);
+    }
+  });
+
+  test('gzip that is cut off anywhere is refused, and no half line is stored', async () => {
+    const lines = ['the first line', 'the second line', 'the third'];
+    const file = gzipSync(lines.join('\n'));
+    for (let length = 3; length < file.length; length += 1) {
+      const { values, error } = await read(file.subarray(0, length));
+      assert.match(error ?? '', /INVALID_ARGUMENT: the gzip input is truncated/);
+      assert.deepEqual(values, lines.slice(0, Math.min(2, values.length)));
+    }
+  });
+
+  test('gzip with a wrong checksum or data behind it is refused, but padding is not', async () => {
+    const file = gzipSync('a\n');
+    for (const bad of [Buffer.from(file).fill(1, file.length - 8), Buffer.concat([file, Buffer.from('text\n')])]) {
+      assert.match((await outcomeOf([bad])).error ?? '', /gzip input is truncated or corrupt/);
+    }
+    await refused(Buffer.concat([file, Buffer.alloc(3), file]), ['a'], /data follows its padding/);
+    assert.deepEqual(await read(Buffer.concat([file, Buffer.alloc(9)])), { values: ['a'], warnings: [] });
+  });
+
+  test('invalid UTF-16 is refused behind the lines in front of it', async () => {
+    await refused(Buffer.from('\ufeffa\nb\udc00\n', 'utf16le'), ['a'], /unpaired surrogate at byte 8/);
+    await refused(Buffer.from('\ufeffa\nb\ud800', 'utf16le'), ['a'], /UTF-16 input is truncated/);
+    await refused(Buffer.from('\ufeffa\nbc', 'utf16le').subarray(0, -1), ['a'], /UTF-16 input is truncated/);
+  });
+
+  test('forms that are not decoded are refused by name', async () => {
+    for (const [hex, form] of [
+      ['fffe000061000000', 'UTF-32'],
+      ['0000feff00000061', 'UTF-32'],
+      ['504b03040a00', 'zip'],
+      ['28b52ffd0458', 'zstd'],
+      ['fd377a585a000004', 'xz'],
+      ['425a6839314159265359633ed6e2000000c1', 'bzip2'],
+      [gzipSync(gzipSync('a')).toString('hex'), 'gzip inside gzip'],
+    ] as const) {
+      await refused(Buffer.from(hex, 'hex'), [], new RegExp(`INVALID_ARGUMENT: the input is .*${form}.* RAW `));
+    }
+  });
+});
+
+suite('forms', () => {
+  test('that are not a record per line get a warning when they are stored, and are named when parsed', async () => {
+    const objects = [{ id: 1 }, { id: 2 }];
+    for (const [input, form] of [
+      [`${JSON.stringify(objects)}\n\n`, /JSON array: jq -c '\.\[\]'/],
+      [`\n${JSON.stringify(objects, null, 2)}`, /JSON array/],
+      ['[{"id":1},\r\n{"id":2}]', /JSON array/],
+      [JSON.stringify(objects[0], null, 2), /pretty-printed JSON: jq -c \./],
+      [Buffer.from('{"id":1}\n', 'utf16le'), /UTF-16 without a byte order mark.*16LE/],
+      [Buffer.from('{"id":1}\n', 'utf16le').swap16(), /UTF-16 without a byte order mark.*16BE/],
+      ['{\0\0\0}\0\0\0\n\0\0\0', /UTF-32 without/],
+    ] as const) {
+      const { warnings, error } = await read(input);
+      assert.deepEqual([warnings.length, error], [1, undefined]);
+      assert.match(warnings.join(), form);
+      for (const options of [KEYED, RECORDS]) await refused(input, [], form, options);
+    }
+    await refused(JSON.stringify(objects), [], /TOO_LARGE: line 1 .*JSON array/, { maxLineBytes: 10 });
+  });
+
+  test('the output of a read, and a sole line with CRs, get a warning; a log with brackets gets none', async () => {
+    const line = '{"offset":0,"timestamp":-5,"key":"k","value":"v"}\n';
+    for (const options of [{}, { keyField: 'key' }]) {
+      assert.match((await read(line + line, options)).warnings.join('|'), /^[^|]*output of a read: RECORDS[^|]*$/);
+    }
+    assert.match((await read('a\rb\rc\n')).warnings.join(), /one line with CRs/);
+    assert.deepEqual((await read('[2026-01-31 12:00] started [ok]\n')).warnings, []);
+  });
+});
+
+suite('parsed lines', () => {
+  test('that are blank are skipped, and counted in line numbers', async () => {
+    await refused('\n{"id":1}\n \t\r\n\n{}\n', ['{"id":1}'], /line 5: field "id" is missing/, KEYED);
+    await refused('\n{"value":"a"}\n \t\r\n\n{}\n', ['a'], /line 5: value is missing/, RECORDS);
+  });
+
+  test('with a key or a record that is too large are refused behind those in front of them', async () => {
+    const lines = Buffer.from(`{"value":"a"}\n{"value":"b","key":"${'k'.repeat(65_537)}"}\n`);
+    assert.match((await outcomeOf([lines], RECORDS)).error ?? '', /TOO_LARGE: line 2: key of 65537 bytes/);
+    const small = { ...RECORDS, maxRecordBytes: 2 };
+    await refused('{"value":"ab"}\n{"value":"ab","key":"k"}\n', ['ab'], /TOO_LARGE: line 2: record of 3/, small);
+  });
+
+  test('with timestamps that look like seconds get one warning', async () => {
+    const lines = [5, -1_800_000_000, 1_800_000_000_000, 1_800_000_000, 1_800_000_001].map(
+      (timestamp) => `${JSON.stringify({ value: 'v', timestamp })}\n`,
+    );
+    const { values, warnings } = await read(lines.join(''), RECORDS);
+    assert.deepEqual([values.length, warnings.length], [5, 1]);
+    assert.match(warnings.join(), /^line 4: timestamp 1800000000 looks like seconds.*1970-01-21/);
+  });
+
+  test('are quoted in errors without what a terminal would act on', async () => {
+    for (const line of ['\u001b[2J\u009b\u202e', `{"\u009b\u2028\u202e${'x'.repeat(1_000)}":1}`]) {
+      assert.match((await read(Buffer.from(line), RECORDS)).error ?? '', /^[ -~]{50,250}$/);
+    }
+  });
+});

@@ -1,0 +1,63 @@
+/** What only HTTP has of line input: content encodings, the limit of a body, and warnings in answers. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { gzipSync } from 'node:zlib';
+import { texts } from '../support/test-store.ts';
+import { served } from './server-fixture.ts';
+
+const PATH = '/v1/streams/s/records?create=true';
+const BYTES = { 'content-type': 'application/octet-stream' };
+const GZIP = { ...BYTES, 'content-encoding': 'gzip' };
+
+test('a content encoding is undone, also for raw lines and one record, which is otherwise as it is', async (t) => {
+  const client = await served(t);
+  const body = gzipSync('\ufeffa\rb');
+  for (const query of ['&format=lines', '&format=lines&raw=true', '']) {
+    await client.ask('POST', PATH + query, { headers: GZIP, body });
+  }
+  await client.ask('POST', PATH, { headers: BYTES, body });
+  const stream = await client.store.stream('s');
+  assert.deepEqual(await texts(stream.read({ limit: 4 })), ['a', 'b', '\ufeffa\rb', '\ufeffa\rb']);
+  assert.deepEqual((await stream.get(4))?.value, body);
+});
+
+test('the limit of a body holds for what it is decompressed to', async (t) => {
+  const client = await served(t, { maxBodyBytes: 10_001 });
+  const body = gzipSync('a\n'.repeat(1_000_000));
+  for (const headers of [GZIP, BYTES]) {
+    const answer = await client.ask('POST', `${PATH}&format=lines`, { headers, body });
+    assert.deepEqual([answer.status, answer.json<{ kept: { records: number } }>().kept.records], [413, 5_000]);
+  }
+  assert.equal((await client.ask('POST', PATH, { headers: GZIP, body })).status, 413);
+});
+
+test('timestamps that look like seconds are stored as given, with a warning that errors carry too', async (t) => {
+  const client = await served(t);
+  const line = { value: 'v', timestamp: 1_800_000_000 };
+  for (const answer of [
+    await client.ask('POST', PATH, { lines: [line, line] }),
+    await client.ask('POST', PATH, { lines: [line, {}] }),
+    await client.ask('POST', `${PATH}&timestamp=${line.timestamp}`, { headers: BYTES }),
+  ]) {
+    assert.match(JSON.stringify(answer.json()['warnings']), /^\["[^"]*1800000000 looks like seconds[^"]*"\]$/);
+  }
+  assert.equal((await (await client.store.stream('s')).get(0))?.timestamp, line.timestamp);
+});
+
+test("the lines in front of one that exceeds the store's limit are kept, though they came in its chunk", async (t) => {
+  const client = await served(t, {}, { maxRecordBytes: 10 });
+  const answer = await client.ask('POST', `${PATH}&format=lines`, { body: 'a\nmore than ten bytes\n' });
+  assert.deepEqual(
+    [answer.code, answer.json()['details']],
+    ['ERR_MILLRACE_RECORD_TOO_LARGE', { line: 2, maxBytes: 10 }],
+  );
+  assert.deepEqual(await texts((await client.store.stream('s')).read()), ['a']);
+});
+
+test('the JSON body of another route has a limit of depth', async (t) => {
+  const client = await served(t);
+  const body = `{"cleanup":${'['.repeat(30_000)}${']'.repeat(30_000)}}`;
+  const answer = await client.ask('PUT', '/v1/streams/s', { headers: { 'content-type': 'application/json' }, body });
+  assert.equal(answer.code, 'ERR_MILLRACE_INVALID_ARGUMENT');
+  assert.match(answer.text, /more than 64 levels/);
+});
