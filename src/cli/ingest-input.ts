@@ -117,6 +117,7 @@ async function* chunksOf(input: Readable, signal: AbortSignal): AsyncGenerator<B
     input.destroy();
   };
   signal.addEventListener('abort', stop, { once: true });
+  if (signal.aborted) stop();
   try {
     yield* input as AsyncIterable<Buffer>;
   } catch (error) {
