@@ -3,6 +3,7 @@ import { CommanderError } from 'commander';
 import { type ErrorCode, type ErrorKind } from '../errors/codes.ts';
 import { type ErrorDetails, isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { asOutOfMemory } from '../errors/out-of-memory.ts';
+import { printable } from '../errors/quote.ts';
 import { BrokenPipe } from './output.ts';
 import { forShell } from './shell-words.ts';
 
@@ -56,7 +57,7 @@ function describe(error: unknown, command: string | undefined): Failure {
     const message = `${usageMessage(error.message)} (see ${help})`;
     return plain(new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message), EXIT.usage);
   }
-  if (isMillraceError(error)) return plain(error, EXIT.failed);
+  if (isMillraceError(error)) return plain(error, EXIT.failed, command);
   const message = error instanceof Error ? error.message : String(error);
   if (error instanceof Error && 'syscall' in error) {
     const unusable = UNUSABLE.has((error as NodeJS.ErrnoException).code);
@@ -74,8 +75,8 @@ function usageMessage(message: string): string {
     .replace(/\.$/, '');
 }
 
-function plain({ code, kind, retryable, message, details }: MillraceError, exit: number): Failure {
-  return { code, kind, retryable, message: oneLine(forShell(message)), details, exit };
+function plain({ code, kind, retryable, message, details }: MillraceError, exit: number, command?: string): Failure {
+  return { code, kind, retryable, message: oneLine(forShell(message, command)), details, exit };
 }
 
 function asJson({ code, kind, retryable, message, details }: Failure): string {
@@ -83,5 +84,5 @@ function asJson({ code, kind, retryable, message, details }: Failure): string {
 }
 
 function oneLine(text: string): string {
-  return text.replace(/\s*\n\s*/g, ' ').trim();
+  return printable(text.replace(/\s*\n\s*/g, ' ').trim());
 }

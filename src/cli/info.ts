@@ -1,11 +1,11 @@
 /** `millrace info`: one stream in detail. */
 import { Command } from 'commander';
-import { open } from './engine.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
-import { parseDirectory, parseStreamName } from './arguments.ts';
+import { parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
-import { inspectLog } from './log-inspection.ts';
 import { note, print, printJson } from './output.ts';
+import { existingStream } from './store-access.ts';
+import { accessStore, storeArgument } from './store-location.ts';
 import { describeConfig } from './stream-settings.ts';
 import { bytes, type Cell, count, counted, pairs, ratio, time } from './text.ts';
 import { noteOn } from './unflushed-note.ts';
@@ -13,37 +13,36 @@ import { noteOn } from './unflushed-note.ts';
 export function infoCommand(): Command {
   return new Command('info')
     .summary('describe a stream')
-    .description('Shows the flushed contents and the settings of a stream.')
-    .argument('<dir>', 'directory of the store', parseDirectory)
+    .description(
+      'Shows the contents and the settings of a stream. A directory shows flushed records, a URL all durable ones. ' +
+        'Timestamps and stored bytes are those of flushed records.',
+    )
+    .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName)
     .option('--json', 'print a JSON object')
     .addHelpText(
       'after',
-      examples('millrace info ./data orders', 'millrace info ./data orders --json | jq .nextOffset'),
+      examples('millrace info ./data orders', 'millrace info http://127.0.0.1:6455 orders --json | jq .nextOffset'),
     )
-    .action((dir: string, stream: string, options: { readonly json?: true }) =>
-      info(dir, stream, options.json === true),
+    .action((store: string, stream: string, options: { readonly json?: true }) =>
+      info(store, stream, options.json === true),
     );
 }
 
-async function info(dir: string, name: string, json: boolean): Promise<void> {
-  const { found, consumers } = await describeStored(dir, name);
-  const { unflushed } = await inspectLog(dir, 'unflushed');
-  const unflushedRecords = unflushed.get(name) ?? 0;
-  if (json) {
-    await printJson({ ...found, consumers, unflushedRecords });
-    return;
-  }
-  await print(pairs(describe(found, consumers)));
-  const text = noteOn(dir, name, unflushedRecords);
-  if (text !== undefined) note(text, false);
-}
-
-async function describeStored(dir: string, name: string): Promise<{ found: StreamInfo; consumers: number }> {
-  const store = await open({ dir, readOnly: true });
+async function info(location: string, name: string, json: boolean): Promise<void> {
+  const store = await accessStore(location, 'read');
   try {
-    const stream = await store.stream(name);
-    return { found: await stream.info(), consumers: (await stream.offsets()).length };
+    const stream = await existingStream(store, name);
+    const found = await stream.info();
+    const consumers = (await stream.offsets()).length;
+    const unflushedRecords = (await store.unflushed()).get(name) ?? 0;
+    if (json) {
+      await printJson({ ...found, consumers, unflushedRecords });
+      return;
+    }
+    await print(pairs(describe(found, consumers)));
+    const text = noteOn(location, name, unflushedRecords);
+    if (text !== undefined) note(text, false);
   } finally {
     await store.close();
   }

@@ -1,17 +1,16 @@
 /** `millrace ingest`: lines on standard input become records. */
 import { Command } from 'commander';
-import { assert } from '../base/assert.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { BoundedAppender, type Kept } from '../lines/bounded-appender.ts';
-import type { Store } from '../store/store.ts';
-import type { Stream } from '../stream/stream.ts';
-import { parseDirectory, parseStreamName } from './arguments.ts';
+import { type AppendTarget, BoundedAppender, type Kept } from '../lines/bounded-appender.ts';
+import { parseStreamName } from './arguments.ts';
+import { confirmSettings } from './confirm-settings.ts';
 import { examples } from './help.ts';
 import { appendInput, type InputOptions, refuseDirectory, withInputOptions } from './ingest-input.ts';
 import { interruptible } from './interruption.ts';
-import { openOrMake } from './open-existing.ts';
 import { print, printJson } from './output.ts';
-import { objectsGiven, objectsOption } from './place.ts';
+import { objectsOption } from './place.ts';
+import type { StoreAccess, StreamAccess } from './store-access.ts';
+import { accessStore, storeArgument } from './store-location.ts';
 import { type StreamSettings, streamOptionsOf, withStreamSettings } from './stream-settings.ts';
 import { bytes, counted } from './text.ts';
 
@@ -20,14 +19,22 @@ interface IngestOptions extends StreamSettings, InputOptions {
   readonly objects?: string;
 }
 
+interface Outcome {
+  readonly kept: Kept;
+  /** Where the stream ends, if nothing was kept. */
+  readonly next: number;
+  readonly failure: Error | undefined;
+}
+
 export function ingestCommand(): Command {
   const command = new Command('ingest')
     .summary('append the lines of standard input to a stream')
     .description(
       'Durably appends the lines of standard input to a stream, one record per line. Creates the store and the ' +
-        'stream if they do not exist. Ctrl-C stops cleanly: lines already read are stored and counted.',
+        'stream if they do not exist. Ctrl-C stops cleanly: lines already read are stored and counted. With a URL, ' +
+        'the records of other writers may lie between them, and a lost connection ends the command.',
     )
-    .argument('<dir>', 'directory of the store', parseDirectory)
+    .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName);
   return withStreamSettings(withInputOptions(command))
     .addOption(objectsOption())
@@ -36,34 +43,21 @@ export function ingestCommand(): Command {
       'after',
       examples(
         'millrace ingest ./data access < access.log',
-        'tail -F app.ndjson | millrace ingest ./data events --key-field userId',
+        'tail -F app.ndjson | millrace ingest http://127.0.0.1:6455 events --key-field userId',
         'zcat old/*.gz | millrace ingest ./data archive --json',
       ),
     )
-    .action((dir: string, stream: string, options: IngestOptions) =>
-      interruptible((signal) => ingest(dir, stream, options, signal)),
+    .action((store: string, stream: string, options: IngestOptions) =>
+      interruptible((signal) => ingest(store, stream, options, signal)),
     );
 }
 
-async function ingest(dir: string, name: string, options: IngestOptions, signal: AbortSignal): Promise<void> {
+async function ingest(location: string, name: string, options: IngestOptions, signal: AbortSignal): Promise<void> {
   refuseDirectory();
-  const store = await openOrMake({ dir, ...(await objectsGiven(options.objects)) });
-  let result: { kept: Kept; next: number; failure: Error | undefined } | undefined;
+  const store = await accessStore(location, 'create', options.objects);
+  let result: Outcome;
   try {
-    let stream = await streamOf(store, name, options, false);
-    // A new one is made for the first line that is good.
-    const appender = new BoundedAppender(async () => {
-      stream ??= await streamOf(store, name, options, true);
-      assert(stream !== undefined, 'the stream was made');
-      return stream;
-    });
-    const failure = await attempt(() => appendInput(appender, options, signal));
-    // Of an input without a line as well, unless it was refused or cut short.
-    if (failure === undefined && !signal.aborted) stream ??= await streamOf(store, name, options, true);
-    // Also after a failure: what is still on the way may become durable, and is counted then.
-    await appender.settled();
-    const info = await stream?.info();
-    result = { kept: appender.kept, next: info?.durableOffset ?? 0, failure };
+    result = await appendTo(store, name, options, signal);
   } catch (error) {
     await store.close();
     throw error;
@@ -75,16 +69,44 @@ async function ingest(dir: string, name: string, options: IngestOptions, signal:
   if (failure !== undefined) throw failure;
 }
 
-/** The stream with its settings; unless `make`, `undefined` when there is none. */
-async function streamOf(
-  store: Store,
+async function appendTo(
+  store: StoreAccess,
   name: string,
-  settings: StreamSettings,
-  make: boolean,
-): Promise<Stream | undefined> {
-  const known = await store.findStream(name);
-  if (known === undefined && !make) return undefined;
-  return store.stream(name, streamOptionsOf(settings, known?.config));
+  options: IngestOptions,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const known = await store.findStream(name, signal);
+  const before = await known?.info();
+  if (known !== undefined) await confirmSettings(options, before, (range) => known.read(range));
+  const configured = (): Promise<StreamAccess> => store.stream(name, streamOptionsOf(options, known?.config));
+  let stream = known && (await configured());
+  const failed = new AbortController();
+  // A new one is made for the first line that is good.
+  const appender = new BoundedAppender(() =>
+    abortingOnFailure(failed, async () => watched((stream ??= await configured()), failed)),
+  );
+  const failure = await attempt(() => appendInput(appender, options, AbortSignal.any([signal, failed.signal])));
+  // Of an input without a line as well, unless it was refused or cut short.
+  if (failure === undefined && !signal.aborted) stream ??= await configured();
+  // Also after a failure: what is still on the way may become durable, and is counted then.
+  await appender.settled();
+  // That of an append is about earlier lines than one of the input, and may leave their outcome unknown.
+  const appendFailure = await attempt(() => appender.finish());
+  const kept = stream?.kept ?? appender.kept;
+  // The summary must not depend on a server that may be gone by now.
+  const info = failure === undefined && kept.records === 0 ? await stream?.info() : before;
+  return { kept, next: info?.durableOffset ?? 0, failure: appendFailure ?? failure };
+}
+
+/** A quiet input, as of `tail -F`, must not hide a failure until its next line. */
+function watched(stream: AppendTarget, failed: AbortController): AppendTarget {
+  return { appendOrThrow: (records) => abortingOnFailure(failed, () => stream.appendOrThrow(records)) };
+}
+
+function abortingOnFailure<T>(failed: AbortController, work: () => Promise<T>): Promise<T> {
+  const result = work();
+  result.catch(() => failed.abort());
+  return result;
 }
 
 async function attempt(work: () => Promise<void>): Promise<Error | undefined> {

@@ -42,7 +42,7 @@ export interface LogInspection {
 export const NO_LOG: LogInspection = { unflushed: new Map(), blocks: 0, problems: [] };
 
 /** Durable records of all streams that are in no segment. */
-export function unflushedTotal({ unflushed }: LogInspection): number {
+export function unflushedTotal({ unflushed }: Pick<LogInspection, 'unflushed'>): number {
   return [...unflushed.values()].reduce((sum, records) => sum + records, 0);
 }
 

@@ -1,13 +1,12 @@
 /** `millrace ls`: what streams a store holds. Prints as it goes, so that it holds only a part of a long list. */
 import { Command } from 'commander';
-import { open } from './engine.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
-import type { Store } from '../store/store.ts';
-import { type ListStreamsOptions, streamPages } from '../store/stream-listing.ts';
-import { parseDirectory, parsePositive } from './arguments.ts';
+import type { ListStreamsOptions } from '../store/stream-listing.ts';
+import { parsePositive } from './arguments.ts';
 import { examples } from './help.ts';
-import { inspectLog, type LogInspection, unflushedTotal } from './log-inspection.ts';
+import { type LogInspection, unflushedTotal } from './log-inspection.ts';
 import { note, print } from './output.ts';
+import { accessStore, storeArgument } from './store-location.ts';
 import { bytes, type Cell, ratio, table } from './text.ts';
 import { noteOn } from './unflushed-note.ts';
 
@@ -18,6 +17,8 @@ const ALIGNED_ROWS = 10_000;
 interface LsOptions extends ListStreamsOptions {
   readonly json?: true;
 }
+
+type Unflushed = Pick<LogInspection, 'unflushed'>;
 
 /** One form of output. */
 interface Printer {
@@ -30,10 +31,11 @@ export function lsCommand(): Command {
   return new Command('ls')
     .summary('list the streams of a store')
     .description(
-      'Lists the streams of a store and their flushed contents, sorted by name. If --limit leaves some out, a note ' +
-        'on standard error, or "next" with --json, gives the --after of the next page.',
+      'Lists the streams of a store and their contents, sorted by name. A directory shows flushed records, a URL ' +
+        'all durable ones. If --limit leaves some out, a note on standard error, or "next" with --json, gives the ' +
+        '--after of the next page.',
     )
-    .argument('<dir>', 'directory of the store', parseDirectory)
+    .addArgument(storeArgument())
     .option('--prefix <text>', 'only streams whose names start with this text')
     .option('--after <name>', 'only streams whose names sort after this one')
     .option('--limit <n>', 'maximum number of streams', parsePositive)
@@ -43,42 +45,36 @@ export function lsCommand(): Command {
       examples(
         'millrace ls ./data',
         'millrace ls ./data --prefix order- --limit 100 --after order-4711',
-        "millrace ls ./data --json | jq '.streams[].name'",
+        "millrace ls http://127.0.0.1:6455 --json | jq '.streams[].name'",
       ),
     )
-    .action((dir: string, options: LsOptions) => list(dir, options));
+    .action((store: string, options: LsOptions) => list(store, options));
 }
 
-async function list(dir: string, options: LsOptions): Promise<void> {
-  const store = await open({ dir, readOnly: true });
+async function list(location: string, options: LsOptions): Promise<void> {
+  const store = await accessStore(location, 'read');
   try {
-    const log = await inspectLog(dir, 'unflushed');
-    const printer = options.json === true ? jsonPrinter(dir, log) : tablePrinter(dir, log, options);
+    const log = { unflushed: await store.unflushed() };
+    const printer = options.json === true ? jsonPrinter(location, log) : tablePrinter(location, log, options);
     let after: string | undefined;
-    for await (const page of streamPages(store, options)) {
-      await printer.add(await infoOf(store, page));
-      after = page.at(-1)?.name;
+    for await (const page of store.list(options)) {
+      await printer.add(page);
+      after = page.at(-1)?.name ?? after;
     }
-    const isCut = options.limit !== undefined && after !== undefined;
-    const more = isCut ? await store.streams({ prefix: options.prefix, after, limit: 1 }) : [];
-    await printer.end(more.length > 0 ? after : undefined);
+    let next: string | undefined;
+    if (options.limit !== undefined && after !== undefined) {
+      for await (const more of store.list({ prefix: options.prefix, after, limit: 1 })) {
+        if (more.length > 0) next = after;
+      }
+    }
+    await printer.end(next);
   } finally {
     await store.close();
   }
 }
 
-async function infoOf(store: Store, page: readonly { readonly name: string }[]): Promise<StreamInfo[]> {
-  const streams: StreamInfo[] = [];
-  for (const { name } of page) {
-    // One that its writer has deleted meanwhile is not there any more.
-    const stream = await store.findStream(name);
-    if (stream !== undefined) streams.push(await stream.info());
-  }
-  return streams;
-}
-
 /** One object on one line, written in pieces. */
-function jsonPrinter(dir: string, log: LogInspection): Printer {
+function jsonPrinter(dir: string, log: Unflushed): Printer {
   const opening = `{"directory":${JSON.stringify(dir)},"streams":[`;
   let isOpen = false;
   return {
@@ -95,7 +91,7 @@ function jsonPrinter(dir: string, log: LogInspection): Printer {
   };
 }
 
-function tablePrinter(dir: string, log: LogInspection, { prefix, after }: LsOptions): Printer {
+function tablePrinter(dir: string, log: Unflushed, { prefix, after }: LsOptions): Printer {
   const rows: Cell[][] = [];
   let hasHeading = false;
   const printRows = async (): Promise<void> => {

@@ -1,19 +1,17 @@
 /** `millrace offsets`: how far the consumers of a stream are. */
 import { Command } from 'commander';
-import { MillraceError } from '../errors/millrace-error.ts';
-import { open } from './engine.ts';
 import type { ConsumerOffset } from '../tracking/consumers.ts';
-import type { Stream } from '../stream/stream.ts';
-import { parseDirectory, parseReference, parseStoredOffset, parseStreamName, type StoredOffset } from './arguments.ts';
+import { parseReference, parseStoredOffset, parseStreamName, type StoredOffset } from './arguments.ts';
 import { examples } from './help.ts';
-import { existingStream, openExisting } from './open-existing.ts';
 import { print, printJson } from './output.ts';
-import { objectsGiven, objectsOption } from './place.ts';
+import { objectsOption } from './place.ts';
+import { existingStream } from './store-access.ts';
+import { accessStore, storeArgument } from './store-location.ts';
 import { table } from './text.ts';
 
 interface OffsetsOptions {
-  readonly set?: StoredOffset;
-  readonly delete?: string;
+  readonly set?: readonly StoredOffset[];
+  readonly delete?: readonly string[];
   readonly objects?: string;
   readonly json?: true;
 }
@@ -25,50 +23,47 @@ export function offsetsCommand(): Command {
     .summary('list, set or delete consumer offsets')
     .description(
       'Lists the consumers of a stream, each with its stored offset (the last record it processed) and its lag ' +
-        'in records. Shows flushed offsets, and works while another process has the store open. --set and --delete ' +
-        'require exclusive access to the store.',
+        'in records. A directory shows flushed offsets, a URL the current ones. --set and --delete require ' +
+        'exclusive access to the directory, or a URL. Both can be repeated, and all are checked before any applies. ' +
+        'For one consumer, the last --set counts, and --delete overrides it.',
     )
-    .argument('<dir>', 'directory of the store', parseDirectory)
+    .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName)
     .option(
       '--set <consumer=offset>',
       "set one consumer's offset; it is not listed if the next record was removed",
-      parseStoredOffset,
+      repeated(parseStoredOffset),
     )
-    .option('--delete <consumer>', "delete a consumer's stored offset", parseReference)
+    .option('--delete <consumer>', "delete a consumer's stored offset", repeated(parseReference))
     .addOption(objectsOption())
     .option('--json', 'print a JSON object')
     .addHelpText(
       'after',
       examples(
         'millrace offsets ./data orders',
-        'millrace offsets ./data orders --set billing=41',
-        'millrace offsets ./data orders --delete billing',
+        'millrace offsets ./data orders --set billing=41 --set shipping=7',
+        'millrace offsets http://127.0.0.1:6455 orders --delete billing',
       ),
     )
-    .action((dir: string, stream: string, options: OffsetsOptions) => offsets(dir, stream, options));
+    .action((store: string, stream: string, options: OffsetsOptions) => offsets(store, stream, options));
 }
 
-async function offsets(dir: string, name: string, options: OffsetsOptions): Promise<void> {
-  const changes = options.set !== undefined || options.delete !== undefined;
-  const where = { dir, ...(await objectsGiven(options.objects)) };
-  const store = changes ? await openExisting(where) : await open({ ...where, readOnly: true });
+function repeated<T>(parse: (text: string) => T): (text: string, before?: readonly T[]) => readonly T[] {
+  return (text, before = []) => [...before, parse(text)];
+}
+
+async function offsets(location: string, name: string, options: OffsetsOptions): Promise<void> {
+  const { set = [], delete: deleted = [] } = options;
+  const changes = set.length + deleted.length > 0;
+  const store = await accessStore(location, changes ? 'write' : 'read', options.objects);
   try {
     const stream = await existingStream(store, name);
-    await change(stream, options);
+    const byConsumer = Object.fromEntries(set.map(({ reference, offset }) => [reference, offset]));
+    if (changes) await stream.changeOffsets({ set: byConsumer, delete: deleted });
     await printOffsets(name, await stream.offsets(), options.json === true);
   } finally {
     await store.close();
   }
-}
-
-async function change(stream: Stream, { set, delete: forgotten }: OffsetsOptions): Promise<void> {
-  if (set !== undefined) await stream.storeOffset(set.reference, set.offset, { durable: true });
-  if (forgotten === undefined || (await stream.deleteOffset(forgotten, { durable: true }))) return;
-  throw new MillraceError(
-    'ERR_MILLRACE_INVALID_REFERENCE',
-    `${stream.name} has no consumer ${JSON.stringify(forgotten)}: "millrace offsets" lists its consumers`,
-  );
 }
 
 async function printOffsets(name: string, consumers: readonly ConsumerOffset[], json: boolean): Promise<void> {

@@ -11,7 +11,6 @@ import { hasLog, readIdentity } from '../store/directory/identity.ts';
 import { open } from './engine.ts';
 import type { OpenOptions } from '../store/config/options.ts';
 import type { Store } from '../store/store.ts';
-import type { Stream } from '../stream/stream.ts';
 
 type DirectoryOptions = OpenOptions & { readonly dir: string };
 
@@ -46,15 +45,4 @@ async function openAsMade(options: DirectoryOptions): Promise<Store | undefined>
     throw openFailure(root, error);
   }
   return open(hasLog(fileSystem, root) ? options : { ...options, wal: false });
-}
-
-/** The stream of that name. Throws `ERR_MILLRACE_STREAM_NOT_FOUND` instead of making one. */
-export async function existingStream(store: Store, name: string): Promise<Stream> {
-  const stream = await store.findStream(name);
-  if (stream !== undefined) return stream;
-  throw new MillraceError(
-    'ERR_MILLRACE_STREAM_NOT_FOUND',
-    `there is no stream ${JSON.stringify(name)}: "millrace ls" lists the streams`,
-    { details: { stream: name } },
-  );
 }

@@ -15,10 +15,15 @@ commands work while another process has the store open, and see only flushed
 records. A writer flushes when a slot of its write-ahead log is full, every 10
 seconds, and when it closes. After a crash, run millrace recover.
 
+ingest, read, ls, info, offsets, configure and trim also take the URL of the
+store's server in place of the directory, with the token in MILLRACE_TOKEN.
+They then work beside the writer, and see every durable record at once.
+
 Examples:
   seq 1000000 | millrace ingest ./data numbers
   millrace read ./data numbers --from 42 --limit 3
   millrace read ./data orders --from next --follow --json | jq .value
+  millrace offsets http://127.0.0.1:6455 orders --set billing=41
   millrace verify ./data && echo intact`;
 
 /** In the order of the help. Each is loaded when it is needed. */

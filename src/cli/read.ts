@@ -1,15 +1,15 @@
 /** `millrace read`: records on standard output. */
 import { Command } from 'commander';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import { jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
-import type { Store } from '../store/store.ts';
-import type { ReadFrom, ReadOptions } from '../read/read-options.ts';
-import { parseDirectory, parseFrom, parseLimit, parseStreamName } from './arguments.ts';
+import type { ReadFrom } from '../read/read-options.ts';
+import { parseFrom, parseLimit, parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { note, print } from './output.ts';
-import { objectsOption, openPlace } from './place.ts';
-import { unflushedNote } from './unflushed-note.ts';
+import { objectsOption } from './place.ts';
+import { existingStream } from './store-access.ts';
+import { accessStore, storeArgument } from './store-location.ts';
+import { noteOn } from './unflushed-note.ts';
 
 interface ReadCommandOptions {
   readonly from: ReadFrom;
@@ -19,24 +19,22 @@ interface ReadCommandOptions {
   readonly json?: true;
 }
 
-/** Timers are what keeps a process alive that waits for another one's records. */
-const KEEP_ALIVE_INTERVAL = 60_000;
-
 export function readCommand(): Command {
   return new Command('read')
     .summary('print the records of a stream')
     .description(
       "Prints the values of a stream's records as raw bytes, one per line. Use --json if values may contain " +
-        'newlines. Reads flushed records, and works while another process has the store open.',
+        'newlines. Works while another process has the store open: a directory shows flushed records, a URL all ' +
+        'durable ones.',
     )
-    .argument('<dir>', 'directory of the store', parseDirectory)
+    .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName)
     .option('--from <place>', 'first, last, next, an offset, or @time: milliseconds or a date', parseFrom, 'first')
     .option('--limit <count>', 'stop after this many records', parseLimit)
     .option(
       '--follow',
-      'wait for new records until Ctrl-C; records of another process appear once flushed, up to 10 seconds ' +
-        'later, and --from next starts after the last flushed record',
+      'wait for new records until Ctrl-C; with a URL they appear at once, also across server restarts; in a ' +
+        'directory once flushed, up to 10 seconds later, and --from next starts after the last flushed record',
     )
     .addOption(objectsOption())
     .option('--json', 'print one JSON object per line: offset, timestamp, key, value (text, or {"base64"})')
@@ -45,65 +43,39 @@ export function readCommand(): Command {
       examples(
         'millrace read ./data access --limit 10',
         'millrace read ./data events --from @2026-01-31T12:00:00Z --json',
-        'millrace read ./data events --from next --follow',
+        'millrace read http://127.0.0.1:6455 events --from next --follow',
       ),
     )
-    .action((dir: string, stream: string, options: ReadCommandOptions) => read(dir, stream, options));
+    .action((store: string, stream: string, options: ReadCommandOptions) =>
+      options.follow === true
+        ? interruptible((signal) => read(store, stream, options, signal))
+        : read(store, stream, options),
+    );
 }
 
-async function read(dir: string, name: string, options: ReadCommandOptions): Promise<void> {
-  const { objects } = options;
-  const store = await openPlace({ dir, ...(objects === undefined ? {} : { objects }) }, true);
+async function read(location: string, name: string, options: ReadCommandOptions, until?: AbortSignal): Promise<void> {
+  const { from, limit } = options;
+  const json = options.json === true;
+  const store = await accessStore(location, 'read', options.objects);
+  const noteUnflushed = async (): Promise<void> => {
+    const text = noteOn(location, name, (await store.unflushed()).get(name) ?? 0);
+    if (text !== undefined) note(text, json);
+  };
   try {
-    if (options.follow === true) await interruptible((signal) => follow(store, dir, name, options, signal));
-    else await readToEnd(store, dir, name, options);
+    // Who follows waits for what is in the log only, and should know for what.
+    if (until !== undefined) await noteUnflushed();
+    const stream = await existingStream(store, name, until);
+    const request = { from, json, ...(limit === undefined ? {} : { limit }), ...(until && { followUntil: until }) };
+    let printed = 0;
+    for await (const { text, records } of stream.lines(request)) {
+      await print(text);
+      printed += records;
+    }
+    if (printed < (limit ?? Infinity)) await noteUnflushed();
+  } catch (error) {
+    // Ctrl-C is how following ends.
+    if (until?.aborted !== true || !isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;
   } finally {
     await store.close();
   }
-}
-
-async function readToEnd(store: Store, dir: string, name: string, options: ReadCommandOptions): Promise<void> {
-  const records = await printRecords(store, name, options, {});
-  if (options.limit !== undefined && records >= options.limit) return;
-  const text = await unflushedNote(dir, name);
-  if (text !== undefined) note(text, options.json === true);
-}
-
-async function follow(
-  store: Store,
-  dir: string,
-  name: string,
-  options: ReadCommandOptions,
-  signal: AbortSignal,
-): Promise<void> {
-  // Who follows waits for what is in the log only, and should know for what.
-  const text = await unflushedNote(dir, name);
-  if (text !== undefined) note(text, options.json === true);
-  const keepAlive = setInterval(() => undefined, KEEP_ALIVE_INTERVAL);
-  try {
-    await printRecords(store, name, options, { follow: true, signal });
-  } catch (error) {
-    // Ctrl-C is how following ends.
-    if (!isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;
-  } finally {
-    clearInterval(keepAlive);
-  }
-}
-
-/** Returns how many records were printed. */
-async function printRecords(
-  store: Store,
-  name: string,
-  { from, limit, json }: ReadCommandOptions,
-  how: ReadOptions,
-): Promise<number> {
-  const stream = await store.stream(name);
-  const linesOf = json === true ? jsonLinesOf : valueLinesOf;
-  let records = 0;
-  const options = { ...how, from, reuse: true, ...(limit === undefined ? {} : { limit }) };
-  for await (const batch of stream.readBatches(options)) {
-    await print(linesOf(batch));
-    records += batch.length;
-  }
-  return records;
 }

@@ -4,7 +4,7 @@ import { ADVICE } from '../errors/advice.ts';
 type Topic = keyof typeof ADVICE;
 
 const SHELL_ADVICE: Readonly<Record<Topic, string>> = {
-  locked: 'stop the process that has it open; read, ls, info, offsets, verify, dump and backup work while it runs',
+  locked: 'this command needs exclusive access, so stop that process first',
   notOwner:
     'only read it, or give it its own copy of the objects; if the store has moved here, run "millrace take-over" once',
   copyOutdated: 'check --objects, copy the store again, or add --salvage to take over without them',
@@ -16,6 +16,7 @@ const SHELL_ADVICE: Readonly<Record<Topic, string>> = {
   segmentCorrupt: 'run "millrace verify <dir>" to list the affected records',
   storeMissing: 'check the path, or create one with "millrace ingest"',
   streamMissing: '"millrace ls" lists the streams',
+  consumerMissing: '"millrace offsets" lists its consumers',
   recordTooLarge: '',
   offsetRemoved: 'set --from to that offset, or to first',
   conditionalWrites: 'add the parameter conditionalWrites=false to the s3:// URL',
@@ -25,8 +26,15 @@ const SHELL_ADVICE: Readonly<Record<Topic, string>> = {
   connections: 'raise max_connections, or try again later',
 };
 
-/** `message` with the advice that a shell can follow. */
-export function forShell(message: string): string {
+/** Commands that take the lock of a directory, and need none with a URL. */
+const WRITERS_BY_URL: ReadonlySet<unknown> = new Set(['ingest', 'offsets', 'configure', 'trim']);
+const LOCKED_BY_URL =
+  'stop that process, or pass the URL of its server instead of the directory; an application ' +
+  "starts one with serve from 'millrace/server'";
+
+/** `message` with the advice that a shell can follow. `command` is the one that failed. */
+export function forShell(message: string, command?: string): string {
+  const advice = WRITERS_BY_URL.has(command) ? { ...SHELL_ADVICE, locked: LOCKED_BY_URL } : SHELL_ADVICE;
   const topics = Object.keys(ADVICE) as Topic[];
-  return topics.reduce((text, topic) => text.replaceAll(ADVICE[topic], SHELL_ADVICE[topic]), message);
+  return topics.reduce((text, topic) => text.replaceAll(ADVICE[topic], advice[topic]), message);
 }

@@ -1,11 +1,12 @@
 /** `millrace trim`: removes the beginning of a stream. */
 import { Command } from 'commander';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import { parseDirectory, parseOffset, parseStreamName } from './arguments.ts';
+import { parseOffset, parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
-import { existingStream, openExisting } from './open-existing.ts';
 import { note, print, printJson } from './output.ts';
-import { objectsGiven, objectsOption } from './place.ts';
+import { objectsOption } from './place.ts';
+import { existingStream } from './store-access.ts';
+import { accessStore, storeArgument } from './store-location.ts';
 import { counted } from './text.ts';
 
 interface TrimOptions {
@@ -18,21 +19,25 @@ export function trimCommand(): Command {
     .summary('remove the records below an offset')
     .description(
       'Permanently removes the records of a stream below an offset. They become unreadable at once, and ' +
-        'compaction frees their space later. Requires exclusive access to the store.',
+        'compaction frees their space later. Requires exclusive access to the directory, or a URL.',
     )
-    .argument('<dir>', 'directory of the store', parseDirectory)
+    .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName)
     .argument('<offset>', 'the first offset to keep', parseOffset)
     .addOption(objectsOption())
     .option('--json', 'print a JSON object')
-    .addHelpText('after', examples('millrace trim ./data orders 1000'))
-    .action((dir: string, stream: string, offset: number, options: TrimOptions) => trim(dir, stream, offset, options));
+    .addHelpText(
+      'after',
+      examples('millrace trim ./data orders 1000', 'millrace trim http://127.0.0.1:6455 orders 1000'),
+    )
+    .action((store: string, stream: string, offset: number, options: TrimOptions) =>
+      trim(store, stream, offset, options),
+    );
 }
 
-async function trim(dir: string, name: string, offset: number, options: TrimOptions): Promise<void> {
-  const { objects } = options;
+async function trim(location: string, name: string, offset: number, options: TrimOptions): Promise<void> {
   const json = options.json === true;
-  const store = await openExisting({ dir, ...(await objectsGiven(objects)) });
+  const store = await accessStore(location, 'write', options.objects);
   try {
     const stream = await existingStream(store, name);
     await stream.trim(offset);

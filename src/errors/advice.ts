@@ -10,6 +10,7 @@ export const ADVICE = {
   segmentCorrupt: 'run "millrace verify" to list the affected records',
   storeMissing: 'open it for writing to create one',
   streamMissing: 'a read-only store cannot create it',
+  consumerMissing: 'a GET of the same path lists its consumers',
   recordTooLarge: ' (option maxRecordBytes, at most what a slot holds)',
   offsetRemoved: "read from there, or with onTrimmed: 'skip'",
   conditionalWrites: 'try conditionalWrites: false',

@@ -1,5 +1,6 @@
 /** Consumers and publishers of a stream over HTTP: how far each has come. */
 import { MillraceError } from '../errors/millrace-error.ts';
+import { changeOffsets } from '../stream/offset-changes.ts';
 import { objectOf } from './body.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
@@ -7,6 +8,26 @@ import { HttpError } from './problem.ts';
 
 export async function listConsumers(exchange: Exchange): Promise<void> {
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  exchange.json({ consumers: await stream.offsets() });
+}
+
+/** `{"set": {consumer: offset}, "delete": [consumer]}`: several durable changes, all checked before any applies. */
+export async function patchConsumers(exchange: Exchange): Promise<void> {
+  const { set = {}, delete: deleted = [], ...others } = await objectOf(exchange);
+  if (
+    typeof set !== 'object' ||
+    set === null ||
+    Array.isArray(set) ||
+    !Array.isArray(deleted) ||
+    Object.keys(others).length > 0
+  ) {
+    throw new MillraceError(
+      'ERR_MILLRACE_INVALID_ARGUMENT',
+      'request body must be {"set": {<consumer>: <offset>}, "delete": [<consumer>]}, or one of the two',
+    );
+  }
+  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  await exchange.patiently(changeOffsets(stream, { set: set as Record<string, number>, delete: deleted as string[] }));
   exchange.json({ consumers: await stream.offsets() });
 }
 

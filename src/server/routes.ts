@@ -1,7 +1,7 @@
 /** Every operation of the HTTP interface. `openapi.json` describes them; a test holds the two against each other. */
 import { append } from './append.ts';
 import { getOpenApi, getPage, getPageFile } from './assets.ts';
-import { deleteConsumer, getConsumer, getPublisher, listConsumers, putConsumer } from './consumers.ts';
+import { deleteConsumer, getConsumer, getPublisher, listConsumers, patchConsumers, putConsumer } from './consumers.ts';
 import { follow } from './follow.ts';
 import { getOverview } from './overview.ts';
 import { readOne, readRange } from './read.ts';
@@ -58,6 +58,7 @@ export const ROUTES: readonly Route[] = [
   guarded('readRecord', 'GET', `${STREAM}/records/{offset}`, readOne),
   guarded('followStream', 'GET', `${STREAM}/follow`, follow, PLACE),
   guarded('listConsumers', 'GET', `${STREAM}/consumers`, listConsumers),
+  guarded('patchConsumers', 'PATCH', `${STREAM}/consumers`, patchConsumers),
   guarded('getConsumer', 'GET', CONSUMER, getConsumer),
   guarded('putConsumer', 'PUT', CONSUMER, putConsumer, ['durable']),
   guarded('deleteConsumer', 'DELETE', CONSUMER, deleteConsumer, ['durable']),

@@ -1,0 +1,74 @@
+/** A store that the command opens itself. */
+import { jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
+import type { StreamInfo } from '../read/stream-info.ts';
+import type { Store } from '../store/store.ts';
+import { type ListStreamsOptions, streamPages } from '../store/stream-listing.ts';
+import { changeOffsets } from '../stream/offset-changes.ts';
+import type { Stream } from '../stream/stream.ts';
+import { open } from './engine.ts';
+import { inspectLog } from './log-inspection.ts';
+import { openExisting, openOrMake } from './open-existing.ts';
+import { objectsGiven } from './place.ts';
+import type { Lines, LinesRequest, StoreAccess, StreamAccess } from './store-access.ts';
+
+/** `create` writes too, and makes the store where there is none. */
+export type AccessMode = 'read' | 'write' | 'create';
+
+/** Timers are what keeps a process alive that waits for another one's records. */
+const KEEP_ALIVE_INTERVAL = 60_000;
+
+export async function openDirectory(dir: string, mode: AccessMode, objects: string | undefined): Promise<StoreAccess> {
+  const where = { dir, ...(await objectsGiven(objects)), ...(mode === 'read' ? { readOnly: true } : {}) };
+  const store = await { read: open, write: openExisting, create: openOrMake }[mode](where);
+  return {
+    findStream: async (name) => {
+      const stream = await store.findStream(name);
+      return stream && accessOf(stream);
+    },
+    stream: async (name, options) => accessOf(await store.stream(name, options)),
+    list: (options) => list(store, options),
+    unflushed: async () => (await inspectLog(dir, 'unflushed')).unflushed,
+    close: () => store.close(),
+  };
+}
+
+function accessOf(stream: Stream): StreamAccess {
+  return {
+    get config() {
+      return stream.config;
+    },
+    info: () => stream.info(),
+    offsets: () => stream.offsets(),
+    trim: (before) => stream.trim(before),
+    configure: (options) => stream.configure(options),
+    appendOrThrow: (records) => stream.appendOrThrow(records),
+    changeOffsets: (changes) => changeOffsets(stream, changes),
+    read: (range) => stream.read(range),
+    lines: (request) => lines(stream, request),
+  };
+}
+
+async function* list(store: Store, options: ListStreamsOptions): AsyncGenerator<StreamInfo[]> {
+  for await (const page of streamPages(store, options)) {
+    const streams: StreamInfo[] = [];
+    for (const { name } of page) {
+      // One that its writer has deleted meanwhile is not there any more.
+      const stream = await store.findStream(name);
+      if (stream !== undefined) streams.push(await stream.info());
+    }
+    yield streams;
+  }
+}
+
+async function* lines(stream: Stream, { json, followUntil, ...range }: LinesRequest): AsyncGenerator<Lines> {
+  const linesOf = json ? jsonLinesOf : valueLinesOf;
+  const following = followUntil && { follow: true, signal: followUntil };
+  const keepAlive = following && setInterval(() => undefined, KEEP_ALIVE_INTERVAL);
+  try {
+    for await (const batch of stream.readBatches({ ...range, ...following, reuse: true })) {
+      yield { text: linesOf(batch), records: batch.length };
+    }
+  } finally {
+    clearInterval(keepAlive);
+  }
+}

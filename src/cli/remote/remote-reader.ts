@@ -1,0 +1,151 @@
+/**
+ * Reads or follows a stream over HTTP. It resumes behind its last record when an answer breaks off: the server drops a
+ * reader that pauses (`| less`), and can name an error only at the start of an answer.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { assert } from '../../base/assert.ts';
+import { backoff } from '../../base/backoff.ts';
+import { throwIfAborted } from '../../errors/aborted.ts';
+import type { ErrorCode } from '../../errors/codes.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { type ReadFrom, timestampOf } from '../../read/read-options.ts';
+import type { StreamInfo } from '../../read/stream-info.ts';
+import { note } from '../output.ts';
+import type { LinesRequest } from '../store-access.ts';
+import { type Call, type Client, objectIn } from './client.ts';
+import { BrokenAnswer, notMillrace, problemFailure } from './failures.ts';
+import type { WireRecord } from './wire-records.ts';
+
+const RETRY_FIRST = 100;
+const RETRY_MAX = 2_000;
+const DATA = 'data: ';
+/** The server is away, stopping or busy. */
+const PASSING: ReadonlySet<ErrorCode> = new Set([
+  'ERR_MILLRACE_UNAVAILABLE',
+  'ERR_MILLRACE_CLOSED',
+  'ERR_MILLRACE_ABORTED',
+  'ERR_MILLRACE_TOO_MANY_REQUESTS',
+]);
+
+export class RemoteReader {
+  readonly #client: Client;
+  readonly #path: string;
+  readonly #request: LinesRequest;
+  #from: ReadFrom;
+  #left: number;
+  /** Records from this offset on are not printed. */
+  #end = Infinity;
+
+  /** `path` is that of the stream. */
+  constructor(client: Client, path: string, request: LinesRequest) {
+    this.#client = client;
+    this.#path = path;
+    this.#request = request;
+    this.#from = request.from;
+    this.#left = request.limit ?? Number.MAX_SAFE_INTEGER;
+  }
+
+  /** `info` is the stream as it is now. No page is empty. */
+  pages({ durableOffset, records }: StreamInfo): AsyncGenerator<WireRecord[]> {
+    // A place that moves must not be looked up again after an outage.
+    if (this.#from === 'next' || (this.#from === 'last' && records === 0)) this.#from = durableOffset;
+    const { followUntil } = this.#request;
+    if (followUntil !== undefined) return this.#follow(followUntil);
+    // Without an end, a reader that is slower than the writers would never finish.
+    if (this.#from === 'last') this.#left = Math.min(this.#left, 1);
+    else this.#end = durableOffset;
+    return this.#read();
+  }
+
+  async *#read(): AsyncGenerator<WireRecord[]> {
+    // An error right behind the first records can abort the answer before they are sent: one record alone gets through.
+    for (let isProbing = false; ;) {
+      const left = this.#left;
+      try {
+        const call = this.#call('records', isProbing ? Math.min(left, 1) : left);
+        for await (const lines of this.#client.lines(call, 'application/x-ndjson')) {
+          yield* this.#take(lines);
+          if (this.#isDone) return;
+        }
+        // Only an empty answer proves the end: a proxy may pass on one that broke off as if it were whole.
+        if (this.#left === left) return;
+        isProbing = false;
+      } catch (error) {
+        if (!(error instanceof BrokenAnswer) || (isProbing && this.#left === left)) throw error;
+        isProbing = this.#left === left;
+      }
+    }
+  }
+
+  async *#follow(signal: AbortSignal): AsyncGenerator<WireRecord[]> {
+    let hasConnected = false;
+    for (let failures = 0; ;) {
+      try {
+        const events = new RecordEvents();
+        const call = this.#call('follow', this.#left);
+        for await (const lines of this.#client.lines({ ...call, signal }, 'text/event-stream')) {
+          hasConnected = true;
+          yield* this.#take(events.recordsIn(lines));
+          if (this.#isDone) return;
+          if (events.problem !== undefined) throw problemFailure(this.#client.url, objectIn(events.problem));
+          failures = 0;
+        }
+      } catch (error) {
+        throwIfAborted(signal);
+        if (!isMillraceError(error) || !PASSING.has(error.code)) throw error;
+        // A follower that had its place waits for it, since the server may not have noticed yet that it was gone.
+        if (error.code === 'ERR_MILLRACE_TOO_MANY_REQUESTS' && !hasConnected) throw error;
+        // The first failure may be that of an idle connection, which is replaced at once.
+        if (++failures === 2) note(`${error.message}; retrying until Ctrl-C`, this.#request.json);
+      }
+      await sleep(backoff(failures, RETRY_FIRST, RETRY_MAX), undefined, { signal }).catch(() => undefined);
+      throwIfAborted(signal);
+    }
+  }
+
+  get #isDone(): boolean {
+    return this.#left === 0 || (typeof this.#from === 'number' && this.#from >= this.#end);
+  }
+
+  #call(route: string, limit: number): Call {
+    return { path: `${this.#path}/${route}`, query: { from: textOf(this.#from), limit } };
+  }
+
+  /** Yields the records of the lines, if there are any, and moves on behind them. */
+  *#take(lines: readonly string[]): Generator<WireRecord[]> {
+    const records: WireRecord[] = [];
+    for (const line of lines) {
+      const fields = objectIn(line) as WireRecord['fields'];
+      if (!Number.isSafeInteger(fields.offset)) throw notMillrace(this.#client.url, 'expected a record');
+      this.#from = fields.offset + 1;
+      if (fields.offset < this.#end) records.push({ line, fields });
+    }
+    this.#left -= records.length;
+    if (records.length > 0) yield records;
+  }
+}
+
+/** Server-sent events as the server writes them: the data of each is one line. */
+class RecordEvents {
+  /** The data of the event that ends the answer with an error. */
+  problem: string | undefined;
+  #event = '';
+
+  recordsIn(lines: readonly string[]): string[] {
+    const records: string[] = [];
+    for (const line of lines) {
+      if (line === '' || line.startsWith('event: ')) this.#event = line;
+      else if (!line.startsWith(DATA)) continue;
+      else if (this.#event === '') records.push(line.slice(DATA.length));
+      else if (this.#event === 'event: problem') this.problem = line.slice(DATA.length);
+    }
+    return records;
+  }
+}
+
+function textOf(from: ReadFrom): string | number {
+  if (typeof from !== 'object') return from;
+  assert('timestamp' in from, 'the command line names no consumer to read from');
+  const timestamp = timestampOf(from.timestamp);
+  return `@${timestamp < 0 ? new Date(timestamp).toISOString() : timestamp}`;
+}

@@ -1,0 +1,160 @@
+/** A store behind its HTTP server. */
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import type { Kept } from '../../lines/bounded-appender.ts';
+import type { StreamInfo } from '../../read/stream-info.ts';
+import type { PackedValues } from '../../record/packed-values.ts';
+import type { RecordInput } from '../../record/record-input.ts';
+import type { StreamConfig } from '../../record/stream-config.ts';
+import type { ListStreamsOptions } from '../../store/stream-listing.ts';
+import type { OffsetChanges } from '../../stream/offset-changes.ts';
+import type { StreamOptions } from '../../stream/stream-options.ts';
+import type { ConsumerOffset } from '../../tracking/consumers.ts';
+import type { ReadRecords } from '../confirm-settings.ts';
+import type { Lines, LinesRequest, StoreAccess, StreamAccess } from '../store-access.ts';
+import { type Call, Client } from './client.ts';
+import { readOnlyServer, UnknownOutcome } from './failures.ts';
+import { RemoteAppender } from './remote-appender.ts';
+import { RemoteReader } from './remote-reader.ts';
+import { decoded, linesOf, type WireRecord } from './wire-records.ts';
+
+type Described = StreamInfo & { readonly consumers: unknown };
+
+interface Listing {
+  readonly streams: readonly Described[];
+  readonly next?: string;
+}
+
+interface Configured {
+  readonly config: StreamConfig;
+}
+
+const STREAMS = '/v1/streams';
+/** The most that the server lists with details. */
+const PAGE_STREAMS = 100;
+
+export class RemoteStore implements StoreAccess {
+  readonly #client: Client;
+
+  constructor(url: string) {
+    this.#client = new Client(url, process.env['MILLRACE_TOKEN'] ?? '');
+  }
+
+  async findStream(name: string, signal?: AbortSignal): Promise<StreamAccess | undefined> {
+    const path = pathOf(name);
+    try {
+      const { config } = await this.#client.json<Described>({ path, signal }, 'durableOffset');
+      return new RemoteStream(this.#client, path, config);
+    } catch (error) {
+      if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) return undefined;
+      throw error;
+    }
+  }
+
+  async stream(name: string, options: StreamOptions): Promise<StreamAccess> {
+    const path = pathOf(name);
+    try {
+      const { config } = await change<Configured>(this.#client, { method: 'PUT', path, body: options }, 'config');
+      return new RemoteStream(this.#client, path, config);
+    } catch (error) {
+      throw isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND') ? readOnlyServer(this.#client.url) : error;
+    }
+  }
+
+  async *list({ prefix, after, limit: left = Infinity }: ListStreamsOptions): AsyncGenerator<StreamInfo[]> {
+    do {
+      const query = { details: 'true', prefix, after, limit: Math.min(left, PAGE_STREAMS) };
+      const { streams, next } = await this.#client.json<Listing>({ path: STREAMS, query }, 'streams');
+      yield streams.map(infoOf);
+      left -= streams.length;
+      after = next;
+    } while (after !== undefined && left > 0);
+  }
+
+  /** The writer's server shows every durable record. */
+  unflushed(): Promise<ReadonlyMap<string, number>> {
+    return Promise.resolve(new Map());
+  }
+
+  close(): Promise<void> {
+    this.#client.close();
+    return Promise.resolve();
+  }
+}
+
+class RemoteStream implements StreamAccess {
+  config: StreamConfig;
+  readonly #client: Client;
+  readonly #path: string;
+  readonly #appender: RemoteAppender;
+
+  constructor(client: Client, path: string, config: StreamConfig) {
+    this.config = config;
+    this.#client = client;
+    this.#path = path;
+    this.#appender = new RemoteAppender(client, path);
+  }
+
+  get kept(): Kept {
+    return this.#appender.kept;
+  }
+
+  appendOrThrow(records: readonly RecordInput[] | PackedValues): Promise<number> {
+    return this.#appender.appendOrThrow(records);
+  }
+
+  async info(signal?: AbortSignal): Promise<StreamInfo> {
+    return infoOf(await this.#client.json<Described>({ path: this.#path, signal }, 'durableOffset'));
+  }
+
+  async *lines(request: LinesRequest): AsyncGenerator<Lines> {
+    for await (const page of this.#pages(request)) yield { text: linesOf(page, request.json), records: page.length };
+  }
+
+  async *read(range: Parameters<ReadRecords>[0]): ReturnType<ReadRecords> {
+    for await (const page of this.#pages({ ...range, json: false })) yield* page.map(decoded);
+  }
+
+  async *#pages(request: LinesRequest): AsyncGenerator<WireRecord[]> {
+    yield* new RemoteReader(this.#client, this.#path, request).pages(await this.info(request.followUntil));
+  }
+
+  async offsets(): Promise<ConsumerOffset[]> {
+    const path = `${this.#path}/consumers`;
+    return (await this.#client.json<{ consumers: ConsumerOffset[] }>({ path }, 'consumers')).consumers;
+  }
+
+  /** The names travel in the body: in a path, a proxy might resolve one such as `../x` to another resource. */
+  async changeOffsets(body: OffsetChanges): Promise<void> {
+    await change(this.#client, { method: 'PATCH', path: `${this.#path}/consumers`, body }, 'consumers');
+  }
+
+  async trim(before: number): Promise<void> {
+    await change(this.#client, { method: 'POST', path: `${this.#path}/trim`, body: { before } }, 'firstOffset');
+  }
+
+  async configure(body: StreamOptions): Promise<void> {
+    const { config } = await change<Configured>(this.#client, { method: 'PATCH', path: this.#path, body }, 'config');
+    this.config = config;
+  }
+}
+
+async function change<T extends object = Record<string, unknown>>(
+  client: Client,
+  call: Call,
+  field: keyof T & string,
+): Promise<T> {
+  try {
+    return await client.json<T>(call, field);
+  } catch (error) {
+    if (!(error instanceof UnknownOutcome)) throw error;
+    throw new MillraceError(error.code, `${error.message}; the change may or may not have been applied`);
+  }
+}
+
+function pathOf(name: string): string {
+  return `${STREAMS}/${encodeURIComponent(name)}`;
+}
+
+function infoOf({ consumers: _consumers, ...info }: Described): StreamInfo {
+  return info;
+}

@@ -1,0 +1,55 @@
+/** What the everyday commands need of a store, whether they reach it through its directory or its HTTP server. */
+import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
+import type { ReadFrom } from '../read/read-options.ts';
+import type { StreamInfo } from '../read/stream-info.ts';
+import type { ListStreamsOptions } from '../store/stream-listing.ts';
+import type { OffsetChanges } from '../stream/offset-changes.ts';
+import type { StreamOptions } from '../stream/stream-options.ts';
+import type { Stream } from '../stream/stream.ts';
+import type { ReadRecords } from './confirm-settings.ts';
+
+export interface StoreAccess {
+  /** `signal` ends the wait for a server. */
+  findStream(name: string, signal?: AbortSignal): Promise<StreamAccess | undefined>;
+  /** Creates the stream if necessary, and applies the options. */
+  stream(name: string, options: StreamOptions): Promise<StreamAccess>;
+  /** Pages of streams, in the order of their names. */
+  list(options: ListStreamsOptions): AsyncIterable<readonly StreamInfo[]>;
+  /** Durable records that this access does not see, by stream. */
+  unflushed(): Promise<ReadonlyMap<string, number>>;
+  close(): Promise<void>;
+}
+
+export interface StreamAccess extends AppendTarget, Pick<Stream, 'config' | 'info' | 'offsets' | 'trim' | 'configure'> {
+  /** What appends have stored, where a batch can be stored in part or between the records of other writers. */
+  readonly kept?: Kept;
+  read(...range: Parameters<ReadRecords>): ReturnType<ReadRecords>;
+  changeOffsets(changes: OffsetChanges): Promise<void>;
+  /** Records as `read` prints them. Each piece is to be used before the next is asked for. */
+  lines(request: LinesRequest): AsyncIterable<Lines>;
+}
+
+export interface LinesRequest {
+  readonly from: ReadFrom;
+  readonly limit?: number;
+  readonly json: boolean;
+  /** Waits for new records until this is aborted, then throws `ERR_MILLRACE_ABORTED`. */
+  readonly followUntil?: AbortSignal;
+}
+
+export interface Lines {
+  readonly text: string | Uint8Array;
+  readonly records: number;
+}
+
+/** The stream of that name. Throws `ERR_MILLRACE_STREAM_NOT_FOUND` instead of making one. */
+export async function existingStream(store: StoreAccess, name: string, signal?: AbortSignal): Promise<StreamAccess> {
+  const stream = await store.findStream(name, signal);
+  if (stream !== undefined) return stream;
+  throw new MillraceError(
+    'ERR_MILLRACE_STREAM_NOT_FOUND',
+    `there is no stream ${JSON.stringify(name)}: "millrace ls" lists the streams`,
+    { details: { stream: name } },
+  );
+}

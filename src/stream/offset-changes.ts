@@ -1,0 +1,37 @@
+/** Sets and deletes the offsets of several consumers, as the command line and HTTP do for an operator. */
+import { ADVICE } from '../errors/advice.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
+import { checkReference } from '../tracking/reference.ts';
+import { beyondLast, checkOffset } from './offset-checks.ts';
+import type { Stream } from './stream.ts';
+
+export interface OffsetChanges {
+  /** Offsets by consumer. */
+  readonly set: Readonly<Record<string, number>>;
+  /** Applies after `set`: a consumer that both name is deleted. */
+  readonly delete: readonly string[];
+}
+
+/** Checks every name and offset before it applies any. Resolves when the changes are durable. */
+export async function changeOffsets(stream: Stream, changes: OffsetChanges): Promise<void> {
+  const set = new Map(Object.entries(changes.set));
+  const deleted = new Set(changes.delete);
+  const { nextOffset } = await stream.info();
+  for (const [reference, offset] of set) {
+    checkReference(reference);
+    checkOffset(offset);
+    if (offset >= nextOffset) throw beyondLast(stream.name, offset, nextOffset - 1);
+  }
+  for (const reference of deleted) {
+    if (set.delete(reference) || (await stream.queryOffset(reference)) !== undefined) continue;
+    // An overtaken consumer is not listed, and this is the only way to drop the offset that it would resume at.
+    await stream.deleteOffset(reference, { durable: true });
+    throw new MillraceError(
+      'ERR_MILLRACE_INVALID_REFERENCE',
+      `${stream.name} has no consumer ${JSON.stringify(reference)}: ${ADVICE.consumerMissing}`,
+    );
+  }
+  // Deletions go first to make room in a stream that is at its limit of consumers.
+  for (const reference of deleted) await stream.deleteOffset(reference, { durable: true });
+  for (const [reference, offset] of set) await stream.storeOffset(reference, offset, { durable: true });
+}

@@ -1,0 +1,213 @@
+/** One script of commands, against a directory and against the server of its twin: users see no difference. */
+import assert from 'node:assert/strict';
+import { cpSync } from 'node:fs';
+import { createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { after, before, test } from 'node:test';
+import { open, type RecordInput, type Store } from '../../../src/index.ts';
+import { serve, type StoreServer } from '../../../src/server.ts';
+import { CliHost, type CliResult, runCli, startCli } from '../cli-process.ts';
+import { SMALL_WAL, type StoreFixture, storeWith } from '../store-fixture.ts';
+
+const TOKEN = 'a-token-of-enough-length';
+const PREFIX = '/behind/a%20proxy';
+const ODD_NAME = '%2e ü?#&+..';
+const ODD_CONSUMERS = ['.', '..', '../../mixed', '%', 'a=b', 'é🙂', '__proto__'];
+const MIXED: readonly RecordInput[] = [
+  { value: 'text', key: 'k', timestamp: -5_000 },
+  { value: Buffer.of(0xff, 0, 10, 0xfe), key: Buffer.of(0x80), timestamp: 5_000 },
+  { value: null, key: 'k', timestamp: 1_700_000_000_000 },
+  { value: '\uFEFFtwo\r\nlines\u2028é', timestamp: 1_700_000_001_000 },
+  { value: '', timestamp: 1_700_000_002_000 },
+];
+
+process.env['MILLRACE_TOKEN'] = TOKEN;
+const host = new CliHost();
+let fixture: StoreFixture;
+let twin: Store;
+let server: StoreServer;
+let url: string;
+
+/** Serves the store under a prefix, and resolves dots in paths as common proxies do. */
+const proxy = createServer((incoming, outgoing) => {
+  const { pathname, search } = new URL((incoming.url ?? '').replaceAll('%2F', '/'), server.url);
+  const path = pathname.startsWith(PREFIX) ? pathname.slice(PREFIX.length) + search : '/nowhere';
+  const { method, headers } = incoming;
+  incoming.pipe(
+    request(server.url, { method, path, headers, agent: false }, (answer) => {
+      answer.pipe(outgoing.writeHead(answer.statusCode ?? 502, answer.headers));
+    }),
+  );
+});
+
+before(async () => {
+  const many = Object.fromEntries(Array.from({ length: 205 }, (_, index) => [`many-${index}`, []]));
+  const long = Array.from({ length: 30_000 }, (_, index) => `record ${index}`);
+  fixture = await storeWith({ ...many, mixed: MIXED, [ODD_NAME]: ['odd'], long, empty: [] });
+  const dir = join(fixture.path, 'twin');
+  cpSync(fixture.store, dir, { recursive: true });
+  twin = await open({ dir, wal: SMALL_WAL });
+  server = await serve(twin, { port: 0, token: TOKEN });
+  await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
+  url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}${PREFIX}/`;
+});
+
+after(async () => {
+  host.end();
+  proxy.close();
+  await server.close();
+  await twin.close();
+  fixture.remove();
+});
+
+/** Runs the command on both, and returns what they agree on. */
+async function both([command = '', ...args]: readonly string[], input?: string | Buffer): Promise<CliResult> {
+  const run = async (store: string): Promise<CliResult> => {
+    const all = [command, store, ...args];
+    const result = await (input === undefined ? host.run(all) : runCli(all, input));
+    return { ...result, stdout: result.stdout.replace(store, '<store>') };
+  };
+  const [local, remote] = await Promise.all([run(fixture.store), run(url)]);
+  assert.deepEqual(remote, local, [command, ...args].join(' '));
+  return local;
+}
+
+async function script(code: number, ...commands: readonly (readonly string[])[]): Promise<void> {
+  for (const args of commands) {
+    const result = await both(args);
+    assert.equal(result.code, code, `${args.join(' ')}: ${result.stderr}`);
+  }
+}
+
+test('ls and info', async () => {
+  await script(
+    0,
+    ['ls'],
+    ['ls', '--json'],
+    ['ls', '--prefix', 'many-', '--limit', '200'],
+    ['ls', '--prefix', 'many-', '--limit', '205', '--json'],
+    ['ls', '--after', ODD_NAME, '--limit', '1', '--json'],
+    ['ls', '--prefix', '%2e ü?#&+'],
+    ['ls', '--prefix', 'none'],
+    ['info', 'mixed'],
+    ['info', 'empty', '--json'],
+    ['info', ODD_NAME, '--json'],
+  );
+});
+
+test('read', async () => {
+  const places = ['first', 'last', 'next', '2', '5', '@1700000000500', '@1970-01-01', '@1969-01-01', '@2999-01-01'];
+  await script(
+    0,
+    ...places.map((from) => ['read', 'mixed', '--json', '--from', from]),
+    ['read', 'long'],
+    ['read', 'long', '--from', '29000', '--limit', '1001', '--json'],
+    ['read', 'long', '--limit', '0'],
+    ['read', 'long', '--follow', '--limit', '20000'],
+    ['read', 'long', '--follow', '--limit', '0'],
+    ['read', 'mixed', '--follow', '--from', 'last', '--limit', '1', '--json'],
+    ['read', 'empty', '--from', 'last'],
+    ['read', ODD_NAME],
+  );
+});
+
+test('binary values and tombstones are printed byte for byte', async () => {
+  const [local, remote] = await Promise.all(
+    [fixture.store, url].map((store) => buffer(startCli('read', store, 'mixed').stdout)),
+  );
+  assert.deepEqual(remote, local);
+  assert.ok(remote?.includes(Buffer.of(0xff, 0, 10, 0xfe, 10, 10)));
+});
+
+test('offsets', async () => {
+  const sets = ODD_CONSUMERS.flatMap((name, index) => ['--set', `${name}=${index}`]);
+  const { stdout } = await both(['offsets', 'long', ...sets, '--json']);
+  assert.equal((JSON.parse(stdout) as { consumers: unknown[] }).consumers.length, ODD_CONSUMERS.length);
+  await script(0, ['offsets', 'long']);
+  const deleted = await both(['offsets', 'long', ...ODD_CONSUMERS.flatMap((name) => ['--delete', name])]);
+  assert.equal(deleted.stdout, 'no consumers\n');
+});
+
+test('repeated --set and --delete all apply, or none does', async () => {
+  const offsets = async (...args: readonly string[]): Promise<string[]> => {
+    const { stdout } = await both(['offsets', 'mixed', '--json', ...args]);
+    const { consumers } = JSON.parse(stdout) as { consumers: { reference: string; offset: number }[] };
+    return consumers.map(({ reference, offset }) => `${reference}=${offset}`);
+  };
+  assert.deepEqual(await offsets('--set', 'a=1', '--set', 'b=2', '--set', 'a=3', '--set', 'c=0'), [
+    'a=3',
+    'b=2',
+    'c=0',
+  ]);
+  await script(
+    1,
+    ['offsets', 'mixed', '--set', 'a=0', '--delete', 'b', '--set', 'c=5'],
+    ['offsets', 'mixed', '--set', 'a=0', '--delete', 'b', '--delete', 'nobody'],
+  );
+  assert.deepEqual(await offsets(), ['a=3', 'b=2', 'c=0']);
+  const rest = await offsets('--delete', 'd', '--set', 'd=1', '--delete', 'a', '--delete', 'a', '--delete', 'b');
+  assert.deepEqual(rest, ['c=0']);
+});
+
+test('trim and configure', async () => {
+  await script(
+    0,
+    ['trim', 'long', '10'],
+    ['trim', 'long', '20', '--json'],
+    ['configure', 'long', '--max-bytes', '10GiB', '--deletion-deadline', '24h'],
+    ['configure', 'long', '--max-age', '7d', '--cleanup', 'compact', '--json'],
+    ['configure', 'long', '--max-bytes', 'none', '--deletion-deadline', 'none', '--compression', 'none'],
+  );
+});
+
+test('errors', async () => {
+  await script(
+    1,
+    ['read', 'nope'],
+    ['read', 'nope', '--follow'],
+    ['info', 'nope', '--json'],
+    ['offsets', 'nope'],
+    ['trim', 'nope', '1'],
+    ['configure', 'nope', '--max-age', '7d'],
+    ['read', 'long', '--from', '3', '--json'],
+    ['read', 'long', '--from', '30001', '--follow'],
+    ['trim', 'long', '30001'],
+  );
+  await script(2, ['configure', 'long', '--yes'], ['read', 'a/b'], ['info', '..']);
+});
+
+test('ingest', async () => {
+  const lines = Buffer.concat([Buffer.of(0x61, 0xff, 10), Buffer.from('\uFEFFmark\r\n\n{"value":1}\nlast')]);
+  assert.equal((await both(['ingest', 'new', '--max-age', '7d', '--json'], lines)).code, 0);
+  assert.equal((await both(['ingest', 'new', '--crlf', '--max-bytes', '1GB'], 'a\r\nb\nc\r\n')).code, 0);
+  const keyed = await both(['ingest', 'new', '--key-field', 'id'], '{"id":"é"}\n{"id":2}\n{"no":3}\n{"id":4}\n');
+  assert.match(keyed.stdout + keyed.stderr, /^2 records .* offsets 8 to 9\n.*line 3/);
+  assert.equal((await both(['ingest', 'nothing'], '')).code, 0);
+  await script(0, ['read', 'new'], ['read', 'nothing'], ['configure', 'new', '--cleanup', 'delete']);
+  assert.equal((await (await twin.stream('new')).get(8))?.key?.toString(), 'é');
+});
+
+test('the lock error says what the refused command can do', async () => {
+  const locked = join(fixture.path, 'twin');
+  const offsets = await host.run(['offsets', locked, 'mixed', '--set', 'a=0']);
+  assert.match(offsets.stderr, /ERR_MILLRACE_LOCKED: .*URL of its server.*serve from 'millrace\/server'/);
+  const recover = await host.run(['recover', locked]);
+  assert.match(recover.stderr, /ERR_MILLRACE_LOCKED: .*needs exclusive access, so stop that process first\n$/);
+});
+
+test('what does not go with a URL is a usage error that repeats no secret', async () => {
+  for (const [args, message] of [
+    [['read', url, 'mixed', '--objects', 'elsewhere'], /--objects must not be used with a URL/],
+    [['ls', url.replace('//', '//user:secret@')], /must not contain credentials.*MILLRACE_TOKEN/],
+    [['ls', `${url}?token=secret`], /must not contain credentials, a query/],
+    [['ls', 'http://user:secret@'], /URL must be valid/],
+    [['verify', url], /only ingest, read/],
+  ] as const) {
+    const { code, stderr } = await host.run(args);
+    assert.equal(code, 2);
+    assert.match(stderr, message);
+    assert.doesNotMatch(stderr, /secret/);
+  }
+});

@@ -1,0 +1,105 @@
+/** Reading through a URL: every record once, or an error, whatever happens to the connection. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import type { StreamAccess } from '../../../src/cli/store-access.ts';
+import { serve } from '../../../src/server.ts';
+import { served, type ServedStore } from '../../server/server-fixture.ts';
+import { atEnd } from '../../support/at-end.ts';
+import { until } from '../../support/child-processes.ts';
+import { finished, nextLines } from '../cli-process.ts';
+import { filesOf, flipByte } from '../damage.ts';
+import { proxiedStream, remoteStream, startCommand } from './remote-fixture.ts';
+
+const VALUES = Array.from({ length: 200 }, (_, index) => `é ${index}`);
+const PRINTED = `${VALUES.join('\n')}\n`;
+const isRead = ({ url }: { readonly url: string }): boolean => url.includes('/records');
+
+async function readAll(stream: StreamAccess, each?: () => Promise<unknown>): Promise<string> {
+  let printed = '';
+  for await (const { text } of stream.lines({ from: 'first', json: false })) {
+    printed += text.toString();
+    await each?.();
+  }
+  return printed;
+}
+
+function followed(site: ServedStore): Promise<void> {
+  return until('a follower', async () => (await site.get('/v1/overview')).json()['followers'] === 1);
+}
+
+test('an answer that breaks off is resumed, and one that never gets anywhere is an error', async (t) => {
+  const { proxy, local, remote } = await proxiedStream(t);
+  await local.appendMany(VALUES);
+  proxy.plan((request) => (isRead(request) ? { kind: 'cut', at: 2_000 } : undefined));
+  assert.equal(await readAll(remote), PRINTED);
+  assert.ok(proxy.log.filter(isRead).length > 3);
+  await local.append('x'.repeat(4_000));
+  await assert.rejects(readAll(remote), { code: 'ERR_MILLRACE_UNAVAILABLE', message: /broke off/ });
+});
+
+test('a read ends where the stream ended when it began', async (t) => {
+  const { proxy, local, remote } = await proxiedStream(t);
+  await local.appendMany(VALUES);
+  proxy.plan((request) => (isRead(request) ? { kind: 'cut', at: 2_000 } : undefined));
+  assert.equal(await readAll(remote, () => local.appendMany(VALUES)), PRINTED);
+});
+
+test('an error midway has its own code', async (t) => {
+  const site = await served(t);
+  for (const values of [VALUES, ['x'.repeat(10_000)]]) {
+    await (await site.store.stream('s', { compression: 'none' })).appendMany(values);
+    await site.reopen();
+  }
+  for (const segment of filesOf(site.folder.dir, '.seg')) {
+    const position = readFileSync(segment).indexOf('x'.repeat(100));
+    if (position >= 0) flipByte(segment, position);
+  }
+  const remote = await remoteStream(t, site.server.url);
+  let pages = 0;
+  await assert.rejects(
+    readAll(remote, () => Promise.resolve((pages += 1))),
+    { code: 'ERR_MILLRACE_SEGMENT_CORRUPT' },
+  );
+  assert.ok(pages > 0);
+});
+
+test('a follower outlives restarts of the server, also before its first record, and Ctrl-C ends it', async (t) => {
+  const site = await served(t);
+  const local = await site.store.stream('s');
+  await local.append('old');
+  const port = Number(new URL(site.server.url).port);
+  const child = startCommand(t, 'read', site.server.url, 's', '--follow', '--from', 'next');
+  for (const value of ['one', 'two']) {
+    await followed(site);
+    await site.server.close();
+    await local.append(value);
+    await once(child.stderr, 'readable');
+    assert.match(String(child.stderr.read()), /note: .*retrying until Ctrl-C/);
+    site.server = await serve(site.store, { port });
+    assert.deepEqual(await nextLines(child, 1), [value]);
+  }
+  await local.append('three');
+  assert.deepEqual(await nextLines(child, 1), ['three']);
+  child.kill('SIGINT');
+  assert.deepEqual(await finished(child), { code: 0, stdout: '', stderr: '' });
+});
+
+test('a follower that the server has no room for is refused', async (t) => {
+  const remote = await remoteStream(t, (await served(t, { maxFollowers: 0 })).server.url);
+  const lines = remote.lines({ from: 'next', json: false, followUntil: new AbortController().signal });
+  await assert.rejects(lines[Symbol.asyncIterator]().next(), { code: 'ERR_MILLRACE_TOO_MANY_REQUESTS' });
+});
+
+test('a follower ends when its stream is deleted', async (t) => {
+  const site = await served(t);
+  const remote = await remoteStream(t, site.server.url);
+  const stop = new AbortController();
+  atEnd(t, () => stop.abort());
+  const lines = remote.lines({ from: 'next', json: false, followUntil: stop.signal })[Symbol.asyncIterator]();
+  const ended = assert.rejects(lines.next(), { code: 'ERR_MILLRACE_STREAM_NOT_FOUND' });
+  await followed(site);
+  await site.store.deleteStream('s');
+  await ended;
+});

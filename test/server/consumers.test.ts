@@ -1,0 +1,32 @@
+/** Several changes of consumer offsets in one request. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { served } from './server-fixture.ts';
+
+const CONSUMERS = '/v1/streams/s/consumers';
+
+test('offsets are set and deleted together, and a request with one fault changes none', async (t) => {
+  const client = await served(t);
+  const stream = await client.store.stream('s');
+  await stream.appendMany(['a', 'b']);
+  await stream.storeOffset('old', 0);
+  for (const [json, status] of [
+    [{ set: { a: 0, b: 2 }, delete: ['old'] }, 416],
+    [{ set: { a: 0, b: -1 } }, 416],
+    [{ set: { a: 0, b: '1' } }, 400],
+    [{ set: { a: 0, '': 1 } }, 400],
+    [{ set: { a: 0 }, delete: ['old', 'nobody'] }, 400],
+    [{ delete: ['old', 7] }, 400],
+    [{ delete: 'old' }, 400],
+    [{ set: [0] }, 400],
+    [{ set: null }, 400],
+    [{ a: 0 }, 400],
+  ] as const) {
+    assert.equal((await client.ask('PATCH', CONSUMERS, { json })).status, status, JSON.stringify(json));
+  }
+  assert.deepEqual(await stream.offsets(), [{ reference: 'old', offset: 0, lag: 1 }]);
+  const changed = await client.ask('PATCH', CONSUMERS, { json: { set: { a: 1 }, delete: ['old'] } });
+  const consumers = [{ reference: 'a', offset: 1, lag: 0 }];
+  assert.deepEqual(changed.json(), { consumers });
+  assert.deepEqual(await (await (await client.folder.openKilled()).stream('s')).offsets(), consumers);
+});
