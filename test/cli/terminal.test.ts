@@ -68,6 +68,14 @@ suite('output', () => {
   });
 });
 
+test('on a terminal a setting that deletes records waits for a yes', { skip: noTerminal }, async () => {
+  for (const command of ['configure', 'ingest']) {
+    const shown = await onTerminal(`${MILLRACE} ${command} ${fixture.store} orders --max-age 1ms; echo "exit $?"`, {});
+    assert.match(shown, /orders holds 40,000 records.*deletes all.*\[y\/N\].*ERR_MILLRACE_ABORTED.*exit 1/s);
+  }
+  assert.match((await shell(`${MILLRACE} info ${fixture.store} orders`)).stdout, /retention +unlimited/);
+});
+
 suite('a reader that leaves early ends the command quietly', () => {
   for (const [command, reader] of [
     ['read STORE orders', 'head -1'],

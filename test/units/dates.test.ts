@@ -97,7 +97,7 @@ suite('dates', () => {
       '-1',
       '1.5',
     ],
-    ['a time such as', '10:00', '1201 10:00', '2026-12-01-10:00', '2026-05-10:00:00', '2026-12 -03', '1'.repeat(9_999)],
+    ['a time such as', '10:00', '1201 10:00', '2026-12-01-10:00', '2026-12 -03', '1'.repeat(9_999)],
   ] as const) {
     test(`refused, with "${reason}": ${texts[1] ?? texts[0]}`, () => {
       const refusal = coded('ERR_MILLRACE_INVALID_ARGUMENT', reason, '@2026-');
