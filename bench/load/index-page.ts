@@ -1,5 +1,5 @@
 /** The page that leads to those of the load tests. */
-import { keptUp, type LoadResult } from '../../src/cli/load/result.ts';
+import type { LoadResult } from '../../src/cli/load/result.ts';
 import { machineText } from '../../src/cli/machine.ts';
 import { bytes } from '../../src/cli/text.ts';
 import { scaled, significant } from '../../src/report/format.ts';
@@ -25,15 +25,15 @@ export const ROW_HEADING = [
 ] as const;
 
 export function loadRow({ scenario, result }: ScenarioResult): string[] {
-  const { acknowledged, seconds, latency, endToEnd, peakResidentBytes, processorSeconds } = result;
+  const { verdict, seconds, latency, endToEnd, peakResidentBytes, processorSeconds } = result;
   return [
     scenario.name,
-    scaled(acknowledged / seconds),
+    scaled(verdict.achievedRate),
     ...[latency.p50, latency.p99, latency.p999].map(significant),
     endToEnd.count === 0 ? '-' : significant(endToEnd.p99),
     bytes(peakResidentBytes),
     (processorSeconds / seconds).toFixed(2),
-    keptUp(result) ? 'yes' : 'no',
+    verdict.keptUp === true ? 'yes' : 'no',
   ];
 }
 

@@ -48,7 +48,8 @@ export function loadCommand(): Command {
     .description(
       'Sends records at a fixed rate without waiting for acknowledgements. Reports the latency from each ' +
         "record's scheduled time until it is durable, and until a follower has read it. Creates the store and " +
-        'keeps it for further tests. Exit code 1 if a record was rejected or never sent.',
+        'keeps it for further tests. The verdict is "did not keep up" below 95 % of the asked rate, above 1 s of ' +
+        'latency at p99, or with a growing backlog. Exit code 1 only if a record was rejected or never sent.',
     )
     .argument('<dir>', 'directory of the store, on the disk to test', parseDirectory)
     .addOption(
@@ -107,7 +108,7 @@ async function measure(settings: LoadSettings, { report, json }: LoadOptions): P
   // Loaded here: no other command needs them.
   const { runLoad } = await import('./load/run.ts');
   const { sampleText, loadText } = await import('./load/text.ts');
-  const { keptUp } = await import('./load/result.ts');
+  const { isComplete } = await import('./load/result.ts');
   const { recordsDue, segmentsOf } = await import('./load/profile.ts');
   const { recordBytes } = settings;
   const progress = startProgress('load', Math.round(recordsDue(segmentsOf(settings), Infinity)) * recordBytes);
@@ -125,7 +126,7 @@ async function measure(settings: LoadSettings, { report, json }: LoadOptions): P
     progress.end();
   });
   await (json === true ? printJson(result) : print(loadText(result)));
-  if (!keptUp(result)) process.exitCode = EXIT.failed;
+  if (!isComplete(result)) process.exitCode = EXIT.failed;
   if (report === undefined) return;
   const { loadPage } = await import('./load/page.ts');
   writeFileSync(report, loadPage(result));

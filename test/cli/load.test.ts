@@ -40,6 +40,8 @@ suite('millrace load', () => {
     );
     assert.equal(result.latency.count, 500);
     const page = readFileSync(report, 'utf8');
+    assert.equal(result.verdict.askedRate, 500);
+    assert.ok(page.includes(result.verdict.keptUp === true ? '"met">Kept up' : '"missed">Did not keep up'));
     assert.doesNotMatch(page, /(src|href)=|@import|url\(|https?:\/\/|NaN|Infinity|undefined/);
     for (const title of ['Memory', 'Ring', 'Compaction backlog', 'By percentile', 'Records per second']) {
       assert.ok(page.includes(`<figcaption>${title}`), title);
@@ -47,7 +49,7 @@ suite('millrace load', () => {
     assert.match(await succeed(['ls', dir]), /load-00002/);
     // The next test finds the publishers' ids and goes on behind them.
     const again = await succeed(['load', dir, ...short, ...cast]);
-    assert.match(again, /kept up: every record was sent and acknowledged/);
+    assert.match(again, /acknowledged +500 records[^]*verdict +(kept up|did not keep up): /);
     assert.match(await succeed(['verify', dir]), /ok|intact|no damage/i);
   });
 

@@ -7,7 +7,7 @@ import { percentileScale } from '../../report/scale.ts';
 import { machineText } from '../machine.ts';
 import { bytes, count } from '../text.ts';
 import type { Percentiles } from './histogram.ts';
-import { keptUp, type LoadResult, type LoadSample } from './result.ts';
+import type { LoadResult, LoadSample } from './result.ts';
 import { castText, scheduleText, verdictText } from './text.ts';
 
 const MEBIBYTE = 1_024 * 1_024;
@@ -16,7 +16,7 @@ const NINES = 5;
 export function loadPage(result: LoadResult): string {
   return htmlPage('millrace under load', [
     `<p>${escape(scheduleText(result))}; ${escape(castText(result.settings))}.</p>`,
-    `<p class="${keptUp(result) ? 'met' : 'missed'}">${escape(capitalized(verdictText(result)))}.</p>`,
+    `<p class="${result.verdict.keptUp === true ? 'met' : 'missed'}">${escape(capitalized(verdictText(result)))}.</p>`,
     cards(result),
     '<h2>Latency</h2>',
     '<p>Latency is measured from the time a record was due to be sent, not from when it was sent, so a stall ' +
@@ -45,7 +45,7 @@ export function loadPage(result: LoadResult): string {
 }
 
 function cards({
-  acknowledged,
+  verdict,
   seconds,
   settings,
   latency,
@@ -53,8 +53,9 @@ function cards({
   peakResidentBytes,
   processorSeconds,
 }: LoadResult): string {
-  const rate = acknowledged / seconds;
+  const rate = verdict.achievedRate;
   const facts: (readonly [string, string])[] = [
+    ['asked', `${scaled(verdict.askedRate)}/s`],
     ['acknowledged', `${scaled(rate)}/s`],
     ['user data', `${bytes(rate * settings.recordBytes)}/s`],
     ['p50', `${significant(latency.p50)} ms`],

@@ -35,7 +35,7 @@ export interface LoadSample {
   readonly loopDelay: number;
 }
 
-export interface LoadResult {
+export interface LoadFigures {
   readonly version: number;
   readonly kind: 'load';
   readonly command: string;
@@ -64,6 +64,8 @@ export interface LoadResult {
   readonly endToEnd: Percentiles;
   /** How late the sender itself was: part of both. */
   readonly lateness: Percentiles;
+  /** For how long due records waited because too many were in flight; of the sender that waited longest. */
+  readonly heldSeconds: number;
   /** Percentile and milliseconds. */
   readonly latencyCurve: readonly (readonly [number, number])[];
   readonly endToEndCurve: readonly (readonly [number, number])[];
@@ -74,7 +76,22 @@ export interface LoadResult {
   readonly samples: readonly LoadSample[];
 }
 
-/** Whether every record that was due was sent and acknowledged. */
-export function keptUp({ unsent, unanswered, failed }: LoadResult): boolean {
+export interface LoadVerdict {
+  /** `null` for a test that was interrupted. */
+  readonly keptUp: boolean | null;
+  /** Records a second, over the whole test. */
+  readonly askedRate: number;
+  readonly achievedRate: number;
+  readonly behind: 'store' | 'sender' | 'followers' | null;
+  /** Why it did not keep up, or has no verdict. */
+  readonly reasons: readonly string[];
+}
+
+export interface LoadResult extends LoadFigures {
+  readonly verdict: LoadVerdict;
+}
+
+/** Whether every record that was due was sent and acknowledged, however late. */
+export function isComplete({ unsent, unanswered, failed }: LoadFigures): boolean {
   return unsent === 0 && unanswered === 0 && Object.keys(failed).length === 0;
 }

@@ -11,13 +11,14 @@ import { STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import { machineFacts } from '../machine.ts';
 import { Follower } from './follower.ts';
 import { type Segment, segmentsOf } from './profile.ts';
-import { LOAD_RESULT_VERSION, type LoadResult, type LoadSample } from './result.ts';
+import { LOAD_RESULT_VERSION, type LoadFigures, type LoadResult, type LoadSample } from './result.ts';
 import { Sampler } from './sampler.ts';
 import type { LoadSource } from './sender.ts';
 import { type Sending, startHere, startThreads } from './sending.ts';
 import type { LoadSettings } from './settings.ts';
 import { preciseNow } from './stamp.ts';
 import { STREAM_PREFIX, streamName } from './targets.ts';
+import { verdictOf } from './verdict.ts';
 
 /** Samples of a test, and the least time between two. */
 const SAMPLES = 240;
@@ -106,10 +107,11 @@ async function test(store: Store, settings: LoadSettings, observer: LoadObserver
     const { user, system } = process.cpuUsage(processor);
     const interrupted = observer.signal.aborted ? { interrupted: String(observer.signal.reason) } : {};
     const found = { command: observer.command, startedAt, settings, seconds, followersCaughtUp, ...interrupted };
-    return resultOf(store, sampler, run.senders, {
+    const figures = figuresOf(store, sampler, run.senders, {
       ...found,
       processorSeconds: (user + system) / MICROSECONDS_PER_SECOND,
     });
+    return { ...figures, verdict: verdictOf(figures) };
   } finally {
     clearInterval(timer);
     await Promise.all(followers.map((follower) => follower.stop()));
@@ -155,7 +157,7 @@ type Found = Pick<
   'command' | 'startedAt' | 'settings' | 'seconds' | 'followersCaughtUp' | 'processorSeconds' | 'interrupted'
 >;
 
-function resultOf(store: Store, sampler: Sampler, senders: readonly LoadSource[], found: Found): LoadResult {
+function figuresOf(store: Store, sampler: Sampler, senders: readonly LoadSource[], found: Found): LoadFigures {
   const { objects, ring, compaction } = store.stats();
   const { totals, samples } = sampler;
   return {
@@ -174,6 +176,7 @@ function resultOf(store: Store, sampler: Sampler, senders: readonly LoadSource[]
     latency: totals.latency.percentiles(),
     endToEnd: totals.endToEnd.percentiles(),
     lateness: totals.lateness.percentiles(),
+    heldSeconds: Math.max(...senders.map(({ held }) => held)) / MILLISECONDS,
     latencyCurve: totals.latency.curve(),
     endToEndCurve: totals.endToEnd.curve(),
     peakResidentBytes: totals.peakResidentBytes,

@@ -43,6 +43,8 @@ export interface LoadSource {
   readonly inFlight: number;
   /** Records that were never sent. */
   readonly unsent: number;
+  /** Milliseconds for which due records waited because too many were in flight. */
+  readonly held: number;
   /** What happened since this was last called. */
   takeCounts(): SenderCounts;
 }
@@ -61,6 +63,7 @@ export class Sender implements LoadSource {
   #counts: SenderCounts = newCounts();
   #inFlight = 0;
   #sent = 0;
+  #held = 0;
 
   constructor(options: SenderOptions) {
     this.#options = options;
@@ -84,6 +87,10 @@ export class Sender implements LoadSource {
     return this.#options.schedule.count - this.#options.schedule.taken;
   }
 
+  get held(): number {
+    return this.#held;
+  }
+
   /** Sends the whole schedule, which begins at `start` of `preciseNow`, and waits for the answers. */
   async run(start: number, signal: AbortSignal): Promise<void> {
     const { schedule, maxInFlight } = this.#options;
@@ -92,9 +99,11 @@ export class Sender implements LoadSource {
       const late = (preciseNow() - start) / MILLISECONDS - schedule.due;
       if (late < 0) await sleep(Math.max(TICK, Math.floor(-late * MILLISECONDS)), undefined, { ref: true });
       else if (this.#inFlight >= maxInFlight) {
-        stalledSince ??= preciseNow();
-        if (preciseNow() - stalledSince > DRAIN_LIMIT) return;
+        const now = preciseNow();
+        stalledSince ??= now;
+        if (now - stalledSince > DRAIN_LIMIT) return;
         await sleep(TICK);
+        this.#held += preciseNow() - now;
       } else {
         stalledSince = undefined;
         this.#sendDue(start);

@@ -2,13 +2,14 @@
 import { scaled, significant } from '../../report/format.ts';
 import { bytes, count, counted, pairs, table } from '../text.ts';
 import type { Percentiles } from './histogram.ts';
-import { keptUp, type LoadResult, type LoadSample } from './result.ts';
+import type { LoadResult, LoadSample } from './result.ts';
 
 const HEADING = ['milliseconds', 'p50', 'p90', 'p99', 'p99.9', 'p99.99', 'max'];
 
 export function loadText(result: LoadResult): string {
   const { latency, endToEnd, lateness, settings, acknowledged, seconds, processorSeconds, compaction } = result;
-  const megabytes = (acknowledged * settings.recordBytes) / seconds / 1e6;
+  const { achievedRate } = result.verdict;
+  const megabytes = (achievedRate * settings.recordBytes) / 1e6;
   return [
     table(HEADING, [
       row('due to acknowledged', latency),
@@ -16,10 +17,7 @@ export function loadText(result: LoadResult): string {
       row('due to sent', lateness),
     ]),
     pairs([
-      [
-        'acknowledged',
-        `${counted(acknowledged, 'record')}, ${scaled(acknowledged / seconds)}/s, ${megabytes.toFixed(1)} MB/s`,
-      ],
+      ['acknowledged', `${counted(acknowledged, 'record')}, ${scaled(achievedRate)}/s, ${megabytes.toFixed(1)} MB/s`],
       ['asked', scheduleText(result)],
       [
         'memory',
@@ -56,15 +54,10 @@ export function castText({ streams, producers, publishers, threads, followers, k
   ].join(', ');
 }
 
-export function verdictText(result: LoadResult): string {
-  if (keptUp(result)) return 'kept up: every record was sent and acknowledged';
-  const { unsent, unanswered, failed, interrupted, seconds, settings } = result;
-  if (interrupted !== undefined)
-    return `none: ${interrupted} ended it after ${seconds.toFixed(1)} of ${settings.seconds} s`;
-  const parts = Object.entries(failed).map(([code, records]) => `${count(records)} refused with ${code}`);
-  if (unsent > 0) parts.push(`${count(unsent)} never sent`);
-  if (unanswered > 0) parts.push(`${count(unanswered)} never acknowledged`);
-  return `did not keep up: ${parts.join(', ')}`;
+export function verdictText({ verdict: { keptUp, behind, reasons } }: Pick<LoadResult, 'verdict'>): string {
+  if (keptUp === true) return 'kept up: every record was sent and acknowledged';
+  if (behind === null) return `none: ${reasons.join(', ')}`;
+  return `did not keep up: ${reasons.join(', ')}; the ${behind} ${behind === 'followers' ? 'were' : 'was'} behind`;
 }
 
 /** The line that stands in the terminal while the test runs. */

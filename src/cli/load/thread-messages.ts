@@ -32,6 +32,7 @@ export type LoadReply =
       readonly lateness: string;
       readonly inFlight: number;
       readonly unsent: number;
+      readonly held: number;
     }
   /** The schedule is over; its last counts came before. */
   | { readonly type: 'done' };

@@ -14,6 +14,7 @@ export class ThreadSender implements LoadSource {
   #counts: SenderCounts = newCounts();
   #inFlight = 0;
   #unsent = 0;
+  #held = 0;
   #done: () => void = () => undefined;
   #failed: (error: unknown) => void = () => undefined;
 
@@ -46,6 +47,10 @@ export class ThreadSender implements LoadSource {
 
   get unsent(): number {
     return this.#unsent;
+  }
+
+  get held(): number {
+    return this.#held;
   }
 
   takeCounts(): SenderCounts {
@@ -89,10 +94,11 @@ export class ThreadSender implements LoadSource {
       this.#done();
       return;
     }
-    const { sent, acknowledged, failed, inFlight, unsent } = reply;
+    const { sent, acknowledged, failed, inFlight, unsent, held } = reply;
     const [latency, lateness] = [TimeHistogram.unpack(reply.latency), TimeHistogram.unpack(reply.lateness)];
     addCounts(this.#counts, { sent, acknowledged, failed: new Map(failed), latency, lateness });
     this.#inFlight = inFlight;
     this.#unsent = unsent;
+    this.#held = held;
   }
 }

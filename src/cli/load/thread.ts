@@ -49,5 +49,6 @@ function sendCounts(sender: Sender, port: LoadThreadPort): void {
     lateness: lateness.pack(),
     inFlight: sender.inFlight,
     unsent: sender.unsent,
+    held: sender.held,
   });
 }

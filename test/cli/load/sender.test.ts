@@ -41,6 +41,7 @@ suite('the open loop', () => {
     // All came due within 100 ms, and none but the first could be sent before the stall was over.
     assert.ok(latency.percentiles().p50 >= stall - 60);
     assert.ok(lateness.percentiles().p50 >= stall - 60);
+    assert.ok(sender.held > 0, 'the wait for room in flight is counted');
   });
 
   test('sends each record once, stamped with its time, batch by batch to each target in turn', async () => {
