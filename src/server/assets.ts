@@ -72,6 +72,7 @@ const PAGE_FILES: Readonly<Record<string, string>> = {
   'dom.js': SCRIPT,
   'format.js': SCRIPT,
   'icon.svg': 'image/svg+xml',
+  'json.js': SCRIPT,
   'layout.css': STYLE,
   'overview.js': SCRIPT,
   'records.js': SCRIPT,

@@ -14,6 +14,8 @@ export async function getOverview(exchange: Exchange): Promise<void> {
   exchange.json({
     version: PACKAGE_VERSION,
     isReadOnly: appends === undefined,
+    isShared: store.isShared,
+    serverId: sampler.id,
     uptime: sampler.uptime,
     // Buckets are for Prometheus.
     appends: appends && { records: appends.records, userBytes: appends.userBytes, acks: appends.latency.count },

@@ -157,6 +157,11 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     return streams.sort((left, right) => (left.name < right.name ? -1 : 1));
   }
 
+  /** @internal Whether other processes write to it too. */
+  get isShared(): boolean {
+    return this.#parts.shared;
+  }
+
   /** @internal How many streams there are now; the count in `stats()` may be a second old. */
   async streamCount(): Promise<number> {
     this.#check();

@@ -4,8 +4,10 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { after, suite, test, type TestContext } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
+import { serve } from '../../src/server.ts';
 import { atEnd } from '../support/at-end.ts';
 import { startChromium } from '../support/chromium.ts';
+import { sharedStores } from '../support/shared-stores.ts';
 import { numbered } from '../support/test-store.ts';
 import { served, type ServedStore } from './server-fixture.ts';
 
@@ -210,11 +212,77 @@ suite('dashboard', { skip: reason }, () => {
     assert.match(await textOf(page, '#ingest-chart .reading'), /now$/);
   });
 
-  test('says when the connection is lost', async (t) => {
-    const client = await served(t);
+  test('says when the connection is lost, and claims no rates until it is back', async (t) => {
+    const client = await filled(t);
     const { page } = await openPage(t, client.server.url);
-    await page.waitForSelector('#state[data-state="live"]');
+    await page.waitForSelector('#ingest-rate:text-is("0")');
     await client.server.close();
     await page.waitForSelector('#state[data-state="lost"]');
+    await expectUnknown(page);
+    client.server = await serve(client.store, { port: Number(new URL(client.server.url).port) });
+    await page.waitForSelector('#ingest-rate:text-is("0")');
+    await client.store.close();
+    await page.getByText('Unavailable', { exact: true }).waitFor();
+    await expectUnknown(page);
+  });
+});
+
+async function expectUnknown(page: Page): Promise<void> {
+  const figures = ['#ingest-rate', '#latency-p50', '#latency-p99', '#ring dd', '#streams td[data-label="records/s"]'];
+  for (const figure of figures) assert.equal(await textOf(page, figure), 'unknown', figure);
+  assert.equal(await page.isVisible('#ingest-chart svg'), false);
+}
+
+suite('dashboard: what it says is true', { skip: reason }, () => {
+  test('JSON keeps its digits, keys and escapes', async (t) => {
+    const client = await served(t);
+    const numbers = ['9007199254740993', '0.10000000000000000001', '1e400', '-0', '1.0'];
+    const deep = '['.repeat(2_000) + ']'.repeat(2_000);
+    const keys = String.raw`{"b":"\u00e9\/ ,:{ }\"\\","2":{ },"1":[],"b":null}`;
+    await (await client.store.stream('a')).appendMany([`[${numbers.join()}]`, keys, deep, '{"a":1,}']);
+    const { page } = await openPage(t, `${client.server.url}/#/streams/a`);
+    await page.waitForSelector('#records tr');
+    assert.deepEqual(await page.locator('#records pre').allTextContents(), [
+      `[\n  ${numbers.join(',\n  ')}\n]`,
+      ['{', String.raw`  "b": "\u00e9\/ ,:{ }\"\\",`, '  "2": {},', '  "1": [],', '  "b": null', '}'].join('\n'),
+      deep,
+      '{"a":1,}',
+    ]);
+  });
+
+  test('a read-only server knows no rates', async (t) => {
+    const writer = await filled(t);
+    await writer.store.flush();
+    const reader = await serve(await writer.folder.open({ readOnly: true }), { port: 0 });
+    atEnd(t, () => reader.close());
+    const { page } = await openPage(t, reader.url);
+    await refreshes(page, 3);
+    await expectUnknown(page);
+    assert.match(await textOf(page, '#scope'), /only what the writer has flushed/);
+    await expectAccessible(page, 'read-only');
+  });
+
+  test('figures that leave out other writers say so', async (t) => {
+    const shared = await served(t, {}, (await sharedStores()).options);
+    const { page } = await openPage(t, shared.server.url);
+    await page.getByRole('heading', { name: 'Ingest of this process' }).waitFor();
+    const threaded = await served(t);
+    await threaded.store.producer();
+    await page.goto(threaded.server.url);
+    await page.getByRole('heading', { name: 'Ingest of this thread' }).waitFor();
+  });
+
+  test('live records follow a stream of less than a page, also through a truncation', async (t) => {
+    const client = await served(t);
+    const orders = await client.store.stream('orders');
+    await orders.append('first');
+    const { page } = await openPage(t, `${client.server.url}/#/streams/orders`);
+    await page.getByText('first', { exact: true }).waitFor();
+    await Promise.all([page.waitForResponse(/\/records\?/), page.check('#tail')]);
+    await orders.append('second');
+    await page.getByText('second', { exact: true }).waitFor();
+    await orders.truncate({ after: 0 });
+    await orders.append('replaced');
+    await page.getByText('replaced', { exact: true }).waitFor();
   });
 });

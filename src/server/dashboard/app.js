@@ -51,17 +51,24 @@ async function refresh() {
   clearTimeout(timer);
   const mine = ++turn;
   let wait = INTERVAL_MS;
+  let hasHead = false;
   try {
     // The head of the page is that of the store, whatever is below.
     await views.overview.refreshHead(setState);
+    hasHead = true;
     const view = viewOfAddress();
     await view.refresh(() => mine === turn);
     if (mine === turn) notice(undefined);
   } catch (error) {
     if (mine !== turn) return;
     wait = RETRY_MS;
-    if (error instanceof Problem) notice(textOf(error));
-    else setState('lost', 'No connection');
+    const isProblem = error instanceof Problem;
+    notice(isProblem ? textOf(error) : 'The server does not answer. What is still shown may be out of date.');
+    // A refusal of one stream says nothing of the store.
+    if (!isProblem || !hasHead) {
+      setState('lost', isProblem ? 'Unavailable' : 'No connection');
+      views.overview.lose();
+    }
   }
   if (mine === turn && !document.hidden) timer = setTimeout(refresh, wait);
 }

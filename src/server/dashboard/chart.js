@@ -33,6 +33,7 @@ export class Chart {
   #label;
   #root = svg('svg', { role: 'img', focusable: 'false', preserveAspectRatio: 'none' });
   #reading = element('p', { class: 'reading', 'aria-live': 'off' });
+  #unknown = element('p', { class: 'unknown', hidden: true });
   #points = [];
   #picked;
   #scale = SPANS[0];
@@ -47,7 +48,7 @@ export class Chart {
     host.tabIndex = 0;
     host.setAttribute('role', 'group');
     host.setAttribute('aria-label', `${label}, last five minutes. Use the arrow keys to read individual points.`);
-    host.append(this.#root, this.#reading);
+    host.append(this.#root, this.#reading, this.#unknown);
     host.addEventListener('pointermove', (event) => this.#point(event));
     host.addEventListener('pointerleave', () => this.#pick(undefined));
     host.addEventListener('blur', () => this.#pick(undefined));
@@ -55,8 +56,10 @@ export class Chart {
     new ResizeObserver(() => this.#draw()).observe(host);
   }
 
-  /** Points in order of time: `{ at, ...values }`, `at` in milliseconds. */
-  set(points) {
+  /** Points in order of time: `{ at, ...values }`, `at` in milliseconds. `unknown`: why there are none. */
+  set(points, unknown) {
+    this.#unknown.hidden = unknown === undefined;
+    setText(this.#unknown, unknown ?? '');
     const picked = this.#picked === undefined ? undefined : this.#points[this.#picked];
     this.#points = points;
     const length = (points.at(-1)?.at ?? 0) - (points[0]?.at ?? 0);
@@ -84,6 +87,8 @@ export class Chart {
     this.#root.setAttribute('viewBox', `0 0 ${width} ${HEIGHT}`);
     this.#root.setAttribute('height', String(HEIGHT));
     this.#root.setAttribute('aria-label', this.#summary());
+    // An empty scale would read as zero.
+    this.#root.style.setProperty('visibility', this.#unknown.hidden ? 'visible' : 'hidden');
     this.#root.replaceChildren(
       ...this.#grid(width, highest, y),
       ...this.#series.flatMap((series) => this.#line(series, end, y)),

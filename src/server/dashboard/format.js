@@ -5,6 +5,9 @@ const whole = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat('en-US', { notation: 'compact', maximumSignificantDigits: 3 });
 const EXACT_BELOW = 10_000;
 
+/** In place of a figure that the page cannot know. */
+export const UNKNOWN = 'unknown';
+
 /** `1234567` as `1,234,567`. */
 export const count = (value) => whole.format(value);
 
@@ -31,6 +34,7 @@ export function duration(milliseconds) {
 
 /** Milliseconds as `3 d 4 h`, `12 min`. */
 export function span(milliseconds) {
+  if (milliseconds < 1_000) return `${Math.floor(milliseconds)} ms`;
   const minutes = Math.floor(milliseconds / 60_000);
   if (minutes < 1) return `${Math.floor(milliseconds / 1_000)} s`;
   if (minutes < 60) return `${minutes} min`;

@@ -2,7 +2,7 @@
 import { getJson } from './api.js';
 import { Chart } from './chart.js';
 import { byId, element, setBar, setPairs, setRows, setText } from './dom.js';
-import { bytes, compact, count, duration, plural, span } from './format.js';
+import { bytes, compact, count, duration, plural, span, UNKNOWN } from './format.js';
 import { StreamList } from './streams.js';
 
 const SAMPLES_MAX = 300;
@@ -10,7 +10,6 @@ const JOB_NAMES = { merge: 'merges', rewrite: 'rewrites', keyCompaction: 'key', 
 
 export class Overview {
   #samples = [];
-  #uptime = 0;
   #latest;
   #ingest = new Chart(byId('ingest-chart'), {
     label: 'Records appended per second',
@@ -35,12 +34,17 @@ export class Overview {
 
   /** State and facts, which every view shows. */
   async refreshHead(setState) {
-    const overview = await getJson(`/v1/overview?since=${this.#samples.at(-1)?.sequence ?? 0}`);
+    let overview = await getJson(`/v1/overview?since=${this.#samples.at(-1)?.sequence ?? 0}`);
     // A server that was started anew counts from the beginning.
-    if (overview.uptime < this.#uptime) this.#samples = [];
-    this.#uptime = overview.uptime;
-    this.#samples = [...this.#samples, ...overview.samples].slice(-SAMPLES_MAX);
+    if (overview.serverId !== this.#latest?.serverId && this.#samples.length > 0) {
+      overview = await getJson('/v1/overview');
+      this.#samples = [];
+    }
+    // Refreshes may overlap.
+    const added = overview.samples.filter(({ sequence }) => sequence > (this.#samples.at(-1)?.sequence ?? 0));
+    this.#samples = [...this.#samples, ...added].slice(-SAMPLES_MAX);
     this.#latest = overview;
+    drawScope(overview);
     const { version, isReadOnly, uptime, wal, objects } = overview;
     setText(byId('facts'), `${version} · up ${span(uptime)} · ${plural(objects.streams, 'stream')}`);
     if (wal?.failure !== undefined) setState('failed', `Appends refused: ${wal.failure}`);
@@ -49,30 +53,62 @@ export class Overview {
   }
 
   async refresh(isCurrent) {
-    this.#draw(this.#latest);
-    await this.#streams.refresh(isCurrent);
-  }
-
-  #draw(overview) {
-    const points = this.#samples.map((sample) => ({ ...sample, rate: (sample.records / sample.interval) * 1_000 }));
-    this.#ingest.set(points);
-    this.#latency.set(points);
-    const last = points.at(-1);
-    setText(byId('ingest-rate'), last === undefined ? '–' : compact(last.rate));
-    setText(byId('ingest-bytes'), last === undefined ? '–' : bytes((last.userBytes / last.interval) * 1_000));
-    setText(byId('latency-p50'), duration(last?.p50));
-    setText(byId('latency-p99'), duration(last?.p99));
+    const overview = this.#latest;
+    if (overview.isReadOnly) this.#drawActivity([], 'Unknown: only the writing process sees appends.');
+    else if (this.#samples.length === 0) this.#drawActivity([], 'Unknown until the first sample.');
+    else this.#drawActivity(this.#samples);
     drawRing(overview);
     drawDisk(overview);
     drawGenerations(overview.generations);
     drawCompaction(overview);
+    // A read-only server sees offsets move only at each flush.
+    await this.#streams.refresh(isCurrent, !overview.isReadOnly);
   }
+
+  /** Takes back what is said of the present moment. */
+  lose() {
+    this.#drawActivity([], 'Unknown: no current data from the server.');
+    byId('slots').hidden = true;
+    setPairs(byId('ring'), [['Slots in use', UNKNOWN]]);
+    setPairs(byId('compaction'), [['State', UNKNOWN]]);
+    this.#streams.forgetRates();
+  }
+
+  /** `unknown`: why there are no samples. */
+  #drawActivity(samples, unknown) {
+    const points = samples.map((sample) => ({ ...sample, rate: (sample.records / sample.interval) * 1_000 }));
+    this.#ingest.set(points, unknown);
+    this.#latency.set(points, unknown);
+    const last = points.at(-1);
+    const show = (id, textOf) => setText(byId(id), last === undefined ? UNKNOWN : textOf(last));
+    show('ingest-rate', ({ rate }) => compact(rate));
+    show('ingest-bytes', ({ userBytes, interval }) => bytes((userBytes / interval) * 1_000));
+    show('latency-p50', ({ p50 }) => duration(p50));
+    show('latency-p99', ({ p99 }) => duration(p99));
+    for (const unit of document.querySelectorAll('.unit')) unit.hidden = last === undefined;
+  }
+}
+
+/** Says what the figures leave out. The server counts only the appends of its own thread. */
+function drawScope({ isReadOnly, isShared, producers }) {
+  const own = isShared ? 'process' : producers.length > 0 ? 'thread' : undefined;
+  const others = isShared ? 'Other processes' : 'Producer threads';
+  let note = '';
+  if (isReadOnly) note = 'Read-only: records, sizes and lag include only what the writer has flushed.';
+  else if (own !== undefined)
+    note = `${others} may also write to this store: their ingest, latency and rings are unknown here.`;
+  byId('scope').hidden = note === '';
+  setText(byId('scope'), note);
+  const suffix = isReadOnly || own === undefined ? '' : ` of this ${own}`;
+  setText(byId('ingest-title'), `Ingest${suffix}`);
+  setText(byId('latency-title'), `Ack latency${suffix}`);
+  setText(byId('ring-title'), `Ring${suffix}`);
 }
 
 function drawRing({ ring, wal, flush, isReadOnly }) {
   byId('slots').hidden = ring === undefined;
   if (ring === undefined) {
-    setPairs(byId('ring'), [['Ring', isReadOnly ? 'in the writer process' : 'none']]);
+    setPairs(byId('ring'), [isReadOnly ? ['Slots in use', UNKNOWN] : ['Ring', 'none']]);
     return;
   }
   const slots = byId('slots');

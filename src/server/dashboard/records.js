@@ -2,6 +2,7 @@
 import { download } from './api.js';
 import { element } from './dom.js';
 import { bytes, time } from './format.js';
+import { prettyJson } from './json.js';
 
 const HEX_ROW_BYTES = 16;
 const HEX_ROWS_MAX = 64;
@@ -11,15 +12,20 @@ const CHARACTERS_SHOWN = 180;
 
 /** `path`: of the stream, for the whole value. */
 export function recordRow(record, view, path) {
-  const { offset, timestamp, key, value, valueBytes } = record;
+  const { offset, timestamp, key, value, keyBytes, valueBytes } = record;
   return element(
     'tr',
     {},
     element('th', { scope: 'row', class: 'number' }, String(offset)),
     element('td', { class: 'time' }, time(timestamp)),
-    element('td', { class: 'bytes' }, ...contentNodes(key, view, 'no key')),
+    element('td', { class: 'bytes' }, ...contentNodes(key, view, 'no key'), ...restOfKey(key, keyBytes)),
     element('td', { class: 'bytes' }, ...contentNodes(value, view, 'tombstone'), ...rest(record, valueBytes, path)),
   );
+}
+
+function restOfKey(key, keyBytes) {
+  if (key === null || bytesOf(key).length >= keyBytes) return [];
+  return [element('p', { class: 'muted' }, `preview, ${bytes(keyBytes)} in total`)];
 }
 
 /** A value that was cut, and where all of it is. */
@@ -37,15 +43,6 @@ function contentNodes(content, view, absent) {
   if (isBinary || view === 'hex') return [hexNode(bytesOf(content))];
   const pretty = view === 'auto' ? prettyJson(content) : undefined;
   return [textNode(pretty ?? content, pretty === undefined ? 'plain' : 'json')];
-}
-
-function prettyJson(text) {
-  if (!/^\s*[[{]/.test(text)) return undefined;
-  try {
-    return JSON.stringify(JSON.parse(text), null, 2);
-  } catch {
-    return undefined;
-  }
 }
 
 function textNode(text, kind) {

@@ -53,6 +53,11 @@ export class StreamView {
   async refresh(isCurrent) {
     const info = await getJson(this.#path);
     if (!isCurrent()) return;
+    // Offsets name other records after a truncation, or in a new stream of the same name.
+    if (info.epoch !== this.#info?.epoch || info.durableOffset < this.#info?.durableOffset) {
+      this.#drawn = '';
+      byId('records').replaceChildren();
+    }
     this.#info = info;
     drawAbout(info);
     drawConsumers(info.consumers);
@@ -88,7 +93,7 @@ export class StreamView {
     const from = this.#from ?? Math.max(firstOffset, durableOffset - PAGE);
     // Records do not change; only which of them are the newest does.
     const view = byId('view').value;
-    const wanted = `${from} ${view} ${firstOffset}`;
+    const wanted = `${from} ${view} ${firstOffset} ${durableOffset}`;
     const isTail = byId('tail').checked;
     if (this.#drawn !== '' && (!isTail || this.#drawn === wanted)) return;
     const notice = byId('records-notice');
@@ -118,7 +123,8 @@ export class StreamView {
     } catch (error) {
       if (!(error instanceof Problem) || error.status === 404) throw error;
       notice.hidden = false;
-      this.#drawn = wanted;
+      // An outage passes: the next refresh asks again.
+      if (error.status !== 503) this.#drawn = wanted;
       setText(notice, error.message);
     }
   }

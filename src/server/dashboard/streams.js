@@ -1,7 +1,7 @@
 /** The list of streams, a page at a time, with the lag of their consumers. */
 import { getJson } from './api.js';
 import { byId, element, setRows, setText } from './dom.js';
-import { bytes, compact, count, plural } from './format.js';
+import { bytes, compact, count, plural, UNKNOWN } from './format.js';
 
 const PAGE = 50;
 const CONSUMERS_SHOWN = 4;
@@ -55,7 +55,12 @@ export class StreamList {
     this.#shown = undefined;
   }
 
-  async refresh(isCurrent) {
+  forgetRates() {
+    this.#seen.clear();
+    for (const row of byId('streams').children) setText(row.children[2], UNKNOWN);
+  }
+
+  async refresh(isCurrent, hasRates) {
     if (!isCurrent() || (this.#isScan && this.#shown !== undefined)) return;
     const query = new URLSearchParams({ details: 'true', limit: String(PAGE) });
     if (this.#text !== '') query.set(this.#isScan ? 'contains' : 'prefix', this.#text);
@@ -75,7 +80,7 @@ export class StreamList {
       ({ name }) => name,
       makeRow,
       (row, stream) => {
-        fillRow(row, stream, this.#rate(stream, now));
+        fillRow(row, stream, hasRates ? this.#rate(stream, now) : undefined);
       },
     );
   }
@@ -86,11 +91,13 @@ export class StreamList {
     return this.#isScan ? `No stream has “${this.#text}” in its name.` : `No stream name starts with “${this.#text}”.`;
   }
 
-  #rate({ name, nextOffset }, now) {
+  #rate({ name, nextOffset, epoch }, now) {
     const before = this.#seen.get(name);
-    this.#seen.set(name, { nextOffset, at: now });
+    this.#seen.set(name, { nextOffset, epoch, at: now });
     if (before === undefined || now === before.at) return undefined;
-    return Math.max(0, (nextOffset - before.nextOffset) / (now - before.at)) * 1_000;
+    // The stream was truncated, or deleted and created again.
+    if (epoch !== before.epoch || nextOffset < before.nextOffset) return undefined;
+    return ((nextOffset - before.nextOffset) / (now - before.at)) * 1_000;
   }
 }
 
@@ -114,7 +121,7 @@ function makeRow({ name }) {
 }
 
 function fillRow(row, { records, userBytes, storedBytes, consumers }, rate) {
-  const texts = [count(records), rate === undefined ? '–' : compact(rate), bytes(userBytes), bytes(storedBytes)];
+  const texts = [count(records), rate === undefined ? UNKNOWN : compact(rate), bytes(userBytes), bytes(storedBytes)];
   texts.forEach((text, index) => setText(row.children[index + 1], text));
   const shown = [...consumers].sort((left, right) => right.lag - left.lag).slice(0, CONSUMERS_SHOWN);
   const lags = row.lastElementChild;
