@@ -2,7 +2,14 @@
 import { closeSync, existsSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { parseDirectory, parseLimit, parsePositive } from './arguments.ts';
+import {
+  parseBytes,
+  parseDirectory,
+  parseLimit,
+  parsePositive,
+  parsePositiveSeconds,
+  parseSeconds,
+} from './arguments.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { type LoadSettings, PROFILES, type ProfileName, STAMP_BYTES } from './load/settings.ts';
@@ -61,10 +68,15 @@ export function loadCommand(): Command {
       'initial rate of ramps, and rate between bursts (default: a tenth of --rate)',
       parsePositive,
     )
-    .option('--seconds <n>', 'duration of the measurement', parsePositive, SECONDS_DEFAULT)
-    .option('--warm-up <n>', 'seconds of warm-up, which are not measured', parseLimit, 1)
-    .option('--period <n>', 'seconds from one burst to the next', parsePositive, PERIOD_DEFAULT)
-    .option('--size <bytes>', 'record size', parsePositive, 1_024)
+    .option(
+      '--seconds <n>',
+      'duration of the measurement: seconds, or with a unit such as 5m',
+      parsePositiveSeconds,
+      SECONDS_DEFAULT,
+    )
+    .option('--warm-up <n>', 'seconds of warm-up, which are not measured', parseSeconds, 1)
+    .option('--period <n>', 'seconds from one burst to the next', parsePositiveSeconds, PERIOD_DEFAULT)
+    .option('--size <size>', 'record size, such as 100 or 4KiB', parseBytes, 1_024)
     .option('--batch <n>', 'maximum records per appendMany call', parsePositive, 1)
     .option('--streams <n>', 'streams', parsePositive, 1)
     .option('--producers <n>', 'number of producers, which share the rate', parsePositive, 1)
@@ -74,7 +86,7 @@ export function loadCommand(): Command {
     .option('--keys <n>', 'distinct keys, in streams compacted by key; 0 for no keys', parseLimit, 0)
     .option('--eager-compaction', 'merge segments after seconds instead of minutes')
     .option('--slots <n>', "ring slots (default: 4, or the store's setting)", parsePositive)
-    .option('--slot-bytes <n>', "slot size (default: 32 MiB, or the store's setting)", parsePositive)
+    .option('--slot-bytes <size>', "slot size (default: 32 MiB, or the store's setting)", parseBytes)
     .option('--preallocate', 'give the WAL files their full size at open, instead of growing them on demand')
     .option('--max-in-flight <n>', 'maximum unacknowledged records', parsePositive, IN_FLIGHT_DEFAULT)
     .option('--report <file>', 'write an HTML report with plots')

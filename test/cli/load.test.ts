@@ -25,7 +25,7 @@ suite('millrace load', () => {
     '--slots',
     '2',
     '--slot-bytes',
-    '1048576',
+    '1MiB',
   ];
 
   test('sends, acknowledges and reads what its rate says, and writes a page that needs nothing else', async () => {
