@@ -8,6 +8,7 @@ import { serve } from '../../src/server.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
 import { startChromium } from '../support/chromium.ts';
+import { sharedStores } from '../support/shared-stores.ts';
 import { numbered } from '../support/test-store.ts';
 import { FOLLOW, Follower } from './follower.ts';
 import { served, type ServedStore } from './server-fixture.ts';
@@ -106,6 +107,21 @@ suite('a follower that reconnects before its first record', () => {
     assert.equal(third.lastId, '0');
     assert.deepEqual(await third.values(1), ['meanwhile']);
   });
+
+  test('that waits through an outage for its start is sent the offset once it is known', async (t) => {
+    const { options, service } = await sharedStores();
+    const client = await served(t, {}, options);
+    const orders = await client.store.stream('orders');
+    await orders.append('before', { timestamp: 1 });
+    t.mock.method(client.store, 'findStream', () => Promise.resolve(orders));
+    const outage = new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'the database is down');
+    const calls = t.mock.method(service, 'call', () => Promise.reject(outage));
+    const [source, other] = await Promise.all([Follower.start(client, '', EVENTS), Follower.start(client)]);
+    calls.mock.restore();
+    assert.match(source.lastId, /^@\d+$/);
+    assert.equal(other.lastId, '');
+    for (const follower of [source, other]) assert.equal(await follower.next(), 'retry: 2000\nid: 0');
+  });
 });
 
 suite('an EventSource is told to come again, where other clients get a status', () => {
@@ -169,7 +185,10 @@ test('a follower that keeps its connection does not hold up a stop', async (t) =
 
 test('a real EventSource gets every record once across a restart before its first', async (t) => {
   const chromium = await startChromium();
-  if ('missing' in chromium) return t.skip(chromium.missing);
+  if ('missing' in chromium) {
+    t.skip(chromium.missing);
+    return;
+  }
   atEnd(t, () => chromium.browser.close());
   const client = await served(t);
   await client.store.stream('orders');
