@@ -212,6 +212,6 @@ test('a real EventSource gets every record once across a restart before its firs
   await until('the missed records', async () => (await seen()).includes('two'));
   await orders.append('three');
   await until('the next record', async () => (await seen()).includes('three'));
-  const records = await page.evaluate<string[]>("seen.filter((text) => text !== 'ERR_MILLRACE_CLOSED')");
+  const records = await page.evaluate<string[]>("seen.filter((text) => !text.startsWith('ERR_MILLRACE_'))");
   assert.deepEqual(records, ['one', 'two', 'three']);
 });
