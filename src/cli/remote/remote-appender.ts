@@ -176,7 +176,7 @@ function encodeRecords(records: readonly RecordInput[]): Encoded {
   return { query: RECORDS, text: Buffer.from(text, 'latin1'), starts, valueBytes };
 }
 
-/** Always base64: escapes could make the line of a large record six times as long, and too long for the server. */
+/** Always base64: escapes could make the line of a large record six times as long. */
 function jsonOf(content: RecordValue): string {
   return content === null ? 'null' : `{"base64":"${Buffer.from(content).toString('base64')}"}`;
 }
