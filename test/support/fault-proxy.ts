@@ -13,7 +13,12 @@ import type { AddressInfo } from 'node:net';
 
 export type ProxyFault =
   /** An answer of the proxy's own; the server sees nothing. */
-  | { readonly kind: 'answer'; readonly status: number; readonly body?: string }
+  | {
+      readonly kind: 'answer';
+      readonly status: number;
+      readonly body?: string;
+      readonly headers?: Readonly<Record<string, string>>;
+    }
   /** The connection ends before the server sees anything. */
   | { readonly kind: 'lost' }
   /** The request takes effect, then the connection ends without an answer. */
@@ -89,7 +94,7 @@ export class FaultProxy {
     }
     if (fault?.kind === 'answer') {
       const answer = fault.body ?? '';
-      response.writeHead(fault.status, { 'content-length': Buffer.byteLength(answer) }).end(answer);
+      response.writeHead(fault.status, { ...fault.headers, 'content-length': Buffer.byteLength(answer) }).end(answer);
       return;
     }
     const answer = await this.#forward(request, body);

@@ -8,7 +8,7 @@ import { systemClock } from '../../base/clock.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import { MIB } from '../../limits/limits.ts';
 import { usageError } from '../failure.ts';
-import { answerFailure, BrokenAnswer, connectionFailure, notMillrace, type Stage } from './failures.ts';
+import { answerFailure, ConnectionLost, connectionFailure, notMillrace, type Stage } from './failures.ts';
 
 export interface Call {
   readonly method?: 'POST' | 'PUT' | 'PATCH';
@@ -75,7 +75,7 @@ export class Client {
       pending = lines.pop() ?? '';
       if (lines.length > 0) yield lines;
     }
-    if (pending !== '') throw new BrokenAnswer(this.url);
+    if (pending !== '') throw new ConnectionLost(this.url);
   }
 
   close(): void {
@@ -145,7 +145,7 @@ export class Client {
       yield* response.setEncoding('utf8') as AsyncIterable<string>;
     } catch {
       throwIfAborted(signal);
-      throw new BrokenAnswer(this.url);
+      throw new ConnectionLost(this.url);
     }
     this.#idleSince = systemClock.monotonic();
   }

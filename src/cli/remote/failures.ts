@@ -25,10 +25,10 @@ export class RequestFailure extends MillraceError {
 /** The server may have carried out the request, and has not said so. */
 export class UnknownOutcome extends MillraceError {}
 
-/** The connection failed after the answer had begun. */
-export class BrokenAnswer extends UnknownOutcome {
-  constructor(url: string) {
-    super('ERR_MILLRACE_UNAVAILABLE', `the answer of ${url} broke off`);
+/** The connection failed after the request was sent. */
+export class ConnectionLost extends UnknownOutcome {
+  constructor(url: string, reason: string = 'the answer broke off') {
+    super('ERR_MILLRACE_UNAVAILABLE', `the connection to ${url} failed (${reason})`);
   }
 }
 
@@ -37,9 +37,7 @@ export function connectionFailure(url: string, error: NodeJS.ErrnoException, sta
   // An attempt at several addresses has no message, and OpenSSL's names its own source files.
   const reason = error.message === '' || code === 'EPROTO' ? code : error.message;
   if (code.startsWith('HPE_')) return notMillrace(url, 'its answer is not HTTP');
-  if (stage === 'sent') {
-    return new UnknownOutcome('ERR_MILLRACE_UNAVAILABLE', `the connection to ${url} failed (${reason})`);
-  }
+  if (stage === 'sent') return new ConnectionLost(url, reason);
   if (stage === 'connecting' || code === 'ECONNRESET' || code === 'ETIMEDOUT') {
     const message = `cannot connect to ${url} (${reason}): check the URL, and that the server is running`;
     return new MillraceError('ERR_MILLRACE_UNAVAILABLE', message);

@@ -13,7 +13,7 @@ import type { StreamInfo } from '../../read/stream-info.ts';
 import { note } from '../output.ts';
 import type { LinesRequest } from '../store-access.ts';
 import { type Call, type Client, objectIn } from './client.ts';
-import { BrokenAnswer, notMillrace, problemFailure } from './failures.ts';
+import { ConnectionLost, notMillrace, problemFailure } from './failures.ts';
 import type { WireRecord } from './wire-records.ts';
 
 const RETRY_FIRST = 100;
@@ -71,7 +71,7 @@ export class RemoteReader {
         if (this.#left === left) return;
         isProbing = false;
       } catch (error) {
-        if (!(error instanceof BrokenAnswer) || (isProbing && this.#left === left)) throw error;
+        if (!(error instanceof ConnectionLost) || (isProbing && this.#left === left)) throw error;
         isProbing = this.#left === left;
       }
     }

@@ -39,6 +39,23 @@ test('an answer that breaks off is resumed, and one that never gets anywhere is 
   await assert.rejects(readAll(remote), { code: 'ERR_MILLRACE_UNAVAILABLE', message: /broke off/ });
 });
 
+test('an answer that was cut between two records and looks whole is resumed', async (t) => {
+  const { proxy, local, remote } = await proxiedStream(t);
+  await local.appendMany(VALUES);
+  const headers = { 'content-type': 'application/x-ndjson' };
+  const body = `{"offset":0,"timestamp":0,"key":null,"value":"${VALUES[0]}"}\n`;
+  proxy.plan(({ url }) => (url.includes('from=first') ? { kind: 'answer', status: 200, headers, body } : undefined));
+  assert.equal(await readAll(remote), PRINTED);
+  assert.ok(proxy.log.some(({ fault }) => fault === 'answer'));
+});
+
+test('records that an aborted answer took with it are fetched one by one', async (t) => {
+  const { proxy, local, remote } = await proxiedStream(t);
+  await local.appendMany(['a', 'b']);
+  proxy.plan((request) => (isRead(request) && !request.url.endsWith('limit=1') ? { kind: 'lostReply' } : undefined));
+  assert.equal(await readAll(remote), 'a\nb\n');
+});
+
 test('a read ends where the stream ended when it began', async (t) => {
   const { proxy, local, remote } = await proxiedStream(t);
   await local.appendMany(VALUES);
