@@ -48,7 +48,7 @@ test('every command that reads or writes records takes the place of the objects'
     for (const command of [
       ['ingest', store, 'values'],
       ['trim', store, 'values', '1'],
-      ['configure', store, 'values', '--max-bytes', '1000'],
+      ['configure', store, 'values', '--max-bytes', '1kB'],
       ['offsets', store, 'values', '--set', 'billing=1'],
       ['recover', store],
     ]) {
