@@ -2,6 +2,7 @@
 import { STATUS_CODES } from 'node:http';
 import type { ErrorCode } from '../errors/codes.ts';
 import { type ErrorDetails, isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { printable } from '../errors/quote.ts';
 
 export const PROBLEM_MEDIA_TYPE = 'application/problem+json';
 
@@ -97,5 +98,5 @@ function describe(
   error: Pick<MillraceError, 'message' | 'retryable' | 'details'> & { readonly code: Problem['code'] },
 ): Problem {
   const { code, message, retryable, details } = error;
-  return { status, title: STATUS_CODES[status] ?? 'Error', code, detail: message, retryable, details };
+  return { status, title: STATUS_CODES[status] ?? 'Error', code, detail: printable(message), retryable, details };
 }
