@@ -15,7 +15,7 @@ export async function getOverview(exchange: Exchange): Promise<void> {
     version: PACKAGE_VERSION,
     isReadOnly: appends === undefined,
     isShared: store.isShared,
-    serverId: sampler.id,
+    startedAt: sampler.createdAt,
     uptime: sampler.uptime,
     // Buckets are for Prometheus.
     appends: appends && { records: appends.records, userBytes: appends.userBytes, acks: appends.latency.count },

@@ -1,5 +1,5 @@
 /** Takes figures of the store at an interval and keeps the last few minutes, so that a page has a past as it opens. */
-import { randomUUID } from 'node:crypto';
+import { systemClock } from '../base/clock.ts';
 import { clearInterval, setInterval } from '../base/event-loop.ts';
 import { quantileOf } from '../metrics/latency-histogram.ts';
 import type { Store } from '../store/store.ts';
@@ -27,8 +27,8 @@ export interface ServerSample {
 type Stats = ReturnType<Store['stats']>;
 
 export class Sampler {
-  /** Tells the sequences of this server from those of the one before a restart. */
-  readonly id: string = randomUUID();
+  /** Milliseconds since the epoch. It tells this server's sequences from those before a restart. */
+  readonly createdAt: number = systemClock.now();
   readonly #store: Pick<Store, 'stats'>;
   readonly #now: () => number;
   readonly #startedAt: number;

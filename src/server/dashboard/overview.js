@@ -36,7 +36,7 @@ export class Overview {
   async refreshHead(setState) {
     let overview = await getJson(`/v1/overview?since=${this.#samples.at(-1)?.sequence ?? 0}`);
     // A server that was started anew counts from the beginning.
-    if (overview.serverId !== this.#latest?.serverId && this.#samples.length > 0) {
+    if (overview.startedAt !== this.#latest?.startedAt && this.#samples.length > 0) {
       overview = await getJson('/v1/overview');
       this.#samples = [];
     }
