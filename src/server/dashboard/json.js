@@ -1,4 +1,4 @@
-/** Indents JSON from its source text. Parsing would round numbers, drop duplicate keys, reorder keys and undo escapes. */
+/** Indents JSON from its source text: parsing would round numbers, drop or reorder keys, and undo escapes. */
 
 /** Deeper documents stay as they are: their indentation would grow with the square of their length. */
 const DEPTH_MAX = 32;
