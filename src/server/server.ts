@@ -67,6 +67,8 @@ export class StoreServer implements AsyncDisposable {
     this.#stopping.abort();
     this.#context.sampler.stop();
     this.#server.closeIdleConnections();
+    // Those that are active become idle later. Node adds a second, in which a next request is still answered.
+    this.#server.keepAliveTimeout = 1;
     const cut = setTimeout(() => {
       this.#server.closeAllConnections();
     }, this.#context.settings.shutdownGrace);

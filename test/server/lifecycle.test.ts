@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { request } from 'node:http';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { finished, nextLines, runCli, startCli } from '../cli/cli-process.ts';
@@ -32,6 +33,19 @@ suite('a server that closes', () => {
     await closed;
     await assert.rejects(client.get('/healthz'), { code: 'ECONNREFUSED' });
     assert.equal((await orders.info()).durableOffset, 2, 'the store is still open');
+  });
+
+  test('does not wait out its grace for a connection that is kept after its answer', async (t) => {
+    const client = await served(t, { shutdownGrace: 3_600_000, idleTimeout: 3_600_000 });
+    const orders = await client.store.stream('orders');
+    const { hostname, port, host } = new URL(client.server.url);
+    const socket = connect(Number(port), hostname);
+    socket.write(`POST ${RECORDS}?format=lines HTTP/1.1\r\nHost: ${host}\r\nContent-Length: 3\r\n\r\na\n`);
+    await orders.read({ follow: true, limit: 1 }).next();
+    const closed = client.server.close();
+    socket.write('b');
+    await closed;
+    assert.match((await socket.toArray()).join(''), /"records":2/);
   });
 
   test('cuts off what does not finish within its grace; what arrived is kept', async (t) => {
