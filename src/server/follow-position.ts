@@ -7,14 +7,20 @@ import { badRequest } from './problem.ts';
 
 /** The milliseconds that a client waits before it connects again. */
 const RETRY = 'retry: 2000\n';
-/** The offset before the next record, or the time at which a follower first asked for `next` or `last`. */
-const ID = /^(?:(?<offset>-1|\d{1,16})|@(?<time>\d{1,16}))$/;
+/**
+ * The offset before the next record, or the time at which a follower first asked for `next` or `last`. A sign marks a
+ * start that the server chose: it still parses as a number, but the client is not held to it as to a record's id.
+ */
+const ID = /^(?:(?<offset>-1|\+?\d{1,16})|@(?<time>\d{1,16}))$/;
 
 export class FollowPosition {
   /** Where the request starts: behind the last id that the client has seen, wherever it began. */
   readonly from: ReadFrom;
   /** Set when an earlier request could not be told its offset. */
   readonly begunAt: number | undefined;
+  /** Whether the client comes back with a start that the server chose, and has had no record. */
+  readonly resumesStart: boolean;
+  #isChosen: boolean;
   #next: number | undefined;
   #untold = '';
   readonly #since: number | undefined;
@@ -26,7 +32,11 @@ export class FollowPosition {
       throw badRequest(400, `Last-Event-ID must be a record offset or an id sent by this route, got ${quote(lastId)}`);
     }
     const { offset, time } = id ?? {};
-    this.from = offset === undefined ? asked : Number(offset) + 1;
+    this.#isChosen = typeof asked !== 'number' && !/^\d/.test(lastId);
+    // `first` is found again, wherever it is by now.
+    const resumes = offset !== undefined && !(this.#isChosen && asked === 'first');
+    this.resumesStart = resumes && this.#isChosen;
+    this.from = resumes ? Number(offset) + 1 : asked;
     this.begunAt = time === undefined ? undefined : Number(time);
     this.#next = typeof this.from === 'number' ? this.from : undefined;
     const isMoving = asked === 'next' || asked === 'last';
@@ -36,6 +46,15 @@ export class FollowPosition {
   /** The offset of the next record, as far as no record has been sent. */
   get next(): number | undefined {
     return this.#next;
+  }
+
+  /** Whether the place is still one that the server chose: no record has been sent, in this response or before. */
+  get isChosen(): boolean {
+    return this.#isChosen;
+  }
+
+  delivered(): void {
+    this.#isChosen = false;
   }
 
   /** A start by time gets no id: records before that time may still come, and the same query finds the same start. */
@@ -61,7 +80,8 @@ export class FollowPosition {
    * to pass over anyway. It is repeated to a client that has it: by the standard, each response starts without one.
    */
   #block(): string {
-    if (this.#next !== undefined) return `${RETRY}id: ${this.#next - 1}\n\n`;
+    if (this.#next !== undefined)
+      return `${RETRY}id: ${this.#isChosen && this.#next > 0 ? '+' : ''}${this.#next - 1}\n\n`;
     return this.#since === undefined ? `${RETRY}\n` : `${RETRY}id: @${this.#since}\n\n`;
   }
 }

@@ -3,8 +3,7 @@ import { clearInterval, clearTimeout, setInterval, setTimeout } from '../base/ev
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import type { CursorStart } from '../read/batch-cursor.ts';
-import type { ReadFrom, ReadOptions } from '../read/read-options.ts';
+import type { ReadOptions } from '../read/read-options.ts';
 import type { Stream } from '../stream/stream.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
@@ -21,40 +20,42 @@ const READ_WAIT = 20;
 
 export async function follow(exchange: Exchange): Promise<void> {
   const { headers } = exchange.request;
+  const { metrics, settings, stopping } = exchange.context;
   const isEventSource = headers.accept?.includes(EVENTS_MEDIA_TYPE) === true;
-  const refusal = refusalOf(exchange);
-  if (refusal !== undefined && !isEventSource) throw refusal;
+  if (!stopping.aborted && metrics.followers >= settings.maxFollowers) {
+    throw new HttpError(
+      429,
+      'ERR_MILLRACE_TOO_MANY_REQUESTS',
+      `too many followers: the limit of ${settings.maxFollowers} concurrent follow requests is reached`,
+    );
+  }
   const asked = readOptionsOf(exchange, 'next');
   const limit = exchange.queryNumber('limit', Number.MAX_SAFE_INTEGER, 0, Number.MAX_SAFE_INTEGER);
   const position = new FollowPosition(asked.from ?? 'next', String(headers['last-event-id'] ?? ''), isEventSource);
   try {
-    if (refusal === undefined) await admit(exchange, { ...asked, limit }, position);
-    else await refuse(exchange, position, refusal);
+    if (!stopping.aborted) return await admit(exchange, { ...asked, limit }, position);
+    if (isEventSource) await findStart(exchange, position);
+    throw new MillraceError('ERR_MILLRACE_ABORTED', 'the server is stopping: connect again');
   } catch (error) {
     // An `EventSource` gives up for good at any status but 200: it is told by an event what passes, and comes again.
     const { problem } = problemOf(error);
     if (!isEventSource || exchange.response.headersSent || !(problem.retryable || problem.status === 503)) throw error;
     exchange.send(200, EVENTS_MEDIA_TYPE, position.tell() + event('problem', problem));
+    // The headers are sent: only the request metrics see this, and they count the refusal.
+    exchange.response.statusCode = problem.status;
   }
 }
 
-function refusalOf({ context: { metrics, settings, stopping } }: Exchange): MillraceError | undefined {
-  if (stopping.aborted) return new MillraceError('ERR_MILLRACE_ABORTED', 'the server is stopping: connect again');
-  if (metrics.followers < settings.maxFollowers) return undefined;
-  return new HttpError(
-    429,
-    'ERR_MILLRACE_TOO_MANY_REQUESTS',
-    `too many followers: the limit of ${settings.maxFollowers} concurrent follow requests is reached`,
-  );
-}
-
-/** Finds the start first: the client takes a 200 for being subscribed, and must get what is appended meanwhile. */
-async function refuse(exchange: Exchange, position: FollowPosition, refusal: MillraceError): Promise<never> {
-  if (position.next !== undefined) throw refusal;
+/** Before a refusal: the client takes a 200 for being subscribed, and must get what is appended meanwhile. */
+async function findStart(exchange: Exchange, position: FollowPosition): Promise<void> {
+  if (position.next !== undefined) return;
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
-  const start = await findStart(stream, position.from, position.begunAt);
-  if (start !== undefined) position.start(start);
-  throw refusal;
+  const { batches, first, started } = startReading(stream, { from: position.from, follow: true }, position);
+  try {
+    await within(START_WAIT, first, started);
+  } finally {
+    await batches.return(undefined);
+  }
 }
 
 async function admit(exchange: Exchange, asked: ReadOptions, position: FollowPosition): Promise<void> {
@@ -63,20 +64,26 @@ async function admit(exchange: Exchange, asked: ReadOptions, position: FollowPos
   try {
     const stream = await streamOf(store, exchange.parameter('stream'));
     const options = { ...asked, follow: true, signal: exchange.leaving };
-    await send(exchange, stream, { ...options, from: position.from }, position).catch(async (error: unknown) => {
-      // A consumer that comes back at its stored offset skips what was removed, as it would without an id.
-      const { from } = asked;
-      const isConsumer = typeof from === 'object' && 'reference' in from;
-      if (!isConsumer || !isMillraceError(error, 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE')) throw error;
-      if ((await findStart(stream, from))?.offset !== position.from) throw error;
-      await send(exchange, stream, options, position);
+    // These two cannot be found again: what was removed behind them is skipped, and the client hears of it.
+    const skips = position.resumesStart && (asked.from === 'next' || asked.from === 'last');
+    await send(exchange, stream, { ...options, from: position.from }, position, skips).catch(async (error: unknown) => {
+      // A chosen start that the stream no longer has is chosen anew, as it would be without an id.
+      if (!position.resumesStart || !isMillraceError(error, 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE')) throw error;
+      await send(exchange, stream, options, position, false);
     });
   } finally {
     metrics.followers -= 1;
   }
 }
 
-async function send(exchange: Exchange, stream: Stream, options: ReadOptions, position: FollowPosition): Promise<void> {
+/** `skips`: whether removed records are skipped until the first is sent, whatever `onTrimmed` says. */
+async function send(
+  exchange: Exchange,
+  stream: Stream,
+  options: ReadOptions,
+  position: FollowPosition,
+  skips: boolean,
+): Promise<void> {
   const { response, context } = exchange;
   const tell = (): void => {
     if (response.headersSent && !response.writableEnded) response.write(position.tell());
@@ -85,10 +92,14 @@ async function send(exchange: Exchange, stream: Stream, options: ReadOptions, po
     position.moveTo(to, event('skipped', { from, to }));
     tell();
   };
-  const { batches, first, started } = startReading(stream, { ...options, skipped }, position.begunAt, (start) => {
-    position.start(start);
-    tell();
-  });
+  const reading = {
+    ...options,
+    skipped,
+    get onTrimmed() {
+      return skips && position.isChosen ? 'skip' : options.onTrimmed;
+    },
+  } as ReadOptions;
+  const { batches, first, started } = startReading(stream, reading, position, tell);
   // What cannot be begun is refused with a status; what waits for its first record has begun.
   await within(START_WAIT, first, started);
   await within(READ_WAIT, first);
@@ -102,6 +113,7 @@ async function send(exchange: Exchange, stream: Stream, options: ReadOptions, po
   try {
     await exchange.write(position.tell());
     for (let next = await first; next.done !== true; next = await batches.next()) {
+      position.delivered();
       for (const part of partsOf(next.value)) await exchange.write(eventsOf(part));
     }
     await exchange.write(event('end', {}));
@@ -126,34 +138,18 @@ interface Reading {
   readonly started: Promise<void>;
 }
 
-function startReading(
-  stream: Stream,
-  options: ReadOptions,
-  begunAt: number | undefined,
-  onStart: (start: CursorStart) => void,
-): Reading {
+function startReading(stream: Stream, options: ReadOptions, position: FollowPosition, onStart?: () => void): Reading {
   let resolve: () => void;
   const started = new Promise<void>((settle) => (resolve = settle));
   const batches = stream.readWatched(options, {
-    begunAt,
+    begunAt: position.begunAt,
     started: (start) => {
-      onStart(start);
+      position.start(start);
+      onStart?.();
       resolve();
     },
   });
   return { batches, first: batches.next(), started };
-}
-
-/** Where a follower would start; `undefined` when that takes too long. */
-async function findStart(stream: Stream, from: ReadFrom, begunAt?: number): Promise<CursorStart | undefined> {
-  let found: CursorStart | undefined;
-  const { batches, first, started } = startReading(stream, { from, follow: true }, begunAt, (start) => (found = start));
-  try {
-    await within(START_WAIT, first, started);
-  } finally {
-    await batches.return(undefined);
-  }
-  return found;
 }
 
 /** Waits for the first of them, but no longer than this. */

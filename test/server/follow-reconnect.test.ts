@@ -29,13 +29,13 @@ async function expectPutOff(follower: Follower, code: string): Promise<void> {
 
 suite('a follower that reconnects before its first record', () => {
   for (const [query, held, id] of [
-    ['', 3, '2'],
+    ['', 3, '+2'],
     ['', 0, '-1'],
     ['?from=first', 3, '-1'],
-    ['?from=last', 3, '1'],
+    ['?from=last', 3, '+1'],
     ['?from=last', 0, '-1'],
     ['?from=3', 3, '2'],
-    ['?consumer=billing', 3, '0'],
+    ['?consumer=billing', 3, '+0'],
   ] as const) {
     test(`misses nothing and repeats nothing: "${query}" with ${held} records`, async (t) => {
       const client = await served(t);
@@ -78,6 +78,48 @@ suite('a follower that reconnects before its first record', () => {
     assert.deepEqual(await (await again(client, query, follower, () => orders.append('new'))).values(1), ['new']);
   });
 
+  for (const [query, gap] of [
+    ['?from=first', undefined],
+    ['?consumer=unknown', undefined],
+    ['?from=next', '{"from":3,"to":5}'],
+    ['?from=last', '{"from":2,"to":5}'],
+  ] as const) {
+    test(`goes on when its start was removed meanwhile, unlike one that had a record: "${query}"`, async (t) => {
+      const client = await served(t);
+      const orders = await client.store.stream('orders');
+      await orders.appendMany(numbered(3));
+      await orders.trim(1);
+      const resumed = await again(client, query, await Follower.start(client, query), async () => {
+        await orders.appendMany(['gone', 'gone', 'kept']);
+        await orders.trim(5);
+      });
+      if (gap !== undefined) {
+        assert.equal(await resumed.next(), `event: skipped\ndata: ${gap}`);
+        assert.equal(await resumed.next(), 'retry: 2000\nid: +4');
+      }
+      assert.deepEqual(await resumed.values(1), ['kept']);
+      assert.equal((await client.get(FOLLOW + query, { 'last-event-id': '2' })).status, 416);
+    });
+  }
+
+  test('starts anew when the stream no longer reaches its start', async (t) => {
+    const client = await served(t);
+    const orders = await client.store.stream('orders');
+    await orders.appendMany(numbered(3));
+    const resumed = await again(client, '', await Follower.start(client), () => orders.truncate({ after: 0 }));
+    await orders.append('new');
+    assert.deepEqual(await resumed.values(1), ['new']);
+  });
+
+  test('is refused when the offset that it named was removed meanwhile', async (t) => {
+    const client = await served(t);
+    const orders = await client.store.stream('orders');
+    const { lastId } = await Follower.start(client, '?from=0');
+    await orders.appendMany(numbered(3));
+    await orders.trim(2);
+    assert.equal((await client.get(`${FOLLOW}?from=0`, { 'last-event-id': lastId })).status, 416);
+  });
+
   test('as a consumer that was overtaken meanwhile skips, unless it had read past its offset', async (t) => {
     const client = await served(t);
     const orders = await client.store.stream('orders');
@@ -103,8 +145,9 @@ suite('a follower that reconnects before its first record', () => {
     const second = await again(client, '', first, () => orders.append('meanwhile'));
     await expectPutOff(second, outage.code);
     assert.equal(second.lastId, first.lastId);
+    assert.match((await client.get('/metrics')).text, /requests_total\{operation="followStream",status="503"\} 2\n/);
     const third = await again(client, '', second, () => lookup.mock.restore());
-    assert.equal(third.lastId, '0');
+    assert.equal(third.lastId, '+0');
     assert.deepEqual(await third.values(1), ['meanwhile']);
   });
 
@@ -120,27 +163,11 @@ suite('a follower that reconnects before its first record', () => {
     calls.mock.restore();
     assert.match(source.lastId, /^@\d+$/);
     assert.equal(other.lastId, '');
-    for (const follower of [source, other]) assert.equal(await follower.next(), 'retry: 2000\nid: 0');
+    for (const follower of [source, other]) assert.equal(await follower.next(), 'retry: 2000\nid: +0');
   });
 });
 
 suite('an EventSource is told to come again, where other clients get a status', () => {
-  test('when there are too many followers', async (t) => {
-    const client = await served(t, { maxFollowers: 1 });
-    const orders = await client.store.stream('orders');
-    await orders.append('before');
-    const other = await Follower.start(client);
-    const refused = await Follower.start(client, '', EVENTS);
-    await expectPutOff(refused, 'ERR_MILLRACE_TOO_MANY_REQUESTS');
-    assert.equal((await client.get(FOLLOW)).status, 429);
-    const resumed = await again(client, '', refused, async () => {
-      await orders.append('meanwhile', { timestamp: 1 });
-      other.request.destroy();
-      await until('room for another', async () => (await client.get('/metrics')).text.includes('http_followers 0\n'));
-    });
-    assert.deepEqual(await resumed.values(1), ['meanwhile']);
-  });
-
   test('when the store is closed before the server', async (t) => {
     const client = await served(t);
     await client.store.stream('orders');
@@ -151,7 +178,7 @@ suite('an EventSource is told to come again, where other clients get a status', 
   });
 
   for (const [accept, expected] of [
-    ['text/event-stream', /HTTP\/1.1 200 [^]*\nid: 0\n\nevent: problem\n.*"ERR_MILLRACE_ABORTED"/],
+    ['text/event-stream', /HTTP\/1.1 200 [^]*\nid: \+0\n\nevent: problem\n.*"ERR_MILLRACE_ABORTED"/],
     ['*/*', /HTTP\/1.1 503 [^]*"ERR_MILLRACE_ABORTED"/],
   ] as const) {
     test(`when it asks on a kept connection while the server stops: ${accept}`, async (t) => {
@@ -170,6 +197,12 @@ suite('an EventSource is told to come again, where other clients get a status', 
       await closed;
     });
   }
+});
+
+test('the limit of followers is a 429 whatever the client accepts', async (t) => {
+  const client = await served(t, { maxFollowers: 0 });
+  await client.store.stream('orders');
+  assert.equal((await client.get(FOLLOW, EVENTS)).status, 429);
 });
 
 test('a follower that keeps its connection does not hold up a stop', async (t) => {
