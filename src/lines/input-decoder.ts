@@ -63,17 +63,18 @@ export async function startOf(input: Chunks): Promise<Start> {
     bytes = before.length === 0 ? next.value : Buffer.concat([before, next.value]);
   }
   const newline = bytes.subarray(0, HEAD_BYTES).indexOf(NEWLINE);
-  const close = async (): Promise<unknown> => iterator.return?.();
   return {
     head: bytes.subarray(0, newline < 0 ? HEAD_BYTES : newline),
-    close,
-    async *from(position) {
-      try {
-        yield bytes.subarray(position);
-        yield* { [Symbol.asyncIterator]: () => iterator };
-      } finally {
-        await close();
-      }
-    },
+    from: (position) => resumed(bytes.subarray(position), iterator),
+    close: async () => iterator.return?.(),
   };
+}
+
+async function* resumed(first: Buffer, rest: AsyncIterator<Buffer>): AsyncGenerator<Buffer> {
+  try {
+    yield first;
+    for (let next = await rest.next(); next.done !== true; next = await rest.next()) yield next.value;
+  } finally {
+    await rest.return?.();
+  }
 }

@@ -34,10 +34,11 @@ const SUSPECTS: readonly (readonly [signature: RegExp, form: string])[] = [
 
 /** The form that a line which is no JSON object suggests, with its remedy. */
 export function formOf(line: Buffer): string | undefined {
+  if (beginsLikeArray(line)) return JSON_ARRAY;
   return spanningForm(line) ?? (jsonShapeOf(line) === 'array' ? JSON_ARRAY : undefined);
 }
 
-/** For a line that is too long to be seen whole. */
+/** Needs only the beginning of a line, however long it is. */
 export function beginsLikeArray(line: Buffer): boolean {
   return ARRAY_START.test(headOf(line));
 }

@@ -2,14 +2,14 @@
 import { isUtf8 } from 'node:buffer';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { formOf } from './input-forms.ts';
-import { JsonProblem, type MemberVisitor, scanJson } from './json-scanner.ts';
+import { type JsonLimits, JsonProblem, type MemberVisitor, scanJson } from './json-scanner.ts';
 
 /** Visits its members. `line` is its number, from 1; `advice` is for a line in no form that has a remedy of its own. */
-export function scanLine(bytes: Buffer, line: number, visit: MemberVisitor, advice = ''): void {
+export function scanLine(bytes: Buffer, line: number, visit: MemberVisitor, advice = '', limits?: JsonLimits): void {
   let problem = 'invalid UTF-8';
   try {
     if (isUtf8(bytes)) {
-      if (scanJson(bytes, visit)) return;
+      if (scanJson(bytes, visit, limits)) return;
       problem = 'expected a JSON object';
     }
   } catch (error) {

@@ -33,6 +33,12 @@ export class JsonProblem extends Error {
   }
 }
 
+export interface JsonLimits {
+  /** At most `JSON_DEPTH_MAX`. */
+  readonly maxDepth?: number;
+  readonly maxValues?: number;
+}
+
 /** Where a member's name lies, with its quotes, and where its value does. */
 export type MemberVisitor = (nameStart: number, nameEnd: number, valueStart: number, valueEnd: number) => void;
 
@@ -40,14 +46,15 @@ export type MemberVisitor = (nameStart: number, nameEnd: number, valueStart: num
  * Throws a `JsonProblem` unless `text`, which is UTF-8, is one JSON value within the limits. Returns whether that is an
  * object, whose members `visit` is called with as they are passed.
  */
-export function scanJson(text: Buffer, visit?: MemberVisitor, maxDepth: number = JSON_DEPTH_MAX): boolean {
+export function scanJson(text: Buffer, visit?: MemberVisitor, limits: JsonLimits = {}): boolean {
+  const { maxDepth = JSON_DEPTH_MAX, maxValues = JSON_VALUES_MAX } = limits;
   let at = afterSpace(text, 0);
   const isObject = text[at] === OPEN_BRACE;
   let depth = 0;
   let nameStart = 0;
   let nameEnd = 0;
   let valueStart = 0;
-  for (let values = 1; values <= JSON_VALUES_MAX; values += 1) {
+  for (let values = 1; values <= maxValues; values += 1) {
     if (depth > 0 && closers[depth - 1] === OPEN_BRACE + TO_CLOSING) {
       if (text[at] !== QUOTE) throw unexpected(text, at);
       const end = afterString(text, at);
@@ -81,7 +88,7 @@ export function scanJson(text: Buffer, visit?: MemberVisitor, maxDepth: number =
     if (depth === 0 || text[at] !== COMMA) throw unexpected(text, at);
     at = afterSpace(text, at + 1);
   }
-  throw new JsonProblem(`JSON must not have more than ${JSON_VALUES_MAX} values`);
+  throw new JsonProblem(`JSON must not have more than ${maxValues} values`);
 }
 
 /** The first position from `start` on that is no whitespace. */

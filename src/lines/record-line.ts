@@ -15,6 +15,8 @@ const NAMES: readonly Buffer[] = ['value', 'key', 'timestamp', 'offset'].map((na
 const BASE64_NAME: Buffer = Buffer.from('base64');
 /** Without a repeated group, for which the matcher would need stack in proportion to the text. */
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
+/** A record has seven values at most, and its line may be long enough for seconds of scanning. */
+const LIMITS = { maxValues: 1_000 };
 const NAME_BYTES_SHOWN = 400;
 
 /** `line` is its number, from 1, and `advice` says how to store it unparsed: both for errors. */
@@ -30,7 +32,7 @@ export function recordOf(json: Buffer, line: number, advice: string): LineRecord
     places[2 * index] = valueStart;
     places[2 * index + 1] = valueEnd;
   };
-  scanLine(json, line, visit, advice);
+  scanLine(json, line, visit, advice, LIMITS);
   const field = <T>(index: number, read: (json: Buffer, start: number, end: number) => T | string): T | undefined => {
     const start = places[2 * index] as number;
     const found = start === 0 ? undefined : read(json, start, places[2 * index + 1] as number);

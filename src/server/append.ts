@@ -164,11 +164,11 @@ async function appendChunks(
   const room = bodyMemory.claim();
   try {
     await appendLines(chunksOf(exchange, settings.maxBodyBytes), lineMemory, appender, {
-      ...options,
       names: NAMES,
       maxLineBytes: settings.maxLineBytes,
       bound: (chunks) => boundedExpansion(chunks, settings.maxBodyBytes),
       pace: (taken, heldBytes) => exchange.patiently(taken.then(() => room.hold(heldBytes(), exchange.gone))),
+      ...options,
     });
   } finally {
     room.release();

@@ -25,23 +25,24 @@ export function mediaTypeOf({ request }: Exchange): string {
  * The chunks of the body, without its content encoding. Throws 413 beyond `maxBytes`, as sent or as decoded, and
  * `ClientGone` when the client leaves midway.
  */
-export async function* chunksOf({ request, context }: Exchange, maxBytes: number): AsyncGenerator<Buffer> {
+export function chunksOf({ request, context }: Exchange, maxBytes: number): Chunks {
   const encoding = (request.headers['content-encoding'] ?? 'identity').toLowerCase();
   if (encoding !== 'identity' && !GZIP.has(encoding))
     throw badRequest(415, `unsupported content encoding ${quote(encoding)}: send the body as gzip, or unencoded`);
   const announced = Number(request.headers['content-length'] ?? 0);
   if (announced > maxBytes) throw tooLarge(announced, maxBytes, 'bytes');
   const sent = bounded(sentChunks(request), maxBytes, 'bytes');
-  if (encoding === 'identity') {
-    yield* sent;
-    return;
-  }
+  if (encoding === 'identity') return sent;
+  return boundedExpansion(declaredGzip(sent), Math.min(maxBytes, context.settings.maxBodyBytes));
+}
+
+async function* declaredGzip(sent: Chunks): AsyncGenerator<Buffer> {
   const start = await startOf(sent);
   if (!isGzip(start.head)) {
     await start.close();
     throw badRequest(415, 'the body is not gzip, as Content-Encoding says: compress it, or remove the header');
   }
-  yield* boundedExpansion(gunzipped(start.from(0)), Math.min(maxBytes, context.settings.maxBodyBytes));
+  yield* gunzipped(start.from(0));
 }
 
 /** Throws 413 when what a body is decompressed to exceeds `maxBytes`. */
@@ -89,7 +90,7 @@ export async function objectOf(exchange: Exchange): Promise<Record<string, unkno
   if (mediaTypeOf(exchange) !== 'application/json') throw badRequest(415, 'content type must be application/json');
   let problem = '';
   try {
-    if (isUtf8(bytes) && scanJson(bytes, undefined, JSON_BODY_DEPTH_MAX)) {
+    if (isUtf8(bytes) && scanJson(bytes, undefined, { maxDepth: JSON_BODY_DEPTH_MAX })) {
       return JSON.parse(bytes.toString()) as Record<string, unknown>;
     }
   } catch (error) {

@@ -228,6 +228,12 @@ suite('parsed lines', () => {
     await refused('{"value":"ab"}\n{"value":"ab","key":"k"}\n', ['ab'], /TOO_LARGE: line 2: record of 3/, small);
   });
 
+  test('of records have a limit of values, past which an array is still named', async () => {
+    const list = `[${'0,'.repeat(1_000)}0]`;
+    await refused(`{"value":${list}}`, [], /line 1: JSON must not have more than 1000 values; LINES/, RECORDS);
+    await refused(list, [], /more than 1000 values; the input looks like a JSON array/, RECORDS);
+  });
+
   test('with timestamps that look like seconds get one warning', async () => {
     const lines = [5, -1_800_000_000, 1_800_000_000_000, 1_800_000_000, 1_800_000_001].map(
       (timestamp) => `${JSON.stringify({ value: 'v', timestamp })}\n`,
