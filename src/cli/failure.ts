@@ -80,7 +80,7 @@ function plain({ code, kind, retryable, message, details }: MillraceError, exit:
 }
 
 function asJson({ code, kind, retryable, message, details }: Failure): string {
-  return `${JSON.stringify({ error: { code, kind, retryable, message, details } })}\n`;
+  return `${printable(JSON.stringify({ error: { code, kind, retryable, message, details } }))}\n`;
 }
 
 function oneLine(text: string): string {

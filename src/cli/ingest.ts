@@ -44,7 +44,8 @@ export function ingestCommand(): Command {
       examples(
         'millrace ingest ./data access < access.log',
         'tail -F app.ndjson | millrace ingest http://127.0.0.1:6455 events --key-field userId',
-        'zcat old/*.gz | millrace ingest ./data archive --json',
+        'cat old/*.gz | millrace ingest ./data archive --json',
+        'millrace read ./data events --json | millrace ingest ./copy events --format records',
       ),
     )
     .action((store: string, stream: string, options: IngestOptions) =>

@@ -144,6 +144,12 @@ suite('usage', () => {
     fixture.remove();
   });
 
+  test('with --json the details of an error are escaped too, and say the same', async () => {
+    const { stderr } = await runCli(['read', '/no\u009b\u202estore', 's', '--json']);
+    assert.match(stderr, /^[ -~]+\n$/);
+    assert.match(JSON.stringify(JSON.parse(stderr)), /"directory":"[^"]*no\u009b\u202estore"/);
+  });
+
   test('with --json errors are objects, those of usage too', async () => {
     const { code, stderr } = await runCli(['read', 'x', 's', '--limit', '-1', '--json']);
     const { error } = JSON.parse(stderr) as { error: Record<string, unknown> };

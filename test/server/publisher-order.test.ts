@@ -93,6 +93,6 @@ test('nor is one of a compressed request, which has more records than bytes', as
   const client = await served(t);
   await client.store.stream('s');
   assert.equal((await post(client, `${LINES}&key=k`, 0, gzipSync('a\n'.repeat(1_000)))).status, 400);
-  assert.equal((await post(client, PATH, 1_000, 'v')).status, 200);
+  for (const id of [500, 1_000]) assert.equal((await post(client, PATH, id, 'v')).status, 200);
   assert.match((await post(client, PATH, 999, 'a')).text, /id 999 of publisher p is not stored/);
 });
