@@ -117,7 +117,7 @@ test('with a small heap, a line of millions of objects is taken and a deeply nes
   assert.match(stderr, /^millrace: ERR_MILLRACE_INVALID_ARGUMENT: line 2: JSON must not be nested more than/);
 });
 
-test("the lines in front of one that exceeds a small store's limit are kept, though they came in its chunk", async (t) => {
+test("the lines in front of one that exceeds a small store's limit are kept, though in its chunk", async (t) => {
   const dir = await newPath(t);
   await withStore({ dir, wal: { slots: 2, slotBytes: 65_536 } }, () => Promise.resolve());
   const { stdout, stderr } = await runCli(['ingest', dir, 's'], `a\nbc\n${'x'.repeat(60_000)}\nd\n`);

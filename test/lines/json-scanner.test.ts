@@ -6,8 +6,21 @@ import { JSON_DEPTH_MAX, JSON_VALUES_MAX } from '../../src/limits/limits.ts';
 import { JsonProblem, scanJson } from '../../src/lines/json-scanner.ts';
 import { stringBytes } from '../../src/lines/json-values.ts';
 
-const PIECES = String.raw`{ } [ ] , : " \ "a" "a": \u \u00e4 \ud83d \ude00 \n \/ \x 0 1 9 - + . e E true false null nul ä /`;
-const piece = fc.constantFrom(...PIECES.split(' '), ' ', '\t', '\r', '\0', '\u000b', '\u007f', '\u00a0');
+const PIECES = String.raw`{ } [ ] , : " \ "a" "a": \u \u00e4 \ud83d \ude00 \n \/ \x 0 1 9 - + . e E ä /`;
+const piece = fc.constantFrom(
+  ...PIECES.split(' '),
+  'true',
+  'false',
+  'null',
+  'nul',
+  ' ',
+  '\t',
+  '\r',
+  '\0',
+  '\u000b',
+  '\u007f',
+  '\u00a0',
+);
 const valid = fc.tuple(fc.jsonValue(), fc.nat(2)).map(([value, indent]) => JSON.stringify(value, null, indent));
 const texts = fc.oneof(
   valid,
