@@ -27,10 +27,12 @@ export function lagSource(context: StreamContext, streams: OpenStreams): LagSour
     },
     *atHand() {
       for (const open of streams.recent()) {
-        const { tracker, streamId, name, firstOffset } = open;
+        const { tracker, streamId, name, firstOffset, epoch } = open;
         // Where key compaction removes records, only a read finds the newest.
         if (!(tracker instanceof StreamTracker) || open.handle.config.cleanup === 'compact') continue;
-        const nextOffset = context.durableNextOffset(streamId, open);
+        // `open.nextOffset` includes appends that are not durable yet. Segments end where memory begins.
+        const flushedEnd = Math.min(open.nextOffset, context.unflushed.firstOffset(streamId) ?? Infinity);
+        const nextOffset = context.durableNextOffset(streamId, { firstOffset, nextOffset: flushedEnd, epoch });
         yield [name, lagsOf({ offsets: tracker.offsets(), firstOffset, nextOffset })];
       }
     },

@@ -19,7 +19,7 @@ export async function lagToNewestRecord(
   try {
     const { firstOffset, epoch } = await context.coordinator.findRuns(target.streamId, 0, ONE_RUN);
     const oldest = { offset: firstOffset, epoch, exact: false };
-    const newest = (await newestRecord(context, target, oldest, next, {}, new Halt())) ?? -1;
+    const newest = (await newestRecord(context, target, oldest, next, {}, new Halt())) ?? firstOffset - 1;
     return consumers.map((consumer) => ({ ...consumer, lag: Math.max(0, newest - consumer.offset) }));
   } catch (error) {
     if (isMillraceError(error)) return consumers;

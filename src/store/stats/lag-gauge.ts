@@ -1,6 +1,6 @@
 /**
  * The largest consumer lags as they were last surveyed. A survey may read the tracking of every stream, so it runs only
- * when metrics are asked for, and a long one is followed by a longer rest.
+ * when metrics are asked for, and long ones are followed by a longer rest.
  */
 import type { Clock } from '../../base/clock.ts';
 import type { Timers } from '../../base/timers.ts';
@@ -39,6 +39,8 @@ export class LagGauge {
   #surveyedAt: number | undefined;
   #surveying: Promise<void> | undefined;
   #restsUntil = -Infinity;
+  /** Milliseconds that the last complete survey took. */
+  #duration = 0;
 
   constructor(source: LagSource, clock: Clock, timers: Timers) {
     this.#source = source;
@@ -79,16 +81,19 @@ export class LagGauge {
 
   async #survey(): Promise<void> {
     const [startedAt, begun] = [this.#clock.now(), this.#clock.monotonic()];
+    const usual = this.#duration;
     const lags: Lag[] = [];
     try {
       for await (const stream of this.#source.all()) add(lags, stream);
       this.#largest = keepLargest(lags);
       this.#surveyedAt = startedAt;
+      this.#duration = this.#clock.monotonic() - begun;
     } catch {
       // An outage leaves the lags as they were, and their timestamp tells of it.
     }
     const ended = this.#clock.monotonic();
-    this.#restsUntil = ended + REST_FACTOR * (ended - begun - SHORT_SURVEY);
+    // Time spent waiting out an outage must not be multiplied.
+    this.#restsUntil = ended + REST_FACTOR * (Math.min(ended - begun, usual) - SHORT_SURVEY);
     this.#surveying = undefined;
   }
 }

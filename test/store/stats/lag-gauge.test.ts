@@ -38,6 +38,16 @@ suite('the lag metric of a store', () => {
     assert.deepEqual(lagsIn(store.metrics()), ['s/slow 8']);
   });
 
+  test('counts no record before it is durable', async (t) => {
+    const store = await new StoreFolder(t).open();
+    await fill(store, 's', { reader: 2 });
+    await store.flush();
+    const appended = (await store.stream('s')).appendMany(numbered(5));
+    assert.deepEqual(lagsIn(store.metrics()), ['s/reader 7']);
+    await appended;
+    assert.deepEqual(lagsIn(store.metrics()), ['s/reader 12']);
+  });
+
   for (const [kind, options, reopening] of [
     ['with a WAL', {}, {}],
     ['without a WAL', { wal: false }, { wal: false }],
@@ -49,9 +59,16 @@ suite('the lag metric of a store', () => {
       await fill(first, 'a', { reader: 6 });
       await fill(first, 'b', { overtaken: 1 });
       await fill(first, 'c', {});
+      await fill(first, 'emptied', { overtaken: 4, done: 9 });
       await (await first.stream('b')).trim(5);
+      await (await first.stream('emptied')).trim(10);
       await first.close();
-      assert.deepEqual(await surveyed(await folder.open(reopening)), ['b/overtaken 8', 'a/reader 3']);
+      assert.deepEqual(await surveyed(await folder.open(reopening)), [
+        'b/overtaken 8',
+        'emptied/overtaken 5',
+        'a/reader 3',
+        'emptied/done 0',
+      ]);
     });
   }
 
@@ -92,17 +109,29 @@ suite('LagGauge', () => {
     assert.deepEqual(values()[0], lags.sort((left, right) => right - left).slice(0, LAG_SERIES_MAX));
   });
 
-  test('runs one survey at a time, and rests after a long one', async () => {
+  test('runs one survey at a time, and rests after long ones', async () => {
     const { gauge, clock, world } = gaugeOver([]);
     await Promise.all([gauge.refresh(), gauge.refresh()]);
     world.duration = 1_250;
     await gauge.refresh();
+    await gauge.refresh();
     clock.advance(19_999);
     await gauge.refresh();
-    assert.equal(world.surveys, 2);
+    assert.equal(world.surveys, 3);
     clock.advance(1);
     await gauge.refresh();
-    assert.equal(world.surveys, 3);
+    assert.equal(world.surveys, 4);
+  });
+
+  test('does not rest after surveys that an outage has made long', async () => {
+    const { gauge, world } = gaugeOver([]);
+    await gauge.refresh();
+    world.duration = 600_000;
+    for (const isDown of [true, true, false, false]) {
+      world.isDown = isDown;
+      await gauge.refresh();
+    }
+    assert.equal(world.surveys, 5);
   });
 
   test('keeps lags and timestamp through an outage, and drops a deleted stream after it', async () => {
