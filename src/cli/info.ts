@@ -14,8 +14,8 @@ export function infoCommand(): Command {
   return new Command('info')
     .summary('describe a stream')
     .description(
-      'Shows the contents and the settings of a stream. A directory shows flushed records, a URL all durable ones. ' +
-        'Timestamps and stored bytes are those of flushed records.',
+      'Shows the contents and the settings of a stream. A directory shows flushed records, the URL of the ' +
+        "writer's server all durable ones. Timestamps and stored bytes are those of flushed records.",
     )
     .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName)
@@ -50,13 +50,14 @@ async function info(location: string, name: string, json: boolean): Promise<void
 
 function describe(stream: StreamInfo, consumers: number): readonly (readonly [string, Cell])[] {
   const { userBytes, storedBytes, trackingBytes, firstTimestamp, lastTimestamp, config } = stream;
+  const unknown = stream.records === 0 ? '-' : 'not flushed yet';
   return [
     ['stream', stream.name],
     ['records', stream.records],
     ['first offset', stream.firstOffset],
     ['next offset', stream.nextOffset],
-    ['first timestamp', firstTimestamp === undefined ? '-' : time(firstTimestamp)],
-    ['last timestamp', lastTimestamp === undefined ? '-' : time(lastTimestamp)],
+    ['first timestamp', firstTimestamp === undefined ? unknown : time(firstTimestamp)],
+    ['last timestamp', lastTimestamp === undefined ? unknown : time(lastTimestamp)],
     ['bytes', `${bytes(userBytes)} (${count(userBytes)})`],
     ['stored bytes', `${bytes(storedBytes)} (${count(storedBytes)}), ratio ${ratio(userBytes, storedBytes)}`],
     ['tracking bytes', bytes(trackingBytes)],

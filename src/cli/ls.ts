@@ -31,9 +31,9 @@ export function lsCommand(): Command {
   return new Command('ls')
     .summary('list the streams of a store')
     .description(
-      'Lists the streams of a store and their contents, sorted by name. A directory shows flushed records, a URL ' +
-        'all durable ones. If --limit leaves some out, a note on standard error, or "next" with --json, gives the ' +
-        '--after of the next page.',
+      'Lists the streams of a store and their contents, sorted by name. A directory shows flushed records, the ' +
+        "URL of the writer's server all durable ones. If --limit leaves some out, a note on standard error, or " +
+        '"next" with --json, gives the --after of the next page.',
     )
     .addArgument(storeArgument())
     .option('--prefix <text>', 'only streams whose names start with this text')

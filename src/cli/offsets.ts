@@ -23,9 +23,9 @@ export function offsetsCommand(): Command {
     .summary('list, set or delete consumer offsets')
     .description(
       'Lists the consumers of a stream, each with its stored offset (the last record it processed) and its lag ' +
-        'in records. A directory shows flushed offsets, a URL the current ones. --set and --delete require ' +
-        'exclusive access to the directory, or a URL. Both can be repeated, and all are checked before any applies. ' +
-        'For one consumer, the last --set counts, and --delete overrides it.',
+        "in records. A directory shows flushed offsets, the URL of the writer's server the current ones. " +
+        '--set and --delete require that URL, or exclusive access to the directory. Both can be repeated, and all ' +
+        'are checked before any applies. For one consumer, the last --set counts, and --delete overrides it.',
     )
     .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName)

@@ -24,8 +24,8 @@ export function readCommand(): Command {
     .summary('print the records of a stream')
     .description(
       "Prints the values of a stream's records as raw bytes, one per line. Use --json if values may contain " +
-        'newlines. Works while another process has the store open: a directory shows flushed records, a URL all ' +
-        'durable ones.',
+        'newlines. Works while another process has the store open: a directory shows flushed records, the URL of ' +
+        "the writer's server all durable ones.",
     )
     .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName)
@@ -33,8 +33,9 @@ export function readCommand(): Command {
     .option('--limit <count>', 'stop after this many records', parseLimit)
     .option(
       '--follow',
-      'wait for new records until Ctrl-C; with a URL they appear at once, also across server restarts; in a ' +
-        'directory once flushed, up to 10 seconds later, and --from next starts after the last flushed record',
+      'wait for new records until Ctrl-C, also across server restarts; they appear at once with the URL of the ' +
+        "writer's server; otherwise once flushed, up to 10 seconds later, and --from next starts after the last " +
+        'flushed record',
     )
     .addOption(objectsOption())
     .option('--json', 'print one JSON object per line: offset, timestamp, key, value (text, or {"base64"})')

@@ -70,6 +70,10 @@ export function answerFailure(url: string, response: IncomingMessage, problem: P
   if (status === 401) {
     return new MillraceError('ERR_MILLRACE_UNAUTHORIZED', `${answered}: set MILLRACE_TOKEN to the server's token`);
   }
+  if (isUnknownRequest(status, problem)) {
+    const message = `${url} is older than this command: upgrade it (${String(problem.detail)})`;
+    return new RequestFailure('ERR_MILLRACE_BAD_REQUEST', message, problem);
+  }
   if (/^(ERR_MILLRACE_|INTERNAL$)/.test(String(problem.code))) return problemFailure(url, problem);
   if (status === 413) return new RequestFailure('ERR_MILLRACE_BAD_REQUEST', answered, { status });
   if (status === 429) return new MillraceError('ERR_MILLRACE_TOO_MANY_REQUESTS', answered);
@@ -79,4 +83,10 @@ export function answerFailure(url: string, response: IncomingMessage, problem: P
       ? 'check that it is the URL of a millrace server'
       : `the redirect to ${quote(headers.location.replace(/[?#].*/, ''))} is not followed: use the final URL`;
   return new MillraceError('ERR_MILLRACE_REFUSED', `${answered}: ${advice}`);
+}
+
+/** Whether the server lacks a method or a query parameter. Releases differ in how they say the latter. */
+function isUnknownRequest(status: number, { code, detail }: ProblemAnswer): boolean {
+  if (code !== 'ERR_MILLRACE_BAD_REQUEST') return false;
+  return status === 405 || /^(unknown|there is no) query parameter/.test(String(detail));
 }

@@ -12,7 +12,7 @@ import type { ConsumerOffset } from '../../tracking/consumers.ts';
 import type { ReadRecords } from '../confirm-settings.ts';
 import type { Lines, LinesRequest, StoreAccess, StreamAccess } from '../store-access.ts';
 import { type Call, Client } from './client.ts';
-import { readOnlyServer, UnknownOutcome } from './failures.ts';
+import { readOnlyServer, RequestFailure, UnknownOutcome } from './failures.ts';
 import { RemoteAppender } from './remote-appender.ts';
 import { RemoteReader } from './remote-reader.ts';
 import { decoded, linesOf, type WireRecord } from './wire-records.ts';
@@ -70,7 +70,7 @@ export class RemoteStore implements StoreAccess {
     } while (after !== undefined && left > 0);
   }
 
-  /** The writer's server shows every durable record. */
+  /** The writer's server shows every durable record, and a read-only one does not count those that it lacks. */
   unflushed(): Promise<ReadonlyMap<string, number>> {
     return Promise.resolve(new Map());
   }
@@ -125,7 +125,13 @@ class RemoteStream implements StreamAccess {
 
   /** The names travel in the body: in a path, a proxy might resolve one such as `../x` to another resource. */
   async changeOffsets(body: OffsetChanges): Promise<void> {
-    await change(this.#client, { method: 'PATCH', path: `${this.#path}/consumers`, body }, 'consumers');
+    try {
+      await change(this.#client, { method: 'PATCH', path: `${this.#path}/consumers`, body }, 'consumers');
+    } catch (error) {
+      if (!(error instanceof RequestFailure) || error.status !== 413) throw error;
+      const advice = 'nothing was changed: split --set and --delete over several commands';
+      throw new MillraceError(error.code, `${error.message}; ${advice}`);
+    }
   }
 
   async trim(before: number): Promise<void> {

@@ -5,7 +5,7 @@ import { createServer as createTlsServer } from 'node:https';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { test, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.ts';
-import { Client } from '../../../src/cli/remote/client.ts';
+import { type Call, Client } from '../../../src/cli/remote/client.ts';
 import { RemoteStore } from '../../../src/cli/remote/remote-store.ts';
 import { serve } from '../../../src/server.ts';
 import { served } from '../../server/server-fixture.ts';
@@ -14,6 +14,7 @@ import { makeCertificate } from '../../support/certificates.ts';
 import { ScriptedServer } from '../../support/scripted-server.ts';
 import { StoreFolder } from '../../support/test-store.ts';
 import { runCli } from '../cli-process.ts';
+import { proxiedStream } from './remote-fixture.ts';
 
 const TOKEN = 'a-token-of-enough-length';
 
@@ -89,6 +90,41 @@ test('other services are told from millrace, and redirects are not followed', as
     createServer((socket) => socket.write('SSH-2.0-x\r\n')),
   );
   await assert.rejects(list(noHttp), { code: 'ERR_MILLRACE_REFUSED', message: /not HTTP/ });
+});
+
+test('a server that lacks a route or a parameter is said to be older', async (t) => {
+  const client = new Client((await served(t)).server.url, '');
+  atEnd(t, () => client.close());
+  const send = (call: Partial<Call>): Promise<unknown> =>
+    client.json<{ streams: unknown }>({ path: '/v1/streams', ...call }, 'streams');
+  const older = { code: 'ERR_MILLRACE_BAD_REQUEST', message: /older than this command: upgrade it/ };
+  await assert.rejects(send({ method: 'PATCH' }), older);
+  await assert.rejects(send({ query: { later: 'true' } }), older);
+  await assert.rejects(send({ query: { limit: 0 } }), { message: /^query parameter limit must be/ });
+});
+
+test('more offset changes than a request holds apply none, and the error says what to do', async (t) => {
+  const { local, remote } = await proxiedStream(t);
+  await local.append('a');
+  const set = Object.fromEntries(Array.from({ length: 300 }, (_, index) => [String(index).padEnd(255, 'x'), 0]));
+  await assert.rejects(remote.changeOffsets({ set, delete: [] }), {
+    code: 'ERR_MILLRACE_BAD_REQUEST',
+    message: /nothing was changed: split --set and --delete over several commands/,
+  });
+  assert.deepEqual(await local.offsets(), []);
+});
+
+test('info tells a stream without records from one whose timestamps are not flushed yet', async (t) => {
+  const site = await served(t);
+  const { url } = site.server;
+  const stream = await site.store.stream('s');
+  const empty = await stream.info();
+  assert.match((await runCli(['info', url, 's'])).stdout, /first timestamp +-\nlast timestamp +-\n/);
+  // A real record would race with the timer that flushes it.
+  t.mock.method(Object.getPrototypeOf(stream) as typeof stream, 'info', () =>
+    Promise.resolve({ ...empty, records: 1 }),
+  );
+  assert.match((await runCli(['info', url, 's'])).stdout, /(timestamp +not flushed yet\n.*){2}/);
 });
 
 test('https needs a certificate that is trusted', async (t) => {
