@@ -33,9 +33,11 @@ export async function follow(exchange: Exchange): Promise<void> {
   const limit = exchange.queryNumber('limit', Number.MAX_SAFE_INTEGER, 0, Number.MAX_SAFE_INTEGER);
   const position = new FollowPosition(asked.from ?? 'next', String(headers['last-event-id'] ?? ''), isEventSource);
   try {
-    if (!stopping.aborted) return await admit(exchange, { ...asked, limit }, position);
-    if (isEventSource) await findStart(exchange, position);
-    throw new MillraceError('ERR_MILLRACE_ABORTED', 'the server is stopping: connect again');
+    if (stopping.aborted) {
+      if (isEventSource) await findStart(exchange, position);
+      throw new MillraceError('ERR_MILLRACE_ABORTED', 'the server is stopping: connect again');
+    }
+    await admit(exchange, { ...asked, limit }, position);
   } catch (error) {
     // An `EventSource` gives up for good at any status but 200: it is told by an event what passes, and comes again.
     const { problem } = problemOf(error);
