@@ -44,7 +44,7 @@ export function serveCommand(): Command {
       `bearer token that requests must carry; prefer ${TOKEN_VARIABLE}, which other users cannot see`,
     )
     .option('--allow-host <name...>', "additional Host header values to accept, such as a proxy's name")
-    .option('--max-body <size>', 'maximum size of a request body (default: 1 GiB)', parseBytes)
+    .option('--max-body <size>', 'maximum size of the body of an append (default: 1 GiB)', parseBytes)
     .option('--max-followers <n>', 'maximum concurrent followers (default: 256)', parseLimit)
     .option('--read-only', 'serve flushed records only; another process may have the store open')
     .addOption(objectsOption())

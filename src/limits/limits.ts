@@ -77,6 +77,8 @@ export const PRODUCERS_MAX = 64;
 export const RECORD_BYTES_DEFAULT: number = 16 * MIB;
 /** A line of input that carries a record. JSON writes a control character in six bytes. */
 export const LINE_BYTES_DEFAULT: number = 100 * MIB;
+/** What a large request may keep of a line or a record: the largest usual record, in base64. */
+export const LARGE_BODY_BYTES: number = 32 * MIB;
 assert(LINE_BYTES_DEFAULT > 6 * RECORD_BYTES_DEFAULT + KIB, 'whatever a read prints can be appended again');
 /** Arrays and objects inside each other, and values of any kind, in one line of JSON. */
 export const JSON_DEPTH_MAX = 100_000;

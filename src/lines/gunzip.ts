@@ -13,8 +13,10 @@ export function isGzip(head: Buffer): boolean {
   return MAGIC.equals(head.subarray(0, MAGIC.length));
 }
 
-/** All members, one after the other. Each chunk is used up before the next is asked for. */
-export async function* gunzipped(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+/** All members, one after the other. Each chunk is used up before the next is asked for. `advice` ends errors. */
+export async function* gunzipped(chunks: AsyncIterable<Buffer>, advice: string = ''): AsyncGenerator<Buffer> {
+  const corrupt = (reason: string): Error =>
+    invalid(`the gzip input is truncated or corrupt (${reason}): check it with gzip -t${advice}`);
   const gunzip = createGunzip({ chunkSize: OUTPUT_BYTES });
   const changed = new Signal();
   for (const event of ['readable', 'error']) gunzip.on(event, () => changed.notify());
@@ -24,7 +26,8 @@ export async function* gunzipped(chunks: AsyncIterable<Buffer>): AsyncGenerator<
       for (let at = 0; at < chunk.length; at += WRITE_BYTES) {
         const part = chunk.subarray(at, at + WRITE_BYTES);
         const partStart = writtenBytes;
-        if (gunzip.bytesWritten === partStart) yield* outputOf(gunzip, changed, (done) => gunzip.write(part, done));
+        if (gunzip.bytesWritten === partStart)
+          yield* outputOf(gunzip, changed, corrupt, (done) => gunzip.write(part, done));
         writtenBytes += part.length;
         // zlib stops at a zero behind a member, and would drop whatever follows without an error.
         const unread = part.subarray(Math.max(0, gunzip.bytesWritten - partStart));
@@ -32,14 +35,19 @@ export async function* gunzipped(chunks: AsyncIterable<Buffer>): AsyncGenerator<
       }
     }
     if (gunzip.bytesWritten === writtenBytes)
-      yield* outputOf(gunzip, changed, (done) => gunzip.once('end', done).end());
+      yield* outputOf(gunzip, changed, corrupt, (done) => gunzip.once('end', done).end());
   } finally {
     gunzip.destroy();
   }
 }
 
 /** What zlib gives until `step` is done. Iterating over the stream would drop what it holds when an error comes. */
-async function* outputOf(gunzip: Gunzip, changed: Signal, step: (done: () => void) => void): AsyncGenerator<Buffer> {
+async function* outputOf(
+  gunzip: Gunzip,
+  changed: Signal,
+  corrupt: (reason: string) => Error,
+  step: (done: () => void) => void,
+): AsyncGenerator<Buffer> {
   const state = { isDone: false };
   step(() => {
     state.isDone = true;
@@ -52,8 +60,4 @@ async function* outputOf(gunzip: Gunzip, changed: Signal, step: (done: () => voi
     else if (state.isDone) return;
     else await changed.wait();
   }
-}
-
-function corrupt(reason: string): Error {
-  return invalid(`the gzip input is truncated or corrupt (${reason}): check it with gzip -t`);
 }

@@ -28,7 +28,7 @@ const UNDECODED: readonly (readonly [signature: RegExp, form: string, remedy: st
 export async function decoded(input: Chunks, names: OptionNames, bound?: (chunks: Chunks) => Chunks): Promise<Chunks> {
   let start = await startOf(input);
   if (isGzip(start.head)) {
-    const expanded = gunzipped(start.from(0));
+    const expanded = gunzipped(start.from(0), `, or use ${names.raw} if it is other binary data`);
     start = await startOf(bound?.(expanded) ?? expanded);
   }
   const hex = start.head.toString('hex');

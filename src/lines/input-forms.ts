@@ -13,6 +13,7 @@ export type Warn = (warning: string) => void;
 
 export const JSON_ARRAY = "the input looks like a JSON array: jq -c '.[]' puts each element on a line";
 const PRETTY_JSON = 'the input looks like pretty-printed JSON: jq -c . puts each object on a line';
+const CR_LINES = "the input has a line with CRs in it: if they end lines, convert it with tr '\\r' '\\n'";
 
 const HEAD_BYTES = 300;
 const CARRIAGE_RETURN = 13;
@@ -35,7 +36,7 @@ const SUSPECTS: readonly (readonly [signature: RegExp, form: string])[] = [
 /** The form that a line which is no JSON object suggests, with its remedy. */
 export function formOf(line: Buffer): string | undefined {
   if (beginsLikeArray(line)) return JSON_ARRAY;
-  return spanningForm(line) ?? (jsonShapeOf(line) === 'array' ? JSON_ARRAY : undefined);
+  return spanningForm(line) ?? soleLineForm(line);
 }
 
 /** Needs only the beginning of a line, however long it is. */
@@ -70,10 +71,7 @@ export class FormWatch {
       ? `the input looks like the output of a read: ${this.#names.records} copies its keys, timestamps and values`
       : spanningForm(line);
     if (form !== undefined) this.#say(form);
-    else if (jsonShapeOf(line) === 'array') this.#ofSoleLine = JSON_ARRAY;
-    else if (line.subarray(0, -1).includes(CARRIAGE_RETURN) && !line.includes(0)) {
-      this.#ofSoleLine = "the input is one line with CRs in it: if they end lines, convert it with tr '\\r' '\\n'";
-    }
+    else this.#ofSoleLine = soleLineForm(line);
   }
 
   end(): void {
@@ -92,6 +90,13 @@ function spanningForm(line: Buffer): string | undefined {
   if (suspect !== undefined) return `the input looks like ${suspect[1]}`;
   if (jsonShapeOf(line) !== 'unfinished') return undefined;
   return line[afterSpace(line, 0)] === OPEN_BRACKET ? JSON_ARRAY : PRETTY_JSON;
+}
+
+/** Of forms that put all records on one line. */
+function soleLineForm(line: Buffer): string | undefined {
+  if (jsonShapeOf(line) === 'array') return JSON_ARRAY;
+  const firstReturn = line.indexOf(CARRIAGE_RETURN);
+  return firstReturn >= 0 && firstReturn < line.length - 1 && !line.includes(0) ? CR_LINES : undefined;
 }
 
 function jsonShapeOf(line: Buffer): 'array' | 'unfinished' | 'other' {

@@ -10,6 +10,8 @@ import type { LineRecord } from './record-line.ts';
 export interface LineOptions {
   /** Of a line, without what ends it. */
   readonly maxLineBytes: number;
+  /** How far a line that is too long is read to report its size. Default: not at all. */
+  readonly measuredBytes?: number;
   /** Of `\r\n` at the end of a line neither is part of it. Default: the carriage return is. */
   readonly trim?: boolean;
   /** Makes the records of lines. Default lines as they are, which takes a small part of the time. */
@@ -25,9 +27,10 @@ export class LineAppender {
   readonly #watch: FormWatch | undefined;
 
   /** Others may use the memory while a call waits. */
-  constructor(memory: LineMemory, appender: BoundedAppender, { maxLineBytes, trim, reader, watch }: LineOptions) {
+  constructor(memory: LineMemory, appender: BoundedAppender, options: LineOptions) {
+    const { maxLineBytes, measuredBytes, trim, reader, watch } = options;
     this.#appender = appender;
-    this.#cutter = new LineCutter(memory, maxLineBytes, trim ?? false);
+    this.#cutter = new LineCutter(memory, maxLineBytes, trim ?? false, measuredBytes);
     this.#reader = reader;
     this.#watch = watch;
   }

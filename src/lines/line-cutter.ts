@@ -13,15 +13,20 @@ const CARRIAGE_RETURN = 13;
 export class LineCutter {
   readonly #memory: LineMemory;
   readonly #maxLineBytes: number;
+  readonly #measuredBytes: number;
   readonly #trim: boolean;
   /** The beginning of a line whose end has not arrived. */
   readonly #pending: ByteCollector = new ByteCollector();
   #lines = 0;
 
-  /** `trim`: of `\r\n` at the end of a line neither is part of it. */
-  constructor(memory: LineMemory, maxLineBytes: number, trim: boolean) {
+  /**
+   * `trim`: of `\r\n` at the end of a line neither is part of it. `measuredBytes`: where lines are values, one that is
+   * too long is read this far, so that its error has the details of a record that is too large.
+   */
+  constructor(memory: LineMemory, maxLineBytes: number, trim: boolean, measuredBytes: number = maxLineBytes) {
     this.#memory = memory;
     this.#maxLineBytes = maxLineBytes;
+    this.#measuredBytes = measuredBytes;
     this.#trim = trim;
   }
 
@@ -54,10 +59,10 @@ export class LineCutter {
       const ranges = this.#memory.cut(piece, this.#trim);
       const tooLong = piece.length > this.#maxLineBytes ? this.#firstTooLong(ranges) : -1;
       const good = tooLong < 0 ? ranges : ranges.subarray(0, 2 * tooLong);
-      const tooLongStart = tooLong < 0 ? 0 : ranges[2 * tooLong];
+      const [tooLongStart, tooLongEnd] = tooLong < 0 ? [] : ranges.subarray(2 * tooLong);
       const end = piece.lastIndexOf(NEWLINE) + 1;
       if (good.length > 0) yield this.#counted(new PackedValues(piece, good, this.#memory));
-      if (tooLong >= 0) throw this.#lineTooLong(rest.subarray(tooLongStart));
+      if (tooLong >= 0) throw this.#lineTooLong(rest.subarray(tooLongStart, tooLongEnd));
       // Of the chunk: the piece may have been overwritten meanwhile.
       if (end < piece.length) this.#keep(rest.subarray(end, piece.length));
       rest = rest.subarray(piece.length);
@@ -73,6 +78,7 @@ export class LineCutter {
   #completed(): PackedValues {
     const line = this.#pending.take();
     const end = this.#trim && line.at(-1) === CARRIAGE_RETURN ? line.length - 1 : line.length;
+    if (end > this.#maxLineBytes) throw this.#lineTooLong(line.subarray(0, end));
     return this.#counted(new PackedValues(line, Uint32Array.of(0, end)));
   }
 
@@ -103,16 +109,19 @@ export class LineCutter {
     this.#pending.push(part);
     const trimmed = this.#trim && part.at(-1) === CARRIAGE_RETURN ? 1 : 0;
     // Before the end arrives: input without any newline must not fill the memory.
-    if (this.#pending.length - trimmed > this.#maxLineBytes) throw this.#lineTooLong(this.#pending.take());
+    if (this.#pending.length - trimmed > this.#measuredBytes) throw this.#lineTooLong(this.#pending.take());
   }
 
+  /** `beginning` is the whole line, or more than is measured. */
   #lineTooLong(beginning: Buffer): MillraceError {
+    const { length: bytes } = beginning;
+    const measured = bytes > this.#measuredBytes ? {} : { bytes, maxRecordBytes: this.#maxLineBytes };
     const line = this.#lines + 1;
     const advice = beginsLikeArray(beginning) ? JSON_ARRAY : 'each record must be one line that ends with a newline';
     return new MillraceError(
       'ERR_MILLRACE_RECORD_TOO_LARGE',
       `line ${line} exceeds ${this.#maxLineBytes} bytes: ${advice}`,
-      { details: { line, maxBytes: this.#maxLineBytes } },
+      { details: { line, maxBytes: this.#maxLineBytes, ...measured } },
     );
   }
 }

@@ -1,5 +1,6 @@
 /** The one path from the bytes of an input to records, for the command line and for HTTP. */
 import type { LineMemory } from '../codec/line-memory.ts';
+import { LARGE_BODY_BYTES } from '../limits/limits.ts';
 import type { BoundedAppender } from './bounded-appender.ts';
 import { CrLines } from './cr-lines.ts';
 import { type Chunks, decoded } from './input-decoder.ts';
@@ -34,8 +35,10 @@ export async function appendLines(
 ): Promise<void> {
   const { format, raw, names, warn, pace } = options;
   const maxValueBytes = Math.min(options.maxLineBytes, options.maxRecordBytes);
+  const maxLineBytes = format === 'lines' ? maxValueBytes : options.maxLineBytes;
   const lines = new LineAppender(memory, appender, {
-    maxLineBytes: format === 'lines' ? maxValueBytes : options.maxLineBytes,
+    maxLineBytes,
+    measuredBytes: Math.min(options.maxLineBytes, Math.max(LARGE_BODY_BYTES, maxLineBytes)),
     trim: options.crlf,
     reader: lineReader(options),
     watch: raw || format === 'records' ? undefined : new FormWatch(names, warn),

@@ -1,7 +1,7 @@
 /** `POST /v1/streams/{stream}/records`: many records as lines, or one as it is. Answered when all of it is durable. */
 import { MillraceError, isMillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
-import { MIB } from '../limits/limits.ts';
+import { LARGE_BODY_BYTES, MIB } from '../limits/limits.ts';
 import { BoundedAppender } from '../lines/bounded-appender.ts';
 import type { OptionNames } from '../lines/input-forms.ts';
 import { appendLines, type LineInputOptions } from '../lines/line-input.ts';
@@ -10,7 +10,6 @@ import { secondsWarning } from '../lines/seconds-warning.ts';
 import type { AppendOptions } from '../record/record-input.ts';
 import type { Stream } from '../stream/stream.ts';
 import { AppendTally, type PublisherPosition } from './append-tally.ts';
-import { LARGE_BYTES } from './body-memory.ts';
 import { boundedExpansion, bytesOf, chunksOf, mediaTypeOf } from './body.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
@@ -94,8 +93,9 @@ async function appendOne(
   stream: Stream,
   position?: Publishing,
 ): Promise<void> {
+  const { maxBodyBytes, maxLineBytes } = exchange.context.settings;
   // The store says what it takes; lines that carry a record take more bytes than it has.
-  const maxBytes = Math.min(exchange.context.settings.maxLineBytes, Math.max(LARGE_BYTES, stream.maxRecordBytes));
+  const maxBytes = Math.min(maxBodyBytes, maxLineBytes, Math.max(LARGE_BODY_BYTES, stream.maxRecordBytes));
   const value = await bytesOf(exchange, maxBytes);
   const answer =
     position?.publisher.append(position.firstPublishingId, value, options) ??
@@ -161,13 +161,13 @@ async function appendChunks(
   options: LineQuery & Pick<LineInputOptions, 'maxRecordBytes' | 'warn'>,
 ): Promise<void> {
   const { settings, bodyMemory, lineMemory } = exchange.context;
-  const room = bodyMemory.claim();
+  const room = bodyMemory.claim(exchange);
   try {
     await appendLines(chunksOf(exchange, settings.maxBodyBytes), lineMemory, appender, {
       names: NAMES,
       maxLineBytes: settings.maxLineBytes,
       bound: (chunks) => boundedExpansion(chunks, settings.maxBodyBytes),
-      pace: (taken, heldBytes) => exchange.patiently(taken.then(() => room.hold(heldBytes(), exchange.gone))),
+      pace: (taken, heldBytes) => exchange.patiently(taken.then(() => room.hold(heldBytes()))),
       ...options,
     });
   } finally {

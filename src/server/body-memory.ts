@@ -3,19 +3,17 @@
  * once may grow as fit into a bound, and of huge ones so many as fit into another. The others wait, and their clients
  * with them. Whoever has the room of a huge one never needs more: so all of them come to an end.
  */
-import { KIB, MIB } from '../limits/limits.ts';
+import { KIB, LARGE_BODY_BYTES, MIB } from '../limits/limits.ts';
 
 /** What any request may keep: many times a usual record. */
 const FREE_BYTES: number = 64 * KIB;
-/** What a large one may keep: the largest usual record, in base64. */
-export const LARGE_BYTES: number = 32 * MIB;
 /** Of all large ones together, and of all huge ones. */
 const TOGETHER_BYTES: number = 256 * MIB;
 
 /** The room of one request. */
 export interface BodyRoom {
   /** Resolves when the request may keep so many bytes, and take more; rejects with the reason of `gone`. */
-  hold(bytes: number, gone: AbortSignal): Promise<void>;
+  hold(bytes: number): Promise<void>;
   release(): void;
 }
 
@@ -25,20 +23,21 @@ export class BodyMemory {
 
   constructor(maxLineBytes: number) {
     this.#sizes = [
-      { freeBytes: FREE_BYTES, places: new Places(Math.min(maxLineBytes, LARGE_BYTES)) },
-      { freeBytes: LARGE_BYTES, places: new Places(maxLineBytes) },
+      { freeBytes: FREE_BYTES, places: new Places(Math.min(maxLineBytes, LARGE_BODY_BYTES)) },
+      { freeBytes: LARGE_BODY_BYTES, places: new Places(maxLineBytes) },
     ];
   }
 
-  claim(): BodyRoom {
+  /** `client.gone` is read only for a large body: a signal and its reason cost a tenth of a small request. */
+  claim(client: { readonly gone: AbortSignal }): BodyRoom {
     const taken = new Set<Places>();
     return {
-      hold: async (bytes, gone) => {
+      hold: async (bytes) => {
         for (const { freeBytes, places } of this.#sizes) {
           if (bytes <= freeBytes) {
             if (taken.delete(places)) places.leave();
           } else if (!taken.has(places)) {
-            await places.enter(gone);
+            await places.enter(client.gone);
             taken.add(places);
           }
         }

@@ -25,7 +25,7 @@ export function mediaTypeOf({ request }: Exchange): string {
  * The chunks of the body, without its content encoding. Throws 413 beyond `maxBytes`, as sent or as decoded, and
  * `ClientGone` when the client leaves midway.
  */
-export function chunksOf({ request, context }: Exchange, maxBytes: number): Chunks {
+export function chunksOf({ request }: Exchange, maxBytes: number): Chunks {
   const encoding = (request.headers['content-encoding'] ?? 'identity').toLowerCase();
   if (encoding !== 'identity' && !GZIP.has(encoding))
     throw badRequest(415, `unsupported content encoding ${quote(encoding)}: send the body as gzip, or unencoded`);
@@ -33,7 +33,7 @@ export function chunksOf({ request, context }: Exchange, maxBytes: number): Chun
   if (announced > maxBytes) throw tooLarge(announced, maxBytes, 'bytes');
   const sent = bounded(sentChunks(request), maxBytes, 'bytes');
   if (encoding === 'identity') return sent;
-  return boundedExpansion(declaredGzip(sent), Math.min(maxBytes, context.settings.maxBodyBytes));
+  return boundedExpansion(declaredGzip(sent), maxBytes);
 }
 
 async function* declaredGzip(sent: Chunks): AsyncGenerator<Buffer> {
@@ -70,11 +70,11 @@ async function* sentChunks(request: IncomingMessage): AsyncGenerator<Buffer> {
 
 export async function bytesOf(exchange: Exchange, maxBytes: number): Promise<Buffer> {
   const bytes = new ByteCollector();
-  const room = exchange.context.bodyMemory.claim();
+  const room = exchange.context.bodyMemory.claim(exchange);
   try {
     for await (const chunk of chunksOf(exchange, maxBytes)) {
       bytes.push(chunk);
-      await exchange.patiently(room.hold(bytes.length, exchange.gone));
+      await exchange.patiently(room.hold(bytes.length));
     }
     return bytes.take();
   } finally {

@@ -47,9 +47,9 @@ export class Exchange {
     if (this.#gone === undefined) {
       const gone = new AbortController();
       this.#gone = gone;
-      this.response.once('close', () => {
-        gone.abort(new ClientGone());
-      });
+      const abort = (): void => gone.abort(new ClientGone());
+      if (this.response.destroyed) abort();
+      else this.response.once('close', abort);
     }
     return this.#gone.signal;
   }

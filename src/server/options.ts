@@ -13,7 +13,7 @@ export interface ServeOptions {
   readonly token?: string;
   /** Host names that requests may name beside those of this machine, such as that of a proxy. Default none. */
   readonly allowedHosts?: readonly string[];
-  /** Bytes of one request's body. Default 1 GiB. */
+  /** Bytes of one append's body. Default 1 GiB. */
   readonly maxBodyBytes?: number;
   /** Bytes of one line of a body. Default 100 MiB: the largest usual record, with every byte escaped. */
   readonly maxLineBytes?: number;

@@ -124,3 +124,15 @@ test("the lines in front of one that exceeds a small store's limit are kept, tho
   assert.match(stdout, /^2 records \(3 B\)/);
   assert.match(stderr, /ERR_MILLRACE_RECORD_TOO_LARGE/);
 });
+
+test('a quiet pipe is not waited for when Ctrl-C came before the first read', async () => {
+  const urlOf = (path: string): string => JSON.stringify(new URL(`../../src/${path}.js`, import.meta.url));
+  const script = `
+    const { appendInput } = await import(${urlOf('cli/ingest-input')});
+    const { BoundedAppender } = await import(${urlOf('lines/bounded-appender')});
+    await appendInput(new BoundedAppender({}), { format: 'lines' }, AbortSignal.abort('SIGINT'));
+    console.log('stopped');`;
+  // Its input stays open, so without the stop only the timeout ends it.
+  const child = spawn(process.execPath, ['--input-type=module', '--eval', script], { timeout: 30_000 });
+  assert.deepEqual(await finished(child), { code: 0, stdout: 'stopped\n', stderr: '' });
+});

@@ -20,6 +20,7 @@ interface Outcome {
   readonly values: (string | undefined)[];
   readonly warnings: string[];
   error?: string;
+  details?: unknown;
 }
 
 /** `taken` sees the outcome each time that the next chunk is asked for. */
@@ -59,6 +60,7 @@ async function outcomeOf(
   }).catch((error: unknown) => {
     assert.ok(isMillraceError(error), String(error));
     outcome.error = `${error.code}: ${error.message}`;
+    outcome.details = error.details;
   });
   return outcome;
 }
@@ -131,6 +133,21 @@ suite('decoding', () => {
 
   test('a line at the limit is taken with CRLF too', async () => {
     assert.deepEqual((await read('abcd\r\nefgh\r\n', { maxLineBytes: 4, crlf: true })).values, ['abcd', 'efgh']);
+  });
+
+  test('a line that is too large for a record is measured, up to the limit of a line', async () => {
+    const limits = { maxRecordBytes: 4, maxLineBytes: 6, crlf: true };
+    const details = { line: 2, maxBytes: 4 };
+    for (const end of ['', '\n', '\r\nb\n']) {
+      const outcome = await read(`a\n123456${end}`, limits);
+      assert.deepEqual([outcome.values, outcome.details], [['a'], { ...details, bytes: 6, maxRecordBytes: 4 }]);
+      assert.deepEqual((await read(`a\n1234567${end}`, limits)).details, details);
+    }
+  });
+
+  test('errors name the remedy for CR line ends with a last LF, and for binary that begins like gzip', async () => {
+    await refused('{"id":1}\r{"id":2}\n', [], /line 1: invalid JSON.*convert it with tr/, KEYED);
+    await refused('\x1f\x8b\x08\xff\n', [], /gzip input is truncated or corrupt.* RAW /);
   });
 
   test('a whole line never waits for the next chunk', async () => {
@@ -210,7 +227,7 @@ suite('forms', () => {
     for (const options of [{}, { keyField: 'key' }]) {
       assert.match((await read(line + line, options)).warnings.join('|'), /^[^|]*output of a read: RECORDS[^|]*$/);
     }
-    assert.match((await read('a\rb\rc\n')).warnings.join(), /one line with CRs/);
+    assert.match((await read('a\rb\rc\n')).warnings.join(), /a line with CRs/);
     assert.deepEqual((await read('[2026-01-31 12:00] started [ok]\n')).warnings, []);
   });
 });

@@ -31,6 +31,13 @@ test('the limit of a body holds for what it is decompressed to', async (t) => {
   assert.equal((await client.ask('POST', PATH, { headers: GZIP, body })).status, 413);
 });
 
+test('the limit of a body holds for a single record', async (t) => {
+  const client = await served(t, { maxBodyBytes: 3 });
+  assert.equal((await client.ask('POST', PATH, { headers: BYTES, body: 'abcd' })).status, 413);
+  await client.ask('POST', PATH, { headers: BYTES, body: 'abc' });
+  assert.deepEqual(await texts((await client.store.stream('s')).read()), ['abc']);
+});
+
 test('timestamps that look like seconds are stored as given, with a warning that errors carry too', async (t) => {
   const client = await served(t);
   const line = { value: 'v', timestamp: 1_800_000_000 };
@@ -49,7 +56,7 @@ test("the lines in front of one that exceeds the store's limit are kept, though 
   const answer = await client.ask('POST', `${PATH}&format=lines`, { body: 'a\nmore than ten bytes\n' });
   assert.deepEqual(
     [answer.code, answer.json()['details']],
-    ['ERR_MILLRACE_RECORD_TOO_LARGE', { line: 2, maxBytes: 10 }],
+    ['ERR_MILLRACE_RECORD_TOO_LARGE', { line: 2, maxBytes: 10, bytes: 19, maxRecordBytes: 10 }],
   );
   assert.deepEqual(await texts((await client.store.stream('s')).read()), ['a']);
 });

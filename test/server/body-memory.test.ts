@@ -10,6 +10,7 @@ import { collectGarbage } from '../support/garbage.ts';
 import { answerOf, served } from './server-fixture.ts';
 
 const MIB = 1_048_576;
+const STAYING = { gone: new AbortController().signal };
 
 function heapBytes(): number {
   collectGarbage();
@@ -34,15 +35,15 @@ suite('bodies in memory', () => {
   test('so many huge ones grow at once as fit, and the others go on in turn, or not at all', async () => {
     const memory = new BodyMemory(128 * MIB);
     const gone = new AbortController();
-    const rooms = Array.from({ length: 5 }, () => memory.claim());
+    const rooms = Array.from({ length: 5 }, (_, index) => memory.claim(index === 2 ? { gone: gone.signal } : STAYING));
     const done: number[] = [];
     const waits = rooms.map((room, index) =>
-      room.hold(33 * MIB, index === 2 ? gone.signal : new AbortController().signal).then(
+      room.hold(33 * MIB).then(
         () => done.push(index),
         () => done.push(-index),
       ),
     );
-    await memory.claim().hold(1_000, gone.signal);
+    await memory.claim(STAYING).hold(1_000);
     await setImmediate();
     assert.deepEqual(done, [0, 1]);
     gone.abort();
@@ -53,17 +54,21 @@ suite('bodies in memory', () => {
     await Promise.all(waits);
     assert.deepEqual(done, [0, 1, -2, 3, 4]);
     rooms[4]?.release();
-    await memory.claim().hold(33 * MIB, new AbortController().signal);
+    await memory.claim(STAYING).hold(33 * MIB);
+  });
+
+  test('a small one needs no signal for its client', async () => {
+    const gone = (): never => assert.fail('the signal was made');
+    await new BodyMemory(MIB).claim(Object.defineProperty({ ...STAYING }, 'gone', { get: gone })).hold(1_000);
   });
 
   test('eight large ones grow at once, however large the largest may be', async () => {
     const memory = new BodyMemory(128 * MIB);
-    const { signal } = new AbortController();
-    const rooms = Array.from({ length: 8 }, () => memory.claim());
-    for (const room of rooms) await room.hold(MIB, signal);
-    const ninth = memory.claim().hold(MIB, signal);
+    const rooms = Array.from({ length: 8 }, () => memory.claim(STAYING));
+    for (const room of rooms) await room.hold(MIB);
+    const ninth = memory.claim(STAYING).hold(MIB);
     assert.equal(await Promise.race([ninth, setImmediate('waiting')]), 'waiting');
-    await rooms[0]?.hold(0, signal);
+    await rooms[0]?.hold(0);
     await ninth;
   });
 
