@@ -17,6 +17,8 @@ const [LOWER_CASE_BIT, LETTER_A, LETTER_E, LETTER_F, LETTER_U] = [0x20, 0x61, 0x
 const LITERALS: readonly Buffer[] = ['true', 'false', 'null'].map((word) => Buffer.from(word));
 const SHORT_ESCAPES: ReadonlySet<number | undefined> = new Set(Buffer.from('"\\/bfnrt'));
 const EXCERPT_BYTES = 24;
+/** Behind so many bytes without an escape, a string is worth a view that reads four at a time. */
+const RUN_BYTES = 64;
 
 /** The closing byte of each array and object that is open. Scans are synchronous and do not nest. */
 const closers = new Uint8Array(JSON_DEPTH_MAX);
@@ -103,7 +105,10 @@ export function afterSpace(text: Buffer, start: number): number {
 
 function afterString(text: Buffer, start: number): number {
   const { length } = text;
+  let words: DataView | undefined;
+  let runEnd = start + RUN_BYTES;
   for (let at = start + 1; at < length; at += 1) {
+    if (at === runEnd) at = afterPlainWords((words ??= new DataView(text.buffer, text.byteOffset, length)), at);
     const byte = text[at] as number;
     if (byte === QUOTE) return at + 1;
     if (byte < SPACE) throw unexpected(text, at);
@@ -112,8 +117,21 @@ function afterString(text: Buffer, start: number): number {
     if (escaped === QUOTE || SHORT_ESCAPES.has(escaped)) at += 1;
     else if (escaped === LETTER_U && hexUnit(text, at + 2) >= 0) at += 5;
     else throw unexpected(text, at);
+    runEnd = at + RUN_BYTES;
   }
   throw new JsonProblem('invalid JSON (unterminated string)');
+}
+
+/** Up to the first four bytes with a quote, a backslash or a control character; leaves at least one byte. */
+function afterPlainWords(words: DataView, start: number): number {
+  let at = start;
+  for (const last = words.byteLength - 4; at < last; at += 4) {
+    const word = words.getInt32(at, true);
+    // A subtraction sets the top bit of an ASCII byte that is less, and XOR has made the wanted bytes zero.
+    const borrowed = (word - 0x20202020) | ((word ^ 0x22222222) - 0x01010101) | ((word ^ 0x5c5c5c5c) - 0x01010101);
+    if ((borrowed & ~word & 0x80808080) !== 0) break;
+  }
+  return at;
 }
 
 /** What the four hexadecimal digits at `start` say; -1 when they are none. */

@@ -55,6 +55,19 @@ test('takes what JSON.parse takes, and finds the members that it finds', () => {
   );
 });
 
+test('a long string is checked at every byte', () => {
+  for (const odd of ['"', '\\', '\\"', '\\u00e4', '\0', '\u001f', ' ', 'ä', '¢ܜ']) {
+    for (let before = 55; before < 80; before += 1) {
+      for (const after of ['', '"', 'x"', 'xxxx"', `${'x'.repeat(70)}"`]) {
+        const text = `"${'x'.repeat(before)}${odd}${after}`;
+        const scan = (): boolean => scanJson(Buffer.from(text));
+        if (parsed(text) === undefined) assert.throws(scan, JsonProblem, text);
+        else assert.equal(scan(), false, text);
+      }
+    }
+  }
+});
+
 test('strings become the UTF-8 of what they say, unless a surrogate is unpaired', () => {
   const unit = fc.oneof(fc.nat(0xff), fc.nat(0xffff), fc.integer({ min: 0xd7ff, max: 0xe000 }));
   const escaped = unit.map((code) => `\\u${code.toString(16).padStart(4, '0')}`);
