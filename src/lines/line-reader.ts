@@ -26,17 +26,23 @@ export interface ReaderOptions {
   readonly keyField?: string | undefined;
   /** Of key and value together. */
   readonly maxRecordBytes: number;
+  /** Nothing is decoded or skipped. */
+  readonly raw?: boolean;
   readonly names: OptionNames;
   readonly warn: Warn;
 }
 
 /** `undefined` when lines are values as they are, and need no reader. */
-export function lineReader({ format, keyField, maxRecordBytes, names, warn }: ReaderOptions): LineReader | undefined {
+export function lineReader(options: ReaderOptions): LineReader | undefined {
+  const { format, keyField, maxRecordBytes, raw, names, warn } = options;
   if (format === 'lines' && keyField === undefined) return undefined;
   const field = Buffer.from(keyField ?? '');
   const advice = `; ${names.lines} stores lines unparsed`;
   let warning: string | undefined;
-  return (bytes, line) => {
+  return (given, line) => {
+    // Of files that were concatenated, each may begin with a byte order mark.
+    const isMarked = given[0] === 0xef && given[1] === 0xbb && given[2] === 0xbf && raw !== true;
+    const bytes = isMarked ? given.subarray(3) : given;
     if (afterSpace(bytes, 0) === bytes.length) return undefined;
     const record: LineRecord = format === 'records' ? recordOf(bytes, line, advice) : keyedRecord(bytes, field, line);
     checkSize(record, line, maxRecordBytes);

@@ -2,6 +2,8 @@
 import { invalid } from '../errors/argument-checks.ts';
 
 const LONE_SURROGATE = /\p{Cs}/u;
+/** Where the next of several concatenated files begins. */
+const LATER_MARK = /(?<=[\r\n])\ufeff/g;
 const BYTE_ORDER_MARK_BYTES = 2;
 
 /** `chunks` begin behind the byte order mark. */
@@ -9,6 +11,7 @@ export async function* fromUtf16(chunks: AsyncIterable<Buffer>, isBigEndian: boo
   /** Of a character that is not whole yet. */
   let rest: Buffer = Buffer.alloc(0);
   let position = BYTE_ORDER_MARK_BYTES;
+  let last = ' ';
   for await (const chunk of chunks) {
     const bytes = Buffer.concat([rest, chunk]);
     let end = bytes.length - (bytes.length % 2);
@@ -17,7 +20,9 @@ export async function* fromUtf16(chunks: AsyncIterable<Buffer>, isBigEndian: boo
     const units = bytes.subarray(0, end);
     const text = (isBigEndian ? units.swap16() : units).toString('utf16le');
     const bad = text.isWellFormed() ? -1 : text.search(LONE_SURROGATE);
-    yield Buffer.from(bad < 0 ? text : text.slice(0, bad));
+    const good = last + (bad < 0 ? text : text.slice(0, bad));
+    yield Buffer.from(good.replace(LATER_MARK, '').slice(1));
+    last = good.slice(-1);
     if (bad >= 0) throw invalid(`the UTF-16 input has an unpaired surrogate at byte ${position + 2 * bad}`);
     position += end;
   }

@@ -266,3 +266,12 @@ suite('parsed lines', () => {
     }
   });
 });
+
+test('concatenated files lose their byte order marks, unless they are UTF-8 that is stored unparsed', async () => {
+  const text = '\ufeff{"id":"a"}\n\ufeff{"id":"b"}\n';
+  const values = ['{"id":"a"}', '{"id":"b"}'];
+  const bytewise = (bytes: Buffer): Buffer[] => [...bytes].map((byte) => Buffer.of(byte));
+  assert.deepEqual(await outcomeOf(bytewise(Buffer.from(text)), KEYED), { values, warnings: [] });
+  assert.deepEqual(await outcomeOf(bytewise(Buffer.from(text, 'utf16le'))), { values, warnings: [] });
+  assert.deepEqual((await outcomeOf([Buffer.from(text)])).values, [values[0], `\xef\xbb\xbf${values[1]}`]);
+});
