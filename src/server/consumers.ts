@@ -56,7 +56,8 @@ export async function deleteConsumer(exchange: Exchange): Promise<void> {
   const durable = exchange.queryFlag('durable');
   const reference = exchange.parameter('consumer');
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
-  const known = await exchange.patiently(stream.deleteOffset(reference, { durable }));
+  const known = await exchange.patiently(stream.hasOffset(reference));
+  await exchange.patiently(stream.deleteOffset(reference, { durable }));
   if (!known) throw noConsumer(stream.name, reference);
   exchange.noContent();
 }

@@ -23,9 +23,7 @@ export async function changeOffsets(stream: Stream, changes: OffsetChanges): Pro
     if (offset >= nextOffset) throw beyondLast(stream.name, offset, nextOffset - 1);
   }
   for (const reference of deleted) {
-    if (set.delete(reference) || (await stream.queryOffset(reference)) !== undefined) continue;
-    // An overtaken consumer is not listed, and this is the only way to drop the offset that it would resume at.
-    await stream.deleteOffset(reference, { durable: true });
+    if (set.delete(reference) || (await stream.hasOffset(reference))) continue;
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_REFERENCE',
       `${stream.name} has no consumer ${JSON.stringify(reference)}: ${ADVICE.consumerMissing}`,

@@ -297,6 +297,11 @@ export class Stream {
     return visibleOffset(await this.#position(reference));
   }
 
+  /** @internal Whether the consumer has an offset, overtaken or not. */
+  async hasOffset(reference: string): Promise<boolean> {
+    return (await this.#position(reference)).offset !== undefined;
+  }
+
   #position(reference: string): Promise<ConsumerPosition> {
     this.#check();
     checkReference(reference);

@@ -5,6 +5,15 @@ import { served } from './server-fixture.ts';
 
 const CONSUMERS = '/v1/streams/s/consumers';
 
+test('deleting an overtaken consumer succeeds once', async (t) => {
+  const client = await served(t);
+  const stream = await client.store.stream('s');
+  await stream.storeOffset('late', await stream.appendMany(['a', 'b', 'c']));
+  await stream.trim(2);
+  assert.equal((await client.ask('DELETE', `${CONSUMERS}/late`)).status, 204);
+  assert.equal((await client.ask('DELETE', `${CONSUMERS}/late`)).status, 404);
+});
+
 test('offsets are set and deleted together, and a request with one fault changes none', async (t) => {
   const client = await served(t);
   const stream = await client.store.stream('s');

@@ -156,10 +156,13 @@ test('trim and configure', async () => {
     0,
     ['trim', 'long', '10'],
     ['trim', 'long', '20', '--json'],
+    ['offsets', 'long', '--set', 'overtaken=3'],
+    ['offsets', 'long', '--delete', 'overtaken'],
     ['configure', 'long', '--max-bytes', '10GiB', '--deletion-deadline', '24h'],
     ['configure', 'long', '--max-age', '7d', '--cleanup', 'compact', '--json'],
     ['configure', 'long', '--max-bytes', 'none', '--deletion-deadline', 'none', '--compression', 'none'],
   );
+  await script(1, ['offsets', 'long', '--delete', 'overtaken']);
 });
 
 test('errors', async () => {
