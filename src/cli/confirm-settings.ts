@@ -1,5 +1,7 @@
 /** On a terminal, asks before a setting deletes records that a stream holds. */
+import { openSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { ReadStream } from 'node:tty';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
 import type { ReadFrom } from '../read/read-options.ts';
@@ -49,6 +51,29 @@ export async function confirmSettings(
     'ERR_MILLRACE_ABORTED',
     `not confirmed: the settings and records of ${info.name} are unchanged; --yes skips the question`,
   );
+}
+
+/** For a command whose standard input is data: asks on the controlling terminal, if that shows all its output. */
+export async function confirmBesideInput(
+  settings: StreamSettings,
+  info: StreamInfo | undefined,
+  read: ReadRecords,
+): Promise<void> {
+  const input = process.stdin.isTTY || !process.stdout.isTTY ? undefined : controllingTerminal();
+  try {
+    await confirmSettings(settings, info, read, input && { input, output: process.stderr });
+  } finally {
+    input?.destroy();
+  }
+}
+
+function controllingTerminal(): ReadStream | undefined {
+  try {
+    return new ReadStream(openSync('/dev/tty', 'r'));
+  } catch {
+    // The process has none, as under setsid.
+    return undefined;
+  }
 }
 
 async function ageLoss({ maxAge }: StreamSettings, info: StreamInfo, read: ReadRecords): Promise<string | undefined> {

@@ -3,7 +3,7 @@ import { Command } from 'commander';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { type AppendTarget, BoundedAppender, type Kept } from '../lines/bounded-appender.ts';
 import { parseStreamName } from './arguments.ts';
-import { confirmSettings } from './confirm-settings.ts';
+import { confirmBesideInput } from './confirm-settings.ts';
 import { examples } from './help.ts';
 import { appendInput, type InputOptions, refuseDirectory, withInputOptions } from './ingest-input.ts';
 import { interruptible } from './interruption.ts';
@@ -78,7 +78,7 @@ async function appendTo(
 ): Promise<Outcome> {
   const known = await store.findStream(name, signal);
   const before = await known?.info();
-  if (known !== undefined) await confirmSettings(options, before, (range) => known.read(range));
+  if (known !== undefined) await confirmBesideInput(options, before, (range) => known.read(range));
   const configured = (): Promise<StreamAccess> => store.stream(name, streamOptionsOf(options, known?.config));
   let stream = known && (await configured());
   const failed = new AbortController();

@@ -1,6 +1,7 @@
 /** All commands under one name. */
 import { Command } from 'commander';
 import { PACKAGE_VERSION } from '../base/package-version.ts';
+import { warnOfAddress } from './bare-address.ts';
 import { notingDeletions } from './deletion-note.ts';
 
 const DETAILS = `
@@ -60,6 +61,7 @@ async function buildProgram(names: readonly string[]): Promise<Command> {
     // Errors are printed in one place, in one form.
     .configureOutput({ outputError: () => undefined })
     .exitOverride()
+    .hook('preAction', (_, command) => warnOfAddress(command))
     .addHelpText('after', DETAILS);
   for (const name of names) {
     const command = await COMMANDS[name]?.(program);

@@ -69,11 +69,21 @@ suite('output', () => {
 });
 
 test('on a terminal a setting that deletes records waits for a yes', { skip: noTerminal }, async () => {
-  for (const command of ['configure', 'ingest']) {
+  for (const command of ['configure', 'ingest', `ingest < '${MAIN}'`]) {
     const shown = await onTerminal(`${MILLRACE} ${command} ${fixture.store} orders --max-age 1ms; echo "exit $?"`, {});
     assert.match(shown, /orders holds 40,000 records.*deletes all.*\[y\/N\].*ERR_MILLRACE_ABORTED.*exit 1/s);
   }
   assert.match((await shell(`${MILLRACE} info ${fixture.store} orders`)).stdout, /retention +unlimited/);
+});
+
+test('ingest takes the answer from the terminal, and all lines from its pipe', { skip: noTerminal }, async () => {
+  const own = await storeWith({ s: ['old'] });
+  const command = `printf 'n\\nn\\n' | ${MILLRACE} ingest ${own.store} s --max-age 1ms`;
+  const { stdout } = await shell('echo y | script --quiet --return --command "$COMMAND" /dev/null', {
+    COMMAND: command,
+  });
+  own.remove();
+  assert.match(stdout, /\[y\/N\].*2 records \(2 B\) kept/s);
 });
 
 suite('a reader that leaves early ends the command quietly', () => {

@@ -173,6 +173,12 @@ suite('usage', () => {
     });
   }
 
+  test('an address without a scheme is a directory, with a warning', async () => {
+    const { code, stderr } = await runCli(['ls', 'localhost:6455']);
+    assert.equal(code, 1);
+    assert.match(stderr, /^millrace: warning: .* use http:\/\/localhost:6455\nmillrace: ERR_MILLRACE_STORE_NOT_FOUND/);
+  });
+
   test('a file where the store should be fails with a coded error', async () => {
     const { code, stderr } = await runCli(['ls', MANIFEST]);
     assert.equal(code, 1);

@@ -68,7 +68,8 @@ export function answerFailure(url: string, response: IncomingMessage, problem: P
   const { statusCode: status = 0, headers } = response;
   const answered = `${url} answered ${status} ${STATUS_CODES[status] ?? ''}`.trimEnd();
   if (status === 401) {
-    return new MillraceError('ERR_MILLRACE_UNAUTHORIZED', `${answered}: set MILLRACE_TOKEN to the server's token`);
+    const message = `${answered}: the token is missing or wrong; set MILLRACE_TOKEN to the server's token`;
+    return new MillraceError('ERR_MILLRACE_UNAUTHORIZED', message);
   }
   if (isUnknownRequest(status, problem)) {
     const message = `${url} is older than this command: upgrade it (${String(problem.detail)})`;
