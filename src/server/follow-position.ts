@@ -22,7 +22,10 @@ export class FollowPosition {
   readonly resumesStart: boolean;
   #isChosen: boolean;
   #next: number | undefined;
-  #untold = '';
+  /** Whether the client has yet to be sent `#next`. */
+  #isNew = true;
+  #progress: 'asked' | 'started' | 'skipped' = 'asked';
+  #untoldEvents = '';
   readonly #since: number | undefined;
 
   /** `takesTime`: whether the client may be given an id that is no number. */
@@ -59,20 +62,29 @@ export class FollowPosition {
 
   /** A start by time gets no id: records before that time may still come, and the same query finds the same start. */
   start({ offset, timestamp }: CursorStart): void {
-    if (timestamp === undefined) this.moveTo(offset, '');
+    if (this.#progress === 'skipped') return;
+    this.#progress = 'started';
+    if (timestamp === undefined) this.#startAt(offset);
   }
 
-  /** `event` tells why. It goes first, so that no client is past a gap without having heard of it. */
-  moveTo(offset: number, event: string): void {
-    this.#next = offset;
-    this.#untold += event + this.#block();
+  /** The id stays in front of a gap, so that no client is past it without having had its `event`. */
+  skipped(from: number, event: string): void {
+    if (this.#progress === 'asked') this.#startAt(from);
+    this.#progress = 'skipped';
+    this.#untoldEvents += event;
   }
 
-  /** The moves since this was last called; without any, where the follower stands. */
+  /** What the client has not been sent yet: its start, then the gaps. */
   tell(): string {
-    const text = this.#untold || this.#block();
-    this.#untold = '';
+    const text = (this.#isNew ? this.#block() : '') + this.#untoldEvents;
+    this.#isNew = false;
+    this.#untoldEvents = '';
     return text;
+  }
+
+  #startAt(offset: number): void {
+    this.#isNew ||= offset !== this.#next;
+    this.#next = offset;
   }
 
   /**

@@ -91,7 +91,7 @@ async function send(
     if (response.headersSent && !response.writableEnded) response.write(position.tell());
   };
   const skipped = (from: number, to: number): void => {
-    position.moveTo(to, event('skipped', { from, to }));
+    position.skipped(from, event('skipped', { from, to }));
     tell();
   };
   const reading = {

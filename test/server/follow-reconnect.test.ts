@@ -66,16 +66,18 @@ suite('a follower that reconnects before its first record', () => {
     assert.deepEqual(await resumed.values(2), ['due', 'later']);
   });
 
-  test('hears of a gap once, also when no record follows it', async (t) => {
+  test('hears of a gap at once, and again until a record follows it', async (t) => {
     const client = await served(t);
     const orders = await client.store.stream('orders');
     await orders.appendMany(numbered(10));
     await orders.trim(10);
     const query = '?from=3&onTrimmed=skip';
     const follower = await Follower.start(client, query);
-    assert.equal(await follower.next(), 'event: skipped\ndata: {"from":3,"to":10}');
-    assert.equal(await follower.next(), 'retry: 2000\nid: 9');
-    assert.deepEqual(await (await again(client, query, follower, () => orders.append('new'))).values(1), ['new']);
+    const gap = 'event: skipped\ndata: {"from":3,"to":10}';
+    assert.equal(await follower.next(), gap);
+    const resumed = await again(client, query, follower, () => orders.append('new'));
+    assert.equal(await resumed.next(), gap);
+    assert.deepEqual(await resumed.values(1), ['new']);
   });
 
   for (const [query, gap] of [
@@ -93,10 +95,7 @@ suite('a follower that reconnects before its first record', () => {
         await orders.appendMany(['gone', 'gone', 'kept']);
         await orders.trim(5);
       });
-      if (gap !== undefined) {
-        assert.equal(await resumed.next(), `event: skipped\ndata: ${gap}`);
-        assert.equal(await resumed.next(), 'retry: 2000\nid: +4');
-      }
+      if (gap !== undefined) assert.equal(await resumed.next(), `event: skipped\ndata: ${gap}`);
       assert.deepEqual(await resumed.values(1), ['kept']);
       assert.equal((await client.get(FOLLOW + query, { 'last-event-id': '2' })).status, 416);
     });

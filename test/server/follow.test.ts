@@ -57,7 +57,6 @@ suite('followers', () => {
     await orders.trim(8);
     const follower = await Follower.start(client, '?onTrimmed=skip', { 'last-event-id': '2' });
     assert.equal(await follower.next(), 'event: skipped\ndata: {"from":3,"to":8}');
-    assert.equal(await follower.next(), 'retry: 2000\nid: 7');
     assert.deepEqual(await follower.values(2), ['record 8', 'record 9']);
     follower.request.destroy();
     assert.equal((await client.get(FOLLOW, { 'last-event-id': '2' })).status, 416);
