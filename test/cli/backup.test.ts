@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { after, suite, test } from 'node:test';
+import { after, suite, test, type TestContext } from 'node:test';
 import { atEnd } from '../support/at-end.ts';
 import { run, runSync } from '../support/child-processes.ts';
 import { numbered, StoreFolder } from '../support/test-store.ts';
@@ -10,6 +10,17 @@ const host = new CliHost();
 after(() => {
   host.end();
 });
+
+/** An open store with one record in a segment, and one in the WAL only. */
+async function halfFlushed(t: TestContext): Promise<StoreFolder> {
+  const folder = new StoreFolder(t);
+  const store = await folder.open();
+  const stream = await store.stream('s');
+  await stream.append('one');
+  await store.flush();
+  await stream.append('two');
+  return folder;
+}
 
 suite('backup, backups, restore', () => {
   test('a store is backed up, listed, checked and restored', async (t) => {
@@ -33,12 +44,7 @@ suite('backup, backups, restore', () => {
   });
 
   test('beside a writer, what is in the log only is counted in a note', async (t) => {
-    const folder = new StoreFolder(t);
-    const store = await folder.open();
-    const stream = await store.stream('s');
-    await stream.append('one');
-    await store.flush();
-    await stream.append('two');
+    const folder = await halfFlushed(t);
     const { code, stdout, stderr } = await host.run(['backup', folder.dir, join(folder.parent, 'backups')]);
     assert.equal(code, 0, stderr);
     assert.match(stdout, /^backup 1: 1 record of 1 stream/);
@@ -47,12 +53,7 @@ suite('backup, backups, restore', () => {
 
   for (const part of ['.', 'wal', 'objects']) {
     test(`without write access to ${part}, the flushed records are backed up`, async (t) => {
-      const folder = new StoreFolder(t);
-      const store = await folder.open();
-      const stream = await store.stream('s');
-      await stream.append('one');
-      await store.flush();
-      await stream.append('two');
+      const folder = await halfFlushed(t);
       const dir = folder.kill();
       runSync('chmod', '-R', 'a-w', join(dir, part));
       atEnd(t, () => void runSync('chmod', '-R', 'u+w', dir));
