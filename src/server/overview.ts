@@ -14,7 +14,7 @@ export async function getOverview(exchange: Exchange): Promise<void> {
   exchange.json({
     version: PACKAGE_VERSION,
     isReadOnly: appends === undefined,
-    isShared: store.isShared,
+    isShared: await store.isShared(),
     startedAt: sampler.createdAt,
     uptime: sampler.uptime,
     // Buckets are for Prometheus.

@@ -158,7 +158,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   }
 
   /** @internal Whether other processes write to it too. */
-  get isShared(): boolean {
+  async isShared(): Promise<boolean> {
+    this.#check();
     return this.#parts.shared;
   }
 

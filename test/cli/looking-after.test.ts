@@ -49,7 +49,7 @@ suite('gc', () => {
 
   test('refuses an age that is not safe', async () => {
     const fixture = await storeWith({});
-    const { code, stderr } = await host.run(['gc', fixture.store, '--min-age', '1000', '--dry-run']);
+    const { code, stderr } = await host.run(['gc', fixture.store, '--min-age', '1s', '--dry-run']);
     assert.equal(code, 1);
     assert.match(stderr, /^millrace: ERR_MILLRACE_INVALID_ARGUMENT: minAge [^\n]+\n$/);
     fixture.remove();
