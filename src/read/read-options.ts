@@ -26,8 +26,20 @@ export type ReadFrom =
 
 /** How a stream is read. */
 export interface ReadOptions {
-  /** Default `first`. */
+  /** Default `first`, and `last` with `reverse`. */
   readonly from?: ReadFrom;
+  /**
+   * Read backwards, newest first, also inside a batch. Default false. `from` names the first record returned:
+   * - `last` and `next`: the newest durable one. `first`: the oldest, and so the only one.
+   * - An offset: the newest record at or below it. Offsets are refused as they are forwards.
+   * - A timestamp: the record before the first one, in offset order, that is later than it.
+   *
+   * The reading ends at the log start, wherever a trim has moved it by then. So `onTrimmed` only concerns an offset
+   * below the log start, for which `skip` returns nothing, and `skipped` is never called. A truncation of records that
+   * were returned ends it with `ERR_MILLRACE_STREAM_TRUNCATED`. With `follow` or `from: { reference }` it is
+   * `ERR_MILLRACE_INVALID_ARGUMENT`.
+   */
+  readonly reverse?: boolean;
   /** Stop after this many records. Default unlimited. */
   readonly limit?: number;
   /**
