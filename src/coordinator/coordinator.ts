@@ -355,6 +355,11 @@ export interface Coordinator {
    */
   findManyRuns?(questions: readonly RunsQuestion[], limits: FindLimits): Promise<RunsAnswer[]>;
   /**
+   * As `findRuns`, but `runs` are the last `maxRuns` that have records and a readable offset below `beforeOffset`,
+   * newest first. Optional: without it, backward reads search with `findRuns`, in a logarithmic number of calls.
+   */
+  findRunsBefore?(streamId: number, beforeOffset: number, maxRuns: number): Promise<FoundRuns>;
+  /**
    * The runs that hold the stream's tracking state: the newest one with a snapshot and all later ones with tracking
    * bytes, in order; without a snapshot, all with tracking bytes. Some may lie below the log start.
    */

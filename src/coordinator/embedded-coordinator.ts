@@ -71,6 +71,7 @@ import {
 import {
   describeStream,
   findRuns,
+  findRunsBefore,
   findTrackingRuns,
   listOffsets,
   listStreams,
@@ -185,6 +186,10 @@ export class EmbeddedCoordinator implements Coordinator {
 
   findRuns(streamId: number, fromOffset: number, limits: FindLimits): Promise<FoundRuns> {
     return this.#ledger.read((state) => findRuns(state, findStreamRow(state, streamId), fromOffset, limits));
+  }
+
+  findRunsBefore(streamId: number, beforeOffset: number, maxRuns: number): Promise<FoundRuns> {
+    return this.#ledger.read((state) => findRunsBefore(state, findStreamRow(state, streamId), beforeOffset, maxRuns));
   }
 
   findManyRuns(questions: readonly RunsQuestion[], limits: FindLimits): Promise<RunsAnswer[]> {

@@ -60,7 +60,14 @@ import { keepRetention } from './retention.ts';
 import { LONG_SILENCE } from './session.ts';
 import { compactionPaused, readStoreId, setCompactionPaused } from './store-row.ts';
 import { configure, makeStream, removeStream, trim, truncate } from './stream-changes.ts';
-import { findRuns, findTrackingRuns, flushedSlots, listOffsets, streamTotals } from './stream-queries.ts';
+import {
+  findRuns,
+  findRunsBefore,
+  findTrackingRuns,
+  flushedSlots,
+  listOffsets,
+  streamTotals,
+} from './stream-queries.ts';
 import { tablesOf } from './tables.ts';
 import { verify } from './verify.ts';
 
@@ -152,6 +159,10 @@ export class PostgresCoordinator implements Coordinator {
 
   findRuns(streamId: number, fromOffset: number, limits: FindLimits): Promise<FoundRuns> {
     return findRuns(this.#database, streamId, fromOffset, limits);
+  }
+
+  findRunsBefore(streamId: number, beforeOffset: number, maxRuns: number): Promise<FoundRuns> {
+    return findRunsBefore(this.#database, streamId, beforeOffset, maxRuns);
   }
 
   findManyRuns(questions: readonly RunsQuestion[], limits: FindLimits): Promise<RunsAnswer[]> {

@@ -58,6 +58,31 @@ export async function findRuns(
   const rows = await database.read((session) => {
     return session.rows<FoundRow>(text, [storableId(streamId), bounded(fromOffset), ...limits]);
   });
+  return foundRunsOf(streamId, rows);
+}
+
+/** Descends the covering index from the end of the run that holds the offset before `beforeOffset`. */
+export async function findRunsBefore(
+  database: Database,
+  streamId: number,
+  beforeOffset: number,
+  maxRuns: number,
+): Promise<FoundRuns> {
+  const { streams, runs, objects } = database.tables;
+  const text = `
+    SELECT stream.first_offset AS log_start, stream.next_offset AS watermark, stream.epoch AS stream_epoch, found.*, key
+    FROM ${streams} AS stream LEFT JOIN LATERAL (
+      SELECT run.* FROM ${runs} AS run
+      WHERE run.stream_id = $1 AND run.records > 0 AND end_offset > stream.first_offset AND stream.first_offset < $2
+        AND end_offset <= coalesce((SELECT min(end_offset) FROM ${runs} WHERE stream_id = $1 AND end_offset >= $2), $2)
+      ORDER BY end_offset DESC, position DESC LIMIT $3
+    ) AS found ON true LEFT JOIN ${objects} ON number = found.object_number
+    WHERE stream.stream_id = $1 ORDER BY found.end_offset DESC`;
+  const values = [storableId(streamId), bounded(beforeOffset), bounded(maxRuns, RUNS_MAX)];
+  return foundRunsOf(streamId, await database.read((session) => session.rows<FoundRow>(text, values)));
+}
+
+function foundRunsOf(streamId: number, rows: readonly FoundRow[]): FoundRuns {
   const [head] = rows;
   if (head === undefined) throw notFound(streamId);
   // A stream without an answer is one row of nulls.

@@ -89,6 +89,20 @@ export function findRuns(state: State, stream: StreamRow, fromOffset: number, li
   return { firstOffset, nextOffset, epoch: stream.epoch, runs: found };
 }
 
+export function findRunsBefore(state: State, stream: StreamRow, beforeOffset: number, maxRuns: number): FoundRuns {
+  const { runs } = state;
+  const firstOffset = logStartOf(stream);
+  const found: FoundRun[] = [];
+  const start = Math.min(indexBeyond(state, stream, beforeOffset - 1), stream.runs.length - 1);
+  for (let index = beforeOffset > firstOffset ? start : -1; index >= 0 && found.length < maxRuns; index -= 1) {
+    const row = stream.runs.at(index);
+    if (runs.get(row, RUN.endOffset) <= firstOffset) break;
+    if (runs.get(row, RUN.records) === 0) continue;
+    found.push(foundRun(state, row, rememberedKey(state.object(runs.get(row, RUN.objectNumber)))));
+  }
+  return { firstOffset, nextOffset: stream.nextOffset, epoch: stream.epoch, runs: found };
+}
+
 export function findTrackingRuns(state: State, stream: StreamRow): FoundRun[] {
   const found: FoundRun[] = [];
   for (let index = trackingAnchor(state, stream); index < stream.runs.length; index += 1) {
