@@ -30,20 +30,27 @@ export interface BatchOrigin {
 }
 
 /**
- * Consecutive records. Keys and values are views of the batch's own bytes: they stay valid, and keep the whole batch in
- * memory as long as one of them is held. With the option `reuse` they are valid until the next batch is asked for.
+ * Consecutive records, with `reverse` newest first. Keys and values are views of the batch's own bytes: they stay
+ * valid, and keep the whole batch in memory as long as one of them is held. With the option `reuse` they are valid
+ * until the next batch is asked for.
  */
 export class RecordBatch implements Iterable<StreamRecord> {
   readonly #index: RecordIndex;
   readonly #start: number;
+  /** From one record to the next in the index: -1 when they come newest first. */
+  readonly #step: 1 | -1;
   /** Number of records. */
   readonly length: number;
-  /** One past the last offset that the batch covers, with or without a record. */
+  /**
+   * The `from` at which reading goes on: one past the last offset that the batch covers, with or without a record.
+   * With `reverse` it is below the last record, and so -1 after offset 0.
+   */
   readonly nextOffset: number;
 
-  private constructor(index: RecordIndex, start: number, length: number, nextOffset: number) {
+  private constructor(index: RecordIndex, start: number, length: number, nextOffset: number, step: 1 | -1 = 1) {
     this.#index = index;
     this.#start = start;
+    this.#step = step;
     this.length = length;
     this.nextOffset = nextOffset;
   }
@@ -58,7 +65,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
     return new RecordBatch(decoder.index, 0, decoder.count, Math.min(nextOffset, to));
   }
 
-  /** Offset of the first record; `nextOffset` when the batch is empty. */
+  /** Offset of record 0, with `reverse` the highest; `nextOffset` when the batch is empty. */
   get firstOffset(): number {
     return this.length === 0 ? this.nextOffset : this.offset(0);
   }
@@ -112,16 +119,16 @@ export class RecordBatch implements Iterable<StreamRecord> {
     let high = this.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (this.offset(middle) < offset) low = middle + 1;
+      if ((offset - this.offset(middle)) * this.#step > 0) low = middle + 1;
       else high = middle;
     }
     return low < this.length && this.offset(low) === offset ? this.record(low) : undefined;
   }
 
-  /** Index of the first record with this timestamp or a later one; -1 when there is none. */
+  /** Index of the first record with this timestamp or a later one, with `reverse` an earlier one; -1 without one. */
   indexOfTimestamp(timestamp: number): number {
     for (let index = 0; index < this.length; index += 1) {
-      if (this.timestamp(index) >= timestamp) return index;
+      if ((this.timestamp(index) - timestamp) * this.#step >= 0) return index;
     }
     return -1;
   }
@@ -129,13 +136,19 @@ export class RecordBatch implements Iterable<StreamRecord> {
   /** The first `count` records as a batch. */
   first(count: number): RecordBatch {
     if (count >= this.length) return this;
-    return new RecordBatch(this.#index, this.#start, count, this.offset(count));
+    return new RecordBatch(this.#index, this.#start, count, this.offset(count), this.#step);
   }
 
   /** The records from `index` on as a batch. */
   rest(index: number): RecordBatch {
     if (index === 0) return this;
-    return new RecordBatch(this.#index, this.#start + index, Math.max(0, this.length - index), this.nextOffset);
+    const start = this.#start + index * this.#step;
+    return new RecordBatch(this.#index, start, Math.max(0, this.length - index), this.nextOffset, this.#step);
+  }
+
+  /** @internal The records of a forward batch, newest first. */
+  reversed(): RecordBatch {
+    return new RecordBatch(this.#index, this.#start + this.length - 1, this.length, this.firstOffset - 1, -1);
   }
 
   /** @internal The same records over bytes of their own. */
@@ -143,7 +156,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
     const { memory, start, view, fields } = this.#index;
     const { buffer } = new Uint8Array(memory, start, view.byteLength).slice();
     const index = { view: new DataView(buffer), memory: buffer, start: 0, fields };
-    return new RecordBatch(index, this.#start, this.length, this.nextOffset);
+    return new RecordBatch(index, this.#start, this.length, this.nextOffset, this.#step);
   }
 
   /** Record by record: `record(i)` of a loop saves the iterator. */
@@ -152,7 +165,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
   }
 
   #at(index: number): number {
-    if (Number.isInteger(index) && index >= 0 && index < this.length) return this.#start + index;
+    if (Number.isInteger(index) && index >= 0 && index < this.length) return this.#start + index * this.#step;
     throw invalid(`there is no record ${shown(index)} in a batch of ${this.length}`);
   }
 }
