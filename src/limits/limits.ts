@@ -17,6 +17,10 @@ export const STREAMS_MAX = 8_000_000;
 export const REFERENCE_BYTES_MAX = 255;
 /** Bytes of a record's key. */
 export const KEY_BYTES_MAX: number = 64 * KIB;
+/** Headers of a record, UTF-8 bytes of one name, and bytes of all names and values. */
+export const HEADERS_MAX = 1_024;
+export const HEADER_NAME_BYTES_MAX = 255;
+export const HEADERS_BYTES_MAX: number = 64 * KIB;
 
 /** A ring has at least two slots: one fills while another is flushed. */
 export const SLOTS_MIN = 2;
