@@ -28,6 +28,8 @@ export type { Stream } from './stream/stream.ts';
 export type { StreamInfo } from './read/stream-info.ts';
 export type { LastIdOptions, Published, PublishedInput, Publisher } from './tracking/publisher.ts';
 export type { StreamOptions } from './stream/stream-options.ts';
+export type { Batch } from './stream/batch.ts';
+export type { AppendCondition } from './append/expected-offset.ts';
 export type { AppendControl } from './stream/append-control.ts';
 export type { JsonInput, JsonRecord, JsonStream } from './stream/json-stream.ts';
 export type { BatchReadOptions, ReadFrom, ReadOptions } from './read/read-options.ts';

@@ -69,7 +69,8 @@ export function measureGroup(
     if (timestamp !== undefined) checkTimestamp(timestamp);
     stretches.add(timestamp ?? context.now);
   }
-  return { bytes: withFrames(bytes, stretches.breaks, context), userBytes };
+  const eachInAFrame = bytes + records.length * frameOverhead(context);
+  return { bytes: Math.min(withFrames(bytes, stretches.breaks, context), eachInAFrame), userBytes };
 }
 
 /** The `bytes` of `measureGroup`, for values that lie together. */
@@ -88,5 +89,9 @@ export function measurePacked({ bytes, ranges }: PackedValues, context: GroupCon
 export function withFrames(bytes: number, extraFrames: number, context: GroupContext): number {
   // Any two neighbouring frames fill more than one target, so this is twice what full frames would need, and more.
   const frames = 2 + Math.ceil((4 * bytes) / FRAME_BYTES_TARGET) + extraFrames;
-  return bytes + frames * (FRAME_HEADER_BYTES + context.extensionBytes + FRAME_ALIGNMENT);
+  return bytes + frames * frameOverhead(context);
+}
+
+function frameOverhead({ extensionBytes }: GroupContext): number {
+  return FRAME_HEADER_BYTES + extensionBytes + FRAME_ALIGNMENT;
 }

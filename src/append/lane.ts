@@ -26,6 +26,7 @@ import type { RecordValue } from '../record/record-input.ts';
 import { checkRecord, checkTimestamp, valueRoom } from '../record/record-input.ts';
 import { publisherExtensionBytes } from '../record/tracking-format.ts';
 import { AppendLatency } from './append-latency.ts';
+import { AtomicBatch, type BatchAppend, type BatchJudge } from './atomic-batch.ts';
 import { type Durability, type GroupSplit, WalDurability } from './durability.ts';
 import { FrameAppender, type WritableStreamState } from './frame-appender.ts';
 import { type Settle, type Turn, TurnQueue, type Waiting, WaitingTurn } from './turn-queue.ts';
@@ -148,6 +149,11 @@ export class Lane {
     return this.#queue.bytes;
   }
 
+  /** Whether anything waits for its turn. */
+  get hasQueue(): boolean {
+    return this.#queue.length > 0;
+  }
+
   /** Asked as a flush begins: whether appends wait for room in the ring, soon will, or would outrun a gentle flush. */
   get isPressed(): boolean {
     const { slotsInUse, slotUsedBytes } = this.producer;
@@ -212,6 +218,23 @@ export class Lane {
     const promise = this.#durability.add(stream.streamId, firstOffset, splits);
     this.producer.offer(this.#elapsed);
     return promise;
+  }
+
+  /** Resolves with the first offset of each append once all are durable. `bounded`: a full queue refuses it. */
+  appendBatch(appends: readonly BatchAppend[], judge: BatchJudge, bounded: boolean): Promise<number[]> {
+    if (this.#failure !== undefined) throw this.#failure;
+    this.#scheduleClose();
+    const context = { maxRecordBytes: this.maxRecordBytes, now: this.#now, extensionBytes: 0 };
+    const batch = new AtomicBatch(appends, judge, this.producer, context);
+    if (bounded) this.#refuseFull(batch.bytes);
+    const tick = this.#tick;
+    const place = (): boolean => {
+      if (this.#slice <= 0 || !batch.place(this.#appender, this.#now)) return false;
+      this.#slice -= batch.bytes;
+      if (batch.isWritten) this.#latency.placed(tick);
+      return true;
+    };
+    return this.#takeTurn({ place, placed: this.#settleDurable }, batch.bytes).then(() => batch.outcome());
   }
 
   /**
@@ -397,13 +420,13 @@ export class Lane {
     },
   };
 
-  /** Does something small in its turn: at once, or behind what waits for room already. */
-  #takeTurn(turn: Turn): Promise<number> {
+  /** Does something in its turn: at once, or behind what waits for room already. `bytes` count as queued meanwhile. */
+  #takeTurn(turn: Turn, bytes: number = 0): Promise<number> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    if (this.#queue.length > 0) return this.#wait(new WaitingTurn(turn, 0));
+    if (this.#queue.length > 0) return this.#wait(new WaitingTurn(turn, bytes));
     this.#scheduleClose();
     try {
-      if (!turn.place()) return this.#wait(new WaitingTurn(turn, 0));
+      if (!turn.place()) return this.#wait(new WaitingTurn(turn, bytes));
     } catch (error) {
       return Promise.reject(error);
     }

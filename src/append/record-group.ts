@@ -60,10 +60,11 @@ class ListGroup implements RecordGroup {
   readonly #records: readonly RecordInput[];
   readonly #published: PublishedBatch | undefined;
   /** Placing asks for no more room than measuring counted, or a block could end inside the group. */
-  #roomOf: typeof valueRoom = valueRoom;
+  #roomOf: typeof valueRoom;
 
-  constructor(records: readonly RecordInput[], published: PublishedBatch | undefined) {
+  constructor(records: readonly RecordInput[], published: PublishedBatch | undefined, roomOf: typeof valueRoom) {
     this.#records = records;
+    this.#roomOf = roomOf;
     this.#published = published;
   }
 
@@ -208,5 +209,14 @@ export type GroupInput = readonly RecordInput[] | PackedValues | RecordGroup;
 
 export function groupOf(records: GroupInput, published: PublishedBatch | undefined): RecordGroup {
   if (records instanceof PackedValues) return new PackedGroup(records);
-  return 'measure' in records ? records : new ListGroup(records, published);
+  return 'measure' in records ? records : new ListGroup(records, published, valueRoom);
+}
+
+/** With text counted exactly, for a limit that callers can work out. Throws when a record cannot be taken. */
+export function exactGroup(
+  records: readonly RecordInput[],
+  context: GroupContext,
+): { readonly group: PlaceableGroup; readonly bytes: number } {
+  const { bytes } = measureGroup(records, context, exactValueRoom);
+  return { group: new ListGroup(records, undefined, exactValueRoom), bytes };
 }

@@ -51,6 +51,8 @@ export const ERROR_CODES = {
   ERR_MILLRACE_BACKUP_NOT_FOUND: { kind: 'not-found', retryable: false },
   /** A record is larger than `maxRecordBytes`, or its key is larger than 64 KiB. */
   ERR_MILLRACE_RECORD_TOO_LARGE: { kind: 'limit', retryable: false },
+  /** A batch, or a conditional `appendMany`, does not fit one slot. Nothing was stored. */
+  ERR_MILLRACE_BATCH_TOO_LARGE: { kind: 'limit', retryable: false },
   /** The ring is full and `maxQueuedBytes` of appends are already queued. */
   ERR_MILLRACE_QUEUE_FULL: { kind: 'limit', retryable: true },
   /** A stream has reached its maximum number of consumers. */
@@ -79,6 +81,8 @@ export const ERROR_CODES = {
   ERR_MILLRACE_NOT_OWNER: { kind: 'conflict', retryable: false },
   /** The coordinator rejected a change that conflicts with a concurrent one. */
   ERR_MILLRACE_CONFLICT: { kind: 'conflict', retryable: true },
+  /** The stream's next offset is `details.actual`, not the `expectedOffset`. Nothing was stored. */
+  ERR_MILLRACE_OFFSET_CONFLICT: { kind: 'conflict', retryable: false },
   /** An object with this key already exists in the object store: keys must not be reused. */
   ERR_MILLRACE_OBJECT_EXISTS: { kind: 'conflict', retryable: false },
   /** A producer in another thread holds the stream: only one lane at a time can append to it. */

@@ -26,7 +26,7 @@ export type RecordInput =
       readonly value: RecordValue;
     } & AppendOptions);
 
-const APPEND_OPTIONS: ReadonlySet<string> = new Set(['key', 'timestamp', 'signal']);
+const APPEND_OPTIONS: ReadonlySet<string> = new Set(['key', 'timestamp', 'expectedOffset', 'signal']);
 /** What is read may be appended as it is: it gets an offset and an epoch of its own. */
 const RECORD_FIELDS: ReadonlySet<string> = new Set(['value', 'key', 'timestamp', 'publishingId', 'offset', 'epoch']);
 

@@ -89,6 +89,11 @@ export function copyRecord(record: RecordInput): RecordInput {
   return { ...record, value: copyBytes(record.value), key: copyBytes(record.key ?? null) };
 }
 
+/** A caller's records as snapshots with bytes of their own. */
+export function copyRecords(records: readonly RecordInput[]): RecordInput[] {
+  return snapshotRecords(records, (record) => copyRecord(snapshotRecord(record)));
+}
+
 /** Room for a snapshot's key and value; 0 for a value that the lane will refuse. */
 export function snapshotBytes(record: RecordInput): number {
   if (isBareValue(record)) return valueRoom(record) || 0;

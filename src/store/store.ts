@@ -15,6 +15,8 @@ import { checkOptionNames } from '../errors/option-names.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import { exposition } from '../metrics/exposition.ts';
 import { Removals } from '../read/removals.ts';
+import { Batch } from '../stream/batch.ts';
+import type { StreamContext } from '../stream/context.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
 import { backUp } from './backup/backup.ts';
@@ -56,6 +58,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   readonly #gauge: CatalogueGauge;
   readonly #lags: LagGauge;
   readonly #streams: OpenStreams;
+  readonly #context: StreamContext;
   readonly #exitFlush: ExitFlush;
   /** Absent in a read-only store, like the janitor. */
   readonly #trimming: Trimming | undefined;
@@ -91,6 +94,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
       writer: () => this.#writer(),
       trimming: () => this.#requireTrimming(),
     });
+    this.#context = context;
     this.#streams = new OpenStreams(parts, segments, context);
     this.#lags = new LagGauge(lagSource(context, this.#streams), parts.clock, parts.timers);
     if (parts.writer?.producers !== undefined) {
@@ -133,6 +137,11 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   async findStream(name: string): Promise<Stream | undefined> {
     this.#check();
     return this.#streams.find(name);
+  }
+
+  /** An empty atomic batch: appends and consumer offsets that `commit` stores together or not at all. */
+  batch(): Batch {
+    return new Batch(this.#context);
   }
 
   /**

@@ -61,6 +61,7 @@ export function streamContext(
     },
     writer: () => guards.writer().lane,
     laneFor: (streamId) => guards.writer().laneFor(streamId),
+    judge: (appends, offsets) => guards.writer().trackers.judge(appends, offsets),
     look: (streamId) => {
       memory(streamId);
     },

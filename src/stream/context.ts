@@ -28,6 +28,8 @@ export interface StreamContext extends BatchSource, InfoSource {
    * alone knows where a stream ends.
    */
   readonly assignsOffsets: boolean;
+  /** Who decides a batch or a conditional append. */
+  readonly judge: Trackers['judge'];
   /** Takes in what another thread has made durable of a stream. */
   look(streamId: number): void;
   /** Moves the log start up to `beforeOffset`, which has been appended: `check` throws if it was truncated since. */

@@ -1,4 +1,5 @@
 /** A stream whose values are JSON: objects go in and come out, and the bytes between are those of the stream. */
+import type { AppendCondition } from '../append/expected-offset.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
@@ -23,8 +24,8 @@ export interface JsonInput<T> extends AppendOptions {
 
 /** What it needs of a stream. */
 export interface JsonTarget {
-  append(value: string, options?: AppendOptions & AppendControl): Promise<number>;
-  appendMany(records: readonly RecordInput[], options?: AppendControl): Promise<number>;
+  append(value: string, options?: AppendOptions & AppendCondition & AppendControl): Promise<number>;
+  appendMany(records: readonly RecordInput[], options?: AppendCondition & AppendControl): Promise<number>;
   read(options?: ReadOptions): AsyncIterableIterator<StreamRecord>;
   get(offset: number): Promise<StreamRecord | undefined>;
 }
@@ -41,21 +42,19 @@ export class JsonStream<T> {
     this.#stream = stream;
   }
 
+  /** @internal */
+  get target(): JsonTarget {
+    return this.#stream;
+  }
+
   /** As `Stream.append`. A `null` value is the JSON text `null`, not a tombstone. */
-  async append(value: T, options?: AppendOptions & AppendControl): Promise<number> {
+  async append(value: T, options?: AppendOptions & AppendCondition & AppendControl): Promise<number> {
     return this.#stream.append(textOf(value), options);
   }
 
   /** As `Stream.appendMany`, of records with a value and, where given, a key and a timestamp. */
-  async appendMany(records: readonly JsonInput<T>[], options?: AppendControl): Promise<number> {
-    const inputs = snapshotRecords(records, (record) => {
-      checkRecordObject(record);
-      const { key, timestamp, value } = record;
-      const input = plainRecord(textOf(value), snapshotKey(key), timestamp);
-      // The next record's `toJSON` may fill the same key buffer.
-      return typeof key === 'object' ? copyRecord(input) : input;
-    });
-    return this.#stream.appendMany(inputs, options);
+  async appendMany(records: readonly JsonInput<T>[], options?: AppendCondition & AppendControl): Promise<number> {
+    return this.#stream.appendMany(jsonInputs(records), options);
   }
 
   /** As `Stream.read`. */
@@ -68,6 +67,17 @@ export class JsonStream<T> {
     const record = await this.#stream.get(offset);
     return record && parsed<T>(record);
   }
+}
+
+/** Snapshots of the records, with their values as JSON text. */
+export function jsonInputs(records: readonly JsonInput<unknown>[]): RecordInput[] {
+  return snapshotRecords(records, (record) => {
+    checkRecordObject(record);
+    const { key, timestamp, value } = record;
+    const input = plainRecord(textOf(value), snapshotKey(key), timestamp);
+    // The next record's `toJSON` may fill the same key buffer.
+    return typeof key === 'object' ? copyRecord(input) : input;
+  });
 }
 
 function textOf(value: unknown): string {

@@ -2,7 +2,7 @@
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkReference } from '../tracking/reference.ts';
-import { beyondLast, checkOffset } from './offset-checks.ts';
+import { beyondLast, checkOffset } from '../errors/offset-checks.ts';
 import type { Stream } from './stream.ts';
 
 export interface OffsetChanges {

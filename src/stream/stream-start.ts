@@ -8,7 +8,7 @@ import type { SharedLookups } from '../read/shared-lookups.ts';
 import type { StoredEnd } from '../read/stream-info.ts';
 import type { StreamContext } from './context.ts';
 import { newestRecord } from './newest-record.ts';
-import { checkOffset, outOfRange } from './offset-checks.ts';
+import { checkOffset, outOfRange } from '../errors/offset-checks.ts';
 
 /** Milliseconds after which a lookup counts as held up by an outage: poolers and dead connections delay, not fail. */
 const PROMPT_MAX = 1_000;

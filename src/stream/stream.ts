@@ -9,9 +9,8 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
-import { findRecord } from '../record/record-find.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
-import { snapshotKey, snapshotValue } from '../record/record-snapshot.ts';
+import { copyRecords, snapshotKey, snapshotValue } from '../record/record-snapshot.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { SharedLookups } from '../read/shared-lookups.ts';
 import { BatchIterator } from '../read/batch-iterator.ts';
@@ -19,10 +18,12 @@ import { type ConsumerOffset, consumerOffsets, consumerPosition, visibleOffset }
 import { lagToNewestRecord } from './consumer-lag.ts';
 import type { StreamContext } from './context.ts';
 import { withCallerRecords } from '../append/caller-records.ts';
+import { appendAt, appendManyAt } from '../append/conditional-append.ts';
+import { type AppendCondition, APPEND_MANY_OPTIONS, expectedOffsetOf } from '../append/expected-offset.ts';
 import type { GroupSplit } from '../append/durability.ts';
 import type { Lane } from '../append/lane.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
-import { beyondLast, checkOffset, outOfRange } from './offset-checks.ts';
+import { beyondLast, checkOffset, outOfRange } from '../errors/offset-checks.ts';
 import {
   type BatchReadOptions,
   checkBatchReadOptions,
@@ -32,10 +33,11 @@ import {
 import type { AppendControl } from './append-control.ts';
 import { JsonStream } from './json-stream.ts';
 import { RecordIterator } from '../read/record-iterator.ts';
+import { lookUpRecord } from './record-lookup.ts';
 import { RecordWritable } from './record-writable.ts';
 import { Publisher } from '../tracking/publisher.ts';
 import { checkReference } from '../tracking/reference.ts';
-import { type StoredRange, streamInfo, type StreamInfo } from '../read/stream-info.ts';
+import { streamInfo, type StreamInfo } from '../read/stream-info.ts';
 import { configOf, type StreamOptions } from './stream-options.ts';
 import { readStream } from './stream-reader.ts';
 import type { ReadStream, StartWatch } from './stream-start.ts';
@@ -45,7 +47,6 @@ import { Turns } from '../base/turns.ts';
 
 const STORE_OPTIONS: ReadonlySet<string> = new Set(['durable']);
 const TRUNCATE_OPTIONS: ReadonlySet<string> = new Set(['after']);
-const APPEND_MANY_OPTIONS: ReadonlySet<string> = new Set(['signal']);
 
 /**
  * A stream of an open store, by `store.stream(name)`: one handle for all who ask. Methods that write reject with
@@ -89,41 +90,51 @@ export class Stream {
    * Appends one record. Resolves with its offset once it is durable. Bytes are copied before the call returns, so
    * the caller may reuse its buffers at once.
    */
-  append(value: RecordValue, options?: AppendOptions & AppendControl): Promise<number> {
+  append(value: RecordValue, options?: AppendOptions & AppendCondition & AppendControl): Promise<number> {
     try {
       const bytes = snapshotValue(value);
       if (options === undefined) return this.#lane().append(this.#state, bytes, null, undefined);
       checkAppendOptions(options);
       const { signal, timestamp } = options;
+      const expectedOffset = expectedOffsetOf(options);
       const key = snapshotKey(options.key);
-      const lane = this.#lane();
-      if (signal === undefined) return lane.append(this.#state, bytes, key, timestamp);
-      return this.#appendUnlessAborted(signal, bytes, key, timestamp);
+      if (signal === undefined) return this.#append(bytes, key, timestamp, expectedOffset);
+      return this.#appendUnlessAborted(signal, bytes, key, timestamp, expectedOffset);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
+  #append(value: RecordValue, key: Uint8Array | null, timestamp?: number, expectedOffset?: number): Promise<number> {
+    const lane = this.#lane();
+    if (expectedOffset === undefined) return lane.append(this.#state, value, key, timestamp);
+    return appendAt(this.#context, lane, this.#state, expectedOffset, value, key, timestamp);
+  }
+
   /** A method of its own, so that other appends allocate no closure. */
   #appendUnlessAborted(
     signal: AbortSignal,
-    value: RecordValue,
-    key: Uint8Array | null,
-    timestamp?: number,
+    ...record: [RecordValue, Uint8Array | null, number?, number?]
   ): Promise<number> {
-    return unlessAborted(signal, () => this.#lane().append(this.#state, value, key, timestamp));
+    this.#lane();
+    return unlessAborted(signal, () => this.#append(...record));
   }
 
   /**
    * Appends many records with consecutive offsets. Resolves with the first offset once all are durable. After a crash
    * all or none are there when their keys and values total at most 1 MiB and they fit a slot; otherwise a prefix may
-   * be. Waits for room however full the ring is.
+   * be. With `expectedOffset` it is a `Batch` of one append. Waits for room however full the ring is.
    */
-  appendMany(records: readonly RecordInput[], options?: AppendControl): Promise<number> {
+  appendMany(records: readonly RecordInput[], options?: AppendCondition & AppendControl): Promise<number> {
     try {
       if (options !== undefined) {
         checkOptionNames(options, APPEND_MANY_OPTIONS, 'appendMany');
-        return unlessAborted(options.signal, () => this.appendMany(records));
+        const expectedOffset = expectedOffsetOf(options);
+        return unlessAborted(options.signal, () => {
+          if (expectedOffset === undefined) return this.appendMany(records);
+          const append = { stream: this.#state, records: copyRecords(records), expectedOffset };
+          return appendManyAt(this.#context, this.#lane(), append, false);
+        });
       }
       return withCallerRecords(records, this.#lane().maxRecordBytes, (group) =>
         this.#lane().appendMany(this.#state, group),
@@ -139,6 +150,16 @@ export class Stream {
    */
   appendOrThrow(records: readonly RecordInput[] | PackedValues, splits?: GroupSplit[]): Promise<number> {
     return this.#lane().appendMany(this.#state, records, undefined, splits);
+  }
+
+  /** @internal `undefined` for the context of another store. */
+  stateIn(context: StreamContext): TrackedStream | undefined {
+    return context === this.#context ? this.#state : undefined;
+  }
+
+  /** @internal Throws what an append would. */
+  checkAppendable(): void {
+    this.#lane();
   }
 
   /** @internal Of key and value together. Throws in a store that takes no appends. */
@@ -205,33 +226,8 @@ export class Stream {
     await this.#context.loopShare.pause(READ_COST);
     return withoutLosing(this.#context.coordinator, () => {
       this.#check();
-      return this.#find(offset);
+      return lookUpRecord(this.#context, this.#description, offset, () => this.get(offset));
     });
-  }
-
-  async #find(offset: number): Promise<StreamRecord | undefined> {
-    const { streamId } = this.#description;
-    const { unflushed, coordinator, segments } = this.#context;
-    const inMemory = unflushed.firstOffset(streamId);
-    if (inMemory !== undefined && offset >= inMemory) {
-      const frames = unflushed.read(streamId, offset, 1);
-      if (frames === undefined) return undefined;
-      return findRecord(frames, { name: `the memtable of ${this.name}`, baseOffset: 0 }, offset);
-    }
-    const found = await coordinator.findRuns(streamId, offset, { maxRuns: 1, maxBytes: 1 });
-    if (offset < found.firstOffset) return undefined;
-    const [run] = found.runs;
-    if (run === undefined) return this.#flushedMeanwhile(offset, found);
-    if (offset >= Math.min(run.endOffset, unflushed.voidFrom(streamId, found.epoch))) return undefined;
-    return segments.find(run, offset);
-  }
-
-  /**
-   * A flush between the two lookups moves a record from where it was looked for first to where it was looked for last.
-   */
-  #flushedMeanwhile(offset: number, stored: StoredRange): Promise<StreamRecord | undefined> | undefined {
-    const durable = this.#context.durableNextOffset(this.#description.streamId, stored);
-    return offset < durable ? this.get(offset) : undefined;
   }
 
   /** Removes the records below `beforeOffset`. They are unreadable at once; their bytes go with compaction. */

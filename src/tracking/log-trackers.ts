@@ -5,13 +5,15 @@ import { unlessGone } from '../coordinator/unless-gone.ts';
 import type { TrackingSnapshot } from '../flush/flush-job.ts';
 import type { TrackingEntry } from '../record/tracking-format.ts';
 import { type PublisherMark, TrackingState } from '../record/tracking-state.ts';
+import type { BatchAppend, BatchJudge } from '../append/atomic-batch.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { TrackingSource } from '../append/lane.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
+import { LogBatchJudge } from './log-batch-judge.ts';
 import { holdsBelow, type LoadedTracking, loadTracking } from './tracking-loader.ts';
 import type { TrackingSettings } from './tracking-policy.ts';
 import { StreamTracker, type TrackerHost } from './tracker.ts';
-import { type TimeSource, type TrackedStream, Trackers } from './trackers.ts';
+import { type BatchOffsets, type TimeSource, type TrackedStream, Trackers } from './trackers.ts';
 
 /** The lanes that streams are in. */
 export interface TrackingLanes {
@@ -58,6 +60,15 @@ export class LogTrackers extends Trackers<StreamTracker> {
       if (loaded.debt.runs > 0) this.#logged.add(stream.streamId);
       if (loaded.held) this.#wantSnapshot(tracker);
     };
+  }
+
+  judge(appends: readonly BatchAppend[], offsets?: BatchOffsets): BatchJudge {
+    const streams = [...(offsets ?? [])].map(([stream, stored]) => ({
+      stream,
+      tracker: this.of(stream),
+      offsets: stored,
+    }));
+    return new LogBatchJudge(appends, streams);
   }
 
   protected make(stream: TrackedStream): StreamTracker {

@@ -79,7 +79,7 @@ export class PendingOffsets {
   }
 }
 
-function entryOf(reference: string, offset: number | undefined): TrackingEntry {
+export function entryOf(reference: string, offset: number | undefined): TrackingEntry {
   if (offset === undefined) return { type: TRACKING_ENTRY.offsetRemoved, reference };
   return { type: TRACKING_ENTRY.offset, reference, offset };
 }

@@ -2,6 +2,7 @@
 import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
 import type { LocalClaims } from '../flush/scheduler.ts';
 import { SharedReferences } from './shared-references.ts';
 import { type TimeSource, type TrackedStream, Trackers } from './trackers.ts';
@@ -27,6 +28,10 @@ export class SharedTrackers extends Trackers<SharedReferences> {
   /** The coordinator is asked when a reference is. */
   async load(): Promise<undefined> {
     return undefined;
+  }
+
+  judge(): never {
+    throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', 'batches and conditional appends need a WAL');
   }
 
   protected make(stream: TrackedStream): SharedReferences {

@@ -14,7 +14,8 @@ import { frameContent, trackingFrameBytes } from '../record/tracking-frames.ts';
 import type { TrackingState } from '../record/tracking-state.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { TrackingSource } from '../append/lane.ts';
-import { PendingOffsets } from './pending-offsets.ts';
+import { BatchedOffsets, type BatchedSet } from './batched-offsets.ts';
+import { entryOf, PendingOffsets } from './pending-offsets.ts';
 import type { LoadedTracking } from './tracking-loader.ts';
 import { RecentBytes, TRACKING_MIN_INTERVAL, type TrackingSettings, waitBeforeDelta } from './tracking-policy.ts';
 import type { ConsumerPosition, StreamReferences } from './stream-references.ts';
@@ -58,6 +59,8 @@ export class StreamTracker implements StreamReferences {
   readonly #recent: RecentBytes;
   readonly #unsnapshotted: UnsnapshottedTracking;
   readonly #pending = new PendingOffsets();
+  /** Absent while no batch is under way. */
+  #batched: BatchedOffsets | undefined;
   /** Of the log. */
   #firstOffset: number;
   /** When the oldest of `#pending` was stored. */
@@ -102,7 +105,9 @@ export class StreamTracker implements StreamReferences {
   }
 
   position(reference: string): ConsumerPosition {
-    return { offset: this.offset(reference), firstOffset: this.#firstOffset };
+    const latest = this.offset(reference);
+    const offset = this.#batched === undefined ? latest : this.#batched.visible(reference, latest);
+    return { offset, firstOffset: this.#firstOffset };
   }
 
   /** All references and their offsets. */
@@ -116,18 +121,49 @@ export class StreamTracker implements StreamReferences {
   }
 
   async tracked(durableEnd: () => number): Promise<TrackedOffsets> {
-    return { offsets: this.offsets(), firstOffset: this.#firstOffset, nextOffset: durableEnd() };
+    const offsets = this.offsets();
+    this.#batched?.hideIn(offsets);
+    return { offsets, firstOffset: this.#firstOffset, nextOffset: durableEnd() };
   }
 
   /** Stores an offset, or removes the reference; resolves at once, or when it is durable. */
   async store(reference: string, offset: number | undefined, durable: boolean): Promise<void> {
-    const isInLog = (at: number | undefined): boolean => at !== undefined && at >= this.#firstOffset;
-    if (isInLog(offset) && !isInLog(this.offset(reference))) this.#checkRoom();
+    if (this.#joinsLog(reference, offset) && this.#references.inLog >= REFERENCES_MAX) throw this.#noRoom();
+    this.#batched?.stored(reference);
     this.#set(reference, offset);
     this.#evict();
     this.#host.changed?.();
     if (durable) await this.flush();
     else this.#arm();
+  }
+
+  get batched(): BatchedOffsets {
+    return (this.#batched ??= new BatchedOffsets());
+  }
+
+  /** Why a batch's offsets cannot be taken now. */
+  refusalOf(offsets: BatchedSet): MillraceError | undefined {
+    let count = this.#references.inLog;
+    for (const [reference, offset] of offsets) if (this.#joinsLog(reference, offset)) count += 1;
+    return count > Math.max(REFERENCES_MAX, this.#references.inLog) ? this.#noRoom() : undefined;
+  }
+
+  /** A batch's offsets enter the log through `write`, in place of those that were gathered for their references. */
+  placeBatch(offsets: BatchedSet, write: (entry: TrackingEntry) => void): void {
+    for (const [reference, offset] of this.batched.placed(offsets, (reference) => this.offset(reference))) {
+      const entry = entryOf(reference, offset);
+      this.#set(reference, offset);
+      write(entry);
+      this.#logged([entry]);
+    }
+    this.#evict();
+    if (this.#pending.size > 0) this.#arm();
+    this.#host.changed?.();
+  }
+
+  batchEnded(offsets: BatchedSet): void {
+    this.batched.ended(offsets);
+    if (this.batched.isIdle) this.#batched = undefined;
   }
 
   /** Writes what has gathered; resolves when it is durable. */
@@ -311,12 +347,17 @@ export class StreamTracker implements StreamReferences {
       },
       placed: () => {
         frames += 1;
-        this.state.apply(taken);
-        this.#pending.remove(taken);
-        for (const entry of taken) this.#unsnapshotted.stored(entry);
-        this.#host.logged?.();
+        this.#logged(taken);
       },
     };
+  }
+
+  /** Pending entries have entered the log. */
+  #logged(entries: readonly TrackingEntry[]): void {
+    this.state.apply(entries);
+    this.#pending.remove(entries);
+    for (const entry of entries) this.#unsnapshotted.stored(entry);
+    this.#host.logged?.();
   }
 
   #deltaWritten(): void {
@@ -337,12 +378,17 @@ export class StreamTracker implements StreamReferences {
     this.#countedTrackingBytes = tracking;
   }
 
-  #checkRoom(): void {
+  /** Whether storing the offset adds to the references that count against the limit. */
+  #joinsLog(reference: string, offset: number | undefined): boolean {
+    const isInLog = (at: number | undefined): boolean => at !== undefined && at >= this.#firstOffset;
+    return isInLog(offset) && !isInLog(this.offset(reference));
+  }
+
+  #noRoom(): MillraceError {
     const count = this.#references.inLog;
-    if (count < REFERENCES_MAX) return;
-    throw new MillraceError(
+    return new MillraceError(
       'ERR_MILLRACE_TOO_MANY_REFERENCES',
-      `the stream already has the maximum of ${count} references: delete some first`,
+      `the stream already has ${count} references, and the maximum is ${REFERENCES_MAX}: delete some first`,
       { details: { count, limit: REFERENCES_MAX } },
     );
   }

@@ -2,6 +2,7 @@
  * The trackers of the open streams, each made on first use. A subclass decides where they persist: `LogTrackers` in the
  * stream's log, `SharedTrackers` in the coordinator.
  */
+import type { BatchAppend, BatchJudge } from '../append/atomic-batch.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import { required } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
@@ -29,6 +30,9 @@ export interface TrackedStream extends WritableStreamState {
   firstOffset: number;
   tracker: Tracker | undefined;
 }
+
+/** The consumer offsets of a batch, by stream and reference. */
+export type BatchOffsets = ReadonlyMap<TrackedStream, ReadonlyMap<string, number>>;
 
 /** What trackers need of the open streams. */
 export interface TrackedStreams {
@@ -74,6 +78,9 @@ export abstract class Trackers<Kind extends Tracker = Tracker> {
 
   /** The log of the stream starts at `firstOffset` now. */
   abstract trimmed(streamId: number, firstOffset: number): Promise<void>;
+
+  /** Who decides a batch. Throws when the store cannot commit one. */
+  abstract judge(appends: readonly BatchAppend[], offsets?: BatchOffsets): BatchJudge;
 
   /** The tracker of a stream in which `load` found nothing. */
   protected abstract make(stream: TrackedStream): Kind;

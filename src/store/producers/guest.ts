@@ -8,10 +8,18 @@ import { isMillraceError, MillraceError, unpackError } from '../../errors/millra
 import { type AppendOptions, checkAppendOptions } from '../../record/record-input.ts';
 import type { RecordInput, RecordValue } from '../../record/record-input.ts';
 import { withCallerRecords } from '../../append/caller-records.ts';
-import { snapshotKey, snapshotValue } from '../../record/record-snapshot.ts';
+import { appendAt, appendManyAt, type Judges } from '../../append/conditional-append.ts';
+import {
+  type AppendCondition,
+  APPEND_MANY_OPTIONS,
+  conditionsJudge,
+  expectedOffsetOf,
+} from '../../append/expected-offset.ts';
+import { checkOptionNames } from '../../errors/option-names.ts';
+import { copyRecords, snapshotKey, snapshotValue } from '../../record/record-snapshot.ts';
 import { Doorbell } from '../../ring/doorbell.ts';
 import { FillingAge } from '../../append/filling-age.ts';
-import type { WritableStreamState } from '../../append/frame-appender.ts';
+import type { NamedStreamState } from '../../append/atomic-batch.ts';
 import { Lane, type TrackingSource } from '../../append/lane.ts';
 import { checkStreamName } from '../../stream/name.ts';
 import { Publisher } from '../../tracking/publisher.ts';
@@ -240,6 +248,8 @@ export class Producer {
   }
 }
 
+const JUDGES: Judges = { assignsOffsets: true, judge: conditionsJudge };
+
 interface ProducerStreamHost {
   /** Throws a coded error when nothing can be appended. */
   lane(): Lane;
@@ -253,7 +263,7 @@ export class ProducerStream {
   /** Its name. */
   readonly name: string;
   /** @internal */
-  readonly state: WritableStreamState;
+  readonly state: NamedStreamState;
   readonly #host: ProducerStreamHost;
   #references: HeldPublishers | undefined;
   #publishers: Map<string, Publisher> | undefined;
@@ -262,26 +272,37 @@ export class ProducerStream {
   /** @internal */
   constructor({ streamId, name, nextOffset, epoch }: GrantedStream, host: ProducerStreamHost) {
     this.name = name;
-    this.state = { streamId, nextOffset, epoch, userBytes: 0, trackingBytes: 0 };
+    this.state = { name, streamId, nextOffset, epoch, userBytes: 0, trackingBytes: 0 };
     this.#host = host;
   }
 
   /** As `Stream.append`: resolves with the offset once the record is durable. */
-  append(value: RecordValue, options?: AppendOptions): Promise<number> {
+  append(value: RecordValue, options?: AppendOptions & AppendCondition): Promise<number> {
     try {
       const bytes = snapshotValue(value);
       checkAppendOptions(options);
       const timestamp = options?.timestamp;
+      const expectedOffset = options && expectedOffsetOf(options);
       const key = snapshotKey(options?.key);
-      return this.#lane().append(this.state, bytes, key, timestamp);
+      if (expectedOffset === undefined) return this.#lane().append(this.state, bytes, key, timestamp);
+      return appendAt(JUDGES, this.#lane(), this.state, expectedOffset, bytes, key, timestamp);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
   /** As `Stream.appendMany`: resolves with the first offset once all are durable. */
-  appendMany(records: readonly RecordInput[]): Promise<number> {
+  appendMany(records: readonly RecordInput[], options?: AppendCondition): Promise<number> {
     try {
+      // Anything else is what `map` and its like pass.
+      if (typeof options === 'object' && options !== null) {
+        checkOptionNames(options, APPEND_MANY_OPTIONS, 'appendMany');
+        const expectedOffset = expectedOffsetOf(options);
+        if (expectedOffset !== undefined) {
+          const append = { stream: this.state, records: copyRecords(records), expectedOffset };
+          return appendManyAt(JUDGES, this.#lane(), append, false);
+        }
+      }
       return withCallerRecords(records, this.#lane().maxRecordBytes, (group) =>
         this.#lane().appendMany(this.state, group),
       );

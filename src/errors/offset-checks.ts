@@ -1,6 +1,6 @@
 /** What is said of offsets that a stream does not have. */
-import { invalid, shown } from '../errors/argument-checks.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { invalid, shown } from './argument-checks.ts';
+import { MillraceError } from './millrace-error.ts';
 
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT` for what is no number, `ERR_MILLRACE_OFFSET_OUT_OF_RANGE` for a wrong one. */
 export function checkOffset(offset: unknown): asserts offset is number {

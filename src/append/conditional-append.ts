@@ -1,0 +1,36 @@
+/** `append` and `appendMany` with an `expectedOffset`, for the streams of a store and of a producer. */
+import type { RecordValue } from '../record/record-input.ts';
+import { copyRecord, plainRecord } from '../record/record-snapshot.ts';
+import type { BatchAppend, BatchJudge, NamedStreamState } from './atomic-batch.ts';
+import type { Lane } from './lane.ts';
+
+/** Who decides conditions. */
+export interface Judges {
+  /** Offsets are assigned as records enter the ring; otherwise by the coordinator, at the commit. */
+  readonly assignsOffsets: boolean;
+  judge(appends: readonly BatchAppend[]): BatchJudge;
+}
+
+/** As `Lane.append`, at `expectedOffset` or not at all. */
+export function appendAt(
+  judges: Judges,
+  lane: Lane,
+  stream: NamedStreamState,
+  expectedOffset: number,
+  value: RecordValue,
+  key: Uint8Array | null,
+  timestamp: number | undefined,
+): Promise<number> {
+  // With nothing ahead of it, a record gets the stream's next offset even if it has to wait for room.
+  if (judges.assignsOffsets && !lane.hasQueue && stream.nextOffset === expectedOffset) {
+    return lane.append(stream, value, key, timestamp);
+  }
+  const records = [copyRecord(plainRecord(value, key, timestamp))];
+  return appendManyAt(judges, lane, { stream, records, expectedOffset }, true);
+}
+
+/** A batch of one append. `bounded`: whether a full queue refuses it. */
+export function appendManyAt(judges: Judges, lane: Lane, append: BatchAppend, bounded: boolean): Promise<number> {
+  const appends = [append];
+  return lane.appendBatch(appends, judges.judge(appends), bounded).then(([first]) => first as number);
+}

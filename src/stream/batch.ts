@@ -1,0 +1,116 @@
+/** An atomic batch as users build it. */
+import type { BatchAppend } from '../append/atomic-batch.ts';
+import { type AppendCondition, expectedOffsetOf } from '../append/expected-offset.ts';
+import { unlessAborted } from '../errors/aborted.ts';
+import { invalid } from '../errors/argument-checks.ts';
+import { checkOffset } from '../errors/offset-checks.ts';
+import { checkOptionNames } from '../errors/option-names.ts';
+import type { RecordInput } from '../record/record-input.ts';
+import { copyRecords } from '../record/record-snapshot.ts';
+import { checkReference } from '../tracking/reference.ts';
+import type { TrackedStream } from '../tracking/trackers.ts';
+import type { AppendControl } from './append-control.ts';
+import type { StreamContext } from './context.ts';
+import { type JsonInput, jsonInputs, JsonStream } from './json-stream.ts';
+import { Stream } from './stream.ts';
+
+const APPEND_OPTIONS: ReadonlySet<string> = new Set(['expectedOffset']);
+const COMMIT_OPTIONS: ReadonlySet<string> = new Set(['signal']);
+
+/**
+ * Records for several streams, and consumer offsets, that become durable and visible together or not at all; by
+ * `store.batch()`. Arguments are copied by each call. Nothing happens before `commit`, which also reports what was
+ * wrong with the other calls.
+ */
+export class Batch {
+  readonly #context: StreamContext;
+  readonly #streams = new Set<Stream>();
+  #appends: BatchAppend[] = [];
+  readonly #offsets = new Map<TrackedStream, Map<string, number>>();
+  /** The first call that failed. */
+  #failed: { readonly error: unknown } | undefined;
+  #isCommitted = false;
+
+  /** @internal */
+  constructor(context: StreamContext) {
+    this.#context = context;
+  }
+
+  /**
+   * Adds records, as `appendMany` takes them. `expectedOffset` counts the batch's earlier appends to the stream; with
+   * no records it is only a condition.
+   */
+  append(stream: Stream, records: readonly RecordInput[], options?: AppendCondition): this;
+  /** The same for the JSON view of a stream. */
+  append<T>(stream: JsonStream<T>, records: readonly JsonInput<T>[], options?: AppendCondition): this;
+  append(stream: Stream | JsonStream<unknown>, records: readonly unknown[], options: AppendCondition = {}): this {
+    return this.#add(() => {
+      checkOptionNames(options, APPEND_OPTIONS, 'append of a batch');
+      if (!Array.isArray(records)) throw invalid('append of a batch expects an array of records');
+      const expectedOffset = expectedOffsetOf(options);
+      const copies = copyRecords(stream instanceof JsonStream ? jsonInputs(records) : records);
+      this.#appends.push({ stream: this.#join(stream), records: copies, expectedOffset });
+    });
+  }
+
+  /** Adds a consumer's offset, as `Stream.storeOffset` takes it. It may be that of a record in the batch. */
+  storeOffset(stream: Stream | JsonStream<unknown>, reference: string, offset: number): this {
+    return this.#add(() => {
+      checkReference(reference);
+      checkOffset(offset);
+      const state = this.#join(stream);
+      this.#offsets.set(state, (this.#offsets.get(state) ?? new Map<string, number>()).set(reference, offset));
+    });
+  }
+
+  /**
+   * Resolves with the first offset of each append once all is durable. Waits for room however full the ring is. Nothing
+   * is stored after `ERR_MILLRACE_OFFSET_CONFLICT`, `ERR_MILLRACE_BATCH_TOO_LARGE`, `ERR_MILLRACE_STREAM_HELD` or an
+   * invalid argument. A batch is committed once: to try again, build another.
+   */
+  async commit(options: AppendControl = {}): Promise<number[]> {
+    checkOptionNames(options, COMMIT_OPTIONS, 'commit');
+    return unlessAborted(options.signal, () => this.#commit());
+  }
+
+  async #commit(): Promise<number[]> {
+    this.#checkOpen();
+    this.#isCommitted = true;
+    const appends = this.#appends;
+    this.#appends = [];
+    if (this.#failed !== undefined) throw this.#failed.error;
+    const context = this.#context;
+    context.check();
+    const lane = context.writer();
+    for (const stream of this.#streams) stream.checkAppendable();
+    const judge = context.judge(appends, this.#offsets);
+    try {
+      return await lane.appendBatch(appends, judge, false);
+    } finally {
+      judge.ended?.();
+    }
+  }
+
+  /** A batch that lacks one of its parts must never be committed, even if the caller catches the error. */
+  #add(add: () => void): this {
+    this.#checkOpen();
+    try {
+      add();
+    } catch (error) {
+      this.#failed ??= { error };
+    }
+    return this;
+  }
+
+  #join(given: Stream | JsonStream<unknown>): TrackedStream {
+    const stream = given instanceof JsonStream ? given.target : given;
+    const state = stream instanceof Stream ? stream.stateIn(this.#context) : undefined;
+    if (state === undefined) throw invalid("a batch takes only streams of its own store's stream() or findStream()");
+    this.#streams.add(stream as Stream);
+    return state;
+  }
+
+  #checkOpen(): void {
+    if (this.#isCommitted) throw invalid('commit was already called on this batch: build another with store.batch()');
+  }
+}

@@ -1,0 +1,70 @@
+/** A stream's consumer offsets that belong to batches under way, from the call of `commit` until they are durable. */
+
+/** One batch's offsets for one stream, by reference. */
+export type BatchedSet = ReadonlyMap<string, number>;
+
+export class BatchedOffsets {
+  /** Batches that are not in the log yet, each with its references that were stored again after its call. */
+  readonly #waiting = new Map<BatchedSet, Set<string>>();
+  /** What queries answer for references whose last offset is in the log, but not durable: and whose offset that is. */
+  readonly #shown = new Map<string, { offset: number | undefined; readonly batches: Set<BatchedSet> }>();
+
+  get isIdle(): boolean {
+    return this.#waiting.size === 0 && this.#shown.size === 0;
+  }
+
+  called(batch: BatchedSet): void {
+    this.#waiting.set(batch, new Set());
+  }
+
+  /** Outside a batch: it is visible at once, and holds over batches that were called before. */
+  stored(reference: string): void {
+    this.#shown.delete(reference);
+    for (const [batch, superseded] of this.#waiting) if (batch.has(reference)) superseded.add(reference);
+  }
+
+  /** The batch enters the log. Returns what it writes there; `current` tells a reference's offset before. */
+  placed(batch: BatchedSet, current: (reference: string) => number | undefined): Map<string, number | undefined> {
+    const superseded = this.#waiting.get(batch);
+    this.#waiting.delete(batch);
+    const written = new Map<string, number | undefined>(batch);
+    for (const reference of batch.keys()) {
+      if (superseded?.has(reference) === true) {
+        written.set(reference, current(reference));
+        continue;
+      }
+      const shown = this.#shown.get(reference) ?? { offset: current(reference), batches: new Set() };
+      this.#shown.set(reference, shown);
+      shown.batches.add(batch);
+    }
+    return written;
+  }
+
+  durable(batch: BatchedSet): void {
+    for (const [reference, offset] of batch) {
+      const shown = this.#shown.get(reference);
+      if (shown?.batches.delete(batch) !== true) continue;
+      shown.offset = offset;
+      if (shown.batches.size === 0) this.#shown.delete(reference);
+    }
+  }
+
+  /** Of a batch that entered the log and never became durable, the offsets stay hidden. */
+  ended(batch: BatchedSet): void {
+    this.#waiting.delete(batch);
+  }
+
+  /** What a query answers for a reference whose last offset is `latest`. */
+  visible(reference: string, latest: number | undefined): number | undefined {
+    const shown = this.#shown.get(reference);
+    return shown === undefined ? latest : shown.offset;
+  }
+
+  /** As `visible`, for all references, in place. */
+  hideIn(offsets: Map<string, number>): void {
+    for (const [reference, { offset }] of this.#shown) {
+      if (offset === undefined) offsets.delete(reference);
+      else offsets.set(reference, offset);
+    }
+  }
+}
