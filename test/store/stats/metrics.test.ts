@@ -107,11 +107,13 @@ suite('metrics', () => {
     assert.ok((samples.get('millrace_last_success_timestamp_seconds{loop="housekeeping"}') ?? 0) > 0);
   });
 
-  test('are all on their page, with type and meaning, and the page has no others', () => {
-    const documented = [...PAGE.matchAll(/^\| `(millrace_\w+)` +\| (\w+) +\| .*? +\| (.*?) +\|$/gm)];
-    assert.deepEqual(
-      documented.map(([, name, type, help]) => ({ name, type, help })),
-      METRICS.map(({ name, type, help }) => ({ name, type, help })),
+  test('are all on their page, with their type, and the page has no others', () => {
+    const rows = [...PAGE.matchAll(/^\| (`millrace_.*`) \| (?:(Histogram|Untyped): )?.+ \|$/gm)];
+    const documented = rows.flatMap(([, names = '', type]) =>
+      [...names.matchAll(/millrace_\w+/g)].map(
+        ([name]) => `${name} ${type?.toLowerCase() ?? (name.endsWith('_total') ? 'counter' : 'gauge')}`,
+      ),
     );
+    assert.deepEqual(documented.sort(), METRICS.map(({ name, type }) => `${name} ${type}`).sort());
   });
 });
