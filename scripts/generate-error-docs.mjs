@@ -14,15 +14,9 @@ const INTRODUCTION = `# Errors
 
 <!-- Written by \`npm run docs\` from ${SOURCE}: change the comments there. -->
 
-A failed call rejects with a \`MillraceError\`. Match on its \`code\`, which is stable. Messages may change.
-
-| property | meaning |
-| --- | --- |
-| \`code\` | one of the codes below |
-| \`kind\` | the category: one of the headings below |
-| \`retryable\` | whether the same call may succeed later without any repair |
-| \`details\` | context for logs and tools, such as file, position and offsets |
-| \`cause\` | the underlying system or service error, if any |
+A failed call rejects with a \`MillraceError\`. Match on its \`code\`, which is stable. Messages may change. \`kind\` is one
+of the headings below, and \`retryable\` says whether the same call may succeed later without any repair. \`details\` holds
+context such as file, position and offsets, and \`cause\` any underlying system or service error.
 
 \`isMillraceError(error, code?)\` also recognises errors of another copy of the package, and errors from worker threads.
 `;
@@ -78,8 +72,8 @@ function renderPage(kinds, codes) {
   const sections = kinds.map(({ kind, meaning }) => {
     const rows = codes
       .filter((code) => code.kind === kind)
-      .map(({ code, meaning, retryable }) => `| \`${code}\` | ${retryable ? 'yes' : 'no'} | ${meaning} |`);
-    return `\n## ${kind}\n\n${meaning}\n\n| code | retryable | meaning |\n| --- | --- | --- |\n${rows.join('\n')}\n`;
+      .map(({ code, meaning, retryable }) => `- \`${code}\`${retryable ? ' (retryable)' : ''}: ${meaning}`);
+    return `\n## ${kind}\n\n${meaning}\n\n${rows.join('\n')}\n`;
   });
   return INTRODUCTION + sections.join('');
 }

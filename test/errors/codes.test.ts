@@ -30,7 +30,7 @@ function mentions(text: string, code: ErrorCode): number {
 suite('error codes', () => {
   test('each has exactly one row in docs/errors.md', () => {
     const page = readFileSync(join(ROOT, 'docs', 'errors.md'), 'utf8');
-    const rows = page.split('\n').filter((line) => line.startsWith('| `ERR_'));
+    const rows = page.split('\n').filter((line) => line.startsWith('- `ERR_'));
     assert.deepEqual(rows.map((row) => row.split('`')[1]).sort(), [...codes].sort());
   });
 
