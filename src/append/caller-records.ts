@@ -4,6 +4,7 @@
  */
 import { isProxy } from 'node:util/types';
 import { recordBytes } from '../record/frame-format.ts';
+import { type KeyField, keyRoom } from '../record/header-format.ts';
 import {
   checkRecord,
   checkRecordList,
@@ -93,13 +94,13 @@ class CopiedGroup extends StagedGroup implements RecordGroup {
     this.#copy(index, key, record.value, timestamp);
   }
 
-  #copy(index: number, key: Uint8Array | null, given: RecordValue, timestamp: number | undefined): void {
+  #copy(index: number, key: KeyField, given: RecordValue, timestamp: number | undefined): void {
     const keyLength = key === null ? 0 : key.length;
     const length = isPlainBytes(given) ? (given as Uint8Array).length : 0;
     const value = length > 0 ? given : snapshotValue(given);
     if (length === 0 || keyLength + length > this.#maxRecordBytes) checkRecord(value, keyLength, this.#maxRecordBytes);
     const userBytes = this.stage(index, key, value, timestamp);
-    this.#bytes += recordBytes(0, userBytes);
+    this.#bytes += recordBytes(keyRoom(key), userBytes - keyLength);
     this.#userBytes += userBytes;
   }
 

@@ -9,14 +9,16 @@ import type { RingProducer } from '../ring/producer.ts';
 import { alignUp } from '../base/bytes.ts';
 import {
   FRAME_ALIGNMENT,
+  FRAME_FLAG,
   FRAME_HEADER_BYTES,
   FRAME_KIND,
   type FrameKind,
   recordBytes,
 } from '../record/frame-format.ts';
 import { type FrameFacts, FrameMemory, finishFrame, writeRecord, writeTextRecord } from '../record/frame-writer.ts';
+import { headerCount, type KeyField, keyFieldBytes, keyRoom, prefixBytes } from '../record/header-format.ts';
 import type { PackedValues } from '../record/packed-values.ts';
-import type { RecordInput, RecordValue } from '../record/record-input.ts';
+import { exactValueRoom, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import { publisherExtensionBytes, writePublisherExtension } from '../record/tracking-format.ts';
 import type { RefusalOwner } from './refused-ids.ts';
 import type { StagingCursor } from './staging-arena.ts';
@@ -27,7 +29,7 @@ export interface WritableStreamState extends RefusalOwner {
   /** Offset of the next record. */
   nextOffset: number;
   epoch: number;
-  /** Bytes of keys and values appended since the store was opened. */
+  /** User bytes appended since the store was opened. */
   userBytes: number;
   /** Bytes of tracking frames and publishers' marks appended since the store was opened. */
   trackingBytes: number;
@@ -44,6 +46,8 @@ export interface PublisherTag {
 const FRAME_PADDING = 4;
 /** Up to here, copying word by word is cheaper than making a view to copy from. */
 const WORD_COPY_BYTES_MAX = 256;
+/** Behind a longer key field, the upper bound for a short text could exceed the smallest slot. */
+const ESTIMATED_KEY_BYTES_MAX = 32 * 1024;
 const DELTA_MAX = 2 ** 31 - 1;
 const NO_STREAM: WritableStreamState = { streamId: 0, nextOffset: 0, epoch: 0, userBytes: 0, trackingBytes: 0 };
 
@@ -66,12 +70,12 @@ class RecordFrameFacts implements FrameFacts {
   epoch = 0;
   userBytes = 0;
   readonly kind = FRAME_KIND.records;
-  readonly flags = 0;
+  flags = 0;
   extensionBytes = 0;
 }
 
 export class FrameAppender {
-  /** Records written so far, and bytes of their keys and values; the open frame is counted when it ends. */
+  /** Records written so far, and their user bytes; the open frame is counted when it ends. */
   records = 0;
   userBytes = 0;
   readonly #producer: RingProducer;
@@ -86,6 +90,7 @@ export class FrameAppender {
   #timestamp = 0;
   #count = 0;
   #userBytes = 0;
+  #flags = 0;
   #publisher: PublisherTag | undefined;
   #publishingId = 0;
 
@@ -101,14 +106,13 @@ export class FrameAppender {
    */
   append(
     stream: WritableStreamState,
-    key: Uint8Array | null,
+    key: KeyField,
     value: RecordValue,
     room: number,
     timestamp: number,
     publisher?: PublisherTag,
   ): boolean {
-    const keyLength = key === null ? 0 : key.length;
-    const needed = recordBytes(keyLength, room) + FRAME_PADDING;
+    const needed = (key === null ? recordBytes(0, room) : keyedRecordBytes(key, value, room)) + FRAME_PADDING;
     if (!this.#extends(stream, needed, timestamp, publisher)) {
       if (!this.#begin(stream, needed, timestamp, publisher)) return false;
     }
@@ -196,7 +200,9 @@ export class FrameAppender {
       const delta = (timestamps?.[index + count] ?? now) - this.#timestamp;
       if (next - from + FRAME_PADDING > room || delta > DELTA_MAX || delta < -DELTA_MAX) break;
       words[(to >>> 2) + 2] = delta;
-      userBytes += content;
+      const headers = headerCount(keyWordAt(words, to));
+      if (headers > 0) this.#flags = FRAME_FLAG.headers;
+      userBytes += content - prefixBytes(headers);
       to = next;
     }
     copyRecords(this.#memory, this.#end, chunk.memory, from, to - from);
@@ -206,13 +212,14 @@ export class FrameAppender {
   }
 
   /** Writes a record into the open frame, which has the room. */
-  #write(stream: WritableStreamState, key: Uint8Array | null, value: RecordValue, timestamp: number): void {
+  #write(stream: WritableStreamState, key: KeyField, value: RecordValue, timestamp: number): void {
     const at = this.#end;
     const end =
       typeof value === 'string'
         ? writeTextRecord(this.#memory, at, key, value, timestamp - this.#timestamp)
         : writeRecord(this.#memory, at, key, value, timestamp - this.#timestamp);
     const valueBytes = value === null ? 0 : (this.#memory.words[at >>> 2] as number);
+    if (key !== null && !ArrayBuffer.isView(key)) this.#flags = FRAME_FLAG.headers;
     this.#wrote(stream, end, 1, (key === null ? 0 : key.length) + valueBytes);
   }
 
@@ -268,6 +275,8 @@ export class FrameAppender {
     facts.offsetSpan = this.#count;
     facts.epoch = this.#stream.epoch;
     facts.userBytes = this.#userBytes;
+    facts.flags = this.#flags;
+    if (this.#flags !== 0) this.#producer.markHeaders();
     facts.extensionBytes = reference === undefined ? 0 : publisherExtensionBytes(reference.length);
     const next = finishFrame(this.#memory, this.#start, this.#end, facts);
     this.#producer.advance(next);
@@ -308,13 +317,23 @@ export class FrameAppender {
     this.#timestamp = timestamp;
     this.#count = 0;
     this.#userBytes = 0;
+    this.#flags = 0;
     return true;
   }
 }
 
-/** Bytes of the key and the value of the record at `at`; an absent one has a negative length. */
+function keyedRecordBytes(key: KeyField, value: RecordValue, room: number): number {
+  const keyBytes = keyRoom(key);
+  return recordBytes(keyBytes, keyBytes > ESTIMATED_KEY_BYTES_MAX ? exactValueRoom(value) : room);
+}
+
+function keyWordAt(words: Int32Array, at: number): number {
+  return (words[(at >>> 2) + 1] as number) >>> 0;
+}
+
+/** Bytes of the key field and the value of the record at `at`; an absent value has a negative length. */
 function contentBytes(words: Int32Array, at: number): number {
-  return Math.max(0, words[at >>> 2] as number) + Math.max(0, words[(at >>> 2) + 1] as number);
+  return Math.max(0, words[at >>> 2] as number) + keyFieldBytes(keyWordAt(words, at));
 }
 
 function copyRecords(target: FrameMemory, at: number, source: FrameMemory, from: number, bytes: number): void {

@@ -6,6 +6,7 @@ import { required } from '../base/assert.ts';
 import { MIB } from '../limits/limits.ts';
 import { recordBytes } from '../record/frame-format.ts';
 import { FrameMemory, writeRecord, writeTextRecord } from '../record/frame-writer.ts';
+import { type KeyField, keyRoom } from '../record/header-format.ts';
 import { type RecordValue, valueRoom } from '../record/record-input.ts';
 
 const CHUNK_BYTES: number = MIB;
@@ -31,10 +32,10 @@ export class StagingArena {
   /** Held weakly: reused under sustained backpressure, collected after it. */
   readonly #spare: WeakRef<FrameMemory>[] = [];
 
-  /** Returns the bytes of the record's key and value. */
-  stage(key: Uint8Array | null, value: RecordValue): number {
+  /** Returns the record's user bytes. */
+  stage(key: KeyField, value: RecordValue): number {
     const keyLength = key === null ? 0 : key.length;
-    const tail = this.#reserve(recordBytes(keyLength, valueRoom(value)));
+    const tail = this.#reserve(recordBytes(keyRoom(key), valueRoom(value)));
     const at = tail.end;
     tail.end =
       typeof value === 'string'

@@ -99,10 +99,10 @@ function walkChunk(
   for (const { header, at, ordinal } of framesOf(chunk, view, firstOrdinal)) {
     if (header.kind !== FRAME_KIND.records) continue;
     const first = header.firstOffset + chunk.header.frameBase;
-    walkRecords(view, at, header, corrupt, ({ index, delta, contentAt, keyBytes, valueBytes, timestamp }) => {
+    walkRecords(view, at, header, corrupt, ({ index, delta, keyAt, keyBytes, valueBytes, timestamp }) => {
       if (keyBytes < 0 || first + delta < from || first + delta >= to) return;
       keyed.ordinal = ordinal + index;
-      keyed.key = body.subarray(contentAt, contentAt + keyBytes);
+      keyed.key = body.subarray(keyAt, keyAt + keyBytes);
       keyed.isTombstone = valueBytes < 0;
       keyed.timestamp = timestamp;
       visit(keyed);

@@ -2,6 +2,7 @@
 import { alignUp, viewOf } from '../base/bytes.ts';
 import { ABSENT, FRAME_ALIGNMENT, FRAME_FIELD, FRAME_FLAG, FRAME_HEADER_BYTES, paddedRecord } from './frame-format.ts';
 import { readFrameHeader, recordHeaderBytes } from './frame-reader.ts';
+import { headerCount, keyFieldBytes, prefixBytes } from './header-format.ts';
 
 /**
  * A copy of the frame at `at` without the records from offset `end` on. Its publisher's mark goes: it names the frame's
@@ -16,13 +17,16 @@ export function cutFrame(source: Uint8Array, at: number, end: number): Uint8Arra
   let position = at + FRAME_HEADER_BYTES + header.extensionBytes;
   let records = 0;
   let userBytes = 0;
+  let flags = header.flags & ~FRAME_FLAG.headers;
   while (records < header.recordCount) {
     const delta = sparse ? view.getUint32(position + 12, true) : records;
     if (delta >= span) break;
     const valueBytes = view.getUint32(position, true);
-    const keyBytes = view.getUint32(position + 4, true);
-    const content = (valueBytes === ABSENT ? 0 : valueBytes) + (keyBytes === ABSENT ? 0 : keyBytes);
-    userBytes += content;
+    const keyWord = view.getUint32(position + 4, true);
+    const content = (valueBytes === ABSENT ? 0 : valueBytes) + keyFieldBytes(keyWord);
+    const headers = headerCount(keyWord);
+    if (headers > 0) flags |= FRAME_FLAG.headers;
+    userBytes += content - prefixBytes(headers);
     records += 1;
     position += paddedRecord(headerBytes + content);
   }
@@ -34,6 +38,7 @@ export function cutFrame(source: Uint8Array, at: number, end: number): Uint8Arra
   out.setUint32(FRAME_FIELD.recordCount, records, true);
   out.setUint32(FRAME_FIELD.offsetSpan, span, true);
   out.setUint32(FRAME_FIELD.userBytes, userBytes, true);
+  out.setUint8(FRAME_FIELD.flags, flags);
   copy.fill(0, FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + header.extensionBytes);
   return copy;
 }

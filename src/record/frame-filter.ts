@@ -1,5 +1,5 @@
 /**
- * Copies frames with some of their records left out. The rest keep offset, timestamp, key and value: what is no longer
+ * Copies frames with some of their records left out. The rest keep offset, timestamp and content: what is no longer
  * dense becomes a sparse frame, whose records carry their own offsets.
  */
 import { assert } from '../base/assert.ts';
@@ -16,6 +16,7 @@ import {
 } from './frame-format.ts';
 import type { FrameHeader } from './frame-reader.ts';
 import { finishFrame, type FrameFacts, FrameMemory } from './frame-writer.ts';
+import { headerCount, prefixBytes } from './header-format.ts';
 import { contentBytes, type RecordPlace, walkRecords } from './record-walk.ts';
 
 /** A frame in the filter's own memory, at position 0; the next call overwrites it. */
@@ -63,16 +64,18 @@ export class FrameFilter {
     const sparse = span !== kept.length;
     const headerBytes = sparse ? SPARSE_RECORD_HEADER_BYTES : RECORD_HEADER_BYTES;
     const firstOffset = header.firstOffset + base + first.delta;
+    let flags = sparse ? FRAME_FLAG.sparse : 0;
     let userBytes = 0;
     let room = FRAME_HEADER_BYTES;
     for (const record of kept) {
-      userBytes += contentBytes(record);
+      const headers = headerCount(record.keyWord);
+      if (headers > 0) flags |= FRAME_FLAG.headers;
+      userBytes += contentBytes(record) - prefixBytes(headers);
       room += paddedRecord(headerBytes + contentBytes(record));
     }
     const memory = this.#room(alignUp(room, FRAME_ALIGNMENT));
     const end = copyRecords(memory, source, kept, sparse ? first.delta : undefined);
     assert(end === room, 'a filtered frame takes the room that was counted');
-    const flags = sparse ? FRAME_FLAG.sparse : 0;
     const { streamId, timestamp, epoch, kind } = header;
     const counts = { recordCount: kept.length, offsetSpan: span, userBytes };
     const facts = { streamId, firstOffset, timestamp, epoch, kind: kind as FrameFacts['kind'], flags, ...counts };

@@ -11,14 +11,14 @@
  *  24 record count u32
  *  28 offset span u32       offsets the frame covers: record count, or more when sparse or lost; 0 for tracking
  *  32 epoch u32
- *  36 user bytes u32        keys and values
+ *  36 user bytes u32        keys, values, and the names and values of headers
  *  40 kind u8, flags u8, extension bytes u16 (a multiple of 8)
  *  44 extension, then records, then 4 or more zeros
  * ```
  *
  * A record is `valueBytes u32 · keyBytes u32 · timestampDelta i32 · [offsetDelta u32 when sparse] · key · value`,
  * padded to a multiple of 8; 0xffffffff as a length means: no value (a tombstone), no key. `offsetDelta` counts from
- * the frame's first offset.
+ * the frame's first offset. Headers share the key's field and length: see `header-format.ts`.
  *
  * The header ends 4 bytes off a multiple of 8 and a record's header takes 12, so the value of every record without a
  * key begins at a multiple of 8, as most buffers do: only then does copying it into shared memory move words
@@ -53,6 +53,8 @@ export type FrameKind = (typeof FRAME_KIND)[keyof typeof FRAME_KIND];
 export const FRAME_FLAG = {
   /** Records carry their own offset delta: some offsets between them have no record. */
   sparse: 1,
+  /** A record has headers. The block or chunk around the frame then has a version that older readers refuse. */
+  headers: 2,
 } as const;
 
 /** Field positions inside a frame header. */

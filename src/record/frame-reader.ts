@@ -13,6 +13,7 @@ import {
   RECORD_HEADER_BYTES,
   SPARSE_RECORD_HEADER_BYTES,
 } from './frame-format.ts';
+import { keyFieldBytes } from './header-format.ts';
 
 export interface FrameHeader {
   readonly frameBytes: number;
@@ -61,7 +62,7 @@ export function frameProblem(header: FrameHeader, at: number, end: number): stri
   if (Number.isNaN(header.timestamp)) return 'timestamp out of range';
   if (!Number.isSafeInteger(header.firstOffset + offsetSpan)) return 'offset out of range';
   if (kind < FRAME_KIND.records || kind > FRAME_KIND.lost) return `frame kind ${kind}`;
-  if ((flags & ~FRAME_FLAG.sparse) !== 0) return `frame flags ${flags}`;
+  if ((flags & ~(FRAME_FLAG.sparse | FRAME_FLAG.headers)) !== 0) return `frame flags ${flags}`;
   if (FRAME_HEADER_BYTES + extensionBytes > frameBytes) return `frame extension of ${extensionBytes} bytes`;
   const room = frameBytes - FRAME_HEADER_BYTES - extensionBytes;
   if (recordCount * recordHeaderBytes(header) > room) return `${recordCount} records in ${room} bytes`;
@@ -108,11 +109,11 @@ export function frameTimestamps(
   let most = -Infinity;
   for (let index = 0; index < header.recordCount && position + headerBytes <= end; index += 1) {
     const valueBytes = view.getUint32(position, true);
-    const keyBytes = view.getUint32(position + 4, true);
+    const keyBytes = keyFieldBytes(view.getUint32(position + 4, true));
     const delta = view.getInt32(position + 8, true);
     if (delta < least) least = delta;
     if (delta > most) most = delta;
-    const content = (valueBytes === ABSENT ? 0 : valueBytes) + (keyBytes === ABSENT ? 0 : keyBytes);
+    const content = (valueBytes === ABSENT ? 0 : valueBytes) + keyBytes;
     position += paddedRecord(headerBytes + content);
   }
   return { first: header.timestamp + least, last: header.timestamp + most };

@@ -6,6 +6,7 @@ import { isSharedArrayBuffer } from 'node:util/types';
 import { alignUp, copyInto, writeInt64, writeUint64 } from '../base/bytes.ts';
 import { ABSENT, FRAME_ALIGNMENT, FRAME_FIELD, FRAME_HEADER_BYTES, paddedRecord } from './frame-format.ts';
 import type { FrameKind } from './frame-format.ts';
+import type { KeyField } from './header-format.ts';
 
 /** Memory that frames are written to; both arrays cover the same buffer from its start. */
 export class FrameMemory {
@@ -71,31 +72,36 @@ export function frameContentStart(at: number, extensionBytes: number): number {
 }
 
 /**
- * Writes one record at `at` (4 off a multiple of 8) and returns its end. `key` and `value` are bytes, or `null` for
- * none. The caller made sure that `recordBytes` of room are there.
+ * Writes one record at `at` (4 off a multiple of 8) and returns its end. `key` and `value` are `null` for none. The
+ * caller made sure that `recordBytes` of room are there.
  */
 export function writeRecord(
   memory: FrameMemory,
   at: number,
-  key: Uint8Array | null,
+  key: KeyField,
   value: Uint8Array | null,
   timestampDelta: number,
 ): number {
   const { words, bytes } = memory;
   const word = at >>> 2;
   words[word] = value === null ? ABSENT : value.length;
-  words[word + 1] = key === null ? ABSENT : key.length;
+  words[word + 1] = ABSENT;
   words[word + 2] = timestampDelta;
-  let end = at + 12;
-  if (key !== null) {
-    memory.set(key, end);
-    end += key.length;
-  }
+  let end = key === null ? at + 12 : writeKey(memory, at, key);
   if (value !== null) {
     memory.set(value, end);
     end += value.length;
   }
   return padRecord(bytes, at, end);
+}
+
+/** Writes the key field of the record at `at`, and its word. Returns the field's end. */
+function writeKey(memory: FrameMemory, at: number, key: NonNullable<KeyField>): number {
+  const isPlain = ArrayBuffer.isView(key);
+  const bytes = isPlain ? key : key.bytes;
+  memory.words[(at >>> 2) + 1] = isPlain ? key.length : key.word;
+  memory.set(bytes, at + 12);
+  return at + 12 + bytes.length;
 }
 
 /** Zeroes up to the next record: leftover bytes of an older filling would make equal records differ. */
@@ -109,20 +115,16 @@ function padRecord(bytes: Uint8Array, at: number, end: number): number {
 export function writeTextRecord(
   memory: FrameMemory,
   at: number,
-  key: Uint8Array | null,
+  key: KeyField,
   value: string,
   timestampDelta: number,
 ): number {
   const { words, bytes } = memory;
   const word = at >>> 2;
-  let end = at + 12;
-  if (key !== null) {
-    memory.set(key, end);
-    end += key.length;
-  }
+  words[word + 1] = ABSENT;
+  const end = key === null ? at + 12 : writeKey(memory, at, key);
   const valueBytes = bytes.write(value, end, 'utf8');
   words[word] = valueBytes;
-  words[word + 1] = key === null ? ABSENT : key.length;
   words[word + 2] = timestampDelta;
   return padRecord(bytes, at, end + valueBytes);
 }

@@ -5,6 +5,16 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import { ABSENT, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND, paddedRecord } from './frame-format.ts';
 import { allocateFields, type BatchMemory, type RecordIndex } from './record-index.ts';
 import { type FrameHeader, recordHeaderBytes, walkFrames } from './frame-reader.ts';
+import {
+  headerCount,
+  headersProblem,
+  innerKeyBytes,
+  KEY_PREFIX_BYTES,
+  keyFieldBytes,
+  NO_HEADERS,
+  readHeaders,
+  type RecordHeader,
+} from './header-format.ts';
 
 /** A record as it is read. */
 export interface StreamRecord {
@@ -16,6 +26,8 @@ export interface StreamRecord {
   readonly key: Buffer | null;
   /** `null` marks a tombstone. */
   readonly value: Buffer | null;
+  /** In the order in which they were appended; names may repeat. Empty, and frozen, when the record has none. */
+  readonly headers: readonly RecordHeader[];
   /** Epoch it was written in; 0 unless the stream is truncated by its writer. */
   readonly epoch: number;
 }
@@ -30,9 +42,9 @@ export interface BatchOrigin {
 }
 
 /**
- * Consecutive records, with `reverse` newest first. Keys and values are views of the batch's own bytes: they stay
- * valid, and keep the whole batch in memory as long as one of them is held. With the option `reuse` they are valid
- * until the next batch is asked for.
+ * Consecutive records, with `reverse` newest first. Keys, values and header values are views of the batch's own bytes:
+ * they stay valid, and keep the whole batch in memory as long as one of them is held. With the option `reuse` they are
+ * valid until the next batch is asked for.
  */
 export class RecordBatch implements Iterable<StreamRecord> {
   readonly #index: RecordIndex;
@@ -100,6 +112,11 @@ export class RecordBatch implements Iterable<StreamRecord> {
     return keyAt(this.#index, this.#at(index));
   }
 
+  /** Headers of record `index`, without building the record. */
+  headers(index: number): readonly RecordHeader[] {
+    return headersAt(this.#index, this.#at(index));
+  }
+
   /** Record `index`, 0 <= index < length. Throws `ERR_MILLRACE_INVALID_ARGUMENT` otherwise, as all that take one. */
   record(index: number): StreamRecord {
     const at = this.#at(index);
@@ -109,6 +126,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
       timestamp: fields.timestamps[at] as number,
       key: keyAt(this.#index, at),
       value: valueAt(this.#index, at),
+      headers: headersAt(this.#index, at),
       epoch: fields.epochs[at] as number,
     };
   }
@@ -153,9 +171,9 @@ export class RecordBatch implements Iterable<StreamRecord> {
 
   /** @internal The same records over bytes of their own. */
   copy(): RecordBatch {
-    const { memory, start, view, fields } = this.#index;
+    const { memory, start, view, fields, hasHeaders } = this.#index;
     const { buffer } = new Uint8Array(memory, start, view.byteLength).slice();
-    const index = { view: new DataView(buffer), memory: buffer, start: 0, fields };
+    const index = { view: new DataView(buffer), memory: buffer, start: 0, fields, hasHeaders };
     return new RecordBatch(index, this.#start, this.length, this.nextOffset, this.#step);
   }
 
@@ -172,18 +190,28 @@ export class RecordBatch implements Iterable<StreamRecord> {
 
 function keyAt(records: RecordIndex, at: number): Buffer | null {
   const position = records.fields.positions[at] as number;
-  const keyBytes = records.view.getUint32(position + 4, true);
-  if (keyBytes === ABSENT) return null;
+  const keyWord = records.view.getUint32(position + 4, true);
+  if (keyWord === ABSENT) return null;
   const start = position + (records.fields.headerBytes[at] as number);
-  return bufferOver(records.memory, records.start + start, keyBytes);
+  if (headerCount(keyWord) === 0) return bufferOver(records.memory, records.start + start, keyWord);
+  const keyBytes = innerKeyBytes(records.view, start);
+  return keyBytes < 0 ? null : bufferOver(records.memory, records.start + start + KEY_PREFIX_BYTES, keyBytes);
+}
+
+function headersAt(records: RecordIndex, at: number): readonly RecordHeader[] {
+  if (!records.hasHeaders) return NO_HEADERS;
+  const position = records.fields.positions[at] as number;
+  const keyWord = records.view.getUint32(position + 4, true);
+  if (headerCount(keyWord) === 0) return NO_HEADERS;
+  return readHeaders(records.view, position + (records.fields.headerBytes[at] as number), keyWord);
 }
 
 function valueAt(records: RecordIndex, at: number): Buffer | null {
   const position = records.fields.positions[at] as number;
   const valueBytes = records.view.getUint32(position, true);
   if (valueBytes === ABSENT) return null;
-  const keyBytes = records.view.getUint32(position + 4, true);
-  const start = position + (records.fields.headerBytes[at] as number) + (keyBytes === ABSENT ? 0 : keyBytes);
+  const keyBytes = keyFieldBytes(records.view.getUint32(position + 4, true));
+  const start = position + (records.fields.headerBytes[at] as number) + keyBytes;
   return bufferOver(records.memory, records.start + start, valueBytes);
 }
 
@@ -206,10 +234,12 @@ class RecordDecoder {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     const frames: { header: FrameHeader; at: number }[] = [];
     let capacity = 0;
+    let flags = 0;
     let end = -Infinity;
     walkFrames(view, 0, bytes.byteLength, this.#corrupt, (header, at) => {
       frames.push({ header, at });
       capacity += header.recordCount;
+      flags |= header.flags;
       if (header.offsetSpan === 0) return;
       const first = origin.baseOffset + header.firstOffset;
       // Looking a record up, and going on behind a batch, rely on it.
@@ -223,6 +253,7 @@ class RecordDecoder {
       memory: bytes.buffer,
       start: bytes.byteOffset,
       fields: memory?.fields(capacity) ?? allocateFields(capacity),
+      hasHeaders: (flags & FRAME_FLAG.headers) !== 0,
     };
     for (const { header, at } of frames) {
       if (header.kind === FRAME_KIND.records) this.#addFrame(header, at);
@@ -239,16 +270,22 @@ class RecordDecoder {
     for (let index = 0; index < header.recordCount; index += 1) {
       if (position + headerBytes > frameEnd) throw this.#corrupt('a record header outside its frame', position);
       const valueBytes = view.getUint32(position, true);
-      const keyBytes = view.getUint32(position + 4, true);
-      const content = (valueBytes === ABSENT ? 0 : valueBytes) + (keyBytes === ABSENT ? 0 : keyBytes);
+      const keyWord = view.getUint32(position + 4, true);
+      const content = (valueBytes === ABSENT ? 0 : valueBytes) + keyFieldBytes(keyWord);
       const end = position + headerBytes + content;
       if (end > frameEnd) throw this.#corrupt(`a record of ${content} bytes outside its frame`, position);
+      if (headerCount(keyWord) > 0) this.#checkHeaders(header, position, keyWord);
       const delta = sparse ? view.getUint32(position + 12, true) : index;
       if (delta <= previous || delta >= header.offsetSpan) throw this.#corrupt('record offsets out of order', position);
       previous = delta;
       this.#addRecord(header, position, headerBytes, delta);
       position += paddedRecord(headerBytes + content);
     }
+  }
+
+  #checkHeaders(header: FrameHeader, position: number, keyWord: number): void {
+    const problem = headersProblem(this.index.view, position + recordHeaderBytes(header), keyWord, header.flags);
+    if (problem !== undefined) throw this.#corrupt(problem, position);
   }
 
   #addRecord(header: FrameHeader, position: number, headerBytes: number, delta: number): void {

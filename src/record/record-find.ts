@@ -2,13 +2,14 @@
 import { segmentFramesCorrupt, type BatchOrigin, type RecordBatch, type StreamRecord } from './record-batch.ts';
 import { FRAME_BYTES_MIN, FRAME_HEADER_BYTES, FRAME_KIND } from './frame-format.ts';
 import { walkFrames } from './frame-reader.ts';
-import { contentBytes, type RecordPlace, walkRecords } from './record-walk.ts';
+import { copyHeaders, headerCount, keyFieldBytes, NO_HEADERS, readHeaders } from './header-format.ts';
+import { type RecordPlace, walkRecords } from './record-walk.ts';
 
 /** Covers the padding of a record and the header behind it, of a frame or of a record. */
 const NEXT_HEADER_BYTES: number = FRAME_BYTES_MIN;
 
 /**
- * The record at `offset` among `bytes`, whole frames of one stream; `undefined` when they hold none. Key and value are
+ * The record at `offset` among `bytes`, whole frames of one stream; `undefined` when they hold none. Its buffers are
  * copies: `bytes` may be used again at once. Frames behind the record are not looked at. Throws
  * `ERR_MILLRACE_SEGMENT_CORRUPT` when a length in front of it does not fit. No byte is read before `reach` was called
  * with a position behind it, so `bytes` may be decompressed on demand.
@@ -31,29 +32,31 @@ export function findRecord(
     }
     if (delta < 0 || header.kind !== FRAME_KIND.records) return false;
     reach?.(at + FRAME_HEADER_BYTES + header.extensionBytes + NEXT_HEADER_BYTES);
-    walkRecords(view, at, header, corrupt, (place) => {
-      reach?.(place.contentAt + contentBytes(place) + NEXT_HEADER_BYTES);
+    const visit = (place: RecordPlace): boolean => {
       if (place.delta < delta) return true;
-      if (place.delta === delta) found = recordAt(bytes, place, offset, header.epoch);
+      if (place.delta === delta) found = recordAt(bytes, view, place, offset, header.epoch);
       return false;
-    });
+    };
+    walkRecords(view, at, header, corrupt, visit, reach && ((end) => reach(end + NEXT_HEADER_BYTES)));
     return false;
   });
   return found;
 }
 
-/** The record at `offset` of a batch that others read, too: key and value are copies, as of `findRecord`. */
+/** The record at `offset` of a batch that others read, too: its buffers are copies, as of `findRecord`. */
 export function copyRecord(batch: RecordBatch, offset: number): StreamRecord | undefined {
   const found = batch.find(offset);
   if (found === undefined) return undefined;
   const { timestamp, key, value, epoch } = found;
-  return { offset, timestamp, key: key && Buffer.from(key), value: value && Buffer.from(value), epoch };
+  const headers = copyHeaders(found.headers);
+  return { offset, timestamp, key: key && Buffer.from(key), value: value && Buffer.from(value), headers, epoch };
 }
 
-function recordAt(bytes: Uint8Array, place: RecordPlace, offset: number, epoch: number): StreamRecord {
-  const { contentAt, keyBytes, valueBytes, timestamp } = place;
-  const valueAt = contentAt + Math.max(0, keyBytes);
-  const key = keyBytes < 0 ? null : Buffer.from(bytes.subarray(contentAt, valueAt));
+function recordAt(bytes: Uint8Array, view: DataView, place: RecordPlace, offset: number, epoch: number): StreamRecord {
+  const { contentAt, keyWord, keyAt, keyBytes, valueBytes, timestamp } = place;
+  const valueAt = contentAt + keyFieldBytes(keyWord);
+  const key = keyBytes < 0 ? null : Buffer.from(bytes.subarray(keyAt, keyAt + keyBytes));
   const value = valueBytes < 0 ? null : Buffer.from(bytes.subarray(valueAt, valueAt + valueBytes));
-  return { offset, timestamp, key, value, epoch };
+  const headers = headerCount(keyWord) === 0 ? NO_HEADERS : copyHeaders(readHeaders(view, contentAt, keyWord));
+  return { offset, timestamp, key, value, headers, epoch };
 }

@@ -5,6 +5,8 @@ export interface RecordIndex {
   readonly memory: ArrayBufferLike;
   readonly start: number;
   readonly fields: RecordFields;
+  /** Whether any of the records has headers. */
+  readonly hasHeaders: boolean;
 }
 
 /** By number of the record. May be longer than the batch. */

@@ -10,10 +10,18 @@ import { KEY_BYTES_MAX } from '../limits/limits.ts';
 /** A value: text goes in as UTF-8; `null` is a tombstone. */
 export type RecordValue = string | Uint8Array | null;
 
+/** A header as it is appended: a name, and a value or `null`. Text goes in as UTF-8. */
+export type HeaderInput = readonly [name: string, value: string | Uint8Array | null];
+
 /** What may be said of a record beside its value. */
 export interface AppendOptions {
-  /** Key for compaction and readers; text goes in as UTF-8. None by default. */
+  /** Key for compaction and readers; text goes in as UTF-8. At most 64 KiB; none by default. */
   readonly key?: string | Uint8Array | null;
+  /**
+   * Kept in order; names may repeat. At most 1,024, with names of 1 to 255 bytes, and 64 KiB of names and values
+   * together, which count towards `maxRecordBytes`. More is `ERR_MILLRACE_RECORD_TOO_LARGE`. None by default.
+   */
+  readonly headers?: readonly HeaderInput[] | null;
   /** Milliseconds since the epoch. Default: now. */
   readonly timestamp?: number;
 }
@@ -150,7 +158,7 @@ export function isPlainBytes(value: unknown): boolean {
 }
 
 /** A view of a transferred buffer looks empty, and copying it would throw in the middle of a frame. */
-function checkAttached(bytes: Uint8Array): void {
+export function checkAttached(bytes: Uint8Array): void {
   try {
     bytes.at(0);
   } catch {

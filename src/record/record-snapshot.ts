@@ -4,6 +4,8 @@
  */
 import { isProxy } from 'node:util/types';
 import { invalid } from '../errors/argument-checks.ts';
+import type { KeyField } from './header-format.ts';
+import { keyField } from './header-input.ts';
 import {
   type AppendOptions,
   checkRecordList,
@@ -11,7 +13,6 @@ import {
   isBareValue,
   isBytes,
   isPlainBytes,
-  keyBytes,
   type RecordInput,
   type RecordValue,
   valueRoom,
@@ -39,12 +40,13 @@ function copyOddBytes(value: Uint8Array): Uint8Array {
   }
 }
 
-export function snapshotKey(key: Key): Uint8Array | null {
-  return keyBytes(snapshotValue(key));
+export function snapshotKey(key: Key, headers?: AppendOptions['headers']): KeyField {
+  return keyField(snapshotValue(key), headers);
 }
 
-/** A plain record of fields that were already read. */
-export function plainRecord(value: RecordValue, key: Uint8Array | null, timestamp: number | undefined): RecordInput {
+/** A plain record of fields that were already read. Its `key` holds the headers too, and is read with `keyField`. */
+export function plainRecord(value: RecordValue, field: KeyField, timestamp: number | undefined): RecordInput {
+  const key = field as Uint8Array | null;
   if (timestamp !== undefined) return { value, key, timestamp };
   return key === null && isBareValue(value) ? value : { value, key };
 }
@@ -66,8 +68,8 @@ export function isValue(record: RecordInput): record is RecordValue {
   return isBareValue(record) || (typeof record === 'object' && !('value' in record) && actsAsBytes(record));
 }
 
-export function snapshotKeyField(record: AppendOptions): Uint8Array | null {
-  return keyBytes(snapshotField(record, 'key', record.key));
+export function snapshotKeyField(record: AppendOptions): KeyField {
+  return keyField(snapshotField(record, 'key', record.key), record.headers);
 }
 
 /** Reads the length and each element once. `read` makes the snapshot of one element. */
@@ -94,7 +96,7 @@ export function copyRecords(records: readonly RecordInput[]): RecordInput[] {
   return snapshotRecords(records, (record) => copyRecord(snapshotRecord(record)));
 }
 
-/** Room for a snapshot's key and value; 0 for a value that the lane will refuse. */
+/** Room for a snapshot's key, headers and value; 0 for a value that the lane will refuse. */
 export function snapshotBytes(record: RecordInput): number {
   if (isBareValue(record)) return valueRoom(record) || 0;
   return (record.key?.length ?? 0) + (isBareValue(record.value) ? snapshotBytes(record.value) : 0);

@@ -21,6 +21,10 @@ export const BLOCK_MAGIC = 0x4b42524d;
 export const BLOCK_VERSION = 1;
 /** Of a block whose payload is compressed: `src/wal/compressed-block.ts`. */
 export const BLOCK_VERSION_COMPRESSED = 2;
+/** The same two where a record has headers, which older readers must refuse. */
+const BLOCK_VERSION_HEADERS = 3;
+const BLOCK_VERSION_HEADERS_COMPRESSED = 4;
+export const BLOCK_VERSION_MAX: number = BLOCK_VERSION_HEADERS_COMPRESSED;
 export const BLOCK_HEADER_BYTES = 64;
 /** The checksum covers everything from here to the end of the payload. */
 export const BLOCK_CHECKED_FROM = 8;
@@ -54,10 +58,18 @@ export interface BlockHeader {
 
 export type ProducedBlock = Omit<BlockHeader, 'checksum' | 'magic' | 'version' | 'writeStart'>;
 
+export function isCompressedVersion(version: number): boolean {
+  return version === BLOCK_VERSION_COMPRESSED || version === BLOCK_VERSION_HEADERS_COMPRESSED;
+}
+
+export function isHeadersVersion(version: number): boolean {
+  return version === BLOCK_VERSION_HEADERS || version === BLOCK_VERSION_HEADERS_COMPRESSED;
+}
+
 /** Writes the producer's part of the header at `at` in `view`, a view of ring memory. */
-export function writeBlockHeader(view: DataView, at: number, block: ProducedBlock): void {
+export function writeBlockHeader(view: DataView, at: number, block: ProducedBlock, hasHeaders = false): void {
   view.setUint32(at + MAGIC, BLOCK_MAGIC, true);
-  view.setUint16(at + VERSION, BLOCK_VERSION, true);
+  view.setUint16(at + VERSION, hasHeaders ? BLOCK_VERSION_HEADERS : BLOCK_VERSION, true);
   view.setUint16(at + LANE, block.lane, true);
   new Uint8Array(view.buffer, view.byteOffset + at + STORE_ID, STORE_ID_BYTES).set(block.storeId);
   writeUint64(view, at + SLOT_SEQUENCE, block.slotSequence);
@@ -69,7 +81,8 @@ export function writeBlockHeader(view: DataView, at: number, block: ProducedBloc
 
 /** Makes a copy of the producer's header that of the compressed block. */
 export function markCompressed(view: DataView, at: number, payloadBytes: number): void {
-  view.setUint16(at + VERSION, BLOCK_VERSION_COMPRESSED, true);
+  const hasHeaders = isHeadersVersion(view.getUint16(at + VERSION, true));
+  view.setUint16(at + VERSION, hasHeaders ? BLOCK_VERSION_HEADERS_COMPRESSED : BLOCK_VERSION_COMPRESSED, true);
   view.setUint32(at + PAYLOAD_BYTES, payloadBytes, true);
   view.setUint32(at + BLOCK_HOME, view.getUint32(at + POSITION, true), true);
 }

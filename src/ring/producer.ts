@@ -69,6 +69,7 @@ export class RingProducer {
   #blockLimit = 0;
   /** Where the open block is offered next. */
   #offerAt = Infinity;
+  #hasHeaders = false;
 
   constructor(
     ring: SharedArrayBuffer,
@@ -152,6 +153,11 @@ export class RingProducer {
     this.#position = end;
   }
 
+  /** The open block holds a record with headers, and gets the version that says so. */
+  markHeaders(): void {
+    this.#hasHeaders = true;
+  }
+
   /** Log position of an index handed out for the current filling. */
   logPositionOf(index: number): number {
     return logPosition(this.#slotSequence, index - this.#base);
@@ -186,14 +192,16 @@ export class RingProducer {
       this.#position = start;
       return false;
     }
-    writeBlockHeader(this.view, start, {
+    const block = {
       lane: this.#identity.lane,
       storeId: this.#identity.storeId,
       slotSequence: this.#slotSequence,
       blockSequence: this.#blockSequence,
       position: start - this.#base,
       payloadBytes,
-    });
+    };
+    writeBlockHeader(this.view, start, block, this.#hasHeaders);
+    this.#hasHeaders = false;
     this.#position = this.#base + alignUp(this.#position - this.#base, PAGE_BYTES);
     assert(this.#position <= this.#slotLimit, 'a block ends inside its slot');
     this.#blockSequence += 1;

@@ -5,7 +5,7 @@
  * ```
  *   0 checksum u64        xxh64 of bytes [8, end of the chunk), padding included, XOR the hash of the object key
  *   8 magic u32           "MRCK"
- *  12 version u16
+ *  12 version u16         1; 2 where a record has headers
  *  14 type u8, codec u8
  *  16 flags u32
  *  20 stream id u32
@@ -16,7 +16,7 @@
  *  48 first timestamp i64 smallest; 0 without records
  *  56 last timestamp i64  largest; 0 without records
  *  64 epoch u32           highest of its frames
- *  68 user bytes u32      keys and values
+ *  68 user bytes u32      keys, values and headers
  *  72 raw bytes u32       the body uncompressed
  *  76 stored bytes u32    the body as it follows here
  *  80 trailer bytes u32   never compressed
@@ -30,7 +30,9 @@ import { CHUNK_OFFSETS_MAX, CHUNK_RAW_BYTES_MAX, CHUNK_TRAILER_BYTES_MAX } from 
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, RECORD_HEADER_BYTES } from '../record/frame-format.ts';
 
 export const CHUNK_MAGIC = 0x4b43524d;
-export const CHUNK_VERSION = 1;
+const CHUNK_VERSION_PLAIN = 1;
+/** The newest: of a chunk with the flag `headers`. */
+export const CHUNK_VERSION = 2;
 export const CHUNK_HEADER_BYTES = 88;
 /** Chunks begin at multiples of this, so that the frames of an uncompressed body are aligned in the file. */
 export const CHUNK_ALIGNMENT = 8;
@@ -52,6 +54,8 @@ export type ChunkType = (typeof CHUNK_TYPE)[keyof typeof CHUNK_TYPE];
 export const CHUNK_FLAG = {
   /** Offsets count from the first offset of the run, which only the coordinator knows. */
   relative: 1,
+  /** A frame has records with headers. */
+  headers: 2,
 } as const;
 
 export const CHUNK_FIELD = {
@@ -97,10 +101,15 @@ export interface ChunkHeader {
   readonly reserved: number;
 }
 
+/** The lowest version that can hold the chunk, so that older readers refuse no more than they must. */
+export function chunkVersionOf({ flags }: ChunkHeader): number {
+  return (flags & CHUNK_FLAG.headers) === 0 ? CHUNK_VERSION_PLAIN : CHUNK_VERSION;
+}
+
 /** Writes a header without its checksum at `at`. */
 export function writeChunkHeader(view: DataView, at: number, header: ChunkHeader): void {
   view.setUint32(at + CHUNK_FIELD.magic, CHUNK_MAGIC, true);
-  view.setUint16(at + CHUNK_FIELD.version, CHUNK_VERSION, true);
+  view.setUint16(at + CHUNK_FIELD.version, chunkVersionOf(header), true);
   view.setUint8(at + CHUNK_FIELD.type, header.type);
   view.setUint8(at + CHUNK_FIELD.codec, header.codec);
   view.setUint32(at + CHUNK_FIELD.flags, header.flags, true);
@@ -176,7 +185,7 @@ function lengthProblem(header: ChunkHeader, room: number): string | undefined {
 
 function contentProblem(header: ChunkHeader): string | undefined {
   const { type, flags, firstOffset, recordCount, offsetSpan, firstTimestamp, lastTimestamp, rawBytes } = header;
-  if ((flags & ~CHUNK_FLAG.relative) !== 0) return `unknown flags ${flags}`;
+  if ((flags & ~(CHUNK_FLAG.relative | CHUNK_FLAG.headers)) !== 0) return `unknown flags ${flags}`;
   if (header.reserved !== 0) return `${header.reserved} in its reserved field`;
   if (!Number.isSafeInteger(firstOffset + offsetSpan)) return 'offsets above 2^53 - 1';
   if (offsetSpan > CHUNK_OFFSETS_MAX) return `${offsetSpan} offsets, above the bound of ${CHUNK_OFFSETS_MAX}`;

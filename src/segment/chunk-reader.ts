@@ -15,6 +15,7 @@ import {
   chunkBytes,
   type ChunkHeader,
   chunkProblem,
+  chunkVersionOf,
   readChunkHeader,
 } from './chunk-format.ts';
 import { segmentCorrupt, segmentTooNew } from './errors.ts';
@@ -69,7 +70,10 @@ export function checkedChunkHeader(bytes: Uint8Array, at: number, room: number, 
   const version = view.getUint16(at + CHUNK_FIELD.version, true);
   if (version > CHUNK_VERSION) throw segmentTooNew(objectKey, position, version, CHUNK_VERSION);
   const header = readChunkHeader(view, at);
-  const problem = version < CHUNK_VERSION ? `chunk version ${version}` : chunkProblem(header, room);
+  const problem =
+    version === chunkVersionOf(header)
+      ? chunkProblem(header, room)
+      : `chunk version ${version} with flags ${header.flags}`;
   if (problem !== undefined) throw segmentCorrupt(objectKey, position, `the chunk header claims ${problem}`);
   return header;
 }

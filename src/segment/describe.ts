@@ -28,6 +28,8 @@ export interface ChunkDescription {
   readonly type: string;
   readonly codec: string;
   readonly relative: boolean;
+  /** Present where a record has headers. */
+  readonly headers?: true;
   readonly streamId: number;
   readonly firstOffset: number;
   readonly nextOffset: number;
@@ -72,6 +74,7 @@ export function describeChunk(chunk: StoredChunk): ChunkDescription {
     type,
     codec: CODEC_NAMES[header.codec] ?? 'unknown',
     relative: (header.flags & CHUNK_FLAG.relative) !== 0,
+    ...((header.flags & CHUNK_FLAG.headers) === 0 ? {} : { headers: true }),
     streamId: header.streamId,
     firstOffset: header.firstOffset,
     nextOffset: header.firstOffset + header.offsetSpan,

@@ -4,9 +4,10 @@
  */
 import { assert } from '../base/assert.ts';
 import { CHUNK_OFFSETS_MAX, CHUNK_RAW_BYTES_TARGET } from '../limits/limits.ts';
+import { FRAME_FLAG } from '../record/frame-format.ts';
 import { type FrameHeader, frameTimestamps } from '../record/frame-reader.ts';
 import type { Compression } from '../record/stream-config.ts';
-import { CHUNK_TYPE } from './chunk-format.ts';
+import { CHUNK_FLAG, CHUNK_TYPE } from './chunk-format.ts';
 import { restored, type StoredChunk } from './chunk-reader.ts';
 import type { ChunkFacts, SegmentWriter } from './writer.ts';
 
@@ -23,6 +24,7 @@ export class FrameChunker {
   #nextOffset = 0;
   #records = 0;
   #userBytes = 0;
+  #hasHeaders = false;
   #epoch = 0;
   #firstTimestamp = Infinity;
   #lastTimestamp = -Infinity;
@@ -83,6 +85,7 @@ export class FrameChunker {
     this.#records += header.recordCount;
     this.#userBytes += header.userBytes;
     this.#epoch = Math.max(this.#epoch, header.epoch);
+    this.#hasHeaders ||= (header.flags & CHUNK_FLAG.headers) !== 0;
     if (header.recordCount === 0) return;
     this.#firstTimestamp = Math.min(this.#firstTimestamp, header.firstTimestamp);
     this.#lastTimestamp = Math.max(this.#lastTimestamp, header.lastTimestamp);
@@ -121,6 +124,7 @@ export class FrameChunker {
     this.#records += header.recordCount;
     this.#userBytes += header.userBytes;
     this.#epoch = Math.max(this.#epoch, header.epoch);
+    this.#hasHeaders ||= (header.flags & FRAME_FLAG.headers) !== 0;
     const times = frameTimestamps(view, at, header);
     if (times === undefined) return;
     this.#firstTimestamp = Math.min(this.#firstTimestamp, times.first);
@@ -176,6 +180,7 @@ export class FrameChunker {
       firstTimestamp: this.#records === 0 ? 0 : this.#firstTimestamp,
       lastTimestamp: this.#records === 0 ? 0 : this.#lastTimestamp,
       userBytes: this.#userBytes,
+      hasHeaders: this.#hasHeaders,
       trailer,
       frameBase: this.#frameBase,
     };
@@ -185,6 +190,7 @@ export class FrameChunker {
     this.#firstOffset = this.#nextOffset;
     this.#records = 0;
     this.#userBytes = 0;
+    this.#hasHeaders = false;
     this.#epoch = 0;
     this.#firstTimestamp = Infinity;
     this.#lastTimestamp = -Infinity;

@@ -5,9 +5,10 @@
 import { viewOf } from '../base/bytes.ts';
 import { isMillraceError, type MillraceError } from '../errors/millrace-error.ts';
 import { CHUNK_RAW_BYTES_TARGET } from '../limits/limits.ts';
-import { FRAME_KIND } from '../record/frame-format.ts';
+import { FRAME_FLAG, FRAME_KIND } from '../record/frame-format.ts';
 import { walkFrames } from '../record/frame-reader.ts';
-import { CHUNK_TYPE } from './chunk-format.ts';
+import { walkRecords } from '../record/record-walk.ts';
+import { CHUNK_FLAG, CHUNK_TYPE } from './chunk-format.ts';
 import { chunkBody, type StoredChunk } from './chunk-reader.ts';
 import { segmentCorrupt } from './errors.ts';
 import { type ExpectedSegment, type FooterRun, SEGMENT_HEADER_BYTES } from './format.ts';
@@ -140,12 +141,17 @@ function checkFrames(chunk: StoredChunk, body: Uint8Array): void {
   let next = header.firstOffset;
   let records = 0;
   let userBytes = 0;
-  walkFrames(viewOf(body), 0, body.length, corrupt, (frame, at) => {
+  const view = viewOf(body);
+  walkFrames(view, 0, body.length, corrupt, (frame, at) => {
     if (frame.streamId !== header.streamId) throw corrupt(`a frame of stream ${frame.streamId}`, at);
     if (frame.kind !== FRAME_KIND.records && frame.kind !== FRAME_KIND.lost) return;
     const first = frame.firstOffset + header.frameBase;
     if (first < next || first + frame.offsetSpan > end) {
       throw corrupt(`a frame of offsets ${first} to ${first + frame.offsetSpan}, not in ${next} to ${end},`, at);
+    }
+    if ((frame.flags & FRAME_FLAG.headers) !== 0) {
+      if ((header.flags & CHUNK_FLAG.headers) === 0) throw corrupt('a frame with headers in a chunk without', at);
+      walkRecords(view, at, frame, corrupt, () => true);
     }
     next = first + frame.offsetSpan;
     records += frame.recordCount;

@@ -57,6 +57,8 @@ export interface ChunkFacts {
   readonly firstTimestamp: number;
   readonly lastTimestamp: number;
   readonly userBytes: number;
+  /** Whether a frame has records with headers. Default `false`. */
+  readonly hasHeaders?: boolean;
   /** Tracking that rides on a records chunk. */
   readonly trailer?: Uint8Array;
   /** Added to the offsets inside the frames. Default 0. */
@@ -185,7 +187,12 @@ export class SegmentWriter {
     const { firstOffset, frameBase } = stored;
     const header = stays
       ? stored
-      : { ...stored, flags: 0, firstOffset: firstOffset + base, frameBase: frameBase + base };
+      : {
+          ...stored,
+          flags: stored.flags & ~CHUNK_FLAG.relative,
+          firstOffset: firstOffset + base,
+          frameBase: frameBase + base,
+        };
     checkChunk(run, header);
     writeChunkHeader(this.#headerView, 0, header);
     const rest = bytes.subarray(CHUNK_HEADER_BYTES);
@@ -266,7 +273,7 @@ export class SegmentWriter {
     const header: ChunkHeader = {
       type: chunk.type,
       codec: smaller ? CODEC.lz4 : CODEC.none,
-      flags: run.relative ? CHUNK_FLAG.relative : 0,
+      flags: (run.relative ? CHUNK_FLAG.relative : 0) | (chunk.hasHeaders === true ? CHUNK_FLAG.headers : 0),
       streamId: run.streamId,
       firstOffset: chunk.firstOffset,
       frameBase: chunk.frameBase ?? 0,

@@ -22,7 +22,7 @@ import type { PublishedBatch } from '../append/record-group.ts';
 import { type IdRange, refusalsOf, type RefusedIds } from '../append/refused-ids.ts';
 import type { PublisherReferences } from './stream-references.ts';
 
-const APPEND_OPTIONS: ReadonlySet<string> = new Set(['key', 'timestamp']);
+const APPEND_OPTIONS: ReadonlySet<string> = new Set(['key', 'headers', 'timestamp']);
 const LAST_ID_OPTIONS: ReadonlySet<string> = new Set(['durable']);
 /** About what the promises and closures of a waiting call take. */
 const CALL_BYTES = 512;
@@ -112,7 +112,7 @@ export class Publisher {
     const [published] = await this.#submit(ids, true, () => {
       checkAppendOptions(options);
       checkOptionNames(options, APPEND_OPTIONS, 'append');
-      return [plainRecord(snapshotValue(value), snapshotKey(options.key), options.timestamp)];
+      return [plainRecord(snapshotValue(value), snapshotKey(options.key, options.headers), options.timestamp)];
     });
     return published as Published;
   }

@@ -2,7 +2,14 @@
 import { viewOf } from '../base/bytes.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { BLOCK_HEADER_BYTES, blockBytes, blockSeed, sealBlock, writeBlockHeader } from '../ring/block-format.ts';
+import {
+  BLOCK_HEADER_BYTES,
+  blockBytes,
+  blockSeed,
+  isHeadersVersion,
+  sealBlock,
+  writeBlockHeader,
+} from '../ring/block-format.ts';
 import { type FrameHeader, walkFrames } from '../record/frame-reader.ts';
 import { expandPieces } from './compressed-block.ts';
 import type { FoundBlock, ScanIdentity } from './scan.ts';
@@ -40,7 +47,8 @@ export function expandInPlace(image: Uint8Array, block: FoundBlock, identity: Sc
   if (!expandPieces(compressed, image.subarray(position + BLOCK_HEADER_BYTES, end))) return false;
   const view = viewOf(image);
   const { lane, storeId } = identity;
-  writeBlockHeader(view, position, { lane, storeId, slotSequence, blockSequence, position, payloadBytes });
+  const expanded = { lane, storeId, slotSequence, blockSequence, position, payloadBytes };
+  writeBlockHeader(view, position, expanded, isHeadersVersion(block.version));
   if (!seals) return true;
   image.fill(0, end, position + blockBytes(payloadBytes));
   const seed = blockSeed(slotSequence, position);

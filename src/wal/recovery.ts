@@ -10,7 +10,7 @@ import { xxh64 } from '../codec/checksum.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
-import { BLOCK_HEADER_BYTES, BLOCK_VERSION_COMPRESSED, blockBytes } from '../ring/block-format.ts';
+import { BLOCK_HEADER_BYTES, BLOCK_VERSION_MAX, blockBytes } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase, slotIndexOf } from '../ring/geometry.ts';
 import type { LaneStart, SealedSlot } from '../ring/producer.ts';
 import { FRAME_KIND } from '../record/frame-format.ts';
@@ -188,7 +188,7 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
     torn.add(slotSequence),
   );
   const blocks = found.filter(({ slotSequence }) => isHere(slotSequence));
-  if (blocks.some(({ version }) => version > BLOCK_VERSION_COMPRESSED)) throw fileError(path, 'F4', 'too-new');
+  if (blocks.some(({ version }) => version > BLOCK_VERSION_MAX)) throw fileError(path, 'F4', 'too-new');
   return {
     blocks,
     torn: [...torn].filter(isHere),

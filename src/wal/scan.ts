@@ -7,9 +7,10 @@ import {
   BLOCK_HOME,
   BLOCK_MAGIC,
   BLOCK_VERSION,
-  BLOCK_VERSION_COMPRESSED,
+  BLOCK_VERSION_MAX,
   blockBytes,
   blockSeed,
+  isCompressedVersion,
   readBlockHeader,
 } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
@@ -46,13 +47,15 @@ export function blockAt(bytes: Uint8Array, position: number, identity: ScanIdent
   if (header.version < BLOCK_VERSION || header.lane !== identity.lane) return undefined;
   if (header.position !== position || end > bytes.byteLength) return undefined;
   if (Number.isNaN(slotSequence) || Number.isNaN(blockSequence) || writeStart > position) return undefined;
-  if (header.version === BLOCK_VERSION && view.getUint32(position + BLOCK_HOME, true) !== 0) return undefined;
+  const isCompressed = isCompressedVersion(header.version);
+  const isPlain = header.version <= BLOCK_VERSION_MAX && !isCompressed;
+  if (isPlain && view.getUint32(position + BLOCK_HOME, true) !== 0) return undefined;
   if (slotSequence <= (identity.flushedFilling ?? -1)) return undefined;
   if (!bytesEqual(header.storeId, identity.storeId)) return undefined;
   const seed = blockSeed(slotSequence, position);
   if (xxh64(bytes.subarray(position + BLOCK_CHECKED_FROM, end), seed) !== header.checksum) return undefined;
   const block = { version: header.version, slotSequence, blockSequence, position, payloadBytes, writeStart };
-  return header.version === BLOCK_VERSION_COMPRESSED ? atHome(view, block) : block;
+  return isCompressed ? atHome(view, block) : block;
 }
 
 /** A compressed block as it lies in its slot; `undefined` when it cannot lie there. */

@@ -15,6 +15,7 @@ import {
 import { open, type OpenOptions } from '../../src/index.ts';
 import { SLOT_CHECKED_BYTES, SLOT_VERSION_GROWING } from '../../src/wal/slot-format.ts';
 import { repairFooter } from '../segment/fixture.ts';
+import { CHUNK_VERSION } from '../../src/segment/chunk-format.ts';
 import { FOOTER_FIELD, TAIL_BYTES, TAIL_FIELD } from '../../src/segment/format.ts';
 import { coded, collect } from '../support/test-store.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
@@ -105,7 +106,7 @@ const FILES: readonly NewerFile[] = [
     store: 'clean',
     file: '.seg',
     age: (bytes) => {
-      viewOf(bytes).setUint16(FIRST_CHUNK + 12, NEWER, true);
+      viewOf(bytes).setUint16(FIRST_CHUNK + 12, CHUNK_VERSION + 1, true);
     },
     use: scan,
   },

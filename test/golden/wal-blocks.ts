@@ -5,8 +5,9 @@ import { PAGE_BYTES, viewOf } from '../../src/base/bytes.ts';
 import { xxh64 } from '../../src/codec/checksum.ts';
 import {
   BLOCK_MAGIC,
-  BLOCK_VERSION_COMPRESSED,
+  BLOCK_VERSION_MAX,
   blockSeed,
+  isCompressedVersion,
   readBlockHeader,
   sealBlock,
 } from '../../src/ring/block-format.ts';
@@ -15,13 +16,13 @@ import {
 const PAGES_MAX = 64;
 
 export function isCompressedBlock(page: Uint8Array): boolean {
-  return page[12] === BLOCK_VERSION_COMPRESSED && viewOf(page).getUint32(8, true) === BLOCK_MAGIC;
+  return isCompressedVersion(page[12] ?? 0) && viewOf(page).getUint32(8, true) === BLOCK_MAGIC;
 }
 
 /** Gives the first block of a slot file a newer version, with a checksum that holds. */
 export function ageWalBlock(bytes: Uint8Array): void {
   const view = viewOf(bytes);
-  view.setUint16(PAGE_BYTES + 12, BLOCK_VERSION_COMPRESSED + 1, true);
+  view.setUint16(PAGE_BYTES + 12, BLOCK_VERSION_MAX + 1, true);
   const { slotSequence, writeStart } = readBlockHeader(view, PAGE_BYTES);
   const seed = blockSeed(slotSequence, PAGE_BYTES);
   sealBlock(view, PAGE_BYTES, writeStart, (from, to) => xxh64(bytes.subarray(from, to), seed));

@@ -169,9 +169,9 @@ describe('a malformed compressed block with a valid checksum', () => {
     });
   }
 
-  it('is refused as too new for version 3, unless its generation is flushed', async () => {
+  it('is refused as too new for version 5, unless its generation is flushed', async () => {
     const disk = await written(true);
-    forge(disk, 2, (block) => block.setUint16(12, 3, true));
+    forge(disk, 2, (block) => block.setUint16(12, 5, true));
     await assert.rejects(recover(disk), coded('ERR_MILLRACE_FORMAT_TOO_NEW', PATH));
     assert.deepEqual(await linesOf(disk, { flushed: { slotSequence: 0, blockSequence: 3 } }), []);
   });

@@ -108,7 +108,7 @@ describe('a slot file', () => {
   it('F4: is refused when a newer version wrote blocks to it that are not flushed', async () => {
     const content = disk.contentOf(slotPath(0));
     const view = viewOf(content);
-    view.setUint16(FIRST_BLOCK_POSITION + 12, 3, true);
+    view.setUint16(FIRST_BLOCK_POSITION + 12, 5, true);
     await assert.doesNotReject(recover(disk), 'a torn header is no newer version');
     const end = FIRST_BLOCK_POSITION + BLOCK_HEADER_BYTES + view.getUint32(FIRST_BLOCK_POSITION + 52, true);
     const sum = xxh64(content.subarray(FIRST_BLOCK_POSITION + 8, end), blockSeed(0, FIRST_BLOCK_POSITION));

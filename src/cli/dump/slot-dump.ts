@@ -3,7 +3,7 @@ import { viewOf } from '../../base/bytes.ts';
 import { xxh64 } from '../../codec/checksum.ts';
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import { SLOT_BYTES_MAX } from '../../limits/limits.ts';
-import { BLOCK_VERSION_COMPRESSED } from '../../ring/block-format.ts';
+import { BLOCK_VERSION_MAX } from '../../ring/block-format.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
 import type { FrameHeader } from '../../record/frame-reader.ts';
 import { walkBlock } from '../../wal/expand.ts';
@@ -53,7 +53,7 @@ async function dump(input: InputFile, options: DumpOptions): Promise<FileDump> {
   const image = await input.read(0, input.size);
   const header = readSlotHeader(viewOf(image));
   const found = findBlocks(image, header);
-  const isNewer = ({ version }: FoundBlock): boolean => version > BLOCK_VERSION_COMPRESSED;
+  const isNewer = ({ version }: FoundBlock): boolean => version > BLOCK_VERSION_MAX;
   const blocks = found.filter((block) => !isNewer(block)).map((block) => describeBlock(image, block));
   const { storeId, checksum, lane, slotIndex, slots, slotBytes, fileBytes, version } = header;
   const store = Buffer.from(storeId).toString('hex');
@@ -87,7 +87,7 @@ function headerProblems(header: SlotHeader, image: Uint8Array): string[] {
 }
 
 function newerProblem({ position, version }: FoundBlock): string {
-  return `block at ${position}: version ${version} is newer than the supported ${BLOCK_VERSION_COMPRESSED}`;
+  return `block at ${position}: version ${version} is newer than the supported ${BLOCK_VERSION_MAX}`;
 }
 
 function describeBlock(image: Uint8Array, block: FoundBlock): BlockDump {
