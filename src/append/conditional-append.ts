@@ -1,4 +1,5 @@
 /** `append` and `appendMany` with an `expectedOffset`, for the streams of a store and of a producer. */
+import type { KeyField } from '../record/header-format.ts';
 import type { RecordValue } from '../record/record-input.ts';
 import { copyRecord, plainRecord } from '../record/record-snapshot.ts';
 import type { BatchAppend, BatchJudge, NamedStreamState } from './atomic-batch.ts';
@@ -18,7 +19,7 @@ export function appendAt(
   stream: NamedStreamState,
   expectedOffset: number,
   value: RecordValue,
-  key: Uint8Array | null,
+  key: KeyField,
   timestamp: number | undefined,
 ): Promise<number> {
   // With nothing ahead of it, a record gets the stream's next offset even if it has to wait for room.

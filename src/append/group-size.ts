@@ -2,12 +2,13 @@
 import { assert } from '../base/assert.ts';
 import { FRAME_BYTES_TARGET } from '../limits/limits.ts';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
+import { keyRoom } from '../record/header-format.ts';
+import { keyField } from '../record/header-input.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import {
   checkRecord,
   checkTimestamp,
   isBareValue,
-  keyBytes,
   type RecordInput,
   recordTooLarge,
   valueRoom,
@@ -28,7 +29,7 @@ export interface GroupContext {
 export interface GroupSize {
   /** As frames: with so much room in a block, all records go into it. */
   readonly bytes: number;
-  /** Of keys and values alone. */
+  /** Of keys, headers and values alone. */
   readonly userBytes: number;
 }
 
@@ -60,10 +61,11 @@ export function measureGroup(
     const record = records[index] as RecordInput;
     const isBare = isBareValue(record);
     const value = isBare ? record : record.value;
-    const keyLength = isBare ? 0 : (keyBytes(record.key)?.length ?? 0);
+    const key = isBare ? null : keyField(record.key, record.headers);
+    const keyLength = key === null ? 0 : key.length;
     checkRecord(value, keyLength, context.maxRecordBytes);
     const room = roomOf(value);
-    bytes += recordBytes(keyLength, room);
+    bytes += recordBytes(keyRoom(key), room);
     userBytes += keyLength + room;
     const timestamp = isBare ? undefined : record.timestamp;
     if (timestamp !== undefined) checkTimestamp(timestamp);

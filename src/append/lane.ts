@@ -22,8 +22,8 @@ import {
   recordBytes,
 } from '../record/frame-format.ts';
 import type { FrameHeader } from '../record/frame-reader.ts';
-import type { RecordValue } from '../record/record-input.ts';
-import { checkRecord, checkTimestamp, valueRoom } from '../record/record-input.ts';
+import { type KeyField, keyRoom } from '../record/header-format.ts';
+import { checkRecord, checkTimestamp, type RecordValue, valueRoom } from '../record/record-input.ts';
 import { publisherExtensionBytes } from '../record/tracking-format.ts';
 import { AppendLatency } from './append-latency.ts';
 import { AtomicBatch, type BatchAppend, type BatchJudge } from './atomic-batch.ts';
@@ -133,7 +133,7 @@ export class Lane {
     return this.#durability.durableEnd;
   }
 
-  /** Records written to the ring since the store was opened, and bytes of their keys and values. */
+  /** Records written to the ring since the store was opened, and their user bytes. */
   get written(): { readonly records: number; readonly userBytes: number } {
     const { records, userBytes } = this.#appender;
     return { records, userBytes };
@@ -169,7 +169,7 @@ export class Lane {
   append(
     stream: WritableStreamState,
     value: RecordValue,
-    key: Uint8Array | null,
+    key: KeyField,
     timestamp: number | undefined,
   ): Promise<number> {
     if (this.#failure !== undefined) throw this.#failure;
@@ -184,7 +184,7 @@ export class Lane {
       this.producer.offer(this.#elapsed);
       return promise;
     }
-    const bytes = FRAME_HEADER_BYTES + recordBytes(key?.length ?? 0, room);
+    const bytes = FRAME_HEADER_BYTES + recordBytes(keyRoom(key), room);
     this.#refuseFull(bytes);
     const queued = new QueuedAppend(this.#queued, bytes, stream, this.#arena.tail, timestamp, this.#tick);
     this.#arena.stage(key, value);

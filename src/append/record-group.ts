@@ -1,10 +1,11 @@
 /** The records of one `appendMany`, in the forms that they come in: they enter the log together, in one turn. */
 import { BLOCK_BYTES_TARGET, MIB } from '../limits/limits.ts';
+import type { KeyField } from '../record/header-format.ts';
+import { keyField } from '../record/header-input.ts';
 import { PackedValues } from '../record/packed-values.ts';
 import {
   exactValueRoom,
   isBareValue,
-  keyBytes,
   type RecordInput,
   type RecordValue,
   TEXT_BYTES_PER_UNIT,
@@ -15,7 +16,7 @@ import { type GroupContext, type GroupSize, measureGroup, measurePacked } from '
 import { RECORD_HEADER_BYTES } from '../record/frame-format.ts';
 import type { StagingArena, StagingChunk, StagingCursor } from './staging-arena.ts';
 
-/** An `appendMany` with up to this many bytes of keys and values is atomic, if a slot can hold it. */
+/** An `appendMany` with up to this many user bytes is atomic, if a slot can hold it. */
 const ATOMIC_USER_BYTES_MAX: number = MIB;
 
 /** The room that a group needs in the ring. */
@@ -96,7 +97,7 @@ class ListGroup implements RecordGroup {
         ? appender.append(stream, null, record, roomOf(record), now, tag)
         : appender.append(
             stream,
-            keyBytes(record.key),
+            keyField(record.key, record.headers),
             record.value,
             roomOf(record.value),
             record.timestamp ?? now,
@@ -116,7 +117,7 @@ class ListGroup implements RecordGroup {
     for (let index = from; index < this.length; index += 1) {
       const record = this.#records[index] as RecordInput;
       if (isBareValue(record)) group.stage(index, null, record, undefined);
-      else group.stage(index, keyBytes(record.key), record.value, record.timestamp);
+      else group.stage(index, keyField(record.key, record.headers), record.value, record.timestamp);
     }
     return group;
   }
@@ -146,8 +147,8 @@ export class StagedGroup implements PlaceableGroup, StagingCursor {
     this.#published = published;
   }
 
-  /** Returns the bytes of the record's key and value. */
-  stage(index: number, key: Uint8Array | null, value: RecordValue, timestamp: number | undefined): number {
+  /** Returns the record's user bytes. */
+  stage(index: number, key: KeyField, value: RecordValue, timestamp: number | undefined): number {
     if (timestamp !== undefined) (this.timestamps ??= new Array<number>(this.length))[index] = timestamp;
     return this.arena.stage(key, value);
   }

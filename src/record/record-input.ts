@@ -34,9 +34,17 @@ export type RecordInput =
       readonly value: RecordValue;
     } & AppendOptions);
 
-const APPEND_OPTIONS: ReadonlySet<string> = new Set(['key', 'timestamp', 'expectedOffset', 'signal']);
+const APPEND_OPTIONS: ReadonlySet<string> = new Set(['key', 'headers', 'timestamp', 'expectedOffset', 'signal']);
 /** What is read may be appended as it is: it gets an offset and an epoch of its own. */
-const RECORD_FIELDS: ReadonlySet<string> = new Set(['value', 'key', 'timestamp', 'publishingId', 'offset', 'epoch']);
+const RECORD_FIELDS: ReadonlySet<string> = new Set([
+  'value',
+  'key',
+  'headers',
+  'timestamp',
+  'publishingId',
+  'offset',
+  'epoch',
+]);
 
 /** A UTF-16 unit takes at most three bytes: a bound that needs no pass over the text. */
 export const TEXT_BYTES_PER_UNIT = 3;
@@ -89,7 +97,7 @@ function describe(value: unknown): string {
   return text.includes(typeof value) ? text : `${typeof value} (${text})`;
 }
 
-/** Checks a value's type, and the size of its record: key and value together. */
+/** Checks a value's type, and the size of its record: key, headers and value together. */
 export function checkRecord(value: unknown, keyLength: number, maxRecordBytes: number): asserts value is RecordValue {
   // Small enough to be inlined into the loop over a batch.
   const length = isPlainBytes(value) ? (value as Uint8Array).length : 0;
@@ -109,7 +117,7 @@ function checkAnyRecord(value: unknown, keyLength: number, maxRecordBytes: numbe
   if (bytes > maxRecordBytes) throw recordTooLarge(bytes, maxRecordBytes);
 }
 
-/** The error of a record with more bytes, key and value together, than the store takes. */
+/** The error of a record with more bytes, key, headers and value together, than the store takes. */
 export function recordTooLarge(bytes: number, maxRecordBytes: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_RECORD_TOO_LARGE',
@@ -138,7 +146,9 @@ export function checkRecordObject(input: unknown): void {
 
 /** Runs for each record, and saves a set lookup per field. */
 function hasUsualFields(record: object | null): boolean {
-  for (const name in record) if (name !== 'value' && name !== 'timestamp' && name !== 'key') return false;
+  for (const name in record) {
+    if (name !== 'value' && name !== 'timestamp' && name !== 'key' && name !== 'headers') return false;
+  }
   return record !== null && !Array.isArray(record);
 }
 
@@ -162,6 +172,6 @@ export function checkAttached(bytes: Uint8Array): void {
   try {
     bytes.at(0);
   } catch {
-    throw invalid('the buffer of a key or value must not be detached');
+    throw invalid('the buffer of a key, value or header must not be detached');
   }
 }

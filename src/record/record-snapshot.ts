@@ -40,7 +40,7 @@ function copyOddBytes(value: Uint8Array): Uint8Array {
   }
 }
 
-export function snapshotKey(key: Key, headers?: AppendOptions['headers']): KeyField {
+export function snapshotKey(key: Key, headers: AppendOptions['headers']): KeyField {
   return keyField(snapshotValue(key), headers);
 }
 

@@ -2,6 +2,7 @@
 import type { AppendCondition } from '../append/expected-offset.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { NO_HEADERS } from '../record/header-format.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
 import { type AppendOptions, checkRecordObject, type RecordInput } from '../record/record-input.ts';
 import { copyRecord, plainRecord, snapshotKey, snapshotRecords } from '../record/record-snapshot.ts';
@@ -9,9 +10,11 @@ import type { AppendControl } from './append-control.ts';
 import type { ReadOptions } from '../read/read-options.ts';
 
 /** A record whose value was parsed. `null` values are tombstones. */
-export interface JsonRecord<T> extends Omit<StreamRecord, 'value' | 'key'> {
+export interface JsonRecord<T> extends Omit<StreamRecord, 'value' | 'key' | 'headers'> {
   /** The key as text; `null` without one. */
   readonly key: string | null;
+  /** In order, with their values as text. */
+  readonly headers: readonly [name: string, value: string | null][];
   /** The parsed value; `null` marks a tombstone. */
   readonly value: T | null;
 }
@@ -52,7 +55,7 @@ export class JsonStream<T> {
     return this.#stream.append(textOf(value), options);
   }
 
-  /** As `Stream.appendMany`, of records with a value and, where given, a key and a timestamp. */
+  /** As `Stream.appendMany`, of records with a value and, where given, a key, headers and a timestamp. */
   async appendMany(records: readonly JsonInput<T>[], options?: AppendCondition & AppendControl): Promise<number> {
     return this.#stream.appendMany(jsonInputs(records), options);
   }
@@ -73,8 +76,8 @@ export class JsonStream<T> {
 export function jsonInputs(records: readonly JsonInput<unknown>[]): RecordInput[] {
   return snapshotRecords(records, (record) => {
     checkRecordObject(record);
-    const { key, timestamp, value } = record;
-    const input = plainRecord(textOf(value), snapshotKey(key), timestamp);
+    const { key, headers, timestamp, value } = record;
+    const input = plainRecord(textOf(value), snapshotKey(key, headers), timestamp);
     // The next record's `toJSON` may fill the same key buffer.
     return typeof key === 'object' ? copyRecord(input) : input;
   });
@@ -92,11 +95,12 @@ function textOf(value: unknown): string {
 }
 
 function parsed<T>(record: StreamRecord): JsonRecord<T> {
-  const { value, key } = record;
+  const { value, key, headers } = record;
   return {
     ...record,
     key: key === null ? null : key.toString(),
     value: value === null ? null : parse<T>(record, value),
+    headers: headers.length === 0 ? NO_HEADERS : headers.map(([name, bytes]) => [name, bytes && bytes.toString()]),
   };
 }
 

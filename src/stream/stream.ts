@@ -7,6 +7,7 @@ import { unlessAborted } from '../errors/aborted.ts';
 import { flag } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
+import type { KeyField } from '../record/header-format.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
@@ -97,7 +98,7 @@ export class Stream {
       checkAppendOptions(options);
       const { signal, timestamp } = options;
       const expectedOffset = expectedOffsetOf(options);
-      const key = snapshotKey(options.key);
+      const key = snapshotKey(options.key, options.headers);
       if (signal === undefined) return this.#append(bytes, key, timestamp, expectedOffset);
       return this.#appendUnlessAborted(signal, bytes, key, timestamp, expectedOffset);
     } catch (error) {
@@ -105,25 +106,23 @@ export class Stream {
     }
   }
 
-  #append(value: RecordValue, key: Uint8Array | null, timestamp?: number, expectedOffset?: number): Promise<number> {
+  #append(value: RecordValue, key: KeyField, timestamp?: number, expectedOffset?: number): Promise<number> {
     const lane = this.#lane();
     if (expectedOffset === undefined) return lane.append(this.#state, value, key, timestamp);
     return appendAt(this.#context, lane, this.#state, expectedOffset, value, key, timestamp);
   }
 
   /** A method of its own, so that other appends allocate no closure. */
-  #appendUnlessAborted(
-    signal: AbortSignal,
-    ...record: [RecordValue, Uint8Array | null, number?, number?]
-  ): Promise<number> {
+  #appendUnlessAborted(signal: AbortSignal, ...record: [RecordValue, KeyField, number?, number?]): Promise<number> {
     this.#lane();
     return unlessAborted(signal, () => this.#append(...record));
   }
 
   /**
    * Appends many records with consecutive offsets. Resolves with the first offset once all are durable. After a crash
-   * all or none are there when their keys and values total at most 1 MiB and they fit a slot; otherwise a prefix may
-   * be. With `expectedOffset` it is a `Batch` of one append. Waits for room however full the ring is.
+   * all or none are there when their keys, headers and values total at most 1 MiB and they fit a slot; otherwise a
+   * prefix may be. With `expectedOffset` it is a `Batch` of one append. Waits for room however full the ring
+   * is.
    */
   appendMany(records: readonly RecordInput[], options?: AppendCondition & AppendControl): Promise<number> {
     try {
@@ -162,7 +161,7 @@ export class Stream {
     this.#lane();
   }
 
-  /** @internal Of key and value together. Throws in a store that takes no appends. */
+  /** @internal Of key, headers and value together. Throws in a store that takes no appends. */
   get maxRecordBytes(): number {
     return this.#writer().maxRecordBytes;
   }

@@ -283,7 +283,7 @@ export class ProducerStream {
       checkAppendOptions(options);
       const timestamp = options?.timestamp;
       const expectedOffset = options && expectedOffsetOf(options);
-      const key = snapshotKey(options?.key);
+      const key = snapshotKey(options?.key, options?.headers);
       if (expectedOffset === undefined) return this.#lane().append(this.state, bytes, key, timestamp);
       return appendAt(JUDGES, this.#lane(), this.state, expectedOffset, bytes, key, timestamp);
     } catch (error) {
