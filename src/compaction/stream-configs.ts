@@ -1,7 +1,12 @@
 /** The configs that planning needs, fetched for the streams in question and not for all. */
 import type { Coordinator, FoundRun, StreamRules } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
-import { STREAM_CONFIG_DEFAULT, type StreamConfig, type StreamDescription } from '../record/stream-config.ts';
+import {
+  haveSameSettings,
+  STREAM_CONFIG_DEFAULT,
+  type StreamConfig,
+  type StreamDescription,
+} from '../record/stream-config.ts';
 
 export interface ConfigChanges extends Omit<StreamRules, 'reconfigurations'> {
   /** The streams whose config may have changed since the last refresh. */
@@ -45,7 +50,7 @@ export class StreamConfigs {
     const streams = await selectStreams(this.#coordinator, { configured: true });
     const [before, now] = [this.#configured ?? new Map<number, StreamConfig>(), byId(streams)];
     const differs = (streamId: number): boolean =>
-      JSON.stringify(before.get(streamId)) !== JSON.stringify(now.get(streamId));
+      !haveSameSettings(before.get(streamId) ?? STREAM_CONFIG_DEFAULT, now.get(streamId) ?? STREAM_CONFIG_DEFAULT);
     this.#configured = now;
     return {
       shortestDeadline: shortestOf(streams),

@@ -181,7 +181,7 @@ export interface RetentionResult {
 export interface StreamRules {
   /** The shortest `deletionDeadline`; `Infinity` without one. */
   readonly shortestDeadline: number;
-  /** Changes whenever the config of an existing stream does. */
+  /** Changes whenever the config of an existing stream does, metadata aside. */
   readonly reconfigurations: number;
   /** The config that every stream has; `undefined` when they may differ. */
   readonly sharedConfig: StreamConfig | undefined;
@@ -243,7 +243,7 @@ export interface StreamFilter {
   readonly limit?: number | undefined;
   /** Only these; ids of no stream are left out. */
   readonly streamIds?: readonly number[] | undefined;
-  /** Only streams with a setting that differs from its default. */
+  /** Only streams with a setting that differs from its default. Metadata is no setting. */
   readonly configured?: true | undefined;
   /** A hint, which may be ignored: streams for which `storeOffsets` has stored nothing are not needed. */
   readonly withOffsets?: true | undefined;
@@ -297,6 +297,11 @@ export interface CoordinatorStats {
 export interface Coordinator {
   /** 16 bytes that every object of the store carries: the same for all who share the coordinator. */
   readonly storeId: Uint8Array;
+  /**
+   * Says that `config.metadata` is stored and returned exactly, key order included; `claimJob` and `streamRules` may
+   * leave it out. Optional: without it, the store refuses metadata with `ERR_MILLRACE_UNSUPPORTED`.
+   */
+  readonly storesMetadata?: boolean;
 
   /**
    * Creates the stream, or returns the existing one of that name with its own config unchanged.

@@ -128,6 +128,7 @@ export async function openEmbeddedCoordinator(options: EmbeddedCoordinatorOption
 
 export class EmbeddedCoordinator implements Coordinator {
   readonly storeId: Uint8Array;
+  readonly storesMetadata: boolean = true;
   readonly #ledger: Ledger;
   readonly #random: Random;
   readonly #times: CoordinatorTimes;

@@ -273,7 +273,8 @@ export class WritingLedger implements Ledger {
   async #replaceLog(): Promise<void> {
     const { log, snapshotBytes } = this.#generation;
     const isLong = log.durableBytes > Math.max(this.#options.logBytesMin, snapshotBytes);
-    if (!isLong && !this.#correctsClock) return;
+    const erases = this.#state.deadMetadata.eraseAt <= this.#state.now;
+    if (!isLong && !erases && !this.#correctsClock) return;
     const undo = this.#correctsClock ? setTimeBack(this.#state, Math.floor(this.#options.clock.now())) : undefined;
     this.#correctsClock = false;
     try {
@@ -281,6 +282,7 @@ export class WritingLedger implements Ledger {
       removeOthers(this.#options, this.#fileNumber);
       const next = await swapGeneration(this.#options, this.#fileNumber + 1, this.#state);
       this.#generation = next;
+      this.#state.deadMetadata.erased();
       this.#fileNumber += 1;
       this.#swapUnsynced = true;
       await log.close();
@@ -291,7 +293,7 @@ export class WritingLedger implements Ledger {
       const isSwapped = this.#generation.log !== log;
       if (!isSwapped) undo?.();
       if (isRefusal(error) || this.#gaveUpSnapshot(error)) return;
-      // A correction can wait for room, and must not block the trim that makes it.
+      // A correction or an erasure can wait for room, and must not block the trim that makes it.
       if (!isSwapped && !isLong && isMillraceError(error, 'ERR_MILLRACE_DISK_FULL')) return;
       // All of the state is durable in the old files or the new ones: only what comes next has no place to go.
       this.#refuseAll(writeFailure(this.#options.directory, error));

@@ -15,6 +15,9 @@ export const STREAM_NAME_BYTES_MAX = 255;
 export const STREAMS_MAX = 8_000_000;
 /** UTF-8 bytes of a consumer or publisher reference: its length is one byte on disk. */
 export const REFERENCE_BYTES_MAX = 255;
+/** UTF-8 bytes of a stream's metadata as JSON text, and its objects and arrays inside each other. */
+export const METADATA_BYTES_MAX: number = 16 * KIB;
+export const METADATA_DEPTH_MAX = 64;
 /** Bytes of a record's key. */
 export const KEY_BYTES_MAX: number = 64 * KIB;
 /** Headers of a record, UTF-8 bytes of one name, and bytes of all names and values. */

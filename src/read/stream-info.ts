@@ -2,6 +2,7 @@
  * What a stream holds, counted exactly at any moment: in segments, in the ring, and minus what a truncation has voided.
  */
 import { type Coordinator, type FoundRun, ONE_RUN, type StreamTotals } from '../coordinator/coordinator.ts';
+import { selectStreams } from '../coordinator/select-streams.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { SegmentAccess } from './segment-access.ts';
 
@@ -13,6 +14,8 @@ export interface StreamInfo {
   readonly name: string;
   /** Its settings. */
   readonly config: StreamConfig;
+  /** A copy of what `configure({ metadata })` has stored; `{}` when there is none. */
+  readonly metadata: Record<string, unknown>;
   /** Offset of the oldest record that can be read. */
   readonly firstOffset: number;
   /** Offset of the next record to be appended. */
@@ -72,9 +75,11 @@ export interface InfoSource {
 /** `assigned`: where the stream goes on, durably or not. */
 export async function streamInfo(
   source: InfoSource,
-  { streamId, name, config }: StreamDescription,
+  stream: StreamDescription,
   assigned: StoredEnd,
 ): Promise<StreamInfo> {
+  const { streamId, name } = stream;
+  const config = await currentConfig(source.coordinator, stream);
   for (;;) {
     const totals = await source.coordinator.streamTotals(streamId);
     // Taken together, before anything can be flushed in between.
@@ -86,6 +91,7 @@ export async function streamInfo(
     return {
       name,
       config,
+      metadata: structuredClone(config.metadata ?? {}),
       firstOffset: totals.firstOffset,
       nextOffset: Math.max(durableOffset, nextOffset),
       durableOffset,
@@ -101,6 +107,13 @@ export async function streamInfo(
       epoch: Math.max(totals.epoch, epoch),
     };
   }
+}
+
+/** A handle learns of another process's change only after a while. */
+async function currentConfig(coordinator: Coordinator, { streamId, config }: StreamDescription): Promise<StreamConfig> {
+  if (coordinator.storesMetadata !== true) return config;
+  const [current] = await selectStreams(coordinator, { streamIds: [streamId] });
+  return current?.config ?? config;
 }
 
 /**

@@ -1,4 +1,5 @@
 /** What may be set per stream. */
+import { parseMetadata, type StreamMetadata } from './stream-metadata.ts';
 
 /** Codec of chunks in segments. */
 export type Compression = 'lz4' | 'none';
@@ -23,6 +24,8 @@ export interface StreamConfig {
   readonly cleanup: Cleanup;
   /** Milliseconds from logical deletion until the bytes are gone from every file. Off when absent. */
   readonly deletionDeadline?: number;
+  /** What the user keeps with the stream, frozen. Absent when there is none. */
+  readonly metadata?: StreamMetadata;
 }
 
 /** A stream as the coordinator knows it. */
@@ -36,3 +39,15 @@ export interface StreamDescription {
 }
 
 export const STREAM_CONFIG_DEFAULT: StreamConfig = { compression: 'lz4', retention: {}, cleanup: 'delete' };
+
+/** `settings` with the metadata of that JSON text. */
+export function withMetadata(settings: StreamConfig, text: string | undefined): StreamConfig {
+  return text === undefined ? settings : { ...settings, metadata: parseMetadata(text) };
+}
+
+/** Whether the engine treats both alike. It never looks at metadata. */
+export function haveSameSettings(left: StreamConfig, right: StreamConfig): boolean {
+  if (left.compression !== right.compression || left.cleanup !== right.cleanup) return false;
+  if (left.retention.maxAge !== right.retention.maxAge) return false;
+  return left.retention.maxBytes === right.retention.maxBytes && left.deletionDeadline === right.deletionDeadline;
+}

@@ -13,7 +13,7 @@ import { checkStreamName } from '../stream/name.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Stream } from '../stream/stream.ts';
-import { configOf, type StreamOptions } from '../stream/stream-options.ts';
+import { checkMetadataSupport, configOf, copyOptions, type StreamOptions } from '../stream/stream-options.ts';
 import { checkRoomToOpen, needsFlush } from './open-limit.ts';
 import { OpenStream, type Refusals } from './open-stream.ts';
 import type { StoreParts } from './parts.ts';
@@ -56,8 +56,10 @@ export class OpenStreams {
     if (failure === undefined) holds.afterFlush(() => recovered.clear());
   }
 
-  /** Makes the stream where there is none, and takes over what `options` give. */
-  async open(name: string, options: StreamOptions): Promise<Stream> {
+  /** Makes the stream where there is none, and takes over the options given. */
+  async open(name: string, given: StreamOptions): Promise<Stream> {
+    const options = copyOptions(given);
+    if (this.#parts.writer !== undefined) checkMetadataSupport(this.#parts.coordinator, options);
     const config = configOf(options);
     const { handle } = await this.#inTurn(name, () => this.#open(name, config));
     if (Object.keys(options).length > 0 && this.#parts.writer !== undefined) await handle.takeOver(options);

@@ -1,15 +1,23 @@
 /** Options of a stream, checked against what the coordinator stores. */
+import type { Coordinator } from '../coordinator/coordinator.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
-import { STREAM_CONFIG_DEFAULT, type Retention, type StreamConfig } from '../record/stream-config.ts';
+import { STREAM_CONFIG_DEFAULT, type Retention, type StreamConfig, withMetadata } from '../record/stream-config.ts';
+import { metadataText, type StreamMetadata } from '../record/stream-metadata.ts';
 
 /** Every option may be left out: a new stream takes the default, an existing one keeps what it has. */
-export type StreamOptions = Partial<Omit<StreamConfig, 'deletionDeadline'>> & {
+export type StreamOptions = Partial<Omit<StreamConfig, 'deletionDeadline' | 'metadata'>> & {
   /** As in `StreamConfig`; `null` switches it off. */
   readonly deletionDeadline?: number | null;
+  /**
+   * A JSON object to keep with the stream, which `info()` returns. It is copied, and replaces the previous one whole;
+   * `null` or `{}` clears it. `ERR_MILLRACE_UNSUPPORTED` with a coordinator that lacks `storesMetadata`.
+   */
+  readonly metadata?: StreamMetadata | null;
 };
 
-const NAMES = new Set(['compression', 'retention', 'cleanup', 'deletionDeadline']);
+const NAMES = new Set(['compression', 'retention', 'cleanup', 'deletionDeadline', 'metadata']);
 const RETENTION_NAMES = new Set(['maxBytes', 'maxAge']);
 
 /** `base` with the options given; throws `ERR_MILLRACE_INVALID_ARGUMENT` naming option and range. */
@@ -22,7 +30,24 @@ export function configOf(options: StreamOptions, base: StreamConfig = STREAM_CON
   const retention = options.retention === undefined ? base.retention : retentionOf(options.retention);
   const wanted = options.deletionDeadline === undefined ? base.deletionDeadline : options.deletionDeadline;
   const deletionDeadline = limit('deletionDeadline', wanted ?? undefined);
-  return { compression, cleanup, retention, ...(deletionDeadline === undefined ? {} : { deletionDeadline }) };
+  return withMetadata(
+    { compression, cleanup, retention, ...(deletionDeadline === undefined ? {} : { deletionDeadline }) },
+    metadataText(options.metadata === undefined ? base.metadata : options.metadata),
+  );
+}
+
+/** The options as they are now, checked, for work that comes later or in another thread. */
+export function copyOptions(options: StreamOptions): StreamOptions {
+  const config = configOf(options);
+  const given = ([...NAMES] as (keyof StreamOptions)[]).filter((name) => options[name] !== undefined);
+  return Object.fromEntries(given.map((name) => [name, options[name] === null ? null : (config[name] ?? null)]));
+}
+
+/** A coordinator that knows no metadata may drop it without a word. */
+export function checkMetadataSupport(coordinator: Coordinator, { metadata }: StreamOptions): void {
+  if (metadata === undefined || metadata === null || coordinator.storesMetadata === true) return;
+  const message = 'the coordinator does not support stream metadata: it must store it and set storesMetadata';
+  throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', message);
 }
 
 function retentionOf(retention: Retention): Retention {

@@ -39,7 +39,7 @@ import { RecordWritable } from './record-writable.ts';
 import { Publisher } from '../tracking/publisher.ts';
 import { checkReference } from '../tracking/reference.ts';
 import { streamInfo, type StreamInfo } from '../read/stream-info.ts';
-import { configOf, type StreamOptions } from './stream-options.ts';
+import { checkMetadataSupport, configOf, copyOptions, type StreamOptions } from './stream-options.ts';
 import { readStream } from './stream-reader.ts';
 import type { ReadStream, StartWatch } from './stream-start.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
@@ -344,9 +344,10 @@ export class Stream {
     return publisher;
   }
 
-  /** Changes the options given and keeps the others. */
-  configure(options: StreamOptions): Promise<void> {
-    return this.#inTurn(() => this.#configure(options));
+  /** Changes the options given and keeps the others. `retention` and `metadata` are each replaced as a whole. */
+  async configure(options: StreamOptions): Promise<void> {
+    const copy = copyOptions(options);
+    return this.#inTurn(() => this.#configure(copy));
   }
 
   /** @internal As `configure`, where the options may be what is set. */
@@ -367,6 +368,7 @@ export class Stream {
   async #configure(options: StreamOptions): Promise<void> {
     this.#writer();
     const { coordinator } = this.#context;
+    checkMetadataSupport(coordinator, options);
     const change = (config: StreamConfig): StreamConfig => configOf(options, config);
     this.#description = await coordinator.configureStream(this.#description.streamId, change);
     this.#context.configured(this.#description);

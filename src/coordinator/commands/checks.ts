@@ -54,7 +54,7 @@ export function checkTrackingReference(reference: string): void {
   }
 }
 
-/** Returns the config with nothing in it but what a config has. */
+/** Returns the config with nothing in it but its settings: no metadata either. */
 export function checkConfig(config: StreamConfig): StreamConfig {
   const { compression, retention, cleanup, deletionDeadline } = config;
   if (compression !== 'lz4' && compression !== 'none') throw invalid(`compression ${String(compression)} is unknown`);

@@ -1,7 +1,7 @@
 import { invalid } from '../../errors/argument-checks.ts';
 import { JOB_KINDS, type Job, type JobInput, type JobPlan, type JobStream } from '../job.ts';
 import { runsOfObject } from '../queries/object-queries.ts';
-import { describeStream } from '../queries/stream-queries.ts';
+import { describeSettings } from '../queries/stream-queries.ts';
 import type { StateEvent } from '../state/event.ts';
 import type { JobRow } from '../state/rows.ts';
 import { keyOf, type State } from '../state/state.ts';
@@ -60,7 +60,7 @@ function streamsOf(state: State, inputs: readonly JobInput[]): JobStream[] {
     .sort((left, right) => left - right)
     .map((streamId) => {
       const row = state.stream(streamId);
-      return { stream: describeStream(row), firstOffset: row.firstOffset, nextOffset: row.nextOffset };
+      return { stream: describeSettings(row), firstOffset: row.firstOffset, nextOffset: row.nextOffset };
     });
 }
 

@@ -1,13 +1,19 @@
 import { MillraceError } from '../../errors/millrace-error.ts';
-import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
+import {
+  haveSameSettings,
+  type StreamConfig,
+  type StreamDescription,
+  withMetadata,
+} from '../../record/stream-config.ts';
+import { metadataText } from '../../record/stream-metadata.ts';
 import type { Trimmed, Truncation } from '../coordinator.ts';
 import { describeStream } from '../queries/stream-queries.ts';
-import type { TrimsDropped } from '../state/event.ts';
+import type { StateEvent, TrimsDropped } from '../state/event.ts';
 import { logStartOf, reaches } from '../state/pending-trims.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import type { State } from '../state/state.ts';
-import { checkRoomToCreate } from '../state/stream-limit.ts';
+import { checkRoomForMetadata, checkRoomToCreate } from '../state/stream-limit.ts';
 import { countBelow, trackingAnchor } from '../state/stream-runs.ts';
 import { checkConfig, checkEpoch, checkInteger, checkStreamName } from './checks.ts';
 import { conflict, decide, findStreamRow, type Decision } from './decision.ts';
@@ -21,8 +27,11 @@ export function createStream(
   const existing = state.streams.named(name);
   if (existing !== undefined) return decide({ stream: describeStream(existing), created: false });
   const stream = { streamId: state.nextStreamId, name: ownName, config: checkConfig(config) };
-  checkRoomToCreate(state, name);
-  return decide({ stream, created: true }, { type: 'streamCreated', ...stream });
+  const metadata = metadataText(config.metadata);
+  checkRoomToCreate(state, name, metadata);
+  const events: StateEvent[] = [{ type: 'streamCreated', ...stream }];
+  if (metadata !== undefined) events.push({ type: 'metadataSet', streamId: stream.streamId, metadata });
+  return decide({ stream: { ...stream, config: withMetadata(stream.config, metadata) }, created: true }, ...events);
 }
 
 export function configureStream(
@@ -30,9 +39,17 @@ export function configureStream(
   streamId: number,
   change: (config: StreamConfig) => StreamConfig,
 ): Decision<StreamDescription> {
-  const { name, config } = describeStream(findStreamRow(state, streamId));
-  const description = { streamId, name, config: checkConfig(change(config)) };
-  return decide(description, { type: 'streamConfigured', streamId, config: description.config });
+  const stream = findStreamRow(state, streamId);
+  const wanted = change(describeStream(stream).config);
+  const config = checkConfig(wanted);
+  const metadata = metadataText(wanted.metadata);
+  checkRoomForMetadata(state, stream, metadata);
+  const events: StateEvent[] = [];
+  // Compaction forgets what it knows of all objects when any stream is configured.
+  const isMetadataOnly = (metadata ?? stream.metadata) !== undefined && haveSameSettings(config, stream.config);
+  if (!isMetadataOnly) events.push({ type: 'streamConfigured', streamId, config });
+  if (metadata !== stream.metadata) events.push({ type: 'metadataSet', streamId, metadata });
+  return decide({ streamId, name: stream.name, config: withMetadata(config, metadata) }, ...events);
 }
 
 export function deleteStream(state: State, streamId: number): Decision<boolean> {

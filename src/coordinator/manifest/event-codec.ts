@@ -30,6 +30,7 @@ import {
   ordinal,
   reference,
   streamConfig,
+  streamMetadata,
   streamName,
   truncation,
 } from './shared-codecs.ts';
@@ -113,4 +114,5 @@ export const stateEvent: VariantCodec<StateEvent> = variants<StateEvent>({
   },
   trimPending: { tag: 18, version: 2, codec: fields({ streamId: unsigned, firstOffset: unsigned, epoch: unsigned }) },
   trimsDropped: { tag: 19, version: 2, codec: fields({ streamId: unsigned }) },
+  metadataSet: { tag: 20, version: 6, codec: fields({ streamId: unsigned, metadata: optional(streamMetadata) }) },
 });

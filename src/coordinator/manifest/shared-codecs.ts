@@ -1,7 +1,8 @@
 /** What events and snapshot rows have in common. */
-import { REFERENCE_BYTES_MAX, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
+import { METADATA_BYTES_MAX, REFERENCE_BYTES_MAX, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import type { Mutable } from '../../record/run-columns.ts';
 import type { Retention, StreamConfig } from '../../record/stream-config.ts';
+import { isMetadataText } from '../../record/stream-metadata.ts';
 import type { CommitRun, FlushedSlot, Truncation } from '../coordinator.ts';
 import { NONCE_LIMIT } from '../object-key.ts';
 import { PayloadError } from './byte-reader.ts';
@@ -40,6 +41,15 @@ export const streamConfig: Codec<StreamConfig> = {
     if (boolean.read(reader)) retention.maxAge = reader.unsigned();
     if (boolean.read(reader)) config.deletionDeadline = reader.unsigned();
     return config;
+  },
+};
+
+export const streamMetadata: Codec<string> = {
+  write: (writer, metadata) => writer.text(metadata),
+  read: (reader) => {
+    const metadata = reader.text(METADATA_BYTES_MAX);
+    if (!isMetadataText(metadata)) throw new PayloadError('the metadata of a stream is not a JSON object');
+    return metadata;
   },
 };
 

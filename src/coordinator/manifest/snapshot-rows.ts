@@ -21,7 +21,17 @@ import {
   type Codec,
   type VariantCodec,
 } from './codec.ts';
-import { commitRun, flushedSlot, label, nonce, ordinal, reference, streamConfig, streamName } from './shared-codecs.ts';
+import {
+  commitRun,
+  flushedSlot,
+  label,
+  nonce,
+  ordinal,
+  reference,
+  streamConfig,
+  streamMetadata,
+  streamName,
+} from './shared-codecs.ts';
 
 /** Comes first. */
 export interface HeadRow {
@@ -57,7 +67,7 @@ export interface ObjectSnapshotRow extends ObjectFacts {
   readonly type: 'object';
 }
 
-/** A stream; the rows of its runs follow in offset order, then its consumers, publishers and pending trims. */
+/** A stream; its runs follow in offset order, then its metadata, consumers, publishers and pending trims. */
 export type StreamFacts = Pick<StreamRow, 'streamId' | 'name' | 'config' | 'firstOffset' | 'nextOffset' | 'epoch'>;
 
 export interface StreamSnapshotRow extends StreamFacts {
@@ -69,6 +79,11 @@ export interface RunSnapshotRow {
   readonly objectNumber: number;
   readonly endOffset: number;
   readonly run: CommitRun;
+}
+
+export interface MetadataSnapshotRow {
+  readonly type: 'metadata';
+  readonly metadata: string;
 }
 
 export interface ConsumerSnapshotRow {
@@ -106,6 +121,7 @@ export type SnapshotRow =
   | ObjectSnapshotRow
   | StreamSnapshotRow
   | RunSnapshotRow
+  | MetadataSnapshotRow
   | ConsumerSnapshotRow
   | PublisherSnapshotRow
   | PendingTrimSnapshotRow
@@ -204,4 +220,5 @@ export const snapshotRow: VariantCodec<SnapshotRow> = variants<SnapshotRow>({
   consumer: { tag: 9, codec: fields({ reference, offset: unsigned }) },
   publisher: { tag: 10, codec: fields({ reference, publishingId: unsigned, offset: unsigned }) },
   pendingTrim: { tag: 11, version: 2, codec: fields({ firstOffset: unsigned, epoch: unsigned, trimmedAt: unsigned }) },
+  metadata: { tag: 12, version: 6, codec: fields({ metadata: streamMetadata }) },
 });

@@ -49,6 +49,9 @@ export class StateLoader {
       case 'run':
         this.#addRun(row);
         break;
+      case 'metadata':
+        this.#state.setMetadata(this.#lastStream(), row.metadata);
+        break;
       case 'consumer':
         this.#lastStream().writableConsumers().set(row.reference, row.offset);
         break;
@@ -157,7 +160,7 @@ export class StateLoader {
   }
 
   #lastStream(): StreamRow {
-    if (this.#stream === undefined) throw new PayloadError('a consumer, publisher or trim comes before any stream');
+    if (this.#stream === undefined) throw new PayloadError('a row that belongs to a stream comes before any stream');
     return this.#stream;
   }
 

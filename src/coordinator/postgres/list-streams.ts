@@ -4,6 +4,7 @@ import type { StreamFilter } from '../coordinator.ts';
 import { applyFilter, isByName } from '../select-streams.ts';
 import type { Database } from './database.ts';
 import { isStorable } from './records.ts';
+import { storedConfig } from './stored-config.ts';
 import { bounded, descriptionOf, type DescriptionRecord, storableId } from './stream-queries.ts';
 
 /**
@@ -13,6 +14,11 @@ import { bounded, descriptionOf, type DescriptionRecord, storableId } from './st
  */
 const NAME_KEY = String.raw`decode(replace(replace(replace(encode(convert_to(name, 'UTF8'), 'escape'),
   E'\\\\', E'\\134'), E'\\356', E'\\376'), E'\\357', E'\\377'), 'escape')`;
+
+/** As stored without metadata, and beside it. */
+const DEFAULT_SETTINGS = [undefined, '{}'].map((metadata) => {
+  return JSON.stringify({ ...storedConfig(STREAM_CONFIG_DEFAULT, metadata), metadata: undefined });
+});
 
 function nameKeyOf(name: string): Buffer {
   return Buffer.from(Buffer.from(name).map((byte) => (byte === 0xee || byte === 0xef ? byte + 0x10 : byte)));
@@ -24,7 +30,7 @@ export async function listStreams(database: Database, filter: StreamFilter): Pro
   const parameter = (value: unknown): string => `$${values.push(value)}`;
   const conditions = ['true'];
   if (streamIds !== undefined) conditions.push(`stream_id = ANY (${parameter(streamIds.map(storableId))}::bigint[])`);
-  if (configured === true) conditions.push(`config <> ${parameter(JSON.stringify(STREAM_CONFIG_DEFAULT))}::jsonb`);
+  if (configured === true) conditions.push(`config - 'metadata' <> ALL (${parameter(DEFAULT_SETTINGS)}::jsonb[])`);
   if (withOffsets === true) conditions.push(`stream_id IN (SELECT stream_id FROM ${database.tables.consumer_offsets})`);
   let order = '';
   // Text that the server cannot take, such as half a surrogate pair, is left to `applyFilter`.

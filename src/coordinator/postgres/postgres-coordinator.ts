@@ -106,6 +106,7 @@ export async function openPostgresCoordinator(
 
 export class PostgresCoordinator implements Coordinator {
   readonly storeId: Uint8Array;
+  readonly storesMetadata: boolean = true;
   readonly #database: Database;
   readonly #random: Random;
   readonly #times: CoordinatorTimes;

@@ -1,5 +1,4 @@
 /** Rows of the tables as the driver reads and writes them, and their twins in the state. */
-import { checkConfig } from '../commands/checks.ts';
 import type { FoundRun, ObjectState } from '../coordinator.ts';
 import type { JobKind } from '../job.ts';
 import { parseObjectKey } from '../object-key.ts';
@@ -8,12 +7,12 @@ import { newObjectRow, type JobRow, type ObjectRow, type StreamRow } from '../st
 import { RUN } from '../state/run-table.ts';
 import { keyOf, type State } from '../state/state.ts';
 import { required } from '../../base/assert.ts';
-import type { StreamConfig } from '../../record/stream-config.ts';
+import { settingsOf, type StoredConfig, storedConfig } from './stored-config.ts';
 
 export interface StreamRecord {
   readonly stream_id: number;
   readonly name: string;
-  readonly config: StreamConfig;
+  readonly config: StoredConfig;
   readonly first_offset: number;
   readonly next_offset: number;
   readonly epoch: number;
@@ -102,7 +101,9 @@ export function isStorable(text: string): boolean {
 }
 
 export function addStreamRow(state: State, record: StreamRecord): StreamRow {
-  return Object.assign(state.addStream(record.stream_id, record.name, checkConfig(record.config)), {
+  const stream = state.addStream(record.stream_id, record.name, settingsOf(record.config));
+  if (record.config.metadata !== undefined) state.setMetadata(stream, record.config.metadata);
+  return Object.assign(stream, {
     firstOffset: record.first_offset,
     nextOffset: record.next_offset,
     epoch: record.epoch,
@@ -123,7 +124,7 @@ export function streamRecordOf(stream: StreamRow, nextPosition: number, heldElse
   return {
     stream_id: stream.streamId,
     name: stream.name,
-    config: stream.config,
+    config: storedConfig(stream.config, stream.metadata),
     first_offset: stream.firstOffset,
     next_offset: stream.nextOffset,
     epoch: stream.epoch,

@@ -1,12 +1,12 @@
 /** Questions about streams and their runs: one statement each, so that an answer is of one moment. */
 import { required } from '../../base/assert.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import type { StreamDescription } from '../../record/stream-config.ts';
-import { checkConfig } from '../commands/checks.ts';
+import { type StreamDescription, withMetadata } from '../../record/stream-config.ts';
 import type { FindLimits, FlushedSlot, FoundRun, FoundRuns, StreamTotals } from '../coordinator.ts';
 import type { Database } from './database.ts';
 import { FAR } from './loader.ts';
 import { foundRunOf, type RunRecord, type StreamRecord } from './records.ts';
+import { settingsOf } from './stored-config.ts';
 
 /** A run with the key of its object. */
 export type KeyedRun = RunRecord & { readonly key: string };
@@ -17,7 +17,7 @@ export const RUNS_MAX = 10_000;
 export type DescriptionRecord = Pick<StreamRecord, 'stream_id' | 'name' | 'config'>;
 
 export function descriptionOf(row: DescriptionRecord): StreamDescription {
-  return { streamId: row.stream_id, name: row.name, config: checkConfig(row.config) };
+  return { streamId: row.stream_id, name: row.name, config: withMetadata(settingsOf(row.config), row.config.metadata) };
 }
 
 /** A run, or nulls, beside what is asked of its stream. */

@@ -1,5 +1,5 @@
 /** What timers ask about all streams. Each answer costs its size. */
-import { STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
+import { haveSameSettings, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
 import type { StreamRules } from '../coordinator.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
@@ -31,13 +31,7 @@ function deadlineOf(_: State, { config }: StreamRow): number {
 function unlikeModel(state: State, { config }: StreamRow): number {
   const model = models.get(state) ?? config;
   if (model === config) models.set(state, model);
-  return isAlike(model, config) ? Infinity : 0;
-}
-
-function isAlike(left: StreamConfig, right: StreamConfig): boolean {
-  if (left.compression !== right.compression || left.cleanup !== right.cleanup) return false;
-  if (left.retention.maxAge !== right.retention.maxAge) return false;
-  return left.retention.maxBytes === right.retention.maxBytes && left.deletionDeadline === right.deletionDeadline;
+  return haveSameSettings(model, config) ? Infinity : 0;
 }
 
 /** Streams whose oldest records may be past `retention.maxAge`. */

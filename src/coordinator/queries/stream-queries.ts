@@ -3,7 +3,7 @@ import { required } from '../../base/assert.ts';
 import type { FindLimits, FoundRun, FoundRuns, StreamFilter, StreamTotals } from '../coordinator.ts';
 import { applyFilter, isByName } from '../select-streams.ts';
 import { type Mutable, small } from '../../record/run-columns.ts';
-import type { StreamDescription } from '../../record/stream-config.ts';
+import { type StreamDescription, withMetadata } from '../../record/stream-config.ts';
 import type { ObjectRow, PendingTrim, StreamExtras, StreamRow } from '../state/rows.ts';
 import { ObjectCounts } from '../state/object-counts.ts';
 import { logStartOf } from '../state/pending-trims.ts';
@@ -19,7 +19,12 @@ const SUMMARY_RUNS_MIN = 64;
 /** Below this share of all streams, sorting the configured ones is cheaper than finding them among the names. */
 const FEW_CONFIGURED_SHARE = 1 / 64;
 
-export function describeStream({ streamId, name, config }: StreamRow): StreamDescription {
+export function describeStream({ streamId, name, config, metadata }: StreamRow): StreamDescription {
+  return { streamId, name, config: withMetadata(copyConfig(config), metadata) };
+}
+
+/** Without the metadata, which costs its size to describe. */
+export function describeSettings({ streamId, name, config }: StreamRow): StreamDescription {
   return { streamId, name, config: copyConfig(config) };
 }
 

@@ -17,6 +17,7 @@ type EventOf<Type extends StateEvent['type']> = Extract<StateEvent, { readonly t
 const CHANGES: { readonly [Type in StateEvent['type']]: (state: State, event: EventOf<Type>) => void } = {
   streamCreated: createStream,
   streamConfigured: (state, { streamId, config }) => state.setConfig(state.stream(streamId), config),
+  metadataSet: (state, { streamId, metadata }) => state.setMetadata(state.stream(streamId), metadata),
   streamDeleted: deleteStream,
   streamTrimmed: (state, { streamId, firstOffset }) => trimRuns(state, state.stream(streamId), firstOffset),
   trimPending: addPendingTrim,

@@ -25,6 +25,13 @@ export interface StreamConfigured {
   readonly config: StreamConfig;
 }
 
+export interface MetadataSet {
+  readonly type: 'metadataSet';
+  readonly streamId: number;
+  /** JSON text; `undefined` clears it. */
+  readonly metadata: string | undefined;
+}
+
 export interface StreamDeleted {
   readonly type: 'streamDeleted';
   readonly streamId: number;
@@ -173,6 +180,7 @@ export interface TombstonesForgotten {
 export type StateEvent =
   | StreamCreated
   | StreamConfigured
+  | MetadataSet
   | StreamDeleted
   | ObjectsReserved
   | ObjectCommitted

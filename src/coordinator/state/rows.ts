@@ -20,6 +20,7 @@ export interface StreamExtras {
   /** Made for those who ask, of streams with many runs. */
   times?: RunTimes | undefined;
   objectCounts?: ObjectCounts | undefined;
+  metadata?: string | undefined;
   pendingTrims?: PendingTrim[];
   consumers?: Map<string, number>;
   publishers?: Map<string, PublisherMark>;
@@ -33,6 +34,7 @@ const NO_REFERENCES: ReadonlyMap<string, never> = new Map<string, never>();
 export class StreamRow {
   readonly streamId: number;
   readonly name: string;
+  /** Without the metadata, so that streams can share it. */
   config: StreamConfig;
   /** Live runs in offset order: they tile [first offset of the first, `nextOffset`). */
   readonly runs: RunList = new RunList();
@@ -62,6 +64,11 @@ export class StreamRow {
     // These start as `undefined`, or V8 would box the field in every row as soon as one value exceeds 31 bits.
     this.heldBytes = this.firstOffset = this.nextOffset = this.epoch = 0;
     this.records = this.userBytes = this.trackingBytes = this.storedBytes = 0;
+  }
+
+  /** As JSON text, which unlike the object takes a known amount of memory. */
+  get metadata(): string | undefined {
+    return this.extras?.metadata;
   }
 
   /** Oldest first. */

@@ -1,5 +1,5 @@
 /** Streams with equal settings share one config object. It never leaves the state: callers get a copy. */
-import { STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
+import { haveSameSettings, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
 
 /** Beyond so many different configs, sharing starts over. */
 const KNOWN_MAX = 1024;
@@ -28,12 +28,5 @@ export function copyConfig(config: StreamConfig): StreamConfig {
 
 /** Key order shows in JSON, so it counts: only a decoded config has `cleanup` second. */
 function isSame(left: StreamConfig, right: StreamConfig): boolean {
-  return (
-    left.compression === right.compression &&
-    left.cleanup === right.cleanup &&
-    left.retention.maxBytes === right.retention.maxBytes &&
-    left.retention.maxAge === right.retention.maxAge &&
-    left.deletionDeadline === right.deletionDeadline &&
-    Object.keys(left)[1] === Object.keys(right)[1]
-  );
+  return haveSameSettings(left, right) && Object.keys(left)[1] === Object.keys(right)[1];
 }

@@ -6,12 +6,13 @@ import type { StreamConfig } from '../../record/stream-config.ts';
 import type { FlushedSlot, ObjectState } from '../coordinator.ts';
 import { formatObjectKey, parseObjectKey } from '../object-key.ts';
 import { isConfigured } from '../select-streams.ts';
+import { DeadMetadata } from './dead-metadata.ts';
 import { NameIndex } from './name-index.ts';
 import { type FinishedJob, type JobRow, type ObjectRow, type PendingTrim, StreamRow } from './rows.ts';
 import { RunTable } from './run-table.ts';
 import type { StreamIndex, StreamKey } from './stream-index.ts';
 import { SharedConfigs } from './shared-config.ts';
-import { checkRoomToLoad, heapBytesOf } from './stream-limit.ts';
+import { checkRoomToLoad, heapBytesOf, metadataHeapBytes } from './stream-limit.ts';
 import { StreamTable } from './stream-table.ts';
 
 export class State {
@@ -49,6 +50,7 @@ export class State {
   /** Derived from the rows, and in no snapshot. */
   readonly indexes: Map<StreamKey, StreamIndex> = new Map();
   reconfigurations = 0;
+  readonly deadMetadata: DeadMetadata = new DeadMetadata();
   /** What the streams count against `heapBytes`. */
   catalogueBytes = 0;
   readonly heapBytes: number;
@@ -81,13 +83,23 @@ export class State {
     this.#names?.delete(stream.name);
     this.configured.delete(stream);
     this.trimming.delete(stream);
-    this.catalogueBytes -= heapBytesOf(stream.name);
+    this.catalogueBytes -= heapBytesOf(stream.name) + metadataHeapBytes(stream.metadata);
+    this.deadMetadata.deleted(stream, this.now);
   }
 
   setConfig(stream: StreamRow, config: StreamConfig): void {
     stream.config = this.#configs.share(config);
     if (isConfigured(config)) this.configured.add(stream);
     else this.configured.delete(stream);
+    this.deadMetadata.configured(stream, this.now);
+  }
+
+  /** Throws `ERR_MILLRACE_TOO_MANY_STREAMS` when the heap cannot hold it. */
+  setMetadata(stream: StreamRow, metadata: string | undefined): void {
+    this.deadMetadata.replaced(stream, this.now);
+    this.catalogueBytes += metadataHeapBytes(metadata) - metadataHeapBytes(stream.metadata);
+    (stream.extras ??= {}).metadata = metadata;
+    checkRoomToLoad(this);
   }
 
   addPendingTrim(stream: StreamRow, trim: PendingTrim): void {

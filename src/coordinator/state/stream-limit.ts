@@ -1,9 +1,12 @@
 /** The catalogue lives on the JavaScript heap, whose exhaustion ends the process. It is refused well before that. */
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { MIB, STREAMS_MAX } from '../../limits/limits.ts';
+import type { StreamRow } from './rows.ts';
 
 /** More than a row, its run list and its index entries take. */
 const ROW_HEAP_BYTES = 512;
+/** More than a row's extras and the head of a string take. */
+const METADATA_HEAP_BYTES = 128;
 /** Creation leaves the rest of the heap to the program, to handles and to flushes. */
 const CREATE_SHARE = 0.5;
 /** A store that a process with a larger heap has filled opens as long as it fits at all. */
@@ -21,14 +24,34 @@ export function heapBytesOf(name: string): number {
   return ROW_HEAP_BYTES + 2 * name.length;
 }
 
+/** What a stream's metadata, as JSON text, counts on top. */
+export function metadataHeapBytes(metadata: string | undefined): number {
+  return metadata === undefined ? 0 : METADATA_HEAP_BYTES + 2 * metadata.length;
+}
+
 /** Throws unless a stream of that name may be created. */
-export function checkRoomToCreate({ streams, catalogueBytes, heapBytes }: Catalogue, name: string): void {
+export function checkRoomToCreate(
+  { streams, catalogueBytes, heapBytes }: Catalogue,
+  name: string,
+  metadata?: string,
+): void {
   const isAtMaximum = streams.size >= STREAMS_MAX;
-  if (!isAtMaximum && catalogueBytes + heapBytesOf(name) <= heapBytes * CREATE_SHARE) return;
+  const growth = heapBytesOf(name) + metadataHeapBytes(metadata);
+  if (!isAtMaximum && catalogueBytes + growth <= heapBytes * CREATE_SHARE) return;
   const problem = isAtMaximum
     ? 'which is the maximum: delete streams, or use another store'
     : `the limit for ${heapOf(heapBytes)}: delete streams, or ${remedy(heapBytes)}`;
   throw tooMany(`cannot create stream ${name}: the store has ${streams.size} streams, ${problem}`, streams, heapBytes);
+}
+
+/** Throws unless the stream may have this metadata instead of its own. It may always have less. */
+export function checkRoomForMetadata(catalogue: Catalogue, stream: StreamRow, metadata: string | undefined): void {
+  const { streams, catalogueBytes, heapBytes } = catalogue;
+  const growth = metadataHeapBytes(metadata) - metadataHeapBytes(stream.metadata);
+  if (growth <= 0 || catalogueBytes + growth <= heapBytes * CREATE_SHARE) return;
+  const problem = `${streams.size} streams and their metadata are the limit for ${heapOf(heapBytes)}`;
+  const message = `cannot store metadata of stream ${stream.name}: ${problem}: delete some, or ${remedy(heapBytes)}`;
+  throw tooMany(message, streams, heapBytes);
 }
 
 /** Throws when the streams that are loaded so far leave no room. */

@@ -1,7 +1,7 @@
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 
 type Method = (...given: never[]) => Promise<unknown>;
-type Methods = Omit<Required<Coordinator>, 'storeId'> & {
+type Methods = Omit<Required<Coordinator>, 'storeId' | 'storesMetadata'> & {
   trimUnflushed: Coordinator['trim'];
 };
 

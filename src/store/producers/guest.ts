@@ -25,7 +25,7 @@ import { checkStreamName } from '../../stream/name.ts';
 import { Publisher } from '../../tracking/publisher.ts';
 import { checkReference } from '../../tracking/reference.ts';
 import { refusalsOf } from '../../append/refused-ids.ts';
-import type { StreamOptions } from '../../stream/stream-options.ts';
+import { copyOptions, type StreamOptions } from '../../stream/stream-options.ts';
 import { PortCalls } from '../../thread/port-calls.ts';
 import { HeldPublishers } from './held-publishers.ts';
 import type {
@@ -147,7 +147,7 @@ export class Producer {
   }
 
   async #open(name: string, options: StreamOptions): Promise<ProducerStream> {
-    const granted = (await this.#ask({ type: 'stream', name, options })) as GrantedStream;
+    const granted = (await this.#ask({ type: 'stream', name, options: copyOptions(options) })) as GrantedStream;
     const stream = new ProducerStream(granted, this.#host);
     this.#streams.set(granted.streamId, stream);
     this.#named.set(name, stream);
