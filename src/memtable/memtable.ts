@@ -231,14 +231,23 @@ export class Memtable {
       frames.push(bytes.subarray(at, at + header.frameBytes));
       total += header.frameBytes;
     }
-    if (total === 0) return undefined;
-    const copy = new Uint8Array(total);
-    let at = 0;
-    for (const frame of frames) {
-      copy.set(frame, at);
-      at += frame.length;
+    return joined(frames, total);
+  }
+
+  /** As `read`, of the last durable frames that begin below `end`, in their order. */
+  readBefore(streamId: number, end: number, durableEnd: number, maxBytes: number): Uint8Array | undefined {
+    const index = this.#indexOf(streamId);
+    if (index === undefined) return undefined;
+    const frames: Uint8Array[] = [];
+    let total = 0;
+    for (let frame = Math.min(index.floor(end - 1), index.countBefore(durableEnd) - 1); frame >= 0; frame -= 1) {
+      const { bytes, view, at } = this.#frame(index, frame);
+      const { frameBytes } = readFrameHeader(view, at);
+      if (total > 0 && total + frameBytes > maxBytes) break;
+      frames.push(bytes.subarray(at, at + frameBytes));
+      total += frameBytes;
     }
-    return copy;
+    return joined(frames.reverse(), total);
   }
 
   /** Where a frame's bytes are: in the ring, or in a copy that ends where a truncation cut it. */
@@ -266,6 +275,17 @@ export class Memtable {
     }
     return undefined;
   }
+}
+
+function joined(frames: readonly Uint8Array[], total: number): Uint8Array | undefined {
+  if (total === 0) return undefined;
+  const copy = new Uint8Array(total);
+  let at = 0;
+  for (const frame of frames) {
+    copy.set(frame, at);
+    at += frame.length;
+  }
+  return copy;
 }
 
 function slotOf(position: number): number {

@@ -40,6 +40,8 @@ export interface UnflushedRecords {
   truncations(streamId: number, since: number): { readonly count: number; readonly lowest: number };
   /** Durable frames from the one that covers `offset` on; `undefined` when none does. */
   read(streamId: number, offset: number, maxBytes: number): Uint8Array | undefined;
+  /** The last durable frames that begin below `end`; `undefined` when none does. */
+  readBefore(streamId: number, end: number, maxBytes: number): Uint8Array | undefined;
 }
 
 /** What a cursor reads from. */
@@ -158,7 +160,7 @@ async function* cursor(
   }
 }
 
-function checkReadable(source: BatchSource, signal: AbortSignal | undefined, halt: Halt): void {
+export function checkReadable(source: BatchSource, signal: AbortSignal | undefined, halt: Halt): void {
   source.check();
   if (halt.isSet || signal?.aborted === true) throw readAborted(signal);
 }
@@ -217,11 +219,11 @@ async function* step(
   }
 }
 
-function countTruncations({ unflushed }: BatchSource, { streamId }: CursorTarget): number {
+export function countTruncations({ unflushed }: BatchSource, { streamId }: CursorTarget): number {
   return unflushed.truncations(streamId, Infinity).count;
 }
 
-function truncated(target: CursorTarget, offset: number): MillraceError {
+export function truncated(target: CursorTarget, offset: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_STREAM_TRUNCATED',
     `${target.name}: records below ${offset} were truncated after they were read: resume at the truncation point`,

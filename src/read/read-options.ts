@@ -71,7 +71,7 @@ export interface BatchReadOptions extends ReadOptions {
   readonly reuse?: boolean;
 }
 
-const NAMES: ReadonlySet<string> = new Set(['from', 'limit', 'follow', 'signal', 'onTrimmed', 'skipped']);
+const NAMES: ReadonlySet<string> = new Set(['from', 'reverse', 'limit', 'follow', 'signal', 'onTrimmed', 'skipped']);
 const BATCH_NAMES: ReadonlySet<string> = new Set([...NAMES, 'reuse']);
 const PLACES: ReadonlySet<unknown> = new Set(['first', 'last', 'next']);
 
@@ -100,6 +100,14 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
   flag('follow', options.follow);
   checkSignal(signal);
   checkFunction('skipped', options.skipped);
+  if (flag('reverse', options.reverse)) checkReverse(from, options.follow);
+}
+
+function checkReverse(from: ReadFrom, follow: boolean | undefined): void {
+  if (follow === true) throw invalid('reverse must not be combined with follow: new records arrive at the end');
+  if (typeof from === 'object' && 'reference' in from) {
+    throw invalid('reverse must not be combined with from: { reference }: pass the offset that queryOffset() returns');
+  }
 }
 
 function isPlace(from: unknown): boolean {

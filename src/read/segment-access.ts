@@ -2,6 +2,7 @@
  * Records out of segments. A scan streams a run from its coordinate and keeps nothing; a point read goes through the
  * footer, and the footers and chunks that it comes back to stay in caches.
  */
+import { alignUp } from '../base/bytes.ts';
 import { SpareMemory } from '../base/spare-memory.ts';
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
@@ -11,10 +12,11 @@ import type { ObjectStore } from '../object/object-store.ts';
 import { type BatchOrigin, RecordBatch, type StreamRecord } from '../record/record-batch.ts';
 import { copyRecord, findRecord } from '../record/record-find.ts';
 import { BatchMemory } from '../record/record-index.ts';
+import { CHUNK_ALIGNMENT } from '../segment/chunk-format.ts';
 import { chunkBody, lazyChunkBody, type StoredChunk } from '../segment/chunk-reader.ts';
 import { streamChunks } from '../segment/chunk-stream.ts';
 import type { SegmentFooter } from '../segment/footer.ts';
-import { SEGMENT_HEADER_BYTES } from '../segment/format.ts';
+import { type FooterRun, SEGMENT_HEADER_BYTES } from '../segment/format.ts';
 import { parseSegmentHeader } from '../segment/header.ts';
 import { SegmentReader } from '../segment/reader.ts';
 import type { SegmentSource } from '../segment/source.ts';
@@ -35,6 +37,17 @@ interface ScanStart {
   readonly position: number;
   readonly length: number;
   readonly firstOffset: number;
+}
+
+/** Consecutive chunks of a run. */
+export interface ChunkSpan extends ScanStart {
+  readonly nextOffset: number;
+}
+
+/** A run in the footer of its segment. */
+export interface LocatedRun {
+  readonly reader: SegmentReader;
+  readonly entry: FooterRun;
 }
 
 interface ScanOptions {
@@ -90,6 +103,27 @@ export class SegmentAccess {
       if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) await this.#refuseForeign(objectKey);
       throw error;
     }
+  }
+
+  /** The chunks of `span`, verified, out of one read. */
+  async chunks(run: FoundRun, span: ChunkSpan): Promise<StoredChunk[]> {
+    const { objectKey, streamId, firstOffset: base } = run;
+    const range = { objectKey, streamId, base, ...span, readBytes: alignUp(span.length, CHUNK_ALIGNMENT) };
+    const chunks: StoredChunk[] = [];
+    try {
+      for await (const chunk of streamChunks(this.#sourceOf(run), range)) chunks.push(chunk);
+    } catch (error) {
+      if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) await this.#refuseForeign(objectKey);
+      throw error;
+    }
+    return chunks;
+  }
+
+  async locate(run: FoundRun): Promise<LocatedRun> {
+    const reader = await this.#reader(run.objectKey);
+    const entry = reader.footer.findRunAt(run.byteOffset);
+    if (entry === undefined) throw missingRun(run);
+    return { reader, entry };
   }
 
   /** The record at `offset`; `undefined` when the run holds none there. */
@@ -153,9 +187,7 @@ export class SegmentAccess {
 
   /** First offset of the first chunk of the run with a record at or after `timestamp`. */
   async findTimestamp(run: FoundRun, timestamp: number): Promise<number | undefined> {
-    const reader = await this.#reader(run.objectKey);
-    const entry = reader.footer.findRunAt(run.byteOffset);
-    if (entry === undefined) throw missingRun(run);
+    const { reader, entry } = await this.locate(run);
     const index = reader.footer.chunkForTimestamp(entry, timestamp);
     if (index === undefined) return undefined;
     const first = reader.footer.chunkFirstOffset(index);
@@ -180,9 +212,7 @@ export class SegmentAccess {
 
   /** The one chunk of a run that carries tracking: a snapshot is its first, anything else lies in or on its last. */
   async trackingChunk(run: FoundRun): Promise<StoredChunk> {
-    const reader = await this.#reader(run.objectKey);
-    const entry = reader.footer.findRunAt(run.byteOffset);
-    if (entry === undefined) throw missingRun(run);
+    const { reader, entry } = await this.locate(run);
     const last = entry.firstChunk + entry.chunks - 1;
     return reader.chunk(run.trackingSnapshot ? entry.firstChunk : last, run.firstOffset);
   }
@@ -201,9 +231,7 @@ export class SegmentAccess {
   async #startOf(run: FoundRun, from: number): Promise<ScanStart> {
     const whole = { position: run.byteOffset, length: run.byteLength, firstOffset: run.firstOffset };
     if (from <= run.firstOffset || run.byteLength <= WHOLE_RUN_BYTES) return whole;
-    const reader = await this.#reader(run.objectKey);
-    const entry = reader.footer.findRunAt(run.byteOffset);
-    if (entry === undefined) throw missingRun(run);
+    const { reader, entry } = await this.locate(run);
     const index = reader.footer.chunkForOffset(entry, entry.relative ? from - run.firstOffset : from);
     if (index === undefined) return whole;
     const position = reader.footer.chunkPosition(index);
@@ -244,7 +272,7 @@ export class SegmentAccess {
   }
 }
 
-function batchOf(chunk: StoredChunk, from: number, to: number, memory?: BatchMemory): RecordBatch {
+export function batchOf(chunk: StoredChunk, from: number, to: number, memory?: BatchMemory): RecordBatch {
   return RecordBatch.decode(chunkBody(chunk, memory?.body(chunk.header.rawBytes)), originOf(chunk), from, to, memory);
 }
 

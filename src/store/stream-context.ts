@@ -149,6 +149,10 @@ function unflushedOf(
       const held = memory(streamId);
       return held?.memtable.read(streamId, offset, held.durableEnd, maxBytes);
     },
+    readBefore: (streamId, end, maxBytes) => {
+      const held = memory(streamId);
+      return held?.memtable.readBefore(streamId, end, held.durableEnd, maxBytes);
+    },
   };
 }
 

@@ -2,12 +2,13 @@
 import { onAbort } from '../base/abort-listeners.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
+import { readBatchesBefore } from '../read/backward-cursor.ts';
 import { type CursorStart, readAborted, readBatchesFrom } from '../read/batch-cursor.ts';
 import type { Halt } from '../read/halt.ts';
 import { Patience } from '../read/outages.ts';
 import type { StreamContext } from './context.ts';
 import type { BatchReadOptions } from '../read/read-options.ts';
-import { placeOf, type ReadStream } from './stream-start.ts';
+import { backwardPlaceOf, placeOf, type ReadStream } from './stream-start.ts';
 
 /** Yields the records that `options` ask for, in batches that are never empty. */
 export async function* readStream(
@@ -28,7 +29,8 @@ export async function* readStream(
       start = await startOf(context, stream, options, halt);
     } while (start === undefined || truncations() !== before);
     stream.started?.(start);
-    if (typeof from === 'object' && 'reference' in from)
+    if (options.reverse === true) yield* readBatchesBefore(context, stream, start, options, halt);
+    else if (typeof from === 'object' && 'reference' in from)
       yield* resume(context, stream, from.reference, start, options, halt);
     else yield* readBatchesFrom(context, stream, start, options, halt);
   } finally {
@@ -60,6 +62,7 @@ async function startOf(
   for (let hasFailed = stream.begunAt !== undefined; ; hasFailed = true) {
     try {
       stream.check();
+      if (options.reverse === true) return await backwardPlaceOf(context, stream, options, halt);
       return await placeOf(context, stream, options, halt, { begunAt, hasFailed });
     } catch (error) {
       if (isMillraceError(error, 'ERR_MILLRACE_STREAM_TRUNCATED')) return undefined;

@@ -1,9 +1,10 @@
 /** Where a reading starts: a place becomes an offset of the stream as it is now. */
+import { assert } from '../base/assert.ts';
 import { CLOCK_LEAD_MAX, ONE_RUN } from '../coordinator/coordinator.ts';
 import { type CursorStart, type CursorTarget, readBatchesFrom } from '../read/batch-cursor.ts';
 import { Halt } from '../read/halt.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
-import { type ReadOptions, timestampOf } from '../read/read-options.ts';
+import { type ReadFrom, type ReadOptions, timestampOf } from '../read/read-options.ts';
 import type { SharedLookups } from '../read/shared-lookups.ts';
 import type { StoredEnd } from '../read/stream-info.ts';
 import type { StreamContext } from './context.ts';
@@ -89,6 +90,30 @@ export async function placeOf(
   // Records that a truncation in the ring has voided may be the first that segments know of.
   const voidFrom = unflushed.voidFrom(streamId, found.epoch);
   return { ...oldest, offset: Math.min(inRuns ?? inMemory ?? next, voidFrom), timestamp };
+}
+
+/** As `placeOf` for a backward reading, which returns the records below this offset. */
+export async function backwardPlaceOf(
+  context: StreamContext,
+  stream: ReadStream,
+  options: ReadOptions,
+  halt: Halt,
+): Promise<CursorStart> {
+  const { from = 'last' } = options;
+  const forwards = (place: ReadFrom): Promise<CursorStart> =>
+    placeOf(context, stream, { ...options, from: place }, halt, { begunAt: undefined, hasFailed: false });
+  const end = await forwards('next');
+  const below = (offset: number): CursorStart => ({ ...end, offset: Math.min(end.offset, offset) });
+  if (from === 'last' || from === 'next') return end;
+  if (typeof from === 'number') return below((await forwards(from)).offset + 1);
+  assert(from === 'first' || 'timestamp' in from, 'consumers read forwards');
+  // A search by time passes over the runs without records that may lie in front of the oldest one.
+  const timestamp = from === 'first' ? -Number.MAX_VALUE : Math.floor(timestampOf(from.timestamp)) + 1;
+  const start = await forwards({ timestamp });
+  for await (const { firstOffset } of readBatchesFrom(context, stream, start, { ...options, limit: 1 }, halt)) {
+    return below(from === 'first' ? firstOffset + 1 : firstOffset);
+  }
+  return end;
 }
 
 /**

@@ -10,6 +10,7 @@ const YEAR = 365 * 24 * 3_600_000;
 
 export function optionalCalls(open: OpenCoordinator): void {
   manyRuns(open);
+  runsBefore(open);
   dueStreams(open);
   test('cut runs are those that a log start or a truncation cuts', async (t) => {
     const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
@@ -93,6 +94,36 @@ function manyRuns(open: OpenCoordinator): void {
     const told = answers?.map((answer) => (typeof answer === 'string' ? answer : answer.runs.length));
     assert.deepEqual(told, ['unchanged', 1, 0, 0, 'gone']);
     assert.deepEqual(await coordinator.findManyRuns?.([], EVERYTHING), []);
+  });
+}
+
+function runsBefore(open: OpenCoordinator): void {
+  test('the runs before an offset are those with readable records, newest first', async (t) => {
+    const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
+    t.after(() => opened.dispose());
+    const { coordinator } = opened;
+    const streamId = await makeStream(coordinator, 's');
+    const check = async (): Promise<void> => {
+      const all = await coordinator.findRuns(streamId, 0, EVERYTHING);
+      for (const before of [0, 1, 10, 11, 13, 14, 20, 21, 40, 41, 55, 56, 60, Number.MAX_SAFE_INTEGER]) {
+        const below = all.runs.filter((run) => run.records > 0 && Math.max(run.firstOffset, all.firstOffset) < before);
+        for (const maxRuns of [1, 9]) {
+          const expected = { ...all, runs: below.toReversed().slice(0, maxRuns) };
+          assert.deepEqual(await coordinator.findRunsBefore?.(streamId, before, maxRuns), expected, `below ${before}`);
+        }
+      }
+    };
+    await check();
+    for (const [index, records] of [10, 10, 0, 0, 4, 10].entries()) {
+      const tracking = sampleRun(streamId, 10 * index + 10, 0, { trackingBytes: 20 });
+      await commitRuns(coordinator, [sampleRun(streamId, 10 * index, records, { nextOffset: 10 * index + 10 })]);
+      await commitRuns(coordinator, [tracking]);
+    }
+    await check();
+    await coordinator.trim(streamId, 13);
+    await coordinator.truncateStream({ streamId, nextOffset: 55, epoch: 1 });
+    await check();
+    await assert.rejects(async () => coordinator.findRunsBefore?.(99, 1, 1), { code: 'ERR_MILLRACE_STREAM_NOT_FOUND' });
   });
 }
 

@@ -1,0 +1,154 @@
+/**
+ * Reads a stream backwards, across memtable and segments. As forwards, each step asks anew where the next offset lies,
+ * so flushes, merges and deletions may happen between any two steps.
+ */
+import { READ_COST } from '../base/loop-share.ts';
+import { type FoundRuns, ONE_RUN } from '../coordinator/coordinator.ts';
+import { RecordBatch } from '../record/record-batch.ts';
+import { BatchMemory } from '../record/record-index.ts';
+import { BackwardScan } from './backward-scan.ts';
+import {
+  type BatchSource,
+  checkReadable,
+  countTruncations,
+  type CursorStart,
+  type CursorTarget,
+  truncated,
+} from './batch-cursor.ts';
+import { CutWatch } from './cut-watch.ts';
+import type { Halt } from './halt.ts';
+import { LostObjects } from './lost-objects.ts';
+import type { BatchReadOptions } from './read-options.ts';
+import { RunsBefore } from './runs-before.ts';
+
+/** Yields every record below `start.offset`, newest first, in batches that are never empty. */
+export function readBatchesBefore(
+  source: BatchSource,
+  target: CursorTarget,
+  start: CursorStart,
+  options: BatchReadOptions,
+  halt: Halt,
+): AsyncGenerator<RecordBatch> {
+  return new BackwardCursor(source, target, start, options, halt).batches();
+}
+
+class BackwardCursor {
+  readonly #source: BatchSource;
+  readonly #target: CursorTarget;
+  readonly #signal: AbortSignal | undefined;
+  readonly #halt: Halt;
+  readonly #memory: BatchMemory | undefined;
+  readonly #scan: BackwardScan;
+  readonly #runs: RunsBefore;
+  readonly #cutWatch: CutWatch;
+  /** What is left to read lies below it. */
+  #end: number;
+  /** One past the first record that was delivered, which any cut of delivered records takes; 0 before that. */
+  #deliveredEnd = 0;
+  /** The truncations of this process, and the epoch of the stream, that are accounted for. */
+  #truncations: number;
+  #epoch: number;
+
+  constructor(source: BatchSource, target: CursorTarget, start: CursorStart, options: BatchReadOptions, halt: Halt) {
+    this.#source = source;
+    this.#target = target;
+    this.#signal = options.signal;
+    this.#halt = halt;
+    this.#memory = options.reuse === true ? new BatchMemory() : undefined;
+    this.#scan = new BackwardScan(source.segments, this.#memory);
+    this.#runs = new RunsBefore(source.coordinator, target.streamId);
+    this.#cutWatch = new CutWatch(source.coordinator, source.segments, target.streamId, start);
+    this.#end = start.offset;
+    this.#truncations = countTruncations(source, target);
+    this.#epoch = start.epoch;
+  }
+
+  async *batches(): AsyncGenerator<RecordBatch> {
+    const { coordinator, loopShare } = this.#source;
+    const lostObjects = new LostObjects(coordinator);
+    await loopShare.pause(READ_COST);
+    for (this.#check(); this.#end > 0; this.#check()) {
+      try {
+        for await (const batch of this.#step()) {
+          // A truncation while the batch was on its way may have voided it.
+          if (this.#check()) break;
+          lostObjects.found();
+          this.#end = batch.firstOffset;
+          yield this.#deliver(batch.reversed());
+          await loopShare.pause(batch.frameBytes);
+          if (this.#check()) break;
+        }
+      } catch (error) {
+        await lostObjects.lookAgain(error);
+      }
+    }
+  }
+
+  /** Throws when the reading cannot go on. Returns whether this process has truncated the stream since the last call. */
+  #check(): boolean {
+    checkReadable(this.#source, this.#signal, this.#halt);
+    const { count, lowest } = this.#source.unflushed.truncations(this.#target.streamId, this.#truncations);
+    if (count === this.#truncations) return false;
+    if (lowest < this.#deliveredEnd) throw truncated(this.#target, this.#deliveredEnd);
+    this.#truncations = count;
+    this.#end = Math.min(this.#end, lowest);
+    return true;
+  }
+
+  #deliver(batch: RecordBatch): RecordBatch {
+    if (this.#deliveredEnd > 0) return batch;
+    this.#deliveredEnd = batch.firstOffset + 1;
+    this.#cutWatch.delivered(batch.first(1));
+    this.#target.reached?.(this.#deliveredEnd);
+    return batch;
+  }
+
+  /** The next records, in forward batches that are never empty. Moves the end over offsets without records. */
+  async *#step(): AsyncGenerator<RecordBatch> {
+    const { unflushed } = this.#source;
+    const { streamId, name } = this.#target;
+    const first = unflushed.firstOffset(streamId) ?? Infinity;
+    if (this.#end <= first) return yield* this.#stepInRuns();
+    const frames = unflushed.readBefore(streamId, this.#end, this.#scan.readBytes) ?? new Uint8Array(0);
+    this.#scan.took(frames.length);
+    const origin = { name: `the memtable of ${name}`, baseOffset: 0 };
+    const batch = RecordBatch.decode(frames, origin, first, this.#end, this.#memory);
+    if (batch.length > 0) yield batch;
+    else this.#end = first;
+  }
+
+  async *#stepInRuns(): AsyncGenerator<RecordBatch> {
+    const { coordinator, removals } = this.#source;
+    let lookedAt = removals.count;
+    const found = await this.#runs.find(this.#end);
+    await this.#checkEpoch(found);
+    let { firstOffset } = found;
+    if (found.runs.length === 0) this.#end = 0;
+    for (const run of found.runs) {
+      const end = Math.min(this.#end, run.endOffset);
+      for await (const batch of this.#scan.batches(run, found.firstOffset, end)) {
+        if (removals.count !== lookedAt) {
+          lookedAt = removals.count;
+          const now = await coordinator.findRuns(this.#target.streamId, 0, ONE_RUN);
+          if (now.epoch !== found.epoch) return;
+          firstOffset = now.firstOffset;
+        }
+        if (batch.length === 0) continue;
+        if (batch.firstOffset < firstOffset) return;
+        yield batch;
+      }
+      this.#end = run.firstOffset <= firstOffset ? 0 : run.firstOffset;
+      if (this.#end === 0) return;
+    }
+  }
+
+  /** Only the epoch tells of a truncation by another process. */
+  async #checkEpoch({ epoch }: FoundRuns): Promise<void> {
+    if (epoch <= this.#epoch) return;
+    if (this.#deliveredEnd > 0) {
+      const found = await this.#source.coordinator.findRuns(this.#target.streamId, this.#deliveredEnd - 1, ONE_RUN);
+      if (await this.#cutWatch.wasCut(found)) throw truncated(this.#target, this.#deliveredEnd);
+    }
+    this.#epoch = epoch;
+  }
+}
