@@ -40,6 +40,7 @@ const BUDGETS: readonly Budget[] = [
     { workload, figure: 'rate', bound: 'at least', limit },
     { workload, figure: 'ack p99', bound: 'at most', limit: 1 },
   ]),
+  { workload: 'conditional-10000', figure: 'rate', rival: 'better-sqlite3', bound: 'at least', limit: 2 },
   { workload: 'read-1k', figure: 'scan', bound: 'at least', limit: 2.5 },
   { workload: 'read-1k', figure: 'get p50', rival: 'lmdb', bound: 'at most', limit: 6 },
   { workload: 'ingest-1k-1', figure: 'ack p50', ...NO_WORSE },

@@ -19,6 +19,7 @@ export interface PeerJob {
   readonly recordBytes: number;
   readonly window: number;
   readonly streams: number;
+  readonly conditional: boolean;
   /** Records to append at most, or that were appended. */
   readonly records: number;
   /** Of an ingest, or of a load: it ends with whichever of both comes first. */

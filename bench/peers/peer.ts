@@ -22,6 +22,8 @@ export interface Peer {
   readonly gets?: boolean;
   /** More streams than this are not what it is made for. Default unlimited. */
   readonly streamsMax?: number;
+  /** Whether it can refuse an append that does not get the number that its writer expects. Default false. */
+  readonly conditions?: boolean;
   /** Loads its code, before anything is timed. */
   readonly load?: () => Promise<unknown>;
   readonly open: (options: PeerOptions) => Promise<PeerLog>;
@@ -31,6 +33,8 @@ export interface PeerOptions {
   /** Exists, and is the log's alone. Empty, or as an earlier `PeerLog` of the same options left it. */
   readonly dir: string;
   readonly streams: number;
+  /** Each append names the number that it must get in its stream. */
+  readonly conditional?: boolean;
   readonly recordBytes: number;
   /** Records in flight at most. */
   readonly window: number;

@@ -19,6 +19,8 @@ export interface PeerWorkload {
   readonly recordBytes: number;
   readonly window: number;
   readonly streams: number;
+  /** Each append names the number that it must get in its stream. Default false. */
+  readonly conditional?: boolean;
   /** User bytes at most, in a full run. */
   readonly bytes: number;
   readonly figures: readonly Figure[];
@@ -83,6 +85,7 @@ export const JUDGED_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map(
   ['ingest-1k-64', BESIDE_SQLITE],
   ['ingest-1k-1', [AGAINST]],
   ['streams-1000', BESIDE_SQLITE],
+  ['conditional-10000', ['better-sqlite3']],
   ['read-1k', BESIDE_LOG],
   ['reopen', [AGAINST]],
 ]);
@@ -123,6 +126,15 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
     recordBytes: KIB,
     streams: 1_000,
   },
+  {
+    ...WIDE_INGEST,
+    name: 'conditional-10000',
+    what: '1 KiB records to 10,000 streams round-robin, each at an expected offset, 64 in flight',
+    recordBytes: KIB,
+    window: 64,
+    streams: 10_000,
+    conditional: true,
+  },
   ...SIZES.slice(0, 2).map(({ label, text, bytes }): PeerWorkload => ({
     name: `read-${label}`,
     what: `${text} records in one stream, in the page cache: a sequential scan and random gets`,
@@ -146,7 +158,9 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
 ];
 
 /** Whether a peer can do it at all, and is wanted: `--peers` overrides the choice that `--judged` makes. */
-export function takesPart(peer: Peer, { name, kind, streams }: PeerWorkload, options: PeerBenchOptions): boolean {
+export function takesPart(peer: Peer, workload: PeerWorkload, options: PeerBenchOptions): boolean {
+  const { name, kind, streams, conditional } = workload;
+  if (conditional === true && peer.conditions !== true) return false;
   if (streams > (peer.streamsMax ?? Infinity) || (kind !== 'ingest' && !peer.reads)) return false;
   if (!options.judged || options.peers.length > 0 || peer.name === 'millrace') return true;
   return JUDGED_WORKLOADS.get(name)?.includes(peer.name) ?? false;
@@ -159,7 +173,7 @@ export function jobFor(
   dir: string,
   options: PeerBenchOptions,
 ): Omit<PeerJob, 'step'> {
-  const { kind, corpus = 'json', recordBytes, window, streams, bytes } = workload;
+  const { kind, corpus = 'json', recordBytes, window, streams, conditional = false, bytes } = workload;
   const share = options.quick ? QUICK_SHARE : 1;
   return {
     peer: peer.name,
@@ -169,6 +183,7 @@ export function jobFor(
     recordBytes,
     window,
     streams,
+    conditional,
     records: Math.floor((bytes * share) / recordBytes),
     seconds: ingestSeconds(options) * (kind === 'ingest' ? 1 : LOAD_SHARE),
     timed: judgedLength(peer, workload, options),

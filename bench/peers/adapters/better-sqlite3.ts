@@ -38,6 +38,8 @@ export const betterSqlite3: Peer = {
   durable: true,
   groups: 1,
   reads: true,
+  // The writer numbers the records, and the unique index refuses a number that is taken.
+  conditions: true,
   open: async ({ dir, streams, acknowledged }) => {
     const Database = loadPackage<Sqlite>('better-sqlite3');
     const database = new Database(join(dir, 'log.sqlite'));

@@ -16,6 +16,7 @@ export const millrace: Peer = {
   durable: true,
   groups: 1,
   reads: true,
+  conditions: true,
   ...buildIn(CHECKOUT, appendEach),
 };
 
@@ -32,7 +33,7 @@ export const millraceMany: Peer = {
 
 /** The build in another checkout, with a promise for each record. */
 export function millraceIn(checkout: string): Peer {
-  return { ...millrace, name: AGAINST, ...buildIn(checkout, appendEach) };
+  return { ...millrace, name: AGAINST, conditions: false, ...buildIn(checkout, appendEach) };
 }
 
 /** The bundle, as the package has it: loading hundreds of modules in each thread would count as the engine's time. */
@@ -64,7 +65,7 @@ async function openStore({ open }: typeof Millrace, options: PeerOptions, append
   const streams = await Promise.all(names.map((name) => store.stream(name)));
   const first = streams[0]!;
   return {
-    append: append(streams, options),
+    append: (options.conditional === true ? appendExpected : append)(streams, options),
     count: async () => (await first.info()).nextOffset,
     get: async (index) => (await first.get(index))?.value ?? undefined,
     scan: async (visit) => {
@@ -83,6 +84,19 @@ function appendEach(streams: readonly Millrace.Stream[], { acknowledged, failed 
   return (values, firstStream) => {
     for (let index = 0; index < values.length; index += 1) {
       streams[(firstStream + index) % streams.length]!.append(values[index]!).then(done, failed);
+    }
+  };
+}
+
+function appendExpected(streams: readonly Millrace.Stream[], { acknowledged, failed }: PeerOptions): PeerLog['append'] {
+  const next = new Array<number>(streams.length).fill(0);
+  const done = (): void => {
+    acknowledged(1);
+  };
+  return (values, firstStream) => {
+    for (let index = 0; index < values.length; index += 1) {
+      const stream = (firstStream + index) % streams.length;
+      streams[stream]!.append(values[index]!, { expectedOffset: next[stream]!++ }).then(done, failed);
     }
   };
 }
