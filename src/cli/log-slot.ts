@@ -5,7 +5,7 @@ import type { FileHandle, FileSystem } from '../base/file-system.ts';
 import { readFileAtSync } from '../base/whole-file.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { MIB } from '../limits/limits.ts';
-import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, BLOCK_VERSION_COMPRESSED, readBlockHeader } from '../ring/block-format.ts';
+import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, BLOCK_VERSION_MAX, readBlockHeader } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry } from '../ring/geometry.ts';
 import type { VerifyProblem } from '../store/maintenance/verify.ts';
 import { walkBlock } from '../wal/expand.ts';
@@ -53,7 +53,7 @@ export async function readSlot(fileSystem: FileSystem, path: string, place: Slot
   const image = await readImage(fileSystem, path, place.geometry.slotBytes);
   const facts = factsOf(image, fileSystem.statSync(path) !== undefined, place);
   const blocks = image === undefined ? [] : findBlocks(image, place);
-  const versionKnown = facts.versionKnown && blocks.every(({ version }) => version <= BLOCK_VERSION_COMPRESSED);
+  const versionKnown = facts.versionKnown && blocks.every(({ version }) => version <= BLOCK_VERSION_MAX);
   const row = decide(FILE_TABLE, { ...facts, versionKnown });
   if (row.then !== 'use' || image === undefined) {
     const what = row.then === 'use' ? 'damaged' : row.then;

@@ -64,7 +64,7 @@ suite('a WAL with compressed blocks', () => {
       const bytes = readFileSync(slot);
       ageWalBlock(bytes);
       writeFileSync(slot, bytes);
-      assert.match((await host.run(['dump', slot])).stdout, /block at 4096: version 3 is newer/);
+      assert.match((await host.run(['dump', slot])).stdout, /block at 4096: version 5 is newer/);
     }
     assert.match((await host.run(['verify', unflushed.store])).stdout, /slot-000.wal: written by a newer millrace/);
     assert.match(await host.succeed(['verify', flushed.store]), /^intact: /);

@@ -23,7 +23,7 @@ export function linesOf(records: readonly WireRecord[], json: boolean): string |
   return Buffer.concat(lines.flatMap((line) => [bytesOf(line), NEWLINE]));
 }
 
-export function decoded({ fields }: WireRecord): Omit<StreamRecord, 'epoch'> {
+export function decoded({ fields }: WireRecord): Omit<StreamRecord, 'epoch' | 'headers'> {
   const { key, value } = fields;
   return { ...fields, key: key === null ? null : bytesOf(key), value: value === null ? null : bytesOf(value) };
 }
