@@ -1,6 +1,7 @@
 /** Appends to several streams that enter the log in one block, and so become durable together, or not at all. */
 import { assert } from '../base/assert.ts';
 import { alignUp } from '../base/bytes.ts';
+import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { FRAME_ALIGNMENT, FRAME_KIND } from '../record/frame-format.ts';
 import type { RecordInput } from '../record/record-input.ts';
@@ -103,8 +104,7 @@ export class AtomicBatch {
 function batchTooLarge(bytes: number, maxBatchBytes: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_BATCH_TOO_LARGE',
-    `batch of ${bytes} bytes, framing included, exceeds the limit of ${maxBatchBytes}: split it, or raise ` +
-      'wal.slotBytes (diskless.slotBytes without a WAL)',
+    `batch of ${bytes} bytes, framing included, exceeds the limit of ${maxBatchBytes}: ${ADVICE.batchTooLarge}`,
     { details: { bytes, maxBatchBytes } },
   );
 }

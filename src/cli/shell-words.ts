@@ -18,6 +18,7 @@ const SHELL_ADVICE: Readonly<Record<Topic, string>> = {
   streamMissing: '"millrace ls" lists the streams',
   consumerMissing: '"millrace offsets" lists its consumers',
   recordTooLarge: '',
+  batchTooLarge: 'nothing was stored; split the input over several commands',
   offsetRemoved: 'set --from to that offset, or to first',
   conditionalWrites: 'add the parameter conditionalWrites=false to the s3:// URL',
   credentials: 'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE',

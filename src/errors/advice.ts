@@ -12,6 +12,7 @@ export const ADVICE = {
   streamMissing: 'a read-only store cannot create it',
   consumerMissing: 'a GET of the same path lists its consumers',
   recordTooLarge: ' (option maxRecordBytes, at most what a slot holds)',
+  batchTooLarge: 'split it, or raise wal.slotBytes (diskless.slotBytes without a WAL)',
   offsetRemoved: "read from there, or with onTrimmed: 'skip'",
   conditionalWrites: 'try conditionalWrites: false',
   credentials: 'configure a provider, or pass option credentials',
