@@ -10,6 +10,7 @@ import {
 import { deletion } from './coordinator/deletion.ts';
 import { histories } from './coordinator/histories.ts';
 import { jobs } from './coordinator/jobs.ts';
+import { metadata } from './coordinator/metadata.ts';
 import { objects } from './coordinator/objects.ts';
 import { references } from './coordinator/references.ts';
 import { retention } from './coordinator/retention.ts';
@@ -39,6 +40,7 @@ export function coordinatorContract(name: string, open: OpenCoordinator, functio
     afterEach(() => opened.dispose());
 
     describe('streams', () => streams(bench, functions));
+    describe('metadata', () => metadata(bench, functions));
     describe('objects', () => objects(bench, functions));
     describe('runs', () => runs(bench, functions));
     describe('tracking', () => tracking(bench, functions));

@@ -57,6 +57,22 @@ class Machine extends SmallDisk {
 
 for (const isQuota of [false, true]) {
   suite(isQuota ? 'an exhausted quota' : 'a full disk', () => {
+    test('refuses new metadata, and the manifest stays writable', async () => {
+      const machine = new Machine(isQuota);
+      const metadata = { text: 'x'.repeat(16_000) };
+      await machine.life((stream) => stream.configure({ metadata }));
+      const count = await machine.overflow();
+      await machine.life(async (stream, store) => {
+        await assert.rejects(stream.configure({ metadata: { ...metadata, more: 1 } }), FULL);
+        const names = Array.from({ length: 40 }, (_, index) => `new ${index}`);
+        await Promise.all(names.map((name) => assert.rejects(store.stream(name, { metadata }), FULL)));
+        await store.stream('s', { metadata });
+        await stream.configure({ metadata: null });
+        await stream.trim(count);
+      });
+      await machine.goesOn();
+    });
+
     test('is left by a trim, after restarts that read every record and leave the reserve', async () => {
       const machine = new Machine(isQuota);
       const count = await machine.overflow();

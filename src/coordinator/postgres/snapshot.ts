@@ -10,6 +10,7 @@ import {
   objectRecordOf,
   type PublisherRecord,
   runRecordOf,
+  type StreamRecord,
   streamRecordOf,
   type JobInputRecord,
 } from './records.ts';
@@ -117,7 +118,16 @@ function jobInputsOf(state: State): Rows {
 
 export function changesBetween(before: Snapshot, after: Snapshot): Changes {
   const entries = STATE_TABLES.map((table) => [table, tableChange(before[table], after[table])]);
-  return Object.fromEntries(entries) as Changes;
+  const changes = Object.fromEntries(entries) as Changes;
+  return { ...changes, streams: withoutSameConfigs(before.streams, changes.streams) };
+}
+
+/** Otherwise every commit would send its streams' metadata, and the server would store it anew. */
+function withoutSameConfigs(before: Rows, change: TableChange): TableChange {
+  const updated = change.updated as readonly StreamRecord[];
+  const isSame = ({ stream_id, config }: StreamRecord): boolean =>
+    JSON.stringify(config) === JSON.stringify((before.get(String(stream_id)) as StreamRecord).config);
+  return updated.every(isSame) ? { ...change, updated: updated.map(({ config: _, ...rest }) => rest) } : change;
 }
 
 function tableChange(before: Rows, after: Rows): TableChange {

@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict';
+import type { TestFunctions } from '../test-functions.ts';
+import type { Bench } from './bench.ts';
+import { commitRuns, makeStream, PLAIN, sampleRun } from './samples.ts';
+
+/** What a database's JSON type would reorder, round or refuse. */
+const AWKWARD = String.raw`{"zz":"\u0000 \ud800 😀 \\u0000 ' $1","a":[1e+21,5e-324,0.1,null,{}],"__proto__":{"\u0000":true}}`;
+
+/** A coordinator without `storesMetadata` is never given any, and passes. */
+export function metadata(bench: () => Bench, { test }: TestFunctions): void {
+  const stored = async (): Promise<string | undefined> =>
+    JSON.stringify((await bench().coordinator.findStream('orders'))?.config.metadata);
+
+  test('metadata, where it is supported, is kept exactly until it is replaced or cleared', async () => {
+    if (bench().coordinator.storesMetadata !== true) return;
+    const metadata = JSON.parse(AWKWARD) as Record<string, unknown>;
+    const streamId = await makeStream(bench().coordinator, 'orders', { metadata });
+    await commitRuns(bench().coordinator, [sampleRun(streamId, 0, 10)]);
+    await bench().coordinator.configureStream(streamId, (config) => ({ ...config, compression: 'none' }));
+    await bench().reopen();
+    assert.equal(await stored(), AWKWARD);
+    const config = { ...PLAIN, compression: 'none', metadata };
+    assert.deepEqual(await bench().coordinator.streams(), [{ streamId, name: 'orders', config }]);
+    await bench().coordinator.configureStream(streamId, () => ({ ...PLAIN, metadata: { owner: 'billing' } }));
+    await bench().reopen();
+    assert.equal(await stored(), '{"owner":"billing"}');
+    await bench().coordinator.configureStream(streamId, () => PLAIN);
+    await bench().reopen();
+    assert.deepEqual(await bench().coordinator.findStream('orders'), { streamId, name: 'orders', config: PLAIN });
+    assert.deepEqual(await bench().coordinator.verify(), []);
+  });
+}
