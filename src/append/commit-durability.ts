@@ -32,6 +32,9 @@ export type RunOutcome = (
   readonly localOffset: number;
 };
 
+/** By stream id, in the order of their offsets. Runs of deleted streams and of refused batches are left out. */
+export type RunOutcomes = ReadonlyMap<number, readonly RunOutcome[]>;
+
 export class CommitDurability implements Durability {
   readonly #observer: DurabilityObserver;
   readonly #waits = new DurableWaits();
@@ -39,7 +42,7 @@ export class CommitDurability implements Durability {
   #open: Entry[] = [];
   readonly #sealed = new Map<number, readonly Entry[]>();
   /** Of the last commits, newest first: an append that is spread over several begins in an earlier one. */
-  readonly #outcomes: ReadonlyMap<number, RunOutcome>[] = [];
+  readonly #outcomes: RunOutcomes[] = [];
   #durableEnd: number;
   #failure: Error | undefined;
 
@@ -80,7 +83,7 @@ export class CommitDurability implements Durability {
   }
 
   /** A filling is committed, or holds nothing to commit. */
-  committed(slot: SealedSlot, outcomes: ReadonlyMap<number, RunOutcome>): void {
+  committed(slot: SealedSlot, outcomes: RunOutcomes): void {
     const entries = this.#sealed.get(slot.slotSequence);
     assert(entries !== undefined, 'a filling is sealed before it is committed');
     this.#sealed.delete(slot.slotSequence);
@@ -97,7 +100,7 @@ export class CommitDurability implements Durability {
   /** Of the entry's first run, unless a later one was refused or deleted. Fills the entry's splits. */
   #outcomeOf({ streamId, offset, splits }: Entry): RunOutcome | undefined {
     for (const outcomes of this.#outcomes) {
-      const outcome = outcomes.get(streamId);
+      const outcome = runAt(outcomes.get(streamId), offset);
       if (outcome === undefined) {
         if (outcomes === this.#outcomes[0]) return undefined;
         continue;
@@ -124,6 +127,19 @@ export class CommitDurability implements Durability {
     this.#observer.waiting(false);
     this.#observer.durable();
   }
+}
+
+/** The last run that starts at or before `offset`; the first one for an append that began in an earlier commit. */
+function runAt(runs: readonly RunOutcome[] | undefined, offset: number): RunOutcome | undefined {
+  if (runs === undefined) return undefined;
+  let low = 0;
+  let high = runs.length;
+  while (high - low > 1) {
+    const middle = (low + high) >>> 1;
+    if ((runs[middle] as RunOutcome).localOffset <= offset) low = middle;
+    else high = middle;
+  }
+  return runs[low];
 }
 
 /** Entries without a stream are barriers. */

@@ -9,6 +9,8 @@ import type { Durability, DurabilityObserver, WaitDurable } from './durability.t
 export interface LaneOptions {
   readonly ring: SharedArrayBuffer;
   readonly geometry: RingGeometry;
+  /** What a slot holds unless a batch makes it grow. Default all of it. */
+  readonly usualSlotBytes?: number;
   readonly identity: LaneIdentity;
   readonly start: LaneStart;
   /** Fillings up to this one are free. */

@@ -366,8 +366,8 @@ export class Lane {
 
   /** Throws if `bytes` that wait outside the lane already exceed what an empty ring and queue could take. */
   checkBacklog(bytes: number): void {
-    const { maxQueuedBytes, geometry } = this.#options;
-    if (bytes > maxQueuedBytes + geometry.slots * geometry.slotBytes) throw queueFull(bytes, maxQueuedBytes);
+    const { maxQueuedBytes, geometry, usualSlotBytes = geometry.slotBytes } = this.#options;
+    if (bytes > maxQueuedBytes + geometry.slots * usualSlotBytes) throw queueFull(bytes, maxQueuedBytes);
   }
 
   /** The first one may wait whatever its size. */

@@ -11,6 +11,7 @@
  * - A stream that does not exist, or no longer, is `ERR_MILLRACE_STREAM_NOT_FOUND` unless said otherwise.
  */
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
+import type { BatchAnswer, BatchPart } from './batches.ts';
 import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan } from './job.ts';
 import type { CommitRun, CutRun, FoundRun, PublisherMark } from './runs.ts';
 
@@ -94,7 +95,7 @@ export interface RunAnswer {
   readonly streamId: number;
   /** `undefined`: the stream was deleted before the commit, or the run was refused; its bytes are dead. */
   readonly firstOffset: number | undefined;
-  /** A publisher of the run was not where the writer believed it to be: nothing of the run was appended. */
+  /** A publisher of the run had moved on, or its batch was refused: nothing of the run was appended. */
   readonly refused?: boolean;
 }
 
@@ -103,6 +104,20 @@ export interface CommitAnswer {
   readonly runs: readonly RunAnswer[];
   /** The key was committed before; this is the answer of then, and nothing changed now. */
   readonly replayed: boolean;
+}
+
+/**
+ * An object whose runs are all relative, and the batches among them. Without runs there is no object: `bytes` is 0,
+ * the checksum all zeros, and the key only identifies the commit.
+ */
+export interface BatchCommit extends Pick<ObjectCommit, 'key' | 'bytes' | 'checksum' | 'runs'> {
+  /** In the order in which they are judged. Each names a stream at most once, and a stream's runs in their order. */
+  readonly batches: readonly (readonly BatchPart[])[];
+}
+
+export interface BatchCommitAnswer extends CommitAnswer {
+  /** One for each batch of the commit, in its order. */
+  readonly batches: readonly BatchAnswer[];
 }
 
 export interface FindLimits {
@@ -341,6 +356,12 @@ export interface Coordinator {
    * A run whose publishers have moved on is refused alone: its answer says so, and the rest of the object is committed.
    */
   commitObject(commit: ObjectCommit): Promise<CommitAnswer>;
+  /**
+   * As `commitObject`, and in the same step applies each batch whole or refuses it whole, given those before it. Runs
+   * that no batch names follow the batches. Optional: without it, conditional appends and atomic batches are
+   * `ERR_MILLRACE_UNSUPPORTED`.
+   */
+  commitBatches?(commit: BatchCommit): Promise<BatchCommitAnswer>;
   /** Gives up a reserved key: its object, if any, will be deleted. Returns false when it is committed already. */
   abortObject(key: string): Promise<boolean>;
 

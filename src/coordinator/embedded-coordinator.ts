@@ -7,6 +7,7 @@ import type { FileSystem } from '../base/file-system.ts';
 import { systemRandom, type Random } from '../base/random.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
+import { commitBatches } from './commands/commit-batches.ts';
 import { commitJob } from './commands/commit-job.ts';
 import { commitObject } from './commands/commit-object.ts';
 import type { Decision } from './commands/decision.ts';
@@ -26,6 +27,8 @@ import {
 } from './commands/stream-commands.ts';
 import {
   COORDINATOR_TIMES_DEFAULT,
+  type BatchCommit,
+  type BatchCommitAnswer,
   type CommitAnswer,
   type Coordinator,
   type CoordinatorStats,
@@ -171,6 +174,10 @@ export class EmbeddedCoordinator implements Coordinator {
 
   commitObject(commit: ObjectCommit): Promise<CommitAnswer> {
     return this.#ledger.change((state) => commitObject(state, commit));
+  }
+
+  commitBatches(commit: BatchCommit): Promise<BatchCommitAnswer> {
+    return this.#ledger.change((state) => commitBatches(state, commit));
   }
 
   abortObject(key: string): Promise<boolean> {

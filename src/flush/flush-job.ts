@@ -13,7 +13,7 @@ import { SegmentWriter } from '../segment/writer.ts';
 import { LoggedPieces } from './logged-pieces.ts';
 import { RunWriter } from './run-writer.ts';
 import { groupFrames, type StreamFrames } from './slot-frames.ts';
-import { type SettledFrames, settleFrames, type StreamTruncation } from './stream-frames.ts';
+import { cutFrames, type SettledFrames, settleFrames, type StreamTruncation } from './stream-frames.ts';
 
 /** What is known of a stream's consumers and publishers as a filling ends, and where the stream is by then. */
 export interface TrackingSnapshot {
@@ -42,6 +42,8 @@ export interface FlushJob {
   readonly logStarts?: ReadonlyMap<number, number> | undefined;
   /** The coordinator assigns offsets: those in the frames are counted by this process. */
   readonly relative: boolean;
+  /** Where offsets are relative: by stream, the ascending local offsets at which a new run starts. Default none. */
+  readonly cuts?: ReadonlyMap<number, readonly number[]> | undefined;
   /** Ingest is light: it writes in small pieces, between which the log has its turn. */
   readonly gentle: boolean;
 }
@@ -85,12 +87,15 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
       if (settled.truncation !== undefined) truncations.push({ streamId, ...settled.truncation });
       const compression = job.compression.get(streamId) ?? 'lz4';
       const isTrimmed = settled.nextOffset <= logStart;
-      const run =
-        (snapshot === undefined && !isTrimmed ? runWriter.writeNow(streamId, settled, compression) : undefined) ??
-        (await runWriter.write(streamId, settled, compression, snapshot?.entries, isTrimmed));
-      if (run === undefined) continue;
-      const localOffset = settled.frames[0]?.firstOffset ?? settled.nextOffset;
-      runs.push(flushedRun(run, snapshot !== undefined, localOffset));
+      const cuts = job.cuts?.get(streamId);
+      for (const piece of cuts === undefined ? [settled] : cutFrames(settled, cuts)) {
+        const run =
+          (snapshot === undefined && !isTrimmed ? runWriter.writeNow(streamId, piece, compression) : undefined) ??
+          (await runWriter.write(streamId, piece, compression, snapshot?.entries, isTrimmed));
+        if (run === undefined) continue;
+        const localOffset = piece.frames[0]?.firstOffset ?? piece.nextOffset;
+        runs.push(flushedRun(run, snapshot !== undefined, localOffset));
+      }
     }
     if (runs.length === 0) {
       await writer.abort();

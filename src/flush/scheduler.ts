@@ -6,20 +6,17 @@ import { assert } from '../base/assert.ts';
 import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import { Signal } from '../base/signal.ts';
-import {
-  type CommitAnswer,
-  type CommitRun,
-  type Coordinator,
-  type PublisherClaim,
-} from '../coordinator/coordinator.ts';
+import type { CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
 import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import type { Compression } from '../record/stream-config.ts';
-import type { FlushedRun, FlushedSegment, FlushJob } from './flush-job.ts';
+import type { FlushedSegment, FlushJob } from './flush-job.ts';
 import { codecsIn, logStartsOf, streamsIn } from './job-streams.ts';
 import type { JobRunner } from './job-runner.ts';
+import { commitLocalBatches, cutsOf, type LocalBatch } from './local-batches.ts';
+import { type LocalClaims, withClaims } from './local-claims.ts';
 import { isShortage, SHORTAGE_PATIENCE } from '../base/descriptors.ts';
 import { Turns } from '../base/turns.ts';
 import { backoff } from '../base/backoff.ts';
@@ -35,9 +32,8 @@ const RETRY_MAX = 10_000;
 const SHORTAGE_RETRY_MAX = 500;
 /** A worker that ends takes only its job with it: a filling is given to so many, one after the other. */
 const WORKERS_MAX = 3;
-
-/** What a filling claims of the publishers of each stream; offsets are those of its frames. */
-export type LocalClaims = ReadonlyMap<number, readonly PublisherClaim[]>;
+/** Of a commit that has batches and no object. */
+const NO_CHECKSUM = '0'.repeat(16);
 
 export interface FlushLane {
   readonly lane: number;
@@ -59,6 +55,8 @@ export interface FlushOptions {
   readonly isPressed?: (lane: number) => boolean;
   /** Publishers in a filling whose offsets the coordinator assigns. Default none. */
   readonly claims?: (slot: SealedSlot) => LocalClaims;
+  /** Atomic batches in such a filling, in log order. Default none. */
+  readonly batches?: (slot: SealedSlot) => readonly LocalBatch[];
   /** A filling is committed: its memory is free. Without an answer there was nothing to commit. */
   readonly committed: (
     slot: SealedSlot,
@@ -246,6 +244,7 @@ export class FlushScheduler {
       snapshots,
       logStarts: this.#logStarts.get(slots),
       relative,
+      cuts: cutsOf(slots.flatMap((slot) => this.#options.batches?.(slot) ?? [])),
       gentle: !this.#hurried && this.#options.isPressed?.(lane.lane) === false,
     };
   }
@@ -283,17 +282,22 @@ export class FlushScheduler {
     const { coordinator, relative } = this.#options;
     const wal = { lane: from.lane, slotSequence: slot.slotSequence, blockSequence: slot.lastBlock };
     const { objectKey: key, bytes, checksum, runs, truncations } = segment;
+    const batches = this.#options.batches?.(slot) ?? [];
     if (runs.length === 0) {
       assert(truncations.length === 0, 'the run of a truncated stream says at least that it was cut');
       if (!relative) await this.#persist(() => coordinator.advanceFlushed(wal));
-      await this.#giveUp(key);
+      const unwritten = { key, bytes, checksum: NO_CHECKSUM, runs };
+      if (batches.length === 0) await this.#giveUp(key);
+      else await this.#persist(() => commitLocalBatches(coordinator, unwritten, runs, batches));
       this.#options.committed(slot, segment, undefined, from);
       return;
     }
     const claims = this.#options.claims?.(slot);
-    const claiming = claims === undefined ? runs : runs.map((run) => withClaims(run, claims.get(run.streamId)));
+    const claiming = claims === undefined ? runs : withClaims(runs, claims);
     const commit = { key, bytes, checksum, runs: claiming, truncations, relative, ...(relative ? {} : { wal }) };
-    const answer = await this.#persist(() => coordinator.commitObject(commit));
+    const answer = await this.#persist(() =>
+      batches.length === 0 ? coordinator.commitObject(commit) : commitLocalBatches(coordinator, commit, runs, batches),
+    );
     this.counters.segments += 1;
     for (const { refused } of answer.runs) if (refused === true) this.counters.refusedRuns += 1;
     this.counters.storedBytes += bytes;
@@ -372,11 +376,4 @@ export function isReservationEnded(error: unknown): boolean {
 /** The worker is gone, by no fault of the disk: whatever it left lies under a name that is never used again. */
 function isWorkerEnded(error: unknown): boolean {
   return isMillraceError(error, 'ERR_MILLRACE_WORKER_DIED') && error.details['workerEnded'] === true;
-}
-
-/** Offsets of the claims count from the start of the run, like the run's own. */
-function withClaims(run: FlushedRun, claims: readonly PublisherClaim[] = []): CommitRun {
-  if (claims.length === 0) return run;
-  const publishers = claims.map((claim) => ({ ...claim, offset: claim.offset - run.localOffset }));
-  return { ...run, publishers };
 }

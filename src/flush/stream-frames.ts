@@ -59,6 +59,22 @@ export function settleFrames(view: DataView, positions: readonly number[]): Sett
   return { frames, nextOffset, epoch, tracking: coalesce(tracking), truncation };
 }
 
+/** The frames in pieces that start at the ascending `cuts`, which lie between frames. The pieces carry no tracking. */
+export function cutFrames({ frames, epoch }: SettledFrames, cuts: readonly number[]): SettledFrames[] {
+  const pieces: HeldFrame[][] = [];
+  let passed = 0;
+  for (const frame of frames) {
+    const before = passed;
+    while ((cuts[passed] ?? Infinity) <= frame.firstOffset) passed += 1;
+    if (passed > before || pieces.length === 0) pieces.push([frame]);
+    else pieces.at(-1)?.push(frame);
+  }
+  return pieces.map((piece) => {
+    const { nextOffset } = piece.at(-1) as HeldFrame;
+    return { frames: piece, nextOffset, epoch, tracking: [], truncation: undefined };
+  });
+}
+
 /** Removes what lies at or behind `nextOffset`. Returns whether the cut reaches the start of these frames or before. */
 function truncate(frames: HeldFrame[], nextOffset: number): boolean {
   while (frames.length > 0 && (frames.at(-1) as HeldFrame).firstOffset >= nextOffset) frames.pop();

@@ -3,7 +3,7 @@ import { viewOf } from '../base/bytes.ts';
 import { CHUNK_FIELD, CHUNK_FLAG, CHUNK_TYPE, trackingBytesOf } from './chunk-format.ts';
 import type { StoredChunk } from './chunk-reader.ts';
 import type { SegmentFooter } from './footer.ts';
-import { type FooterRun, SEGMENT_VERSION } from './format.ts';
+import { type FooterRun } from './format.ts';
 
 export interface SegmentDescription {
   readonly objectKey: string;
@@ -53,7 +53,7 @@ const CODEC_NAMES: readonly string[] = ['none', 'lz4'];
 export function describeSegment(objectKey: string, footer: SegmentFooter): SegmentDescription {
   return {
     objectKey,
-    version: SEGMENT_VERSION,
+    version: footer.version,
     storeId: Buffer.from(footer.storeId).toString('hex'),
     createdAt: footer.createdAt,
     checksum: hexadecimal(footer.checksum),

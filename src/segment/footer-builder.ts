@@ -59,6 +59,8 @@ class EntryTable {
 }
 
 export class FooterBuilder {
+  /** The lowest that allows its runs. */
+  version: number = SEGMENT_VERSION;
   readonly #runs: EntryTable = new EntryTable(RUN_BYTES);
   readonly #chunks: EntryTable = new EntryTable(INDEX_ENTRY_BYTES);
 
@@ -101,7 +103,7 @@ export class FooterBuilder {
     const header = new Uint8Array(FOOTER_HEADER_BYTES);
     const view = viewOf(header);
     view.setUint32(FOOTER_FIELD.magic, FOOTER_MAGIC, true);
-    view.setUint16(FOOTER_FIELD.version, SEGMENT_VERSION, true);
+    view.setUint16(FOOTER_FIELD.version, this.version, true);
     header.set(facts.storeId, FOOTER_FIELD.storeId);
     view.setBigUint64(FOOTER_FIELD.objectKeyHash, objectKeyHash(facts.objectKey), true);
     writeInt64(view, FOOTER_FIELD.createdAt, facts.createdAt);

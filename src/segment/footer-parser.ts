@@ -20,7 +20,7 @@ import {
   RUN_BYTES,
   RUN_FLAG,
   SEGMENT_HEADER_BYTES,
-  SEGMENT_VERSION,
+  SPLIT_RUNS_VERSION,
   STORE_ID_BYTES,
   TAIL_BYTES,
   TAIL_CHECKED_TO,
@@ -95,8 +95,13 @@ export function checkZeros(bytes: Uint8Array, from: number, to: number, position
 }
 
 /** Throws unless `version` is one this code reads. */
-export function checkVersion(version: number, position: number, objectKey: string): void {
-  if (version > SEGMENT_VERSION) throw segmentTooNew(objectKey, position, version, SEGMENT_VERSION);
+export function checkVersion(
+  version: number,
+  position: number,
+  objectKey: string,
+  known: number = SPLIT_RUNS_VERSION,
+): void {
+  if (version > known) throw segmentTooNew(objectKey, position, version, known);
   if (version < 1) throw segmentCorrupt(objectKey, position, `expected a format version from 1, found ${version}`);
 }
 
@@ -146,7 +151,7 @@ function checkRunTable(footer: SegmentFooter, position: number, objectKey: strin
       extrasProblem(footer, index) ??
       placeProblem(run, byteOffset, firstChunk, footer) ??
       summaryProblem(run) ??
-      followProblem(run, last) ??
+      followProblem(run, last, footer.version) ??
       indexProblem(run, footer);
     if (problem !== undefined) {
       const at = position + FOOTER_HEADER_BYTES + index * RUN_BYTES;
@@ -189,8 +194,10 @@ function summaryProblem(run: FooterRun): string | undefined {
   return run.relative && firstOffset !== 0 ? `relative offsets from ${firstOffset}` : undefined;
 }
 
-function followProblem(run: FooterRun, last: FooterRun | undefined): string | undefined {
+function followProblem(run: FooterRun, last: FooterRun | undefined, version: number): string | undefined {
   if (last === undefined || run.streamId > last.streamId) return undefined;
+  const isSplit = run.streamId === last.streamId && run.relative && last.relative;
+  if (isSplit && version >= SPLIT_RUNS_VERSION) return undefined;
   const absolute = !run.relative && !last.relative;
   const behind = run.streamId === last.streamId && absolute && run.firstOffset >= last.nextOffset;
   return behind ? undefined : `offset ${run.firstOffset} after offset ${last.nextOffset} of stream ${last.streamId}`;

@@ -32,6 +32,7 @@ export interface IndexedChunk {
 export class SegmentFooter {
   readonly #view: DataView;
   readonly #chunksFrom: number;
+  readonly version: number;
   /** Number of runs. */
   readonly runs: number;
   /** Number of chunks. */
@@ -51,6 +52,7 @@ export class SegmentFooter {
   /** `footer` begins with the footer header; only sizes were checked before. */
   constructor(footer: Uint8Array, position: number, checksum: bigint) {
     this.#view = viewOf(footer);
+    this.version = this.#view.getUint16(FOOTER_FIELD.version, true);
     this.runs = this.#view.getUint32(FOOTER_FIELD.runs, true);
     this.chunks = this.#view.getUint32(FOOTER_FIELD.chunks, true);
     this.runsEnd = readUint64(this.#view, FOOTER_FIELD.runsEnd);

@@ -50,6 +50,8 @@ export const SEGMENT_MAGIC = 0x4753524d;
 export const FOOTER_MAGIC = 0x5446524d;
 export const TAIL_MAGIC = 0x4e45524d;
 export const SEGMENT_VERSION = 1;
+/** Of the footer and the tail where a stream has several relative runs. */
+export const SPLIT_RUNS_VERSION = 2;
 export const STORE_ID_BYTES = 16;
 
 export const SEGMENT_HEADER_BYTES = 64;

@@ -48,7 +48,7 @@ export function parseSegmentHeader(bytes: Uint8Array, expected: ExpectedSegment)
     throw segmentCorrupt(objectKey, 0, problem);
   }
   const version = view.getUint16(HEADER_FIELD.version, true);
-  checkVersion(version, 0, objectKey);
+  checkVersion(version, 0, objectKey, SEGMENT_VERSION);
   const checksum = view.getBigUint64(HEADER_FIELD.checksum, true);
   const found = xxh64(header.subarray(HEADER_CHECKED_FROM));
   if (checksum !== found) {

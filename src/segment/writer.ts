@@ -30,8 +30,8 @@ import {
   type DeadBytes,
   type FooterRun,
   objectKeyHash,
-  SEGMENT_VERSION,
   type SegmentFacts,
+  SPLIT_RUNS_VERSION,
   STORE_ID_BYTES,
   TAIL_BYTES,
   TAIL_CHECKED_TO,
@@ -129,7 +129,7 @@ export class SegmentWriter {
 
   /**
    * Starts the next run. Runs come in the order of stream id and offset. In a `relative` run offsets count from 0
-   * and the coordinator assigns the first one; a stream has at most one such run in a segment.
+   * and the coordinator assigns the first one; a stream's runs are all relative, or none is.
    */
   beginRun(streamId: number, firstOffset: number, options: { readonly relative?: boolean } = {}): void {
     const relative = options.relative ?? false;
@@ -139,8 +139,9 @@ export class SegmentWriter {
     const follows =
       last === undefined ||
       streamId > last.streamId ||
-      (streamId === last.streamId && !relative && !last.relative && firstOffset >= last.nextOffset);
+      (streamId === last.streamId && relative === last.relative && (relative || firstOffset >= last.nextOffset));
     assert(follows, 'runs come in the order of stream id and offset');
+    if (relative && streamId === last?.streamId) this.#footer.version = SPLIT_RUNS_VERSION;
     this.#run = new RunTotals(streamId, firstOffset, relative);
     this.#runPosition = this.#output.position;
   }
@@ -225,7 +226,7 @@ export class SegmentWriter {
     const footerBytes = this.#footer.bytes;
     const padding = ZEROS.subarray(0, this.bytes - runsEnd - footerBytes - TAIL_BYTES);
     const tail = new Uint8Array(TAIL_BYTES);
-    const checksum = sealTail(tail, runsEnd + padding.length, footer, footerBytes);
+    const checksum = sealTail(tail, runsEnd + padding.length, footer, this.#footer);
     for (const part of [padding, ...footer, tail]) await this.#output.putAll(part);
     await this.#output.finish();
     const bytes = await this.#sink.commit();
@@ -331,11 +332,11 @@ function checkChunk(run: RunTotals, header: ChunkHeader): void {
 }
 
 /** Fills `tail` and returns the checksum over it and the footer. */
-function sealTail(tail: Uint8Array, position: number, footer: readonly Uint8Array[], footerBytes: number): bigint {
+function sealTail(tail: Uint8Array, position: number, footer: readonly Uint8Array[], built: FooterBuilder): bigint {
   const view = viewOf(tail);
   writeUint64(view, TAIL_FIELD.footerPosition, position);
-  view.setUint32(TAIL_FIELD.footerBytes, footerBytes, true);
-  view.setUint16(TAIL_FIELD.version, SEGMENT_VERSION, true);
+  view.setUint32(TAIL_FIELD.footerBytes, built.bytes, true);
+  view.setUint16(TAIL_FIELD.version, built.version, true);
   view.setUint32(TAIL_FIELD.magic, TAIL_MAGIC, true);
   const checksum = xxh64Parts([...footer, tail.subarray(0, TAIL_CHECKED_TO)]);
   view.setBigUint64(TAIL_FIELD.checksum, checksum, true);

@@ -21,7 +21,8 @@ export function statsOf(parts: StoreParts, { objects, housekeeping, orphans }: S
   return {
     objects,
     ring: lane && {
-      ...lane.producer.geometry,
+      slots: lane.producer.geometry.slots,
+      slotBytes: writer?.usualSlotBytes ?? lane.producer.geometry.slotBytes,
       slotsInUse: lane.producer.slotsInUse,
       queuedBytes: lane.queuedBytes,
       streams: lane.memtable.streamCount,

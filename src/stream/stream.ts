@@ -281,10 +281,13 @@ export class Stream {
     const references = this.#requireReferences();
     checkReference(reference);
     checkOffset(offset);
-    const end = this.#context.assignsOffsets ? this.#assignedEnd(offset) : await this.#endBeyond(offset);
-    if (offset >= end) throw beyondLast(this.name, offset, end - 1);
-    this.#context.offsetStored(this.#state.streamId, reference, offset);
-    await references.store(reference, offset, durable);
+    const admit = (end: number): void => {
+      if (offset >= end) throw beyondLast(this.name, offset, end - 1);
+      this.#context.offsetStored(this.#state.streamId, reference, offset);
+    };
+    const check = this.#context.assignsOffsets ? undefined : this.#endBeyond(offset).then(admit);
+    if (check === undefined) admit(this.#assignedEnd(offset));
+    await references.store(reference, offset, durable, check);
   }
 
   /** The offset stored for a consumer; `undefined` when there is none, or the record behind it was removed. */

@@ -7,6 +7,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Coordinator, PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { isOvertaken } from '../record/tracking-eviction.ts';
+import { HeldOffsets, type OffsetHold } from './held-offsets.ts';
 import type { TrackerStats } from './tracker.ts';
 import { TRACKING_MIN_INTERVAL } from './tracking-policy.ts';
 import type { ConsumerPosition, StreamReferences } from './stream-references.ts';
@@ -28,6 +29,14 @@ export interface SharedReferencesHost {
   readonly changed?: () => void;
 }
 
+/** The offsets that one batch stores on one stream. */
+export interface BatchedOffsetsHold {
+  /** Resolves once nothing that was stored before the batch can overwrite its offsets. */
+  prepare(): Promise<void>;
+  /** Only the first call counts. */
+  end(isApplied: boolean): void;
+}
+
 export class SharedReferences implements StreamReferences {
   readonly #streamId: number;
   readonly #host: SharedReferencesHost;
@@ -37,6 +46,9 @@ export class SharedReferences implements StreamReferences {
   #underWay: ReadonlyMap<string, number | undefined> = new Map();
   /** The coordinator's offsets as last listed, with this process's writes since. For statistics only. */
   #known = new Map<string, number>();
+  readonly #held = new HeldOffsets();
+  /** Calls of `store` whose offset is being checked. */
+  readonly #checking = new Set<Promise<void>>();
   #firstOffset = 0;
   #pendingSince = 0;
   readonly #writing = new Turns();
@@ -58,7 +70,7 @@ export class SharedReferences implements StreamReferences {
   }
 
   get isBuffering(): boolean {
-    return this.#pending.size > 0 || !this.#writing.isIdle || this.#refusals.size > 0;
+    return this.#pending.size > 0 || !this.#writing.isIdle || this.#refusals.size > 0 || !this.#held.isEmpty;
   }
 
   async position(reference: string): Promise<ConsumerPosition> {
@@ -68,7 +80,7 @@ export class SharedReferences implements StreamReferences {
 
   async tracked(): Promise<TrackedOffsets> {
     // As it is now: what is stored while the coordinator answers may lie beyond the end that it tells.
-    const unwritten = [...this.#underWay, ...this.#pending];
+    const unwritten = this.#unwritten();
     const deltas = this.#deltas;
     const stored = await this.#host.coordinator.trackedOffsets(this.#streamId, { belowStart: true });
     // The listing may be older than a write that finished meanwhile.
@@ -77,17 +89,25 @@ export class SharedReferences implements StreamReferences {
     return { ...stored, offsets: applyOffsets(new Map(stored.offsets), unwritten) };
   }
 
-  async store(reference: string, offset: number | undefined, durable: boolean): Promise<void> {
-    this.#tell(reference);
-    if (this.#pending.size === 0) this.#pendingSince = this.#host.clock.monotonic();
-    this.#pending.set(reference, offset);
-    this.#host.changed?.();
-    if (!durable) {
-      this.#arm();
-      return;
+  async store(reference: string, offset: number | undefined, durable: boolean, check?: Promise<void>): Promise<void> {
+    const { turn } = this.#held;
+    const take = (): void => {
+      this.#tell(reference);
+      if (!this.#held.keep(reference, offset, turn)) this.#gather(reference, offset);
+      if (!durable) this.#arm();
+      this.#host.changed?.();
+    };
+    const taken = check?.then(take);
+    if (taken === undefined) take();
+    else {
+      this.#checking.add(taken);
+      await taken.finally(() => this.#checking.delete(taken));
     }
+    if (!durable) return;
     const leave = this.#watch(reference);
     try {
+      const released = this.#held.released(reference);
+      if (released !== undefined) await released;
       await this.#writeNow();
       const refusal = this.#refusals.get(reference);
       if (refusal !== undefined) throw refusal;
@@ -97,8 +117,50 @@ export class SharedReferences implements StreamReferences {
     }
   }
 
+  /** A batch is to store these offsets, after all that were stored so far and before all to come. */
+  hold(offsets: ReadonlyMap<string, number>): BatchedOffsetsHold {
+    const hold = this.#held.hold(offsets);
+    const checks = [...this.#checking];
+    this.#host.changed?.();
+    return {
+      prepare: async () => {
+        await Promise.allSettled(checks);
+        const isUnwritten = (reference: string): boolean =>
+          this.#pending.has(reference) || this.#underWay.has(reference);
+        if ([...offsets.keys()].some(isUnwritten)) await this.#writeNow();
+      },
+      end: (isApplied) => this.#release(hold, isApplied),
+    };
+  }
+
+  #release(hold: OffsetHold, isApplied: boolean): void {
+    const later = this.#held.end(hold);
+    if (later === undefined) return;
+    if (isApplied) {
+      // What waited for an earlier batch of the same commit is overtaken.
+      for (const reference of hold.offsets.keys()) this.#pending.delete(reference);
+      applyOffsets(this.#known, hold.offsets);
+      this.#deltas += 1;
+    }
+    for (const [reference, offset] of later) this.#gather(reference, offset);
+    if (later.size > 0) this.#arm();
+    this.#host.changed?.();
+  }
+
+  #gather(reference: string, offset: number | undefined): void {
+    if (this.#pending.size === 0) this.#pendingSince = this.#host.clock.monotonic();
+    this.#pending.set(reference, offset);
+  }
+
+  /** Oldest first. */
+  #unwritten(): [string, number | undefined][] {
+    return [...this.#underWay, ...this.#pending, ...this.#held.waiting()];
+  }
+
   /** Writes what has gathered; resolves when it is durable. A stream that was deleted meanwhile has nothing to keep. */
   async flush(): Promise<void> {
+    const released = this.#held.released();
+    if (released !== undefined) await released;
     await this.#writeNow();
     const refusals = [...this.#refusals.values()];
     for (const reference of this.#refusals.keys()) {
@@ -183,10 +245,11 @@ export class SharedReferences implements StreamReferences {
   discard(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
-    for (const reference of this.#pending.keys()) {
+    for (const [reference] of [...this.#pending, ...this.#held.waiting()]) {
       if (this.#watched.has(reference)) this.#remember(reference, notWritten(reference));
     }
     this.#pending.clear();
+    this.#held.discard();
     this.#host.changed?.();
   }
 
@@ -200,7 +263,7 @@ export class SharedReferences implements StreamReferences {
   }
 
   stats(): TrackerStats {
-    const offsets = applyOffsets(new Map(this.#known), [...this.#underWay, ...this.#pending]);
+    const offsets = applyOffsets(new Map(this.#known), this.#unwritten());
     const references = [...offsets.values()].filter((offset) => !isOvertaken(offset, this.#firstOffset)).length;
     const counts = { references, publishers: this.#publishers.size, deltas: this.#deltas };
     return { ...counts, interval: this.#interval, snapshots: 0, bytes: 0, share: 0 };

@@ -1,24 +1,29 @@
-/** Consumers and publishers of the open streams of a store without a WAL, and what the open filling claims of them. */
+/** Consumers and publishers of the open streams of a store without a WAL. */
+import type { BatchAppend, BatchJudge } from '../append/atomic-batch.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import type { LocalClaims } from '../flush/scheduler.ts';
+import { SEGMENT_RUNS_MAX } from '../limits/limits.ts';
+import { SharedBatchJudge } from './shared-batch-judge.ts';
+import type { SharedFilling } from './shared-filling.ts';
 import { SharedReferences } from './shared-references.ts';
-import { type TimeSource, type TrackedStream, Trackers } from './trackers.ts';
+import { type BatchOffsets, type TimeSource, type TrackedStream, Trackers } from './trackers.ts';
 
-type Claims = Map<number, Map<string, { previousId: number | undefined; publishingId: number; offset: number }>>;
+const NO_OFFSETS: BatchOffsets = new Map();
+/** Streams and offsets of one batch: its runs fit a segment, and its commit a manifest block. */
+const BATCH_ENTRIES_MAX = SEGMENT_RUNS_MAX / 2;
 
 export class SharedTrackers extends Trackers<SharedReferences> {
   readonly #coordinator: Coordinator;
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #maxInterval: number;
-  /** Of the filling that is open, by stream and reference. */
-  #claims: Claims = new Map();
+  readonly #filling: SharedFilling;
 
-  constructor(coordinator: Coordinator, { clock, timers }: TimeSource, maxInterval: number) {
+  constructor(coordinator: Coordinator, { clock, timers }: TimeSource, maxInterval: number, filling: SharedFilling) {
     super();
+    this.#filling = filling;
     this.#coordinator = coordinator;
     this.#clock = clock;
     this.#timers = timers;
@@ -30,8 +35,23 @@ export class SharedTrackers extends Trackers<SharedReferences> {
     return undefined;
   }
 
-  judge(): never {
-    throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', 'batches and conditional appends need a WAL');
+  judge(appends: readonly BatchAppend[], offsets: BatchOffsets = NO_OFFSETS): BatchJudge {
+    if (this.#coordinator.commitBatches === undefined) {
+      throw new MillraceError(
+        'ERR_MILLRACE_UNSUPPORTED',
+        "conditional appends and batches need a coordinator with commitBatches, and this store's has none",
+      );
+    }
+    const judge = new SharedBatchJudge(appends, offsets, this.#filling);
+    if (judge.entries > BATCH_ENTRIES_MAX) {
+      throw new MillraceError(
+        'ERR_MILLRACE_BATCH_TOO_LARGE',
+        `batch of ${judge.entries} streams and offsets exceeds the limit of ${BATCH_ENTRIES_MAX}: split it`,
+        { details: { entries: judge.entries, maxBatchEntries: BATCH_ENTRIES_MAX } },
+      );
+    }
+    for (const [stream, stored] of offsets) judge.keepInOrder(this.of(stream).hold(stored));
+    return judge;
   }
 
   protected make(stream: TrackedStream): SharedReferences {
@@ -42,42 +62,13 @@ export class SharedTrackers extends Trackers<SharedReferences> {
       maxInterval: this.#maxInterval,
       later: (milliseconds, callback) => this.#timers.after(milliseconds, callback),
       claim: (reference, previousId, publishingId, offset) => {
-        this.#claim(streamId, reference, previousId, publishingId, offset);
+        this.#filling.claim(streamId, reference, previousId, publishingId, offset);
       },
       changed: () => void this.changed(stream),
     });
   }
 
-  /** The claims of the filling that ends, in the order of its streams and publishers. */
-  takeClaims(): LocalClaims {
-    const claims = this.#claims;
-    this.#claims = new Map();
-    return new Map(
-      [...claims].map(([streamId, publishers]) => {
-        return [streamId, [...publishers].map(([reference, claim]) => ({ reference, ...claim }))];
-      }),
-    );
-  }
-
   async trimmed(streamId: number, firstOffset: number): Promise<void> {
     this.find(streamId)?.trimmed(firstOffset);
-  }
-
-  /** Of several records in one filling, the first says what came before and the last what is claimed. */
-  #claim(
-    streamId: number,
-    reference: string,
-    previousId: number | undefined,
-    publishingId: number,
-    offset: number,
-  ): void {
-    let publishers = this.#claims.get(streamId);
-    if (publishers === undefined) {
-      publishers = new Map();
-      this.#claims.set(streamId, publishers);
-    }
-    const known = publishers.get(reference);
-    if (known === undefined) publishers.set(reference, { previousId, publishingId, offset });
-    else Object.assign(known, { publishingId, offset });
   }
 }

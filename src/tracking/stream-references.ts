@@ -16,8 +16,11 @@ export interface StreamReferences extends PublisherReferences {
    * assigns offsets.
    */
   tracked(durableEnd: () => number): Promise<TrackedOffsets>;
-  /** Stores an offset, or removes the reference; resolves at once, or when it is durable. */
-  store(reference: string, offset: number | undefined, durable: boolean): Promise<void>;
+  /**
+   * Stores an offset, or removes the reference; resolves at once, or when it is durable. Without a WAL it first waits
+   * for `check`, and still comes before the batches that are committed meanwhile.
+   */
+  store(reference: string, offset: number | undefined, durable: boolean, check?: Promise<void>): Promise<void>;
   /** The stream, whose log starts at `firstOffset`, was cut to end at `nextOffset`. */
   cut(nextOffset: number, firstOffset: number): void;
 }

@@ -201,12 +201,12 @@ describe('the identity of a segment', () => {
 
   it('includes the version: a newer one is not damage', async () => {
     const inTail = await smallSegment();
-    inTail.writeUInt16LE(2, inTail.length - TAIL_BYTES + TAIL_FIELD.version);
+    inTail.writeUInt16LE(3, inTail.length - TAIL_BYTES + TAIL_FIELD.version);
     assert.equal((await openError(inTail)).code, 'ERR_MILLRACE_FORMAT_TOO_NEW');
 
     const inFooter = await smallSegment();
     const { footer } = await SegmentReader.open(new MemorySource(inFooter), EXPECTED);
-    inFooter.writeUInt16LE(2, footer.position + FOOTER_FIELD.version);
+    inFooter.writeUInt16LE(3, footer.position + FOOTER_FIELD.version);
     repairFooter(inFooter, footer.position);
     assert.equal((await openError(inFooter)).code, 'ERR_MILLRACE_FORMAT_TOO_NEW');
 

@@ -229,10 +229,10 @@ describe('the segment writer refuses', () => {
       },
     ],
     [
-      'a second relative run of a stream',
+      'an absolute run behind a relative one of its stream',
       async (writer) => {
         await addRun(writer, 5, 0, true);
-        writer.beginRun(5, 0, { relative: true });
+        writer.beginRun(5, 100);
       },
     ],
     ['a relative run that does not count from 0', async (writer) => writer.beginRun(5, 1, { relative: true })],

@@ -79,8 +79,8 @@ export interface ObjectContent {
 }
 
 /** Checks an object's facts, and that its runs lie one after the other inside it. */
-export function checkContent(object: ObjectContent): void {
-  checkInteger(object.bytes, 'the bytes of an object', 1, OBJECT_BYTES_MAX);
+export function checkContent(object: ObjectContent, bytesMin: number = 1): void {
+  checkInteger(object.bytes, 'the bytes of an object', bytesMin, OBJECT_BYTES_MAX);
   if (!CHECKSUM_PATTERN.test(object.checksum)) {
     throw invalid(`the checksum of ${object.key} is not 16 lower-case hexadecimal digits`);
   }

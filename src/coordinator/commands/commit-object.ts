@@ -53,7 +53,11 @@ export function commitObject(state: State, commit: ObjectCommit): Decision<Commi
 /** What the first commit under the key answered. */
 function storedAnswer(object: ObjectRow, commit: ObjectCommit): CommitAnswer {
   checkSameContent(object, commit);
-  const offsets = object.answer ?? commit.runs.map((run) => run.firstOffset);
+  return replayedAnswer(commit, object.answer ?? commit.runs.map((run) => run.firstOffset));
+}
+
+/** `offsets`: what the object's row holds for its runs. */
+export function replayedAnswer(commit: ObjectCommit, offsets: readonly number[]): CommitAnswer {
   if (offsets.length !== commit.runs.length) {
     throw conflict(`object ${commit.key} is committed with ${offsets.length} runs, not ${commit.runs.length}`, {
       key: commit.key,
@@ -97,7 +101,7 @@ export function placedRun(run: CommitRun, shift: number): CommitRun {
 }
 
 /** Where each stream of a commit stands while its runs are placed one after the other. */
-class Watermarks {
+export class Watermarks {
   readonly #state: State;
   readonly #streams: Map<number, StreamPlace> = new Map();
 
@@ -115,8 +119,20 @@ class Watermarks {
     return true;
   }
 
-  /** Returns the run with its final offsets. */
-  place(asked: CommitRun, relative: boolean): { run: CommitRun; answer: RunAnswer } {
+  /** The high watermark behind the runs placed so far; `undefined` for a deleted stream. */
+  nextOffset(streamId: number): number | undefined {
+    return this.#find(streamId)?.next;
+  }
+
+  /** Whether no publisher of the run has moved on. */
+  accepts({ streamId, publishers }: CommitRun): boolean {
+    const stream = publishers === undefined ? undefined : this.#find(streamId);
+    if (publishers === undefined || stream === undefined) return true;
+    return (stream.publishers ??= new PublisherMarks(stream.row)).accepts(publishers);
+  }
+
+  /** Returns the run with its final offsets. `isRefused`: it only adds dead bytes. */
+  place(asked: CommitRun, relative: boolean, isRefused: boolean = false): { run: CommitRun; answer: RunAnswer } {
     const { publishers } = asked;
     const run = publishers === undefined ? asked : placedRun(asked, 0);
     const { streamId } = run;
@@ -124,7 +140,7 @@ class Watermarks {
       throw invalid(`a relative run must start at offset 0, not ${run.firstOffset}`);
     const stream = this.#find(streamId);
     if (stream === undefined) return { run, answer: { streamId, firstOffset: undefined } };
-    if (publishers !== undefined && !(stream.publishers ??= new PublisherMarks(stream.row)).accepts(publishers)) {
+    if (isRefused || !this.accepts(asked)) {
       return { run, answer: { streamId, firstOffset: undefined, refused: true } };
     }
     const shift = relative ? stream.next : 0;

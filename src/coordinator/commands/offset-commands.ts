@@ -7,10 +7,12 @@ import type { State } from '../state/state.ts';
 import { checkInteger, checkTrackingReference } from './checks.ts';
 import { decide, findStreamRow, type Decision } from './decision.ts';
 
+/** `nextOffset`: the high watermark, where events that are not applied yet will raise it. */
 export function storeOffsets(
   state: State,
   streamId: number,
   offsets: ReadonlyMap<string, number | undefined>,
+  nextOffset?: number,
 ): Decision<void> {
   const stream = findStreamRow(state, streamId);
   const held = new Map(stream.consumers);
@@ -25,7 +27,7 @@ export function storeOffsets(
     checkTrackingReference(reference);
     const offset = given !== undefined && given < 0 ? undefined : given;
     if (offset !== undefined) checkInteger(offset, "a consumer's offset");
-    if (offset !== undefined && offset >= stream.nextOffset) throw beyondEnd(stream, reference, offset);
+    if (offset !== undefined && offset >= (nextOffset ?? stream.nextOffset)) throw beyondEnd(stream, reference, offset);
     change(reference, offset);
   }
   // Those below the log start make room when the event is applied.

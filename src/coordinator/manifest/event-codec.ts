@@ -38,6 +38,12 @@ import {
 const runKey: Codec<RunKey> = fields<RunKey>({ objectNumber: unsigned, byteOffset: unsigned });
 const runKeys = list(runKey);
 
+/** One more than the number: a deleted stream has -1. */
+const answered: Codec<number> = {
+  write: (writer, value) => writer.unsigned(value + 1),
+  read: (reader) => reader.unsigned() - 1,
+};
+
 const consumerOffset: Codec<ConsumerOffset> = fields<ConsumerOffset>({ reference, offset: unsigned });
 const markedPublisher: Codec<MarkedPublisher> = fields<MarkedPublisher>({
   reference,
@@ -86,6 +92,7 @@ export const stateEvent: VariantCodec<StateEvent> = variants<StateEvent>({
       wal: optional(flushedSlot),
     }),
   },
+  batchesJudged: { tag: 21, version: 6, codec: fields({ objectNumber: unsigned, answer: list(answered) }) },
   objectsAbandoned: { tag: 8, codec: fields({ objectNumbers: list(unsigned) }) },
   objectsGone: { tag: 9, codec: fields({ objectNumbers: list(unsigned) }) },
   laneAdvanced: { tag: 10, codec: fields({ wal: flushedSlot }) },

@@ -95,12 +95,13 @@ export class Loader {
     this.excerpt.addList(streamId, records);
   }
 
-  /** Loads the consumers of a locked stream. */
-  async loadConsumers(streamId: number): Promise<void> {
-    assert(this.excerpt.lockedStreams.has(streamId), 'consumers are read under the lock of their stream');
-    const text = `SELECT * FROM ${this.tables.consumer_offsets} WHERE stream_id = $1`;
-    for (const { reference, stored_offset } of await this.session.rows<ConsumerRecord>(text, [streamId])) {
-      this.excerpt.state.stream(streamId).writableConsumers().set(reference, stored_offset);
+  /** Loads the consumers of those of the streams that are locked. */
+  async loadConsumers(ids: Iterable<number>): Promise<void> {
+    const locked = storable(ids).filter((streamId) => this.excerpt.lockedStreams.has(streamId));
+    if (locked.length === 0) return;
+    const text = `SELECT * FROM ${this.tables.consumer_offsets} WHERE stream_id = ANY ($1::bigint[])`;
+    for (const { stream_id, reference, stored_offset } of await this.session.rows<ConsumerRecord>(text, [locked])) {
+      this.excerpt.state.stream(stream_id).writableConsumers().set(reference, stored_offset);
     }
   }
 

@@ -1,9 +1,12 @@
 /** Changes of objects: reserved, committed, given up, deleted. */
 import { NONCE_BYTES, parseObjectKey } from '../object-key.ts';
 import { checkTrackingReference } from '../commands/checks.ts';
+import { commitBatches } from '../commands/commit-batches.ts';
 import { commitObject } from '../commands/commit-object.ts';
 import { abortObject, advanceFlushed, confirmDeleted, expire, reserveObjects } from '../commands/object-commands.ts';
 import type {
+  BatchCommit,
+  BatchCommitAnswer,
   CommitAnswer,
   CoordinatorTimes,
   Expired,
@@ -42,13 +45,28 @@ export function commit(database: Database, object: ObjectCommit): Promise<Commit
   );
 }
 
+export function commitWithBatches(database: Database, object: BatchCommit): Promise<BatchCommitAnswer> {
+  const load = async (loader: Loader): Promise<void> => {
+    const parts = object.batches.flat();
+    const streamIds = parts.map(({ streamId }) => streamId);
+    await loadForCommit(loader, object, streamIds);
+    const tracked = parts.filter(({ offsets }) => offsets !== undefined && offsets.size > 0);
+    await loader.loadConsumers(tracked.map(({ streamId }) => streamId));
+  };
+  return change(database, load, (state) => commitBatches(state, object));
+}
+
 /**
  * Appending looks at no other run of a stream. Two things do: a truncation ends runs, and a new tracking snapshot ends
  * those that were held for the older one.
  */
-async function loadForCommit(loader: Loader, { key, runs, truncations = [], wal }: ObjectCommit): Promise<void> {
+async function loadForCommit(
+  loader: Loader,
+  { key, runs, truncations = [], wal }: ObjectCommit,
+  otherStreamIds: readonly number[] = [],
+): Promise<void> {
   const streamIds = [...runs, ...truncations].map(({ streamId }) => streamId);
-  await loader.lockStreams(streamIds);
+  await loader.lockStreams([...streamIds, ...otherStreamIds]);
   const { lockedStreams, heldElsewhere } = loader.excerpt;
   const cuts = new Map<number, number>();
   for (const { streamId, nextOffset } of truncations) {
@@ -67,14 +85,16 @@ async function loadForCommit(loader: Loader, { key, runs, truncations = [], wal 
 }
 
 async function loadPublishers(loader: Loader, runs: ObjectCommit['runs']): Promise<void> {
-  const named = new Map<number, string[]>();
+  const named = new Map<number, Set<string>>();
   for (const { streamId, publishers = [] } of runs) {
     if (publishers.length === 0 || !loader.excerpt.lockedStreams.has(streamId)) continue;
     const references = publishers.map(({ reference }) => reference);
     for (const reference of references) checkTrackingReference(reference);
-    named.set(streamId, [...(named.get(streamId) ?? []), ...references]);
+    const known = named.get(streamId) ?? new Set<string>();
+    for (const reference of references) known.add(reference);
+    named.set(streamId, known);
   }
-  for (const [streamId, references] of named) await loader.loadPublishers(streamId, references);
+  for (const [streamId, references] of named) await loader.loadPublishers(streamId, [...references]);
 }
 
 export function abort(database: Database, key: string): Promise<boolean> {

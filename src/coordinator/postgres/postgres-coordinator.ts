@@ -8,6 +8,8 @@ import type { StreamConfig, StreamDescription } from '../../record/stream-config
 import type { CoordinatorComponent } from '../component.ts';
 import {
   COORDINATOR_TIMES_DEFAULT,
+  type BatchCommit,
+  type BatchCommitAnswer,
   type CommitAnswer,
   type Coordinator,
   type CoordinatorStats,
@@ -44,7 +46,7 @@ import { claim, finish, giveUp, renew } from './job-changes.ts';
 import { listStreams } from './list-streams.ts';
 import { findManyRuns } from './many-runs.ts';
 import { prepareSchema } from './migrate.ts';
-import { abort, advance, commit, confirm, expireAll, reserve } from './object-changes.ts';
+import { abort, advance, commit, commitWithBatches, confirm, expireAll, reserve } from './object-changes.ts';
 import {
   classifyKeys,
   countAll,
@@ -144,6 +146,10 @@ export class PostgresCoordinator implements Coordinator {
 
   commitObject(object: ObjectCommit): Promise<CommitAnswer> {
     return commit(this.#database, object);
+  }
+
+  commitBatches(object: BatchCommit): Promise<BatchCommitAnswer> {
+    return commitWithBatches(this.#database, object);
   }
 
   abortObject(key: string): Promise<boolean> {

@@ -24,7 +24,7 @@ export async function keepOffsets(
     database,
     async (loader) => {
       await loader.lockStreams([streamId]);
-      if (loader.excerpt.lockedStreams.has(streamId)) await loader.loadConsumers(streamId);
+      await loader.loadConsumers([streamId]);
     },
     (state) =>
       state.streams.has(streamId) ? { ...storeOffsets(state, streamId, offsets), answer: true } : decide(false),

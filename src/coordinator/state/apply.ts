@@ -1,5 +1,5 @@
 /** Applies events. What can be wrong with an event was judged before it was written: here are asserts only. */
-import { assert } from '../../base/assert.ts';
+import { assert, required } from '../../base/assert.ts';
 import type { FlushedSlot, Truncation } from '../coordinator.ts';
 import { applyJobCommitted } from './apply-job.ts';
 import type { StateEvent } from './event.ts';
@@ -10,7 +10,7 @@ import { addRun } from './run-links.ts';
 import type { State } from './state.ts';
 import { markPublishers, storeOffsets } from './references.ts';
 import { reindexAfter } from './stream-index.ts';
-import { appendRun, dropRuns, trimRuns, truncateRuns } from './stream-runs.ts';
+import { appendRun, dropRuns, trimRuns, truncateRuns, wantObjectRewrite } from './stream-runs.ts';
 
 type EventOf<Type extends StateEvent['type']> = Extract<StateEvent, { readonly type: Type }>;
 
@@ -25,6 +25,7 @@ const CHANGES: { readonly [Type in StateEvent['type']]: (state: State, event: Ev
   streamTruncated: truncateStream,
   objectsReserved: reserveObjects,
   objectCommitted: commitObject,
+  batchesJudged: keepBatchAnswers,
   offsetsStored: (state, event) => storeOffsets(state.stream(event.streamId), event),
   publishersMarked: (state, event) => markPublishers(state.stream(event.streamId), event),
   objectsAbandoned: abandonObjects,
@@ -91,6 +92,7 @@ function commitObject(state: State, event: EventOf<'objectCommitted'>): void {
     }
     if (refused.has(index)) {
       answer.push(ANSWER_REFUSED);
+      wantObjectRewrite(state, stream, object);
       continue;
     }
     answer.push(run.firstOffset);
@@ -104,6 +106,11 @@ function commitObject(state: State, event: EventOf<'objectCommitted'>): void {
   if (!asAsked) object.answer = answer;
   if (event.wal !== undefined) advanceLane(state, event.wal);
   settleObject(state, object);
+}
+
+function keepBatchAnswers(state: State, { objectNumber, answer }: EventOf<'batchesJudged'>): void {
+  const object = state.object(objectNumber);
+  object.answer = required(object.answer, 'a commit with batches is relative').concat(answer);
 }
 
 function abandonObjects(state: State, { objectNumbers }: EventOf<'objectsAbandoned'>): void {

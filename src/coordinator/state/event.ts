@@ -57,9 +57,17 @@ export interface ObjectCommitted {
   readonly truncations: readonly Truncation[];
   /** With their final offsets. Runs of streams that no longer exist add dead bytes and are listed all the same. */
   readonly runs: readonly CommitRun[];
-  /** Indexes of those runs that add dead bytes because a publisher of theirs had moved on. */
+  /** Indexes of those runs that add dead bytes because their batch was refused or a publisher had moved on. */
   readonly refused: readonly number[];
   readonly wal: FlushedSlot | undefined;
+}
+
+/** What became of the batches of the object that was just committed: kept for a replay of the commit. */
+export interface BatchesJudged {
+  readonly type: 'batchesJudged';
+  readonly objectNumber: number;
+  /** Continues the object's `answer`. */
+  readonly answer: readonly number[];
 }
 
 export interface ConsumerOffset {
@@ -184,6 +192,7 @@ export type StateEvent =
   | StreamDeleted
   | ObjectsReserved
   | ObjectCommitted
+  | BatchesJudged
   | OffsetsStored
   | PublishersMarked
   | ObjectsAbandoned

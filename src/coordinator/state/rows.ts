@@ -130,7 +130,8 @@ export interface ObjectRow {
   lastRun: number;
   /**
    * First offsets that the commit answered, `ANSWER_DELETED` for runs of deleted streams and `ANSWER_REFUSED` for
-   * refused ones; `undefined` when it answered what was asked, so that the usual case keeps nothing.
+   * refused ones; `undefined` when it answered what was asked, so that the usual case keeps nothing. The answers for
+   * its batches follow: see `commit-batches.ts`.
    */
   answer: readonly number[] | undefined;
 }

@@ -1,6 +1,6 @@
 /** Changes to the run list of a stream, and the searches in it. */
 import { assert } from '../../base/assert.ts';
-import type { StreamRow } from './rows.ts';
+import type { ObjectRow, StreamRow } from './rows.ts';
 import { countTracking, countVisible, isBelow, killRun } from './run-links.ts';
 import { RUN } from './run-table.ts';
 import type { State } from './state.ts';
@@ -157,9 +157,12 @@ export function dropRuns(state: State, stream: StreamRow): void {
 
 /** Bytes of the run have died: its stream's deletion deadline starts to run for its object. */
 function wantRewrite(state: State, stream: StreamRow, row: number): void {
+  wantObjectRewrite(state, stream, state.object(state.runs.get(row, RUN.objectNumber)));
+}
+
+export function wantObjectRewrite(state: State, stream: StreamRow, object: ObjectRow): void {
   const { deletionDeadline } = stream.config;
   if (deletionDeadline === undefined) return;
-  const object = state.object(state.runs.get(row, RUN.objectNumber));
   const diedAt = stream.pendingTrims[0]?.trimmedAt ?? state.now;
   object.rewriteBy = Math.min(object.rewriteBy ?? Infinity, diedAt + deletionDeadline);
 }

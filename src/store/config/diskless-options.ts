@@ -5,6 +5,7 @@ import {
   DISKLESS_SLOT_BYTES_DEFAULT,
   DISKLESS_SLOTS_DEFAULT,
   QUEUED_BYTES_DEFAULT,
+  SLOT_BYTES_DEFAULT,
   SLOT_BYTES_MAX,
   SLOT_BYTES_MIN,
   SLOTS_MAX,
@@ -15,7 +16,10 @@ import { invalid, whole } from '../../errors/argument-checks.ts';
 
 /** How appends of a store without a WAL become objects. */
 export interface DisklessOptions {
-  /** An object is uploaded when it holds this many bytes, a multiple of 64 KiB. Default 8 MiB. */
+  /**
+   * An object is uploaded when it holds this many bytes, a multiple of 64 KiB; it also bounds an atomic batch. Default
+   * 8 MiB, and 32 MiB for a batch.
+   */
   readonly slotBytes?: number;
   /**
    * Milliseconds until it is uploaded although it does not. Each process makes an object this often while it appends,
@@ -28,7 +32,10 @@ export interface DisklessOptions {
   readonly maxQueuedBytes?: number;
 }
 
-export type DisklessSettings = Required<DisklessOptions>;
+export interface DisklessSettings extends Required<DisklessOptions> {
+  /** What a slot can grow to for one batch. */
+  readonly batchSlotBytes: number;
+}
 
 const NAMES = new Set(['slotBytes', 'interval', 'slots', 'maxQueuedBytes']);
 
@@ -49,6 +56,7 @@ export function disklessSettings(given: DisklessOptions = {}): DisklessSettings 
     maxQueuedBytes: whole('diskless.maxQueuedBytes', given.maxQueuedBytes, QUEUED_BYTES_DEFAULT, 0, most),
   };
   const problem = geometryProblem(settings);
-  if (problem === undefined) return settings;
+  const batchSlotBytes = given.slotBytes === undefined ? SLOT_BYTES_DEFAULT : settings.slotBytes;
+  if (problem === undefined) return { ...settings, batchSlotBytes };
   throw invalid(`options diskless.slots ${settings.slots} and diskless.slotBytes ${settings.slotBytes}: ${problem}`);
 }

@@ -18,7 +18,7 @@ export interface JobContext {
 
 export function makeFlushScheduler(
   { environment, settings, storeId, announcer, coordinator, pool, objects }: JobContext,
-  hooks: Pick<FlushOptions, 'compression' | 'isPressed' | 'claims' | 'committed' | 'failed'>,
+  hooks: Pick<FlushOptions, 'compression' | 'isPressed' | 'claims' | 'batches' | 'committed' | 'failed'>,
 ): FlushScheduler {
   return new FlushScheduler({
     ...hooks,

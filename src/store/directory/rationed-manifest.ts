@@ -56,6 +56,7 @@ export function rationed<Inner extends Coordinator>(inner: Inner, reserve: Reser
       }),
     reserveObjects: (call) => ofJob(call),
     commitObject: (call, { runs }) => fitting(call, runs.length),
+    commitBatches: (call, { runs, batches }) => fitting(call, runs.length + batches.flat().length),
     storeOffsets: (call) => fitting(call, 0),
     claimJob: (call) => ofJob(call),
     renewJob: (call) => ofJob(call),

@@ -46,6 +46,13 @@ export class GarbageWatch implements Room {
       await prompt();
       return answer;
     };
+    const committing = <T>(call: () => Promise<T>, { key }: { readonly key: string }): Promise<T> =>
+      // Asking a service for its totals at every commit is too much: there the rounds do.
+      (this.#parts.settings.coordinator === undefined ? prompting(call) : call()).catch(async (error: unknown) => {
+        // Its key may have been collected before the object was written.
+        if (isReservationEnded(error)) await this.#parts.objects.delete([key]).catch(() => []);
+        throw error;
+      });
     return intercepted(inner, {
       trim: prompting,
       trimUnflushed: prompting,
@@ -56,13 +63,8 @@ export class GarbageWatch implements Room {
         if (result.streams.length > 0) await prompt();
         return result;
       },
-      commitObject: (call, { key }) =>
-        // Asking a service for its totals at every commit is too much: there the rounds do.
-        (this.#parts.settings.coordinator === undefined ? prompting(call) : call()).catch(async (error: unknown) => {
-          // Its key may have been collected before the object was written.
-          if (isReservationEnded(error)) await this.#parts.objects.delete([key]).catch(() => []);
-          throw error;
-        }),
+      commitObject: committing,
+      commitBatches: committing,
       reserveObjects: async (call) => {
         if (this.#isTight()) await collector.prompt();
         return call();

@@ -7,15 +7,17 @@ import { required } from '../../base/assert.ts';
 import type { CommitAnswer } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { FlushedSegment } from '../../flush/flush-job.ts';
-import type { FlushScheduler, LocalClaims } from '../../flush/scheduler.ts';
+import type { FlushScheduler } from '../../flush/scheduler.ts';
 import type { Compression } from '../../record/stream-config.ts';
 import type { Followers } from '../../read/followers.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import { logPosition } from '../../ring/geometry.ts';
+import { LaneWords } from '../../ring/lane-words.ts';
 import type { SealedSlot } from '../../ring/producer.ts';
 import { CommitDurability, type RunOutcome } from '../../append/commit-durability.ts';
 import { Lane } from '../../append/lane.ts';
 import { recordBytesMax } from '../config/geometry.ts';
+import { type FillingNotes, SharedFilling } from '../../tracking/shared-filling.ts';
 import { SharedTrackers } from '../../tracking/shared-trackers.ts';
 import type { StoreWriter } from './store-writer.ts';
 import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
@@ -28,12 +30,12 @@ export interface DisklessWriterOptions extends JobContext {
 }
 
 const LANE = 0;
-const NO_CLAIMS: LocalClaims = new Map();
 
 export class DisklessWriter implements StoreWriter {
   readonly lane: Lane;
   readonly flush: FlushScheduler;
   readonly trackers: SharedTrackers;
+  readonly usualSlotBytes: number;
   readonly producers = undefined;
   readonly assignsOffsets = false;
   readonly mode = 'none';
@@ -41,7 +43,9 @@ export class DisklessWriter implements StoreWriter {
   readonly #options: DisklessWriterOptions;
   readonly #ring: SharedArrayBuffer;
   readonly #durability: CommitDurability;
-  readonly #claims = new Map<number, LocalClaims>();
+  readonly #filling = new SharedFilling(() => this.lane.seal());
+  /** Of the fillings that are sealed and not committed, by slot sequence. */
+  readonly #notes = new Map<number, FillingNotes>();
   /** When the current filling is uploaded although it is not full. */
   readonly #age: FillingAge;
   #release: (() => void) | undefined;
@@ -55,9 +59,13 @@ export class DisklessWriter implements StoreWriter {
     };
     // Started only while an append waits, so the slot is never empty then.
     this.#age = new FillingAge({ isEmpty: () => false, end }, diskless.interval, environment.timers);
-    const geometry = { slots: diskless.slots, slotBytes: diskless.slotBytes };
+    this.usualSlotBytes = diskless.slotBytes;
+    const geometry = { slots: diskless.slots, slotBytes: diskless.batchSlotBytes };
     this.#ring = environment.allocateRing(geometry);
-    this.trackers = new SharedTrackers(coordinator, environment, settings.tracking.maxInterval);
+    // Only a batch that is larger goes beyond this: the memory behind it stays untouched until then.
+    const words = new LaneWords(this.#ring);
+    for (let index = 0; index < geometry.slots; index += 1) words.publishSlotLimit(index, diskless.slotBytes);
+    this.trackers = new SharedTrackers(coordinator, environment, settings.tracking.maxInterval, this.#filling);
     this.flush = this.#makeScheduler();
     const made: { durability?: CommitDurability } = {};
     this.lane = new Lane(
@@ -70,7 +78,8 @@ export class DisklessWriter implements StoreWriter {
         // Nobody listens: blocks of this ring are written by nobody but the flush.
         doorbell: new Doorbell(allocateDoorbell()),
         clock: environment.clock,
-        maxRecordBytes: recordBytesMax(settings, geometry),
+        maxRecordBytes: recordBytesMax(settings, diskless),
+        usualSlotBytes: diskless.slotBytes,
         maxQueuedBytes: diskless.maxQueuedBytes,
         followed: options.followers,
         durability: (observer) => (made.durability = new CommitDurability(logPosition(0, 0), observer)),
@@ -100,10 +109,16 @@ export class DisklessWriter implements StoreWriter {
 
   async flushAll(): Promise<void> {
     // Whatever becomes of stored offsets, appends are moved on.
-    const [tracked] = await Promise.allSettled([this.trackers.flush()]);
-    await this.lane.drained();
-    this.lane.seal();
-    await this.flush.drain();
+    const tracking = Promise.allSettled([this.trackers.flush()]);
+    try {
+      await this.lane.drained();
+      this.lane.seal();
+      await this.flush.drain();
+    } finally {
+      // Not first: an offset that was stored after a batch waits for that batch's commit.
+      await tracking;
+    }
+    const [tracked] = await tracking;
     if (tracked.status === 'rejected') throw tracked.reason;
   }
 
@@ -130,7 +145,8 @@ export class DisklessWriter implements StoreWriter {
   #makeScheduler(): FlushScheduler {
     return makeFlushScheduler(this.#options, {
       compression: this.#options.compression,
-      claims: ({ slotSequence }) => this.#claims.get(slotSequence) ?? NO_CLAIMS,
+      claims: (slot) => this.#notesOf(slot).claims,
+      batches: (slot) => this.#notesOf(slot).batches,
       committed: (slot, segment, answer) => {
         this.#committed(slot, segment, answer);
       },
@@ -140,25 +156,32 @@ export class DisklessWriter implements StoreWriter {
     });
   }
 
+  #notesOf({ slotSequence }: SealedSlot): FillingNotes {
+    return required(this.#notes.get(slotSequence), 'a filling is sealed before it is flushed');
+  }
+
   #sealed(slot: SealedSlot): void {
     this.#age.stop();
-    const claims = this.trackers.takeClaims();
-    if (claims.size > 0) this.#claims.set(slot.slotSequence, claims);
+    this.#notes.set(slot.slotSequence, this.#filling.take());
     this.#durability.sealed(slot.slotSequence);
     const { geometry } = this.lane.producer;
     this.flush.add({ lane: LANE, ring: this.#ring, geometry }, [slot], Promise.resolve());
   }
 
   #committed(slot: SealedSlot, segment: FlushedSegment, answer: CommitAnswer | undefined): void {
-    const outcomes = new Map<number, RunOutcome>();
+    const outcomes = new Map<number, RunOutcome[]>();
     for (const [index, { streamId, localOffset }] of segment.runs.entries()) {
-      const placed = answer?.runs[index];
-      if (placed?.refused === true) outcomes.set(streamId, { localOffset, refused: refused(streamId) });
-      else if (placed?.firstOffset !== undefined) {
-        outcomes.set(streamId, { localOffset, shift: placed.firstOffset - localOffset });
-      }
+      const { firstOffset, refused: isRefused } = answer?.runs[index] ?? {};
+      if (firstOffset === undefined && isRefused !== true) continue;
+      const outcome =
+        firstOffset === undefined
+          ? { localOffset, refused: refused(streamId) }
+          : { localOffset, shift: firstOffset - localOffset };
+      const ofStream = outcomes.get(streamId);
+      if (ofStream === undefined) outcomes.set(streamId, [outcome]);
+      else ofStream.push(outcome);
     }
-    this.#claims.delete(slot.slotSequence);
+    this.#notes.delete(slot.slotSequence);
     this.#durability.committed(slot, outcomes);
     this.lane.release(slot.slotSequence);
     this.onCommitted();

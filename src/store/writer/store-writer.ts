@@ -32,6 +32,8 @@ export interface StoreWriter {
   readonly assignsOffsets: boolean;
   /** How the WAL is written; `starting` until its worker has probed its files, `none` without a WAL. */
   readonly mode: 'starting' | 'direct' | 'buffered' | 'none';
+  /** Without a WAL: what a slot holds unless a batch makes it grow. */
+  readonly usualSlotBytes?: number;
   /** Of the WAL, where there is one. */
   readonly compression?: CompressionState;
   /** Called when a filling is committed. The store sets it. */

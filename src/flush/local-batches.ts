@@ -1,0 +1,86 @@
+/**
+ * The atomic batches of a filling whose offsets the coordinator assigns. A stream's records are cut into runs at each
+ * batch, so that a refused one takes nothing else with it.
+ */
+import { assert, required } from '../base/assert.ts';
+import type { BatchAnswer, BatchPart } from '../coordinator/batches.ts';
+import type { BatchCommit, CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
+import type { FlushedRun } from './flush-job.ts';
+
+/** What a batch does to one stream. */
+export interface LocalPart extends Omit<BatchPart, 'run'> {
+  /** Where it stands among the stream's frames. */
+  readonly localOffset: number;
+  readonly records: number;
+}
+
+export interface LocalBatch {
+  readonly parts: readonly LocalPart[];
+  /** Called before each attempt to commit it: resolves once the coordinator has the offsets stored before it. */
+  prepare(): Promise<void> | undefined;
+  judged(answer: BatchAnswer): void;
+}
+
+/** By stream id, the ascending local offsets at which a new run starts. */
+export function cutsOf(batches: readonly LocalBatch[]): Map<number, number[]> {
+  const cuts = new Map<number, number[]>();
+  for (const { parts } of batches) {
+    for (const { streamId, localOffset, records } of parts) {
+      const ofStream = cuts.get(streamId) ?? [];
+      cuts.set(streamId, ofStream);
+      for (const cut of [localOffset, localOffset + records]) if (cut !== ofStream.at(-1)) ofStream.push(cut);
+    }
+  }
+  return cuts;
+}
+
+/**
+ * Commits an object with its batches, and tells each what became of it. `runs` are those of `commit`, as they were
+ * flushed. The answer marks only the runs that were refused outside a batch.
+ */
+export async function commitLocalBatches(
+  coordinator: Coordinator,
+  commit: Omit<BatchCommit, 'batches'>,
+  runs: readonly FlushedRun[],
+  local: readonly LocalBatch[],
+): Promise<CommitAnswer> {
+  await Promise.all(local.flatMap((batch) => batch.prepare() ?? []));
+  const { batches, indexes } = inLogOrder(runs, local);
+  const { key, bytes, checksum } = commit;
+  const committing = coordinator.commitBatches?.({ key, bytes, checksum, runs: commit.runs, batches });
+  const answer = await required(committing, 'batches are admitted only if the coordinator takes them');
+  const answers = [...answer.runs];
+  for (const [batch, index] of indexes) {
+    batch.judged(required(answer.batches[index], 'every batch is answered'));
+    for (const { streamId, run } of batches[index] ?? []) {
+      if (run !== undefined && answers[run]?.refused === true) answers[run] = { streamId, firstOffset: undefined };
+    }
+  }
+  return { runs: answers, replayed: answer.replayed };
+}
+
+/** A plain run that was appended before a batch of its stream becomes a batch of its own, without conditions. */
+function inLogOrder(
+  runs: readonly FlushedRun[],
+  local: readonly LocalBatch[],
+): { readonly batches: BatchPart[][]; readonly indexes: Map<LocalBatch, number> } {
+  /** By stream id, the index of its first run that is in no batch yet. */
+  const next = new Map<number, number>();
+  for (const [index, { streamId }] of runs.entries()) if (!next.has(streamId)) next.set(streamId, index);
+  const batches: BatchPart[][] = [];
+  const indexes = new Map<LocalBatch, number>();
+  const partOf = ({ streamId, localOffset, records, expectedOffset, offsets }: LocalPart): BatchPart => {
+    let run = next.get(streamId) ?? runs.length;
+    const startOf = (index: number): number => (runs[index]?.streamId === streamId ? runs[index].localOffset : NaN);
+    for (; startOf(run) < localOffset; run += 1) batches.push([{ streamId, run }]);
+    next.set(streamId, records === 0 ? run : run + 1);
+    if (records === 0) return { streamId, expectedOffset, offsets };
+    assert(startOf(run) === localOffset && runs[run]?.records === records, "a batch's records are a run of their own");
+    return { streamId, expectedOffset, offsets, run };
+  };
+  for (const batch of local) {
+    const parts = batch.parts.map(partOf);
+    indexes.set(batch, batches.push(parts) - 1);
+  }
+  return { batches, indexes };
+}

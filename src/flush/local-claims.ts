@@ -1,0 +1,24 @@
+/** What a filling whose offsets the coordinator assigns claims of publishers. */
+import type { CommitRun, PublisherClaim } from '../coordinator/coordinator.ts';
+import type { FlushedRun } from './flush-job.ts';
+
+/** By stream id, in the order of the stream's runs; offsets are those of the filling's frames. */
+export type LocalClaims = ReadonlyMap<number, readonly PublisherClaim[]>;
+
+/** Gives each run the claims of its records. Their offsets then count from the start of the run, like its own. */
+export function withClaims(runs: readonly FlushedRun[], claims: LocalClaims): CommitRun[] {
+  let taken = 0;
+  return runs.map((run, index) => {
+    const ofStream = claims.get(run.streamId);
+    if (ofStream === undefined) return run;
+    if (runs[index - 1]?.streamId !== run.streamId) taken = 0;
+    const publishers: PublisherClaim[] = [];
+    for (let claim = ofStream[taken]; claim !== undefined; claim = ofStream[taken]) {
+      const offset = claim.offset - run.localOffset;
+      if (offset >= run.nextOffset) break;
+      publishers.push({ ...claim, offset });
+      taken += 1;
+    }
+    return publishers.length === 0 ? run : { ...run, publishers };
+  });
+}
