@@ -14,9 +14,9 @@ const INTRODUCTION = `# Errors
 
 <!-- Written by \`npm run docs\` from ${SOURCE}: change the comments there. -->
 
-A failed call rejects with a \`MillraceError\`. Match on its \`code\`, which is stable. Messages may change. \`kind\` is one
-of the headings below, and \`retryable\` says whether the same call may succeed later without any repair. \`details\` holds
-context such as file, position and offsets, and \`cause\` any underlying system or service error.
+A failed call rejects with a \`MillraceError\`. Match on its \`code\`, which is stable. Messages may change. \`kind\` is
+one of the headings below, and \`retryable\` says whether the same call may succeed later without any repair.
+\`details\` holds context such as file, position and offsets, and \`cause\` any underlying system or service error.
 
 \`isMillraceError(error, code?)\` also recognises errors of another copy of the package, and errors from worker threads.
 `;
