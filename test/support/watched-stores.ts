@@ -14,6 +14,7 @@ type Method = (...values: unknown[]) => Promise<unknown>;
 export interface WatchedStores {
   readonly writer: Store;
   readonly reader: Store;
+  readonly coordinator: Coordinator;
   /** Where the objects are, and the file whose presence makes them unavailable to the reader. */
   readonly root: string;
   readonly outage: string;
@@ -58,7 +59,7 @@ export async function watchedStores(
     const goal = polls() + count;
     return until(`${count} polls`, async () => polls() >= goal);
   };
-  return Object.assign(hooks, { writer, reader, root, outage, calls, rounds });
+  return Object.assign(hooks, { writer, reader, coordinator: inner, root, outage, calls, rounds });
 }
 
 function overheard(inner: Coordinator, heard: (name: string) => unknown, hidden: string | undefined): Coordinator {
