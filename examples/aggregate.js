@@ -1,0 +1,67 @@
+/**
+ * An event-sourced bank account: one stream of events and snapshots, and writers that race without a lock.
+ * Run it with `node examples/aggregate.js [directory]`.
+ */
+import { isMillraceError, open } from 'millrace';
+
+const SNAPSHOT_EVERY = 10;
+
+/** Reads back to the newest snapshot, so loading costs the same however long the history is. */
+async function load(account) {
+  const events = [];
+  let state = { balance: 0 };
+  let nextOffset;
+  for await (const { offset, headers, value } of account.read({ reverse: true })) {
+    nextOffset ??= offset + 1;
+    const type = new Map(headers).get('type');
+    if (type === 'Snapshot') {
+      state = value;
+      break;
+    }
+    events.push({ type, data: value });
+  }
+  return { state: events.reduceRight(evolve, state), nextOffset: nextOffset ?? 0, replayed: events.length };
+}
+
+function evolve({ balance }, { type, data }) {
+  return { balance: balance + (type === 'Deposited' ? data.amount : -data.amount) };
+}
+
+/** Appends the event that `decide` makes of the current state. Returns false when it makes none. */
+async function execute(account, commandId, decide) {
+  const recordOf = (type, value) => ({ value, headers: Object.entries({ type, commandId }) });
+  for (;;) {
+    const { state, nextOffset, replayed } = await load(account);
+    const event = decide(state);
+    if (event === undefined) return false;
+    const records = [recordOf(event.type, event.data)];
+    if (replayed + 1 >= SNAPSHOT_EVERY) records.push(recordOf('Snapshot', evolve(state, event)));
+    try {
+      await account.appendMany(records, { expectedOffset: nextOffset });
+      return true;
+    } catch (error) {
+      // Another writer was first and nothing was stored: decide again on the new state.
+      if (!isMillraceError(error, 'ERR_MILLRACE_OFFSET_CONFLICT')) throw error;
+    }
+  }
+}
+
+function deposit(amount) {
+  return () => ({ type: 'Deposited', data: { amount } });
+}
+
+function withdraw(amount) {
+  return ({ balance }) => (balance >= amount ? { type: 'Withdrawn', data: { amount } } : undefined);
+}
+
+const store = await open({ dir: process.argv[2] ?? '.data/aggregate', wal: { slotBytes: 1024 * 1024 } });
+try {
+  const account = (await store.stream('account-1')).json();
+  await execute(account, 'deposit', deposit(100));
+  const racing = Array.from({ length: 20 }, (_, index) => execute(account, `withdrawal-${index}`, withdraw(8)));
+  const accepted = (await Promise.all(racing)).filter(Boolean).length;
+  const { state, replayed } = await load(account);
+  console.log(`${accepted} of 20 withdrawals accepted, balance ${state.balance}, ${replayed} events replayed`);
+} finally {
+  await store.close();
+}

@@ -1,0 +1,59 @@
+/** The programs in `examples` run as they are: they lie in the package, and so find it by its name. */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { ROOT } from '../docs/snippets.ts';
+import { run } from '../support/child-processes.ts';
+import { collect, StoreFolder, texts } from '../support/test-store.ts';
+
+function node(program: string, ...args: string[]): Promise<string> {
+  return run(process.execPath, [join(ROOT, program), ...args]);
+}
+
+async function loggedIn(folder: StoreFolder): Promise<(string | undefined)[]> {
+  return texts((await (await folder.open({ readOnly: true })).stream('logs')).read());
+}
+
+function assertRequests(lines: readonly (string | undefined)[], count: number): void {
+  const requests = lines.map((line = '') => (JSON.parse(line) as { request: number }).request);
+  assert.deepEqual(requests, [...Array(count).keys()]);
+}
+
+test('the aggregate never overdraws its account, and a second run goes on from the snapshot', async (t) => {
+  const folder = new StoreFolder(t);
+  const program = (): Promise<string> => node('examples/aggregate.js', folder.dir);
+  assert.equal(await program(), '12 of 20 withdrawals accepted, balance 4, 3 events replayed\n');
+  assert.equal(await program(), '13 of 20 withdrawals accepted, balance 0, 7 events replayed\n');
+  const account = await (await folder.open({ readOnly: true })).stream('account-1');
+  const records = await collect(account.json().read());
+  const snapshots = records.filter(({ headers }) => new Map(headers).get('type') === 'Snapshot');
+  assert.deepEqual(
+    snapshots.map(({ offset, value }) => [offset, value]),
+    [
+      [10, { balance: 28 }],
+      [21, { balance: 56 }],
+    ],
+  );
+});
+
+test('the pino program stores every line', async (t) => {
+  const folder = new StoreFolder(t);
+  await node('examples/pino/app.js', folder.dir);
+  assertRequests(await loggedIn(folder), 1_000);
+});
+
+for (const [ending, code] of [
+  ['return', 0],
+  ['exit', 3],
+  ['throw', 1],
+] as const) {
+  test(`the pino transport loses no line of a program that ends by ${ending}`, async (t) => {
+    const folder = new StoreFolder(t);
+    const transport = join(ROOT, 'examples/pino/transport.js');
+    const ended = node('dist/test/examples/logging-program.js', transport, folder.dir, ending);
+    await (code === 0 ? ended : assert.rejects(ended, { code }));
+    const lines = await loggedIn(folder);
+    assertRequests(lines.slice(0, -3), 20_000);
+    assert.equal((JSON.parse(lines.slice(-3).join('')) as { msg: string }).msg.length, 2_500_000);
+  });
+}
