@@ -43,6 +43,7 @@ export class Batch {
   append(stream: Stream, records: readonly RecordInput[], options?: AppendCondition): this;
   /** The same for the JSON view of a stream. */
   append<T>(stream: JsonStream<T>, records: readonly JsonInput<T>[], options?: AppendCondition): this;
+  /** Both forms. */
   append(stream: Stream | JsonStream<unknown>, records: readonly unknown[], options: AppendCondition = {}): this {
     return this.#add(() => {
       checkOptionNames(options, APPEND_OPTIONS, 'append of a batch');
