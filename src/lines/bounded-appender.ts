@@ -56,8 +56,8 @@ export class BoundedAppender {
 
   /**
    * Throws when the records are refused, or earlier ones were: nothing comes behind those. `bytes` is the sum of the
-   * values, `keyBytes` that of the keys. The memory of packed values may be used again when it returns; `room` says
-   * when to go on.
+   * values, `keyBytes` that of keys and headers. The memory of packed values may be used again when it returns; `room`
+   * says when to go on.
    */
   append(records: Records, bytes: number, keyBytes = 0): void {
     this.#throwFailure();

@@ -46,9 +46,14 @@ export type MemberVisitor = (nameStart: number, nameEnd: number, valueStart: num
 
 /**
  * Throws a `JsonProblem` unless `text`, which is UTF-8, is one JSON value within the limits. Returns whether that is an
- * object, whose members `visit` is called with as they are passed.
+ * object, whose members `visit` is called with as they are passed. `visitElement` is called with those of an array.
  */
-export function scanJson(text: Buffer, visit?: MemberVisitor, limits: JsonLimits = {}): boolean {
+export function scanJson(
+  text: Buffer,
+  visit?: MemberVisitor,
+  limits: JsonLimits = {},
+  visitElement?: (start: number, end: number) => void,
+): boolean {
   const { maxDepth = JSON_DEPTH_MAX, maxValues = JSON_VALUES_MAX } = limits;
   let at = afterSpace(text, 0);
   const isObject = text[at] === OPEN_BRACE;
@@ -69,7 +74,7 @@ export function scanJson(text: Buffer, visit?: MemberVisitor, limits: JsonLimits
         valueStart = next;
       }
       at = next;
-    }
+    } else if (depth === 1) valueStart = at;
     const first = text[at];
     if (first === OPEN_BRACE || first === OPEN_BRACKET) {
       if (depth === maxDepth) throw new JsonProblem(`JSON must not be nested more than ${maxDepth} levels deep`);
@@ -83,6 +88,7 @@ export function scanJson(text: Buffer, visit?: MemberVisitor, limits: JsonLimits
     // A value has ended, and with it maybe those around it.
     for (; ; depth -= 1, at += 1) {
       if (depth === 1 && isObject) visit?.(nameStart, nameEnd, valueStart, at);
+      else if (depth === 1) visitElement?.(valueStart, at);
       at = afterSpace(text, at);
       if (depth === 0 || text[at] !== closers[depth - 1]) break;
     }
@@ -91,6 +97,15 @@ export function scanJson(text: Buffer, visit?: MemberVisitor, limits: JsonLimits
     at = afterSpace(text, at + 1);
   }
   throw new JsonProblem(`JSON must not have more than ${maxValues} values`);
+}
+
+/** Views of the elements of an array that was scanned, or of its first `countMax`. */
+export function elementsOf(array: Buffer, countMax: number = Infinity): Buffer[] {
+  const elements: Buffer[] = [];
+  scanJson(array, undefined, undefined, (start, end) => {
+    if (elements.length < countMax) elements.push(array.subarray(start, end));
+  });
+  return elements;
 }
 
 /** The first position from `start` on that is no whitespace. */

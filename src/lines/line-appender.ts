@@ -1,11 +1,16 @@
 /** Lines of a byte stream become records: cut, appended as they arrive, and bounded on the way. */
 import type { LineMemory } from '../codec/line-memory.ts';
+import { MIB } from '../limits/limits.ts';
+import { NO_HEADERS } from '../record/header-format.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import type { BoundedAppender } from './bounded-appender.ts';
 import type { FormWatch } from './input-forms.ts';
 import { LineCutter } from './line-cutter.ts';
 import type { LineReader } from './line-reader.ts';
 import type { LineRecord } from './record-line.ts';
+
+/** Headers that every record gets can make a chunk of short lines thousands of times its size. */
+const HEADER_BYTES_AT_ONCE: number = MIB;
 
 export interface LineOptions {
   /** Of a line, without what ends it. */
@@ -53,10 +58,9 @@ export class LineAppender {
 
   #append(lines: PackedValues): Promise<void> {
     const reader = this.#reader;
-    if (reader === undefined) {
-      this.#appender.append(lines, lines.valueBytes);
-      for (let index = 0; index < lines.length; index += 1) if (!this.#show(lines, index)) break;
-    } else this.#appendRecords(lines.kept(), reader);
+    if (reader !== undefined) return this.#appendRecords(lines.kept(), reader);
+    this.#appender.append(lines, lines.valueBytes);
+    for (let index = 0; index < lines.length; index += 1) if (!this.#show(lines, index)) break;
     return this.#appender.room();
   }
 
@@ -68,22 +72,27 @@ export class LineAppender {
   }
 
   /** Records are views of their lines, whose memory has to stay. */
-  #appendRecords(lines: PackedValues, reader: LineReader): void {
+  async #appendRecords(lines: PackedValues, reader: LineReader): Promise<void> {
     const first = this.#cutter.lines - lines.length + 1;
-    const records: LineRecord[] = [];
-    let bytes = 0;
-    let keyBytes = 0;
-    try {
-      for (let index = 0; index < lines.length; index += 1) {
-        const record = reader(lines.value(index), first + index);
-        if (record === undefined) continue;
-        this.#show(lines, index);
-        records.push(record);
-        bytes += record.value?.length ?? 0;
-        keyBytes += record.key?.length ?? 0;
+    for (let index = 0; index < lines.length;) {
+      const records: LineRecord[] = [];
+      let bytes = 0;
+      let keyBytes = 0;
+      let headerBytes = 0;
+      try {
+        for (; index < lines.length && headerBytes < HEADER_BYTES_AT_ONCE; index += 1) {
+          const record = reader(lines.value(index), first + index);
+          if (record === undefined) continue;
+          this.#show(lines, index);
+          records.push(record);
+          bytes += record.value?.length ?? 0;
+          keyBytes += record.key?.length ?? 0;
+          for (const [name, value] of record.headers ?? NO_HEADERS) headerBytes += name.length + (value?.length ?? 0);
+        }
+      } finally {
+        this.#appender.append(records, bytes, keyBytes + headerBytes);
       }
-    } finally {
-      this.#appender.append(records, bytes, keyBytes);
+      await this.#appender.room();
     }
   }
 }

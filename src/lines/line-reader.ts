@@ -1,8 +1,10 @@
 /** How lines that are parsed become records. */
-import { MillraceError } from '../errors/millrace-error.ts';
-import { KEY_BYTES_MAX } from '../limits/limits.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
+import { keyField } from '../record/header-input.ts';
 import { recordTooLarge } from '../record/record-input.ts';
 import type { OptionNames, Warn } from './input-forms.ts';
+import type { LineHeaders } from './json-content.ts';
+import { refuse, type Where } from './json-line.ts';
 import { afterSpace } from './json-scanner.ts';
 import { keyedRecord } from './keyed-record.ts';
 import { type LineRecord, recordOf } from './record-line.ts';
@@ -10,7 +12,7 @@ import { secondsWarning } from './seconds-warning.ts';
 
 /** What a line is. */
 export type LineFormat =
-  /** An object with `value`, and maybe `key` and `timestamp`. */
+  /** An object with `value`, and maybe `key`, `timestamp` and `headers`. */
   | 'records'
   /** The value itself. */
   | 'lines';
@@ -24,7 +26,9 @@ export interface ReaderOptions {
   readonly format: LineFormat;
   /** Take the key from this field of the JSON object that the value is. */
   readonly keyField?: string | undefined;
-  /** Of key and value together. */
+  /** Every record gets these, behind its own. */
+  readonly headers?: LineHeaders | undefined;
+  /** Of key, value and headers together. */
   readonly maxRecordBytes: number;
   /** Nothing is decoded or skipped. */
   readonly raw?: boolean;
@@ -34,9 +38,22 @@ export interface ReaderOptions {
 
 /** `undefined` when lines are values as they are, and need no reader. */
 export function lineReader(options: ReaderOptions): LineReader | undefined {
-  const { format, keyField, maxRecordBytes, raw, names, warn } = options;
-  if (format === 'lines' && keyField === undefined) return undefined;
-  const field = Buffer.from(keyField ?? '');
+  const { format, headers = [], maxRecordBytes } = options;
+  const isParsed = format === 'records' || options.keyField !== undefined;
+  if (!isParsed && headers.length === 0) return undefined;
+  const read: LineReader = isParsed ? parser(options) : (value) => ({ value });
+  return (bytes, line) => {
+    let record = read(bytes, line);
+    if (record === undefined) return undefined;
+    if (headers.length > 0) record = { ...record, headers: record.headers?.concat(headers) ?? headers };
+    checkLimits(record, line, maxRecordBytes);
+    return record;
+  };
+}
+
+function parser(options: ReaderOptions): LineReader {
+  const { format, raw, names, warn } = options;
+  const field = Buffer.from(options.keyField ?? '');
   const advice = `; ${names.lines} stores lines unparsed`;
   let warning: string | undefined;
   return (given, line) => {
@@ -45,7 +62,6 @@ export function lineReader(options: ReaderOptions): LineReader | undefined {
     const bytes = isMarked ? given.subarray(3) : given;
     if (afterSpace(bytes, 0) === bytes.length) return undefined;
     const record: LineRecord = format === 'records' ? recordOf(bytes, line, advice) : keyedRecord(bytes, field, line);
-    checkSize(record, line, maxRecordBytes);
     if (warning === undefined) {
       warning = secondsWarning(record.timestamp);
       if (warning !== undefined) warn(`line ${line}: ${warning}`);
@@ -55,15 +71,11 @@ export function lineReader(options: ReaderOptions): LineReader | undefined {
 }
 
 /** The store would refuse the whole batch, and what that holds of the lines in front depends on the chunks. */
-function checkSize({ key, value }: LineRecord, line: number, maxRecordBytes: number): void {
-  const keyBytes = key?.length ?? 0;
-  const bytes = keyBytes + (value?.length ?? 0);
-  if (keyBytes <= KEY_BYTES_MAX && bytes <= maxRecordBytes) return;
-  const { message, details } =
-    keyBytes > KEY_BYTES_MAX
-      ? { message: `key of ${keyBytes} bytes exceeds the limit of ${KEY_BYTES_MAX}`, details: {} }
-      : recordTooLarge(bytes, maxRecordBytes);
-  throw new MillraceError('ERR_MILLRACE_RECORD_TOO_LARGE', `line ${line}: ${message}`, {
-    details: { ...details, line },
-  });
+export function checkLimits({ key, value, headers }: LineRecord, where: Where, maxRecordBytes: number): void {
+  try {
+    const bytes = (keyField(key, headers)?.length ?? 0) + (value?.length ?? 0);
+    if (bytes > maxRecordBytes) throw recordTooLarge(bytes, maxRecordBytes);
+  } catch (error) {
+    throw isMillraceError(error) ? refuse(where, error.message, error.code, error.details) : error;
+  }
 }

@@ -1,33 +1,32 @@
 /** A line that is a record as reads give it, so that what was read can be appended again. */
 import { quote } from '../errors/quote.ts';
-import { refuse, scanLine } from './json-line.ts';
-import { OPEN_BRACE, QUOTE, scanJson } from './json-scanner.ts';
-import { isString, scalarText, stringBytes } from './json-values.ts';
+import { HEADERS_MAX } from '../limits/limits.ts';
+import { contentOrProblem, headersOrProblem, type LineHeaders } from './json-content.ts';
+import { refuse, scanLine, type Where } from './json-line.ts';
+import { JsonProblem, scanJson } from './json-scanner.ts';
+import { isString, scalarText } from './json-values.ts';
 
 export interface LineRecord {
   readonly value: Buffer | null;
   readonly key?: Buffer | null;
   readonly timestamp?: number;
+  readonly headers?: LineHeaders;
 }
 
-const [VALUE, KEY, TIMESTAMP] = [0, 1, 2];
-const NAMES: readonly Buffer[] = ['value', 'key', 'timestamp', 'offset'].map((name) => Buffer.from(name));
-const BASE64_NAME: Buffer = Buffer.from('base64');
-/** Without a repeated group, for which the matcher would need stack in proportion to the text. */
-const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
-/** A record has seven values at most, and its line may be long enough for seconds of scanning. */
-const LIMITS = { maxValues: 1_000 };
+const [VALUE, KEY, TIMESTAMP, HEADERS] = [0, 1, 2, 4];
+const NAMES: readonly Buffer[] = ['value', 'key', 'timestamp', 'offset', 'headers'].map((name) => Buffer.from(name));
+/** A record has four values for each header and eight others at most, and may be long enough for seconds of scanning. */
+const LIMITS = { maxValues: 5 * HEADERS_MAX };
 const NAME_BYTES_SHOWN = 400;
 
-/** `line` is its number, from 1, and `advice` says how to store it unparsed: both for errors. */
-export function recordOf(json: Buffer, line: number, advice: string): LineRecord {
+/** `line` is where it is, and `advice` says how to store it unparsed: both for errors. */
+export function recordOf(json: Buffer, line: Where, advice: string): LineRecord {
   /** By twice the index of a name: where its value starts, and where it ends. */
-  const places = [0, 0, 0, 0, 0, 0, 0, 0];
+  const places = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
   const visit = (nameStart: number, nameEnd: number, valueStart: number, valueEnd: number): void => {
     const index = NAMES.findIndex((name) => isString(json, nameStart, nameEnd, name));
     if (index < 0) {
-      const name = json.toString('utf8', nameStart + 1, Math.min(nameEnd - 1, nameStart + NAME_BYTES_SHOWN));
-      throw refuse(line, `unknown field ${quote(name)}: use value, key and timestamp${advice}`);
+      throw refuse(line, `${unknownField(json, nameStart, nameEnd)}: use value, key, timestamp and headers${advice}`);
     }
     places[2 * index] = valueStart;
     places[2 * index + 1] = valueEnd;
@@ -43,33 +42,30 @@ export function recordOf(json: Buffer, line: number, advice: string): LineRecord
   if (value === undefined) throw refuse(line, 'value is missing: use null for a tombstone');
   const timestamp = field<number>(TIMESTAMP, timestampOrProblem);
   const key = field<Buffer | null>(KEY, contentOrProblem) ?? null;
-  return timestamp === undefined ? { value, key } : { value, key, timestamp };
+  const record = timestamp === undefined ? { value, key } : { value, key, timestamp };
+  const headers = field<LineHeaders>(HEADERS, headersOrProblem);
+  return headers === undefined || headers.length === 0 ? record : { ...record, headers };
+}
+
+/** Headers as a line has them, by themselves. `where` says what the text is, for errors. */
+export function headersOfText(text: string, where: string): LineHeaders {
+  const json = Buffer.from(text.trim());
+  try {
+    scanJson(json);
+  } catch (error) {
+    throw error instanceof JsonProblem ? refuse(where, error.message) : error;
+  }
+  const headers = headersOrProblem(json, 0, json.length);
+  if (typeof headers === 'string') throw refuse(where, `headers ${headers}`);
+  return headers;
+}
+
+/** For an error about the member whose name lies there, with its quotes. */
+export function unknownField(json: Buffer, start: number, end: number): string {
+  return `unknown field ${quote(json.toString('utf8', start + 1, Math.min(end - 1, start + NAME_BYTES_SHOWN)))}`;
 }
 
 function timestampOrProblem(json: Buffer, start: number, end: number): number | string {
   const timestamp = Number.parseFloat(scalarText(json, start, end));
   return Number.isSafeInteger(timestamp) ? timestamp : 'must be an integer number of milliseconds';
-}
-
-/** Text, nothing, or bytes in base64. */
-function contentOrProblem(json: Buffer, start: number, end: number): Buffer | null | string {
-  if (json[start] === QUOTE) {
-    return stringBytes(json, start, end) ?? 'contains an unpaired surrogate, which UTF-8 cannot encode';
-  }
-  const bytes = json[start] === OPEN_BRACE ? base64Of(json.subarray(start, end)) : undefined;
-  if (bytes !== undefined) return bytes;
-  return scalarText(json, start, end) === 'null' ? null : 'must be a string, null or {"base64":"<valid base64>"}';
-}
-
-function base64Of(object: Buffer): Buffer | undefined {
-  let start = 0;
-  let end = 0;
-  scanJson(object, (nameStart, nameEnd, valueStart, valueEnd) => {
-    if (!isString(object, nameStart, nameEnd, BASE64_NAME)) return;
-    start = valueStart;
-    end = valueEnd;
-  });
-  // Node keeps a long Latin-1 string outside the heap.
-  const text = object[start] === QUOTE ? stringBytes(object, start, end)?.toString('latin1') : undefined;
-  return text !== undefined && text.length % 4 === 0 && BASE64.test(text) ? Buffer.from(text, 'base64') : undefined;
 }

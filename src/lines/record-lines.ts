@@ -1,6 +1,7 @@
 /** Batches of records as lines, a whole batch at a time: a write per record would cost more than reading it. */
 import { isUtf8 } from 'node:buffer';
 import type { RecordBatch } from '../record/record-batch.ts';
+import type { LineHeaders } from './json-content.ts';
 
 const NEWLINE = 10;
 
@@ -33,7 +34,14 @@ export function jsonLinesOf(batch: RecordBatch): string {
 /** Record `index` of the batch as a JSON object. */
 export function jsonRecordOf(batch: RecordBatch, index: number): string {
   const place = `"offset":${batch.offset(index)},"timestamp":${batch.timestamp(index)}`;
-  return `{${place},"key":${jsonOf(batch.key(index))},"value":${jsonOf(batch.value(index))}}`;
+  const headers = batch.headers(index);
+  const rest = headers.length === 0 ? '' : `,"headers":${jsonHeadersOf(headers)}`;
+  return `{${place},"key":${jsonOf(batch.key(index))},"value":${jsonOf(batch.value(index))}${rest}}`;
+}
+
+/** Headers as a JSON array of pairs. */
+export function jsonHeadersOf(headers: LineHeaders): string {
+  return `[${headers.map(([name, value]) => `[${JSON.stringify(name)},${jsonOf(value)}]`).join()}]`;
 }
 
 /** Bytes that are no text become `{"base64":"..."}`. */

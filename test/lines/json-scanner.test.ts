@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { JSON_DEPTH_MAX, JSON_VALUES_MAX } from '../../src/limits/limits.ts';
-import { JsonProblem, scanJson } from '../../src/lines/json-scanner.ts';
+import { elementsOf, JsonProblem, scanJson } from '../../src/lines/json-scanner.ts';
 import { stringBytes } from '../../src/lines/json-values.ts';
 
 const PIECES = String.raw`{ } [ ] , : " \ "a" "a": \u \u00e4 \ud83d \ude00 \n \/ \x 0 1 9 - + . e E ä /`;
@@ -52,6 +52,15 @@ test('takes what JSON.parse takes, and finds the members that it finds', () => {
       else assert.deepEqual([members, text.trimStart().startsWith('{')], [[], false]);
     }),
     { numRuns: 20_000 },
+  );
+});
+
+test('finds the elements of an array, or the first of them', () => {
+  fc.assert(
+    fc.property(fc.array(valid), fc.constantFrom(',', ' ,\n '), fc.nat(12), (elements, comma, countMax) => {
+      const array = Buffer.from(`[ ${elements.join(comma)}]`);
+      assert.deepEqual(elementsOf(array, countMax).map(String), elements.slice(0, countMax));
+    }),
   );
 });
 

@@ -55,6 +55,21 @@ describe('an appender of lines', () => {
     });
   }
 
+  it('waits for room within a chunk whose lines all get large headers', async () => {
+    const taker = new Taker();
+    const headers = [['h', Buffer.alloc(60_000)]] as const;
+    const reader = lineReader({ ...READING, maxRecordBytes: 100_000, headers });
+    const lines = new LineAppender(lineMemory(1, 1_000), new BoundedAppender(taker, 0), { ...OPTIONS, reader });
+    const pushed = lines.push(Buffer.from('\n'.repeat(30)));
+    await setImmediate();
+    assert.equal(taker.values.length, 18);
+    taker.settle();
+    await setImmediate();
+    taker.settle();
+    await pushed;
+    assert.equal(taker.values.length, 30);
+  });
+
   it('keeps in order what comes before there is a stream, and makes none without lines', async () => {
     const taker = new Taker();
     let opened = 0;

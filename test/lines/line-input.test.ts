@@ -246,9 +246,9 @@ suite('parsed lines', () => {
   });
 
   test('of records have a limit of values, past which an array is still named', async () => {
-    const list = `[${'0,'.repeat(1_000)}0]`;
-    await refused(`{"value":${list}}`, [], /line 1: JSON must not have more than 1000 values; LINES/, RECORDS);
-    await refused(list, [], /more than 1000 values; the input looks like a JSON array/, RECORDS);
+    const list = `[${'0,'.repeat(6_000)}0]`;
+    await refused(`{"value":${list}}`, [], /line 1: JSON must not have more than 5120 values; LINES/, RECORDS);
+    await refused(list, [], /more than 5120 values; the input looks like a JSON array/, RECORDS);
   });
 
   test('with timestamps that look like seconds get one warning', async () => {

@@ -1,0 +1,146 @@
+/**
+ * An atomic batch as a JSON document, for HTTP and the command line:
+ * `{"appends": [{"stream", "records", "expectedOffset"}], "offsets": [{"stream", "consumer", "offset"}]}`.
+ */
+import { isUtf8 } from 'node:buffer';
+import { required } from '../base/assert.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
+import { quote } from '../errors/quote.ts';
+import type { Batch } from '../stream/batch.ts';
+import type { Stream } from '../stream/stream.ts';
+import { refuse } from './json-line.ts';
+import { elementsOf, JsonProblem, OPEN_BRACKET, QUOTE, scanJson } from './json-scanner.ts';
+import { isString, scalarText, stringBytes } from './json-values.ts';
+import { checkLimits } from './line-reader.ts';
+import { ITEMS_MAX, tooMany } from './record-collector.ts';
+import { recordOf, unknownField } from './record-line.ts';
+
+/** Appends and offsets together: each may name a stream that has to be loaded. */
+const PARTS_MAX = 10_000;
+const ROOT = 'batch';
+
+interface BatchStore {
+  findStream(name: string): Promise<Stream | undefined>;
+  batch(): Batch;
+}
+
+interface Append {
+  readonly stream: string;
+  /** Not parsed yet: their objects take many times the memory of their text, and must not wait for streams. */
+  readonly records: Buffer;
+  readonly expectedOffset: number | undefined;
+}
+
+interface Offset {
+  readonly stream: string;
+  readonly consumer: string;
+  readonly offset: number;
+}
+
+/** Resolves when all of it is durable. It creates no stream, which a refusal could not take back. */
+export async function commitBatchBody(
+  store: BatchStore,
+  body: Buffer,
+  signal?: AbortSignal,
+): Promise<{ firstOffsets: number[] }> {
+  const { appends, offsets } = partsOf(body);
+  const streams = new Map<string, Stream>();
+  for (const name of new Set([...appends, ...offsets].map(({ stream }) => stream))) {
+    const stream = await store.findStream(name);
+    if (stream === undefined) {
+      const message = `stream ${quote(name)} does not exist: create it before the batch`;
+      throw new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', message, { details: { stream: name } });
+    }
+    streams.set(name, stream);
+  }
+  const streamOf = (name: string): Stream => required(streams.get(name), 'the streams of a batch were found');
+  const batch = store.batch();
+  addAppends(batch, appends, streamOf);
+  for (const { stream, consumer, offset } of offsets) batch.storeOffset(streamOf(stream), consumer, offset);
+  return { firstOffsets: await batch.commit(signal === undefined ? {} : { signal }) };
+}
+
+function addAppends(batch: Batch, appends: readonly Append[], streamOf: (name: string) => Stream): void {
+  let items = 0;
+  for (const [part, { stream: name, records, expectedOffset }] of appends.entries()) {
+    const stream = streamOf(name);
+    const parsed = elementsOf(records, ITEMS_MAX + 1).map((json, index) => {
+      const where = `appends[${part}].records[${index}]`;
+      const record = recordOf(json, where, '');
+      checkLimits(record, where, stream.maxRecordBytes);
+      items += 1 + (record.headers?.length ?? 0);
+      if (items > ITEMS_MAX) throw tooMany('records and headers', ITEMS_MAX);
+      return record;
+    });
+    batch.append(stream, parsed, { expectedOffset });
+  }
+}
+
+function partsOf(body: Buffer): { appends: Append[]; offsets: Offset[] } {
+  if (!isUtf8(body)) throw refuse(ROOT, 'invalid UTF-8');
+  const root = new Fields(body, ROOT, ['appends', 'offsets']);
+  const list = (name: string): Buffer[] => (root.has(name) ? elementsOf(root.array(name), PARTS_MAX + 1) : []);
+  const [appends, offsets] = [list('appends'), list('offsets')];
+  if (appends.length + offsets.length > PARTS_MAX) throw tooMany('appends and offsets', PARTS_MAX);
+  return {
+    appends: appends.map((json, index) => {
+      const fields = new Fields(json, `appends[${index}]`, ['stream', 'records', 'expectedOffset']);
+      const expectedOffset = fields.has('expectedOffset') ? fields.offset('expectedOffset') : undefined;
+      return { stream: fields.text('stream'), records: fields.array('records'), expectedOffset };
+    }),
+    offsets: offsets.map((json, index) => {
+      const fields = new Fields(json, `offsets[${index}]`, ['stream', 'consumer', 'offset']);
+      return { stream: fields.text('stream'), consumer: fields.text('consumer'), offset: fields.offset('offset') };
+    }),
+  };
+}
+
+/** The members of an object. An unknown or repeated one is refused: it might be a condition that is not checked. */
+class Fields {
+  readonly #where: string;
+  readonly #values = new Map<string, Buffer>();
+
+  constructor(json: Buffer, where: string, names: readonly string[]) {
+    this.#where = where;
+    try {
+      const isObject = scanJson(json, (nameStart, nameEnd, valueStart, valueEnd) => {
+        const name = names.find((known) => isString(json, nameStart, nameEnd, Buffer.from(known)));
+        if (name === undefined)
+          throw refuse(where, `${unknownField(json, nameStart, nameEnd)}: use ${names.join(', ')}`);
+        if (this.has(name)) throw refuse(where, `${name} must not be repeated`);
+        this.#values.set(name, json.subarray(valueStart, valueEnd));
+      });
+      if (!isObject) throw refuse(where, 'expected a JSON object');
+    } catch (error) {
+      throw error instanceof JsonProblem ? refuse(where, error.message) : error;
+    }
+  }
+
+  has(name: string): boolean {
+    return this.#values.has(name);
+  }
+
+  array(name: string): Buffer {
+    return this.#read(name, 'an array', (json) => (json[0] === OPEN_BRACKET ? json : undefined));
+  }
+
+  text(name: string): string {
+    return this.#read(name, 'a string without unpaired surrogates', (json) =>
+      json[0] === QUOTE ? stringBytes(json, 0, json.length)?.toString() : undefined,
+    );
+  }
+
+  offset(name: string): number {
+    return this.#read(name, 'a non-negative integer', (json) => {
+      const offset = Number.parseFloat(scalarText(json, 0, json.length));
+      return Number.isSafeInteger(offset) && offset >= 0 ? offset : undefined;
+    });
+  }
+
+  #read<T>(name: string, kind: string, read: (json: Buffer) => T | undefined): T {
+    const json = this.#values.get(name);
+    const value = json && read(json);
+    if (value !== undefined) return value;
+    throw refuse(this.#where, json === undefined ? `${name} is missing` : `${name} must be ${kind}`);
+  }
+}
