@@ -13,7 +13,9 @@ import { served, type ServedStore } from './server-fixture.ts';
 
 const AXE: string = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 const TOKEN = 'a-token-of-sufficient-length';
-const HOSTILE = ['<img src=x onerror="document.title=1">', '</script><script>document.title=1</script>'];
+const IMAGE = '<img src=x onerror="document.title=1">';
+const SCRIPT = '</script><script>document.title=1</script>';
+const HOSTILE = [IMAGE, SCRIPT];
 const NARROW = { width: 400, height: 800 };
 const WIDE = { width: 1280, height: 800 };
 
@@ -52,7 +54,17 @@ async function openPage(
 async function filled(t: TestContext): Promise<ServedStore> {
   const client = await served(t);
   const orders = await client.store.stream('orders');
-  await orders.appendMany([...HOSTILE, '{"a":{"b":[1,2]}}', Buffer.from([0, 255, 65]), null, ...numbered(60)]);
+  await orders.appendMany([...HOSTILE, '{"a":{"b":[1,2]}}', Buffer.from([0, 255, 65]), null, ...numbered(58)]);
+  const many = numbered(100, 'n'.repeat(200)).map((name): [string, string] => [name, 'v']);
+  await orders.append('many', { headers: many });
+  await orders.append('few', {
+    headers: [
+      [IMAGE, SCRIPT],
+      ['retry', null],
+      ['retry', Buffer.of(255)],
+    ],
+  });
+  await orders.configure({ metadata: { [IMAGE]: SCRIPT, long: 'x'.repeat(3_000) } });
   await orders.storeOffset('billing', 4);
   for (const name of ['<b onclick=1>bold', 'x'.repeat(200)]) await client.store.stream(name);
   return client;
@@ -167,6 +179,23 @@ suite('dashboard', { skip: reason }, () => {
     assert.deepEqual(errors, []);
   });
 
+  test('shows headers and metadata as text, and says when headers are cut', async (t) => {
+    const client = await filled(t);
+    const { page, errors } = await openPage(t, `${client.server.url}/#/streams/orders`);
+    await page.waitForSelector('#records tr');
+    const few = await page.locator('#records tr[data-key="64"] :is(dt, dd)').allTextContents();
+    assert.deepEqual(few.slice(0, -1), [IMAGE, SCRIPT, 'retry', 'null', 'retry']);
+    assert.match(few.at(-1) ?? '', /^0000 {2}ff /);
+    assert.equal(await textOf(page, '#records tr[data-key="63"] summary'), '100 headers');
+    assert.match(await textOf(page, '#records tr[data-key="63"] p'), /^preview, 100 headers of .* in total$/);
+    const orders = await client.store.stream('orders');
+    assert.deepEqual(JSON.parse(await textOf(page, '#metadata')), (await orders.info()).metadata);
+    assert.equal(await page.locator('main img, main script').count(), 0);
+    await orders.configure({ metadata: null });
+    await page.waitForSelector('#metadata-panel', { state: 'hidden' });
+    assert.deepEqual(errors, []);
+  });
+
   test('has no fault that axe finds, in light and dark, and fits 400 pixels', async (t) => {
     const client = await filled(t);
     for (const colorScheme of ['light', 'dark'] as const) {
@@ -248,6 +277,24 @@ suite('dashboard: what it says is true', { skip: reason }, () => {
       deep,
       '{"a":1,}',
     ]);
+  });
+
+  test('the newest and older pages are full where compaction has left gaps', async (t) => {
+    const client = await served(t);
+    const prices = await client.store.stream('prices', { cleanup: 'compact' });
+    await prices.appendMany(numbered(600).map((value, index) => ({ value, key: index % 10 === 0 ? value : 'often' })));
+    await client.store.flush();
+    await client.store.compact();
+    const { page } = await openPage(t, `${client.server.url}/#/streams/prices`);
+    const expectPage = (first: number, last: number): Promise<unknown> =>
+      page.waitForSelector(`#records:has(tr:first-child[data-key="${first}"]) tr:last-child[data-key="${last}"]`);
+    await expectPage(360, 599);
+    await page.click('#older');
+    await expectPage(110, 350);
+    await page.click('#older');
+    await expectPage(0, 240);
+    await page.click('#newer');
+    await expectPage(250, 490);
   });
 
   test('a read-only server knows no rates', async (t) => {

@@ -1,7 +1,7 @@
-/** A record as a row: keys and values as text, as pretty JSON, or as hexadecimal digits. Always as text nodes. */
+/** A record as a row: keys, values and headers as text, as pretty JSON, or as hexadecimal digits. Always as text nodes. */
 import { download } from './api.js';
 import { element } from './dom.js';
-import { bytes, time } from './format.js';
+import { bytes, plural, time } from './format.js';
 import { prettyJson } from './json.js';
 
 const HEX_ROW_BYTES = 16;
@@ -19,8 +19,31 @@ export function recordRow(record, view, path) {
     element('th', { scope: 'row', class: 'number' }, String(offset)),
     element('td', { class: 'time' }, time(timestamp)),
     element('td', { class: 'bytes' }, ...contentNodes(key, view, 'no key'), ...restOfKey(key, keyBytes)),
-    element('td', { class: 'bytes' }, ...contentNodes(value, view, 'tombstone'), ...rest(record, valueBytes, path)),
+    element(
+      'td',
+      { class: 'bytes' },
+      ...contentNodes(value, view, 'tombstone'),
+      ...rest(record, valueBytes, path),
+      ...headerNodes(record, view),
+    ),
   );
+}
+
+/** In their order, below the value. Many open on demand. */
+function headerNodes({ headers, headerCount, headerBytes }, view) {
+  if (headers === undefined) return [];
+  const pairs = headers.flatMap(([name, value]) => [
+    element('dt', {}, name),
+    element('dd', {}, ...contentNodes(value, view, 'null')),
+  ]);
+  const nodes = [element('dl', { class: 'headers' }, ...pairs)];
+  const shownBytes = headers.flat().reduce((sum, part) => sum + bytesOf(part ?? '').length, 0);
+  const total = plural(headerCount, 'header');
+  if (shownBytes < headerBytes) {
+    nodes.push(element('p', { class: 'muted' }, `preview, ${total} of ${bytes(headerBytes)} in total`));
+  }
+  if (headers.length <= LINES_SHOWN) return nodes;
+  return [element('details', {}, element('summary', { class: 'muted' }, total), ...nodes)];
 }
 
 function restOfKey(key, keyBytes) {

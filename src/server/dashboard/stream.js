@@ -2,6 +2,7 @@
 import { getJson, getLines, Problem } from './api.js';
 import { byId, setPairs, setRows, setText, element } from './dom.js';
 import { bytes, count, plural, span, time } from './format.js';
+import { prettyJson } from './json.js';
 import { recordRow } from './records.js';
 
 const PAGE = 25;
@@ -12,8 +13,8 @@ export class StreamView {
   name = '';
   #shown;
   #info;
-  /** Offset that the page begins at; `undefined`: the newest records. */
-  #from;
+  /** Where the page is: `from` a place on, or the records `before` an offset; `undefined`: the newest. */
+  #place;
   /** What is on the page, so that nothing is drawn again that has not changed. */
   #drawn = '';
 
@@ -21,20 +22,20 @@ export class StreamView {
     byId('browse').addEventListener('submit', (event) => {
       event.preventDefault();
       const text = byId('from').value.trim();
-      this.#go(text === '' ? undefined : text);
+      this.#go(text === '' ? undefined : { from: text });
     });
-    byId('oldest').addEventListener('click', () => this.#go(this.#info?.firstOffset));
+    byId('oldest').addEventListener('click', () => this.#go({ from: 'first' }));
     byId('newest').addEventListener('click', () => this.#go(undefined));
-    byId('older').addEventListener('click', () => this.#step(-PAGE));
-    byId('newer').addEventListener('click', () => this.#step(PAGE));
+    byId('older').addEventListener('click', () => this.#older());
+    byId('newer').addEventListener('click', () => this.#newer());
     byId('tail').addEventListener('change', () => this.#go(undefined));
-    byId('view').addEventListener('change', () => this.#go(this.#from));
+    byId('view').addEventListener('change', () => this.#go(this.#place));
   }
 
   enter() {
     if (this.#shown === this.name) return;
     this.#shown = this.name;
-    this.#from = undefined;
+    this.#place = undefined;
     this.#info = undefined;
     this.#drawn = '';
     byId('tail').checked = false;
@@ -43,6 +44,7 @@ export class StreamView {
     byId('consumers').replaceChildren();
     byId('about').replaceChildren();
     delete byId('about').dataset.names;
+    drawMetadata({});
     setText(byId('stream-name'), this.name);
   }
 
@@ -60,24 +62,26 @@ export class StreamView {
     }
     this.#info = info;
     drawAbout(info);
+    drawMetadata(info.metadata);
     drawConsumers(info.consumers);
     await this.#refreshRecords(isCurrent);
     if (isCurrent()) this.#drawButtons();
   }
 
-  #go(from) {
-    this.#from = from;
+  #go(place) {
+    this.#place = place;
     this.#drawn = '';
-    if (from !== undefined) byId('tail').checked = false;
+    if (place !== undefined) byId('tail').checked = false;
     document.dispatchEvent(new Event('refresh'));
   }
 
-  #step(by) {
-    const first = Number(byId('records').firstElementChild?.dataset.key ?? this.#info?.firstOffset ?? 0);
-    const last = Number(byId('records').lastElementChild?.dataset.key ?? first - 1);
-    const { firstOffset = 0, durableOffset = 0 } = this.#info ?? {};
-    if (by > 0 && last + 1 >= durableOffset) this.#go(undefined);
-    else this.#go(by > 0 ? last + 1 : Math.max(firstOffset, first + by));
+  #older() {
+    this.#go({ before: byId('records').firstElementChild?.dataset.key ?? 0 });
+  }
+
+  #newer() {
+    const next = Number(byId('records').lastElementChild?.dataset.key ?? Infinity) + 1;
+    this.#go(next < this.#info?.durableOffset ? { from: next } : undefined);
   }
 
   /** Whether there is more in either direction, also when the page itself has not changed. */
@@ -90,21 +94,15 @@ export class StreamView {
 
   async #refreshRecords(isCurrent) {
     const { firstOffset, durableOffset } = this.#info;
-    const from = this.#from ?? Math.max(firstOffset, durableOffset - PAGE);
+    const place = this.#place;
     // Records do not change; only which of them are the newest does.
     const view = byId('view').value;
-    const wanted = `${from} ${view} ${firstOffset} ${durableOffset}`;
+    const wanted = `${JSON.stringify(place)} ${view} ${firstOffset} ${durableOffset}`;
     const isTail = byId('tail').checked;
     if (this.#drawn !== '' && (!isTail || this.#drawn === wanted)) return;
     const notice = byId('records-notice');
     try {
-      const query = new URLSearchParams({
-        from,
-        limit: String(PAGE),
-        preview: String(PREVIEW_BYTES),
-        onTrimmed: 'skip',
-      });
-      const records = await getLines(`${this.#path}/records?${query}`);
+      const records = await this.#page(place);
       if (!isCurrent()) return;
       this.#drawn = wanted;
       notice.hidden = true;
@@ -128,6 +126,15 @@ export class StreamView {
       setText(notice, error.message);
     }
   }
+
+  /** Oldest first. Offsets cannot tell where a page that ends somewhere begins: compaction leaves gaps. */
+  async #page(place) {
+    const reverse = place?.from === undefined;
+    const query = new URLSearchParams({ ...place, reverse, limit: PAGE, preview: PREVIEW_BYTES, onTrimmed: 'skip' });
+    const records = await getLines(`${this.#path}/records?${query}`);
+    if (place?.before !== undefined && records.length < PAGE) return this.#page({ from: 'first' });
+    return reverse ? records.reverse() : records;
+  }
 }
 
 function drawAbout(info) {
@@ -149,6 +156,12 @@ function drawAbout(info) {
     ...(deletionDeadline === undefined ? [] : [['Deletion deadline', span(deletionDeadline)]]),
     ...(info.lastTimestamp === undefined ? [] : [['Newest in segments', `${time(info.lastTimestamp)} UTC`]]),
   ]);
+}
+
+function drawMetadata(metadata) {
+  const text = JSON.stringify(metadata);
+  byId('metadata-panel').hidden = text === '{}';
+  setText(byId('metadata'), prettyJson(text) ?? text);
 }
 
 function drawConsumers(consumers) {
