@@ -53,6 +53,12 @@ export class AppendTally implements AppendTarget {
     });
   }
 
+  /** All of them from this offset on, or none. */
+  async appendAt(expectedOffset: number, records: readonly RecordInput[]): Promise<void> {
+    await this.#stream.appendMany(records, { expectedOffset });
+    if (records.length > 0) this.#add(expectedOffset, records.length);
+  }
+
   async #publish(publisher: Publisher, records: readonly RecordInput[] | PackedValues): Promise<number> {
     const list = records instanceof PackedValues ? records.values() : records;
     const published = await publisher.appendMany(list.map((record) => this.#withId(record)));

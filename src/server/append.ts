@@ -1,16 +1,17 @@
 /** `POST /v1/streams/{stream}/records`: many records as lines, or one as it is. Answered when all of it is durable. */
+import { type AppendCondition, offsetConflict } from '../append/expected-offset.ts';
 import { MillraceError, isMillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import { LARGE_BODY_BYTES, MIB } from '../limits/limits.ts';
 import { BoundedAppender } from '../lines/bounded-appender.ts';
-import type { OptionNames } from '../lines/input-forms.ts';
-import { appendLines, type LineInputOptions } from '../lines/line-input.ts';
-import { LINE_FORMATS } from '../lines/line-reader.ts';
+import { checkLimits, LINE_FORMATS } from '../lines/line-reader.ts';
+import { headersOfText } from '../lines/record-line.ts';
 import { secondsWarning } from '../lines/seconds-warning.ts';
 import type { AppendOptions } from '../record/record-input.ts';
 import type { Stream } from '../stream/stream.ts';
 import { AppendTally, type PublisherPosition } from './append-tally.ts';
-import { boundedExpansion, bytesOf, chunksOf, mediaTypeOf } from './body.ts';
+import { appendChunks, appendWhole, type BodyLineOptions } from './body-lines.ts';
+import { bytesOf, mediaTypeOf } from './body.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
@@ -21,7 +22,6 @@ const LINES: ReadonlySet<string> = new Set(['application/x-ndjson', 'application
 const SINGLE: ReadonlySet<string> = new Set(['application/octet-stream', 'text/plain', 'application/json']);
 /** What one request has on the way into the ring: many may do the same. */
 const IN_FLIGHT_BYTES_MAX: number = 4 * MIB;
-const NAMES: OptionNames = { raw: 'raw=true', lines: 'format=lines', records: 'format=records' };
 const WHOLE = /^\d{1,16}$/;
 
 const PUBLISHER_HEADER = 'millrace-publisher';
@@ -32,7 +32,7 @@ interface Publishing extends PublisherPosition {
   readonly turn: PublisherTurn;
 }
 
-type LineQuery = Pick<LineInputOptions, 'format' | 'keyField' | 'raw' | 'crlf'>;
+type LineQuery = Pick<BodyLineOptions, 'format' | 'keyField' | 'raw' | 'crlf' | 'headers'> & AppendCondition;
 type AppendBody = (stream: Stream, position?: Publishing) => Promise<void>;
 
 export async function append(exchange: Exchange): Promise<void> {
@@ -84,12 +84,33 @@ function appenderOf(exchange: Exchange): AppendBody {
 async function targetOf(exchange: Exchange): Promise<Stream> {
   const { store } = exchange.context;
   const name = exchange.parameter('stream');
-  return exchange.queryFlag('create') ? store.stream(name) : streamOf(store, name);
+  if (!exchange.queryFlag('create')) return streamOf(store, name);
+  const { expectedOffset = 0 } = conditionOf(exchange);
+  // A new stream could only lose, and would be left behind.
+  if (expectedOffset > 0 && (await store.findStream(name)) === undefined) throw offsetConflict(name, expectedOffset, 0);
+  return store.stream(name);
+}
+
+function conditionOf(exchange: Exchange): AppendCondition {
+  if (exchange.query('expectedOffset') === undefined) return {};
+  if (exchange.request.headers[PUBLISHER_HEADER] !== undefined) {
+    throw badRequest(400, 'query parameter expectedOffset must not be used with Millrace-Publisher');
+  }
+  return { expectedOffset: exchange.queryNumber('expectedOffset', 0, 0, Number.MAX_SAFE_INTEGER) };
+}
+
+function headersOf(exchange: Exchange): Pick<LineQuery, 'headers'> {
+  const text = exchange.query('headers');
+  if (text === undefined) return {};
+  const where = 'query parameter headers';
+  const headers = headersOfText(text, where);
+  checkLimits({ value: null, headers }, where, Infinity);
+  return { headers };
 }
 
 async function appendOne(
   exchange: Exchange,
-  options: AppendOptions,
+  options: AppendOptions & AppendCondition,
   stream: Stream,
   position?: Publishing,
 ): Promise<void> {
@@ -106,7 +127,7 @@ async function appendOne(
   exchange.json({ ...(await exchange.patiently(answer)), ...(warning === undefined ? {} : { warnings: [warning] }) });
 }
 
-function optionsOf(exchange: Exchange): AppendOptions {
+function optionsOf(exchange: Exchange): AppendOptions & AppendCondition {
   if (exchange.queryFlag('crlf')) throw badRequest(400, 'query parameter crlf is only allowed when appending lines');
   // Only checked: a single record is always raw.
   exchange.queryFlag('raw');
@@ -115,6 +136,8 @@ function optionsOf(exchange: Exchange): AppendOptions {
   return {
     ...(key === undefined ? {} : { key }),
     ...(timestamp === undefined ? {} : { timestamp: exchange.queryNumber('timestamp', 0, 0, Number.MAX_SAFE_INTEGER) }),
+    ...headersOf(exchange),
+    ...conditionOf(exchange),
   };
 }
 
@@ -128,7 +151,8 @@ function lineQueryOf(exchange: Exchange): LineQuery {
   const format = exchange.queryChoice('format', 'records', LINE_FORMATS);
   if (keyField !== undefined && format !== 'lines')
     throw badRequest(400, 'query parameter keyField requires format=lines');
-  return { format, keyField, raw: exchange.queryFlag('raw'), crlf: exchange.queryFlag('crlf') };
+  const flags = { raw: exchange.queryFlag('raw'), crlf: exchange.queryFlag('crlf') };
+  return { format, keyField, ...flags, ...headersOf(exchange), ...conditionOf(exchange) };
 }
 
 async function appendMany(exchange: Exchange, query: LineQuery, stream: Stream, position?: Publishing): Promise<void> {
@@ -138,8 +162,11 @@ async function appendMany(exchange: Exchange, query: LineQuery, stream: Stream, 
   const appender = new BoundedAppender(tally, inFlightBytes);
   const warned: { warnings?: string[] } = {};
   const warn = (warning: string): void => void (warned.warnings ??= []).push(warning);
+  const { expectedOffset } = query;
+  const options = { ...query, maxRecordBytes: stream.maxRecordBytes, warn };
   try {
-    await appendChunks(exchange, appender, { ...query, maxRecordBytes: stream.maxRecordBytes, warn });
+    if (expectedOffset === undefined) await appendChunks(exchange, appender, options);
+    else await appendWhole(exchange, (records) => tally.appendAt(expectedOffset, records), options);
     await exchange.patiently(appender.finish());
   } catch (error) {
     // What is on its way may become durable, and is counted then.
@@ -152,27 +179,6 @@ async function appendMany(exchange: Exchange, query: LineQuery, stream: Stream, 
     return;
   }
   exchange.json({ ...tally.summary(), ...warned });
-}
-
-/** Appends chunk by chunk; the lines in front of one that is refused are appended. */
-async function appendChunks(
-  exchange: Exchange,
-  appender: BoundedAppender,
-  options: LineQuery & Pick<LineInputOptions, 'maxRecordBytes' | 'warn'>,
-): Promise<void> {
-  const { settings, bodyMemory, lineMemory } = exchange.context;
-  const room = bodyMemory.claim(exchange);
-  try {
-    await appendLines(chunksOf(exchange, settings.maxBodyBytes), lineMemory, appender, {
-      names: NAMES,
-      maxLineBytes: settings.maxLineBytes,
-      bound: (chunks) => boundedExpansion(chunks, settings.maxBodyBytes),
-      pace: (taken, heldBytes) => exchange.patiently(taken.then(() => room.hold(heldBytes()))),
-      ...options,
-    });
-  } finally {
-    room.release();
-  }
 }
 
 /** Both headers, or none. */

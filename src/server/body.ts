@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
-import { KIB } from '../limits/limits.ts';
+import { KIB, METADATA_DEPTH_MAX } from '../limits/limits.ts';
 import { ByteCollector } from '../lines/byte-collector.ts';
 import { gunzipped, isGzip } from '../lines/gunzip.ts';
 import { type Chunks, startOf } from '../lines/input-decoder.ts';
@@ -11,9 +11,9 @@ import { JsonProblem, scanJson } from '../lines/json-scanner.ts';
 import { ClientGone, type Exchange } from './exchange.ts';
 import { badRequest, type HttpError } from './problem.ts';
 
-/** Settings are small, and this bounds the number of their values too. */
-const JSON_BYTES_MAX: number = 64 * KIB;
-const JSON_BODY_DEPTH_MAX = 64;
+/** The largest metadata fits with every character escaped. This bounds the number of values too. */
+const JSON_BYTES_MAX: number = 128 * KIB;
+const JSON_BODY_DEPTH_MAX: number = METADATA_DEPTH_MAX + 1;
 const GZIP: ReadonlySet<string> = new Set(['gzip', 'x-gzip']);
 
 /** What the body is said to be, without parameters. */
@@ -68,7 +68,17 @@ async function* sentChunks(request: IncomingMessage): AsyncGenerator<Buffer> {
   }
 }
 
-export async function bytesOf(exchange: Exchange, maxBytes: number): Promise<Buffer> {
+/** Of a body that is stored all at once: it lies in memory whole, as a line does. */
+export function atomicBytesMax({ context }: Exchange): number {
+  return Math.min(context.settings.maxBodyBytes, context.settings.maxLineBytes);
+}
+
+export function bytesOf(exchange: Exchange, maxBytes: number): Promise<Buffer> {
+  return withBody(exchange, maxBytes, (body) => Promise.resolve(body));
+}
+
+/** The memory of the body is accounted for until `use` is done with it. */
+export async function withBody<T>(exchange: Exchange, maxBytes: number, use: (body: Buffer) => Promise<T>): Promise<T> {
   const bytes = new ByteCollector();
   const room = exchange.context.bodyMemory.claim(exchange);
   try {
@@ -76,7 +86,7 @@ export async function bytesOf(exchange: Exchange, maxBytes: number): Promise<Buf
       bytes.push(chunk);
       await exchange.patiently(room.hold(bytes.length));
     }
-    return bytes.take();
+    return await use(bytes.take());
   } finally {
     room.release();
   }
@@ -86,8 +96,7 @@ export async function bytesOf(exchange: Exchange, maxBytes: number): Promise<Buf
 export async function objectOf(exchange: Exchange): Promise<Record<string, unknown>> {
   const bytes = await bytesOf(exchange, JSON_BYTES_MAX);
   if (bytes.length === 0) return {};
-  // A page of another origin can send other types without being asked whether it may.
-  if (mediaTypeOf(exchange) !== 'application/json') throw badRequest(415, 'content type must be application/json');
+  checkIsJson(exchange);
   let problem = '';
   try {
     if (isUtf8(bytes) && scanJson(bytes, undefined, { maxDepth: JSON_BODY_DEPTH_MAX })) {
@@ -98,6 +107,11 @@ export async function objectOf(exchange: Exchange): Promise<Record<string, unkno
     problem = `: ${error.message}`;
   }
   throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', `request body must be a JSON object in UTF-8${problem}`);
+}
+
+/** A page of another origin can send other types without being asked whether it may. */
+export function checkIsJson(exchange: Exchange): void {
+  if (mediaTypeOf(exchange) !== 'application/json') throw badRequest(415, 'content type must be application/json');
 }
 
 function tooLarge(bytes: number, maxBytes: number, unit: string): HttpError {

@@ -1,16 +1,31 @@
 /** Records as lines that hold the beginnings of keys and values, for people who look at a page and not at megabytes. */
 import { isUtf8 } from 'node:buffer';
+import type { LineHeaders } from '../lines/json-content.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 
-/** As `jsonLinesOf`, with `bytes` of each key and value, and with their lengths. */
+/** As `jsonLinesOf`, with `bytes` of each key, of each value and of the headers together, and with their lengths. */
 export function previewLinesOf(batch: RecordBatch, bytes: number): string {
   let lines = '';
-  for (const { offset, timestamp, key, value } of batch) {
+  for (const { offset, timestamp, key, value, headers } of batch) {
     const [keyBytes, valueBytes] = [key?.length ?? 0, value?.length ?? 0];
     const shown = { key: contentOf(key, bytes), value: contentOf(value, bytes) };
-    lines += `${JSON.stringify({ offset, timestamp, ...shown, keyBytes, valueBytes })}\n`;
+    const rest = headers.length === 0 ? {} : headersOf(headers, bytes);
+    lines += `${JSON.stringify({ offset, timestamp, ...shown, keyBytes, valueBytes, ...rest })}\n`;
   }
   return lines;
+}
+
+/** The first headers, until their names and values have taken `bytes`. Only the last value may be cut. */
+function headersOf(all: LineHeaders, bytes: number): object {
+  const headers = [];
+  let headerBytes = 0;
+  for (const [name, value] of all) {
+    const isShown = headerBytes < bytes;
+    headerBytes += Buffer.byteLength(name);
+    if (isShown) headers.push([name, contentOf(value, Math.max(0, bytes - headerBytes))]);
+    headerBytes += value?.length ?? 0;
+  }
+  return { headers, headerCount: all.length, headerBytes };
 }
 
 /** Text as text, also where the cut is in the middle of a character, and anything else in base64. */

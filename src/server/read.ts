@@ -3,7 +3,8 @@ import { isUtf8 } from 'node:buffer';
 import { messageOf } from '../base/any-error.ts';
 import { quote } from '../errors/quote.ts';
 import { KIB } from '../limits/limits.ts';
-import { jsonLinesOf } from '../lines/record-lines.ts';
+import type { LineHeaders } from '../lines/json-content.ts';
+import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { ReadFrom, ReadOptions } from '../read/read-options.ts';
 import { DATE_LENGTH_MAX } from '../units/dates.ts';
@@ -23,6 +24,8 @@ const RECORDS_AT_ONCE = 1_024;
 
 /** Clients refuse headers that are much longer: such a key is told of by its length. */
 const HEADER_KEY_BYTES_MAX = 2_048;
+/** Likewise of the record's headers, encoded. */
+const ENCODED_HEADERS_LENGTH_MAX = 4_096;
 
 const WHOLE = /^\d{1,16}$/;
 /** A `+` that is not percent-encoded arrives as a space: before a year of six digits, or before an offset from UTC. */
@@ -34,7 +37,7 @@ export async function readRange(exchange: Exchange): Promise<void> {
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
   const limit = exchange.queryNumber('limit', LIMIT_DEFAULT, 0, Number.MAX_SAFE_INTEGER);
   // Lines are text of their own: nothing of a batch outlives it.
-  const options = { ...readOptionsOf(exchange, 'first'), limit, signal: exchange.gone, reuse: true };
+  const options = { limit, ...rangeOptionsOf(exchange), signal: exchange.gone, reuse: true };
   let gap: readonly [from: number, to: number] | undefined;
   const skipped = (from: number, to: number): void => {
     gap = [gap?.[0] ?? from, to];
@@ -53,6 +56,18 @@ export async function readRange(exchange: Exchange): Promise<void> {
     await batches.return(undefined);
   }
   exchange.response.end();
+}
+
+/** `before` pages backwards: unlike a `from` one less, it is valid also for the offset of the oldest record. */
+function rangeOptionsOf(exchange: Exchange): ReadOptions {
+  const reverse = exchange.queryFlag('reverse');
+  const options = { ...readOptionsOf(exchange, reverse ? 'last' : 'first'), reverse };
+  if (exchange.query('before') === undefined) return options;
+  if (!reverse || exchange.query('from') !== undefined || exchange.query('consumer') !== undefined) {
+    throw badRequest(400, 'query parameter before requires reverse=true, and must not be used with from or consumer');
+  }
+  const before = exchange.queryNumber('before', 0, 0, Number.MAX_SAFE_INTEGER);
+  return before === 0 ? { ...options, limit: 0 } : { reverse, from: before - 1, onTrimmed: 'skip' };
 }
 
 /** Batches that are not too large to be turned into text at once. */
@@ -110,11 +125,19 @@ export async function readOne(exchange: Exchange): Promise<void> {
     'millrace-offset': String(record.offset),
     'millrace-timestamp': String(record.timestamp),
     ...(record.key === null ? {} : keyHeader(record.key)),
+    ...(record.headers.length === 0 ? {} : recordHeaders(record.headers)),
     ...(record.value === null ? { 'millrace-tombstone': 'true' } : {}),
     // Whatever a record holds, no browser shows it as a page.
     'content-disposition': 'attachment',
   };
   exchange.send(200, 'application/octet-stream', record.value ?? Buffer.alloc(0), headers);
+}
+
+/** In one field: those of HTTP keep neither the case of names, nor the order, nor a `null`. */
+function recordHeaders(headers: LineHeaders): Record<string, string> {
+  const encoded = encodeURIComponent(jsonHeadersOf(headers));
+  const count = { 'millrace-header-count': String(headers.length) };
+  return encoded.length > ENCODED_HEADERS_LENGTH_MAX ? count : { ...count, 'millrace-headers': encoded };
 }
 
 /** Headers hold no bytes of all kinds: text is percent-encoded, anything else is in base64. */

@@ -1,6 +1,7 @@
 /** Every operation of the HTTP interface. `openapi.json` describes them; a test holds the two against each other. */
 import { append } from './append.ts';
 import { getOpenApi, getPage, getPageFile } from './assets.ts';
+import { commitBatch } from './batch.ts';
 import { deleteConsumer, getConsumer, getPublisher, listConsumers, patchConsumers, putConsumer } from './consumers.ts';
 import { follow } from './follow.ts';
 import { getOverview } from './overview.ts';
@@ -53,8 +54,11 @@ export const ROUTES: readonly Route[] = [
     'crlf',
     'key',
     'timestamp',
+    'headers',
+    'expectedOffset',
   ]),
-  guarded('readRecords', 'GET', `${STREAM}/records`, readRange, [...PLACE, 'preview']),
+  guarded('commitBatch', 'POST', '/v1/batch', commitBatch),
+  guarded('readRecords', 'GET', `${STREAM}/records`, readRange, [...PLACE, 'reverse', 'before', 'preview']),
   guarded('readRecord', 'GET', `${STREAM}/records/{offset}`, readOne),
   guarded('followStream', 'GET', `${STREAM}/follow`, follow, PLACE),
   guarded('listConsumers', 'GET', `${STREAM}/consumers`, listConsumers),

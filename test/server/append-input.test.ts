@@ -66,5 +66,5 @@ test('the JSON body of another route has a limit of depth', async (t) => {
   const body = `{"cleanup":${'['.repeat(30_000)}${']'.repeat(30_000)}}`;
   const answer = await client.ask('PUT', '/v1/streams/s', { headers: { 'content-type': 'application/json' }, body });
   assert.equal(answer.code, 'ERR_MILLRACE_INVALID_ARGUMENT');
-  assert.match(answer.text, /more than 64 levels/);
+  assert.match(answer.text, /more than 65 levels/);
 });

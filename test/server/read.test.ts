@@ -161,7 +161,7 @@ suite('streams', () => {
       ['PUT', STREAM, { json: { compresion: 'none' } }, 400],
       ['PUT', STREAM, { json: [] }, 400],
       ['PUT', STREAM, { body: '{"cleanup":"compact"}', headers }, 415],
-      ['PUT', STREAM, { json: { compression: 'x'.repeat(70_000) } }, 413],
+      ['PUT', STREAM, { json: { compression: 'x'.repeat(140_000) } }, 413],
       ['PATCH', '/v1/streams/other', { json: {} }, 404],
       ['PUT', '/v1/streams/a%2Fb', {}, 400],
       ['PUT', '/v1/streams/..', {}, 400],
