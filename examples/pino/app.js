@@ -5,8 +5,8 @@
 import pino from 'pino';
 
 const options = { dir: process.argv[2] ?? '.data/pino' };
-// `sync` hands each line to the transport's thread at once, and waits only while pino's 4 MiB buffer is full. Without it
-// a backlog grows without bound, and pino 9 can lose it on exit.
+// `sync` hands each line to the transport's thread at once, and waits only while pino's 4 MiB buffer is full.
+// Without it a backlog grows without bound, and pino 9 can lose it on exit.
 const logger = pino({ transport: { target: './transport.js', options, sync: true } });
 
 // pino flushes on exit, which a signal skips unless it is handled.

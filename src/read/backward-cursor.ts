@@ -84,7 +84,7 @@ class BackwardCursor {
     }
   }
 
-  /** Throws when the reading cannot go on. Returns whether this process has truncated the stream since the last call. */
+  /** Throws when the reading cannot go on. Returns whether this process has truncated since the last call. */
   #check(): boolean {
     checkReadable(this.#source, this.#signal, this.#halt);
     const { count, lowest } = this.#source.unflushed.truncations(this.#target.streamId, this.#truncations);
@@ -108,7 +108,10 @@ class BackwardCursor {
     const { unflushed } = this.#source;
     const { streamId, name } = this.#target;
     const first = unflushed.firstOffset(streamId) ?? Infinity;
-    if (this.#end <= first) return yield* this.#stepInRuns();
+    if (this.#end <= first) {
+      yield* this.#stepInRuns();
+      return;
+    }
     const frames = unflushed.readBefore(streamId, this.#end, this.#scan.readBytes) ?? new Uint8Array(0);
     this.#scan.took(frames.length);
     const origin = { name: `the memtable of ${name}`, baseOffset: 0 };
