@@ -13,7 +13,7 @@ export interface RunSummary {
   readonly nextOffset: number;
   /** User records present. */
   readonly records: number;
-  /** Bytes of keys and values. */
+  /** Bytes of keys, headers and values. */
   readonly userBytes: number;
   /** Stored bytes of tracking chunks and trailers. */
   readonly trackingBytes: number;

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { viewOf } from '../../src/base/bytes.ts';
 import { CODEC, compress, decompress } from '../../src/codec/compression.ts';
 import { FRAME_FIELD, FRAME_HEADER_BYTES, RECORD_HEADER_BYTES } from '../../src/record/frame-format.ts';
+import type { RecordHeader } from '../../src/record/header-format.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
 import {
   decodeTracking,
@@ -11,6 +12,8 @@ import {
   TRACKING_ENTRY,
 } from '../../src/record/tracking-format.ts';
 import { frame } from '../segment/fixture.ts';
+import { encodeFrame } from '../support/frames.ts';
+import { userBytesOf } from '../support/headers.ts';
 import { type Field, fieldsAt } from './edits.ts';
 import { decoded, type Target } from './target.ts';
 
@@ -31,19 +34,21 @@ export function frameFields(bytes: Uint8Array, from = 0, to: number = bytes.leng
   return fields;
 }
 
+const withoutName = ([, value]: RecordHeader): RecordHeader => ['', value];
+
 /** Reads all there is of a batch: nothing may lie outside the bytes, or out of order. */
 export function readAll(bytes: Uint8Array, baseOffset = 0): void {
   const batch = decoded(() => RecordBatch.decode(bytes, { name: 'a batch', baseOffset }, 0, Infinity));
   if (batch === undefined) return;
-  let userBytes = 0;
   let last = -Infinity;
-  for (const { offset, key, value, timestamp } of batch) {
-    userBytes += (key?.length ?? 0) + (value?.length ?? 0);
+  for (const { offset, timestamp } of batch) {
     assert.ok(offset > last && Number.isSafeInteger(offset), 'offsets ascend');
     assert.ok(!Number.isNaN(timestamp));
     last = offset;
   }
-  assert.ok(userBytes <= bytes.length, 'no more content than bytes');
+  // A name that is no UTF-8 grows when it is decoded.
+  const contents = [...batch].map((record) => ({ ...record, headers: record.headers.map(withoutName) }));
+  assert.ok(userBytesOf(contents) <= bytes.length, 'no more content than bytes');
   assert.ok(last < batch.nextOffset, 'no record behind the end');
 }
 
@@ -52,6 +57,18 @@ const frames: Target = {
   samples: [
     frame(7, 42, [text('hello'), text('mill'), new Uint8Array(0)], 1_700_000_000_000),
     new Uint8Array(Buffer.concat([frame(1, 0, [text('a'.repeat(100))]), frame(1, 1, [text('b'), text('c')])])),
+    encodeFrame([
+      {
+        key: text('k'),
+        value: text('v'),
+        headers: [
+          ['trace', 'id'],
+          ['retry', null],
+        ],
+        timestamp: 0,
+      },
+      { key: null, value: null, headers: [['a', '']], timestamp: 1, skipped: 1 },
+    ]),
   ],
   fieldsOf: (bytes) => frameFields(bytes),
   repair: () => undefined,

@@ -49,6 +49,18 @@ describe('the page of the frame format', () => {
     assert.deepEqual(Object.fromEntries(rows), FRAME_KIND);
   });
 
+  it('shows the bytes of a record with headers', () => {
+    const headers = [
+      ['id', '7'],
+      ['retry', null],
+    ] as const;
+    const frame = encodeFrame(
+      [{ key: Buffer.from('k'), value: Buffer.from('hello'), headers, timestamp: TIME }],
+      IDENTITY,
+    );
+    assert.equal(PAGE.dump('hexdump headers').toString('hex'), Buffer.from(frame).toString('hex'));
+  });
+
   for (const [name, records, offsets] of [
     ['dense', RECORDS, [42, 43, 44]],
     ['sparse', SPARSE, [42, 45, 46]],

@@ -13,6 +13,15 @@ const RECORDS = [
   { key: Buffer.from('key'), value: Buffer.from('value'), timestamp: 1_000 },
   { key: null, value: Buffer.from('another value'), timestamp: 999 },
   { key: Buffer.from(''), value: null, timestamp: 2_000 },
+  {
+    key: Buffer.from('k'),
+    value: Buffer.from('v'),
+    headers: [
+      ['a', 'b'],
+      ['c', null],
+    ] as const,
+    timestamp: 0,
+  },
 ];
 const SPARSE = RECORDS.map((record, index) => ({ ...record, skipped: index }));
 
@@ -35,11 +44,11 @@ function read(frame: Uint8Array): boolean {
   }
   let content = 0;
   let previous = -1;
-  for (const { offset, timestamp, key, value } of batch) {
+  for (const { offset, timestamp, key, value, headers } of batch) {
     assert.ok(offset > previous && Number.isSafeInteger(offset));
     assert.ok(!Number.isNaN(timestamp));
     previous = offset;
-    for (const part of [key, value]) {
+    for (const part of [key, value, ...headers.map(([, bytes]) => bytes)]) {
       if (part === null) continue;
       content += part.length;
       const start = part.byteOffset - frame.byteOffset;

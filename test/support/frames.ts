@@ -8,10 +8,14 @@ import {
   SPARSE_RECORD_HEADER_BYTES,
 } from '../../src/record/frame-format.ts';
 import { finishFrame, frameContentStart, FrameMemory, writeRecord } from '../../src/record/frame-writer.ts';
+import { type KeyField, keyRoom, KeyWithHeaders } from '../../src/record/header-format.ts';
+import { keyField } from '../../src/record/header-input.ts';
+import type { HeaderInput } from '../../src/record/record-input.ts';
 
 export interface FrameRecord {
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
+  readonly headers?: readonly HeaderInput[];
   readonly timestamp: number;
   /** Offsets without a record in front of this one: any makes the frame sparse. */
   readonly skipped?: number;
@@ -26,9 +30,12 @@ export interface FrameIdentity {
 const DEFAULT: FrameIdentity = { streamId: 1, firstOffset: 0, epoch: 0 };
 
 /** One frame. Its timestamp is that of the first record. */
-export function encodeFrame(records: readonly FrameRecord[], identity: Partial<FrameIdentity> = {}): Uint8Array {
+export function encodeFrame(given: readonly FrameRecord[], identity: Partial<FrameIdentity> = {}): Uint8Array {
+  const records = given.map((record) => ({ ...record, key: keyField(record.key, record.headers) }));
+  const hasHeaders = records.some(({ key }) => key instanceof KeyWithHeaders);
   const content = records.reduce((sum, { key, value }) => sum + (key?.length ?? 0) + (value?.length ?? 0), 0);
-  const memory = new FrameMemory(new ArrayBuffer(128 + content + 24 * records.length));
+  const room = records.reduce((sum, { key }) => sum + keyRoom(key) + 24, 128 + content);
+  const memory = new FrameMemory(new ArrayBuffer(room));
   // What was there before must not shine through.
   memory.bytes.fill(0xaa);
   const timestamp = records[0]?.timestamp ?? 0;
@@ -50,7 +57,7 @@ export function encodeFrame(records: readonly FrameRecord[], identity: Partial<F
     offsetSpan: delta,
     userBytes: content,
     kind: FRAME_KIND.records,
-    flags: sparse ? FRAME_FLAG.sparse : 0,
+    flags: (sparse ? FRAME_FLAG.sparse : 0) | (hasHeaders ? FRAME_FLAG.headers : 0),
     extensionBytes: 0,
   });
   return new Uint8Array(memory.bytes.subarray(0, end));
@@ -59,18 +66,18 @@ export function encodeFrame(records: readonly FrameRecord[], identity: Partial<F
 function writeSparseRecord(
   memory: FrameMemory,
   at: number,
-  key: Uint8Array | null,
+  key: KeyField,
   value: Uint8Array | null,
   timestampDelta: number,
   offsetDelta: number,
 ): number {
   const view = viewOf(memory.bytes);
   view.setUint32(at, value === null ? ABSENT : value.length, true);
-  view.setUint32(at + 4, key === null ? ABSENT : key.length, true);
+  view.setUint32(at + 4, key instanceof KeyWithHeaders ? key.word : (key?.length ?? ABSENT), true);
   view.setInt32(at + 8, timestampDelta, true);
   view.setUint32(at + 12, offsetDelta, true);
   let end = at + SPARSE_RECORD_HEADER_BYTES;
-  for (const part of [key, value]) {
+  for (const part of [key instanceof KeyWithHeaders ? key.bytes : key, value]) {
     if (part === null) continue;
     memory.bytes.set(part, end);
     end += part.length;
