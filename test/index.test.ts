@@ -76,6 +76,7 @@ test('the tour of the first page works as written', async (t) => {
     timestamp: 1_700_000_000_000,
     key: Buffer.from('k'),
     value: Buffer.from('hello'),
+    headers: [],
     epoch: 0,
   });
   assert.equal(records[3]?.value, null);

@@ -28,6 +28,7 @@ interface Expected {
   readonly timestamp: number;
   readonly key: Buffer | null;
   readonly value: Buffer | null;
+  readonly headers: readonly never[];
   readonly epoch: number;
 }
 
@@ -44,7 +45,7 @@ function encodeAll(
     for (const { key, value, timestamp, skipped } of records) {
       offset += skipped ?? 0;
       const copies = { key: key && Buffer.from(key), value: value && Buffer.from(value) };
-      expected.push({ offset, timestamp, ...copies, epoch });
+      expected.push({ offset, timestamp, ...copies, headers: [], epoch });
       offset += 1;
     }
   }
