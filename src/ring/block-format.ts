@@ -20,7 +20,7 @@ import { alignUp, PAGE_BYTES, readUint64, writeUint64 } from '../base/bytes.ts';
 export const BLOCK_MAGIC = 0x4b42524d;
 export const BLOCK_VERSION = 1;
 /** Of a block whose payload is compressed: `src/wal/compressed-block.ts`. */
-export const BLOCK_VERSION_COMPRESSED = 2;
+const BLOCK_VERSION_COMPRESSED = 2;
 /** The same two where a record has headers, which older readers must refuse. */
 const BLOCK_VERSION_HEADERS = 3;
 const BLOCK_VERSION_HEADERS_COMPRESSED = 4;

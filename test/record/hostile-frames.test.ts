@@ -158,9 +158,9 @@ describe('the header of a frame', () => {
       [/^frame flags 4$/, (view) => view.setUint8(FRAME_FIELD.flags, 4)],
       [/^frame extension of/, (view) => view.setUint16(FRAME_FIELD.extensionBytes, 65_532, true)],
       [/^\d+ records in \d+ bytes$/, (view) => view.setUint32(FRAME_FIELD.recordCount, 0xffff_ffff, true)],
-      [/^3 records over 2 offsets$/, (view) => view.setUint32(FRAME_FIELD.offsetSpan, 2, true)],
-      [/^3 records over 4 dense offsets$/, (view) => view.setUint32(FRAME_FIELD.offsetSpan, 4, true)],
-      [/^3 records in a frame of kind 2$/, (view) => view.setUint8(FRAME_FIELD.kind, 2)],
+      [/^4 records over 2 offsets$/, (view) => view.setUint32(FRAME_FIELD.offsetSpan, 2, true)],
+      [/^4 records over 5 dense offsets$/, (view) => view.setUint32(FRAME_FIELD.offsetSpan, 5, true)],
+      [/^4 records in a frame of kind 2$/, (view) => view.setUint8(FRAME_FIELD.kind, 2)],
     ];
     for (const [message, change] of cases) assert.match(problemAfter(change) ?? '', message);
     assert.equal(

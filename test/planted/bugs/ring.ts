@@ -16,11 +16,9 @@ export const RING_BUGS: readonly PlantedBug[] = [
   {
     name: 'block published before its header',
     file: PRODUCER,
-    source: `    writeBlockHeader(this.view, start, {
-      lane: this.#identity.lane,`,
+    source: `    writeBlockHeader(this.view, start, block, this.#hasHeaders);`,
     replacement: `    this.words.publishClosed(this.#blockSequence + 1);
-    writeBlockHeader(this.view, start, {
-      lane: this.#identity.lane,`,
+    writeBlockHeader(this.view, start, block, this.#hasHeaders);`,
     breaks: 'the WAL worker sees a block only when all of it is there',
     caughtBy: test('ring/interleavings', 'agree on one block and the end'),
   },
