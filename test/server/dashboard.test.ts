@@ -284,7 +284,7 @@ suite('dashboard: what it says is true', { skip: reason }, () => {
     const prices = await client.store.stream('prices', { cleanup: 'compact' });
     await prices.appendMany(numbered(600).map((value, index) => ({ value, key: index % 10 === 0 ? value : 'often' })));
     await client.store.flush();
-    await client.store.compact();
+    await client.store.compact({ force: true });
     const { page } = await openPage(t, `${client.server.url}/#/streams/prices`);
     const expectPage = (first: number, last: number): Promise<unknown> =>
       page.waitForSelector(`#records:has(tr:first-child[data-key="${first}"]) tr:last-child[data-key="${last}"]`);
