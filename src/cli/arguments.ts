@@ -2,7 +2,11 @@
 import { InvalidArgumentError } from 'commander';
 import { isDirectoryPath } from '../errors/argument-checks.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
+import { isExactNumber } from '../lines/exact-number.ts';
+import type { LineHeaders } from '../lines/json-content.ts';
+import { keyField } from '../record/header-input.ts';
 import type { Compression } from '../record/stream-config.ts';
+import { metadataText, type StreamMetadata } from '../record/stream-metadata.ts';
 import { checkStreamName } from '../stream/name.ts';
 import { checkReference } from '../tracking/reference.ts';
 import type { ReadFrom } from '../read/read-options.ts';
@@ -12,6 +16,8 @@ import { usageError } from './failure.ts';
 
 const PORT_MAX = 65_535;
 const WHOLE = /^\d+$/;
+/** The tokens of valid JSON that can hold digits. */
+const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
 
 export function parseDirectory(text: string): string {
   if (text === '' || text.includes('\0')) throw new InvalidArgumentError('Use a directory path.');
@@ -19,8 +25,8 @@ export function parseDirectory(text: string): string {
   // An error of the argument would repeat it, and a URL may hold a password.
   if (/^https?:/i.test(text)) {
     throw usageError(
-      'a directory path is required, not a URL: only ingest, read, ls, info, offsets, configure and trim take the ' +
-        'URL of a server',
+      'a directory path is required, not a URL: only ingest, batch, read, ls, info, offsets, configure and trim ' +
+        'take the URL of a server',
     );
   }
   throw usageError(
@@ -49,6 +55,36 @@ export function parseStoredOffset(text: string): StoredOffset {
   const equals = text.lastIndexOf('=');
   if (equals < 1) throw new InvalidArgumentError('Use consumer=offset, such as billing=41.');
   return { reference: parseReference(text.slice(0, equals)), offset: parseOffset(text.slice(equals + 1)) };
+}
+
+/** `before` and one more: a name, and `=` and a value unless that is null. The first `=` counts. */
+export function parseHeader(text: string, before: LineHeaders = []): LineHeaders {
+  const equals = text.indexOf('=');
+  if (text === '' || equals === 0) throw new InvalidArgumentError('Use name=value, such as source=import.');
+  const header: LineHeaders[number] =
+    equals < 0 ? [text, null] : [text.slice(0, equals), Buffer.from(text.slice(equals + 1))];
+  const headers = [...before, header];
+  checked(() => keyField(null, headers));
+  return headers;
+}
+
+/** `none` and `null` are the empty object, which clears it. */
+export function parseMetadata(text: string): StreamMetadata {
+  if (text === 'none' || text.trim() === 'null') return {};
+  const metadata = jsonObject(text);
+  if (metadata === undefined) throw new InvalidArgumentError(`Use a JSON object, such as '{"owner":"billing"}'.`);
+  checked(() => metadataText(metadata));
+  const rounded = text.match(STRING_OR_NUMBER)?.find((token) => !token.startsWith('"') && !isExactNumber(token));
+  if (rounded !== undefined) throw new InvalidArgumentError(`${rounded} would be rounded: make it a string.`);
+  return metadata;
+}
+
+function jsonObject(text: string): StreamMetadata | undefined {
+  try {
+    return text.trimStart().startsWith('{') ? (JSON.parse(text) as StreamMetadata) : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 export function parseOffset(text: string): number {

@@ -29,6 +29,7 @@ export function configureCommand(): Command {
       'after',
       examples(
         'millrace configure ./data orders --max-bytes 10GiB --max-age 7d',
+        `millrace configure ./data orders --metadata '{"owner":"billing"}'`,
         'millrace configure http://127.0.0.1:6455 orders --max-age none --cleanup compact',
       ),
     )

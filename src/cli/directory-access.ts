@@ -1,4 +1,5 @@
 /** A store that the command opens itself. */
+import { commitBatchBody } from '../lines/batch-body.ts';
 import { jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
 import type { Store } from '../store/store.ts';
@@ -27,6 +28,7 @@ export async function openDirectory(dir: string, mode: AccessMode, objects: stri
     },
     stream: async (name, options) => accessOf(await store.stream(name, options)),
     list: (options) => list(store, options),
+    commitBatch: (body) => commitBatchBody(store, body),
     unflushed: async () => (await inspectLog(dir, 'unflushed')).unflushed,
     close: () => store.close(),
   };
@@ -42,6 +44,7 @@ function accessOf(stream: Stream): StreamAccess {
     trim: (before) => stream.trim(before),
     configure: (options) => stream.configure(options),
     appendOrThrow: (records) => stream.appendOrThrow(records),
+    appendAt: (records, expectedOffset) => stream.appendMany(records, { expectedOffset }),
     changeOffsets: (changes) => changeOffsets(stream, changes),
     read: (range) => stream.read(range),
     lines: (request) => lines(stream, request),

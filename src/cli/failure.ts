@@ -7,7 +7,7 @@ import { printable } from '../errors/quote.ts';
 import { BrokenPipe } from './output.ts';
 import { forShell } from './shell-words.ts';
 
-export const EXIT = { ok: 0, failed: 1, usage: 2 } as const;
+export const EXIT = { ok: 0, failed: 1, usage: 2, conflict: 3 } as const;
 
 /** An error as `--json` prints it. */
 interface Failure {
@@ -57,6 +57,7 @@ function describe(error: unknown, command: string | undefined): Failure {
     const message = `${usageMessage(error.message)} (see ${help})`;
     return plain(new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message), EXIT.usage);
   }
+  if (isMillraceError(error, 'ERR_MILLRACE_OFFSET_CONFLICT')) return plain(error, EXIT.conflict, command);
   if (isMillraceError(error)) return plain(error, EXIT.failed, command);
   const message = error instanceof Error ? error.message : String(error);
   if (error instanceof Error && 'syscall' in error) {

@@ -14,7 +14,7 @@ export function infoCommand(): Command {
   return new Command('info')
     .summary('describe a stream')
     .description(
-      'Shows the contents and the settings of a stream. A directory shows flushed records, the URL of the ' +
+      'Shows the contents, settings and metadata of a stream. A directory shows flushed records, the URL of the ' +
         "writer's server all durable ones. Timestamps and stored bytes are those of flushed records.",
     )
     .addArgument(storeArgument())

@@ -7,8 +7,10 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import { KIB, LINE_BYTES_DEFAULT, RECORD_BYTES_DEFAULT } from '../limits/limits.ts';
 import type { BoundedAppender } from '../lines/bounded-appender.ts';
 import type { OptionNames } from '../lines/input-forms.ts';
+import type { LineHeaders } from '../lines/json-content.ts';
 import { appendLines } from '../lines/line-input.ts';
 import { LINE_FORMATS, type LineFormat } from '../lines/line-reader.ts';
+import { parseHeader, parseOffset } from './arguments.ts';
 import { usageError } from './failure.ts';
 import { fileInput } from './file-input.ts';
 import { note } from './output.ts';
@@ -18,6 +20,8 @@ import { counted } from './text.ts';
 export interface InputOptions {
   readonly format: LineFormat;
   readonly keyField?: string;
+  readonly header?: LineHeaders;
+  readonly expectedOffset?: number;
   readonly crlf?: true;
   readonly raw?: true;
   readonly json?: true;
@@ -31,11 +35,22 @@ const NAMES: OptionNames = { raw: '--raw', lines: '--format lines', records: '--
 export function withInputOptions(command: Command): Command {
   const format = new Option(
     '--format <format>',
-    'lines: each line is a value; records: lines as read --json prints them, with keys and timestamps',
+    'lines: each line is a value; records: lines as read --json prints them, with keys, timestamps and headers',
   );
   return command
     .addOption(format.choices(LINE_FORMATS).default('lines'))
     .option('--key-field <name>', 'parse lines as JSON objects and take the key from this top-level field')
+    .option(
+      '--header <name=value>',
+      'add a header to every record, after those it has; can be repeated; a name alone has the value null',
+      parseHeader,
+    )
+    .option(
+      '--expected-offset <offset>',
+      'store the whole input atomically if its first record gets this offset; otherwise store nothing and exit ' +
+        'with 3; an empty input only checks; settings apply after the append',
+      parseOffset,
+    )
     .option('--crlf', 'strip CRLF as well as LF line endings; otherwise the CR stays in the record')
     .option('--raw', 'split at LF only, and do not decode gzip, byte order marks (UTF-8, UTF-16) or CR line endings')
     .hook('preAction', () => {
@@ -47,17 +62,18 @@ export function withInputOptions(command: Command): Command {
 
 export async function appendInput(
   appender: BoundedAppender,
-  { format, keyField, crlf, raw, json }: InputOptions,
+  { format, keyField, header, expectedOffset, crlf, raw, json }: InputOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const { memory, chunks, totalBytes } = openInput(signal);
   let progress = startProgress('ingest', totalBytes);
+  const state = expectedOffset === undefined ? 'durable' : 'read';
   async function* watched(): AsyncGenerator<Buffer> {
     let doneBytes = 0;
     for await (const chunk of chunks) {
       yield chunk;
       doneBytes += chunk.length;
-      progress.update(doneBytes, `${counted(appender.kept.records, 'record')} durable`);
+      progress.update(doneBytes, `${counted(appender.kept.records, 'record')} ${state}`);
     }
     // Of a line that the user cut off, nobody knows whether it was whole.
     signal.throwIfAborted();
@@ -66,6 +82,7 @@ export async function appendInput(
     await appendLines(watched(), memory, appender, {
       format,
       keyField,
+      headers: header,
       crlf: crlf === true,
       raw: raw === true,
       maxLineBytes: LINE_BYTES_DEFAULT,
@@ -94,13 +111,12 @@ interface Input {
   readonly totalBytes: number | undefined;
 }
 
-/** A directory reads as an input that is empty. */
-export function refuseDirectory(): void {
+/** A directory reads as an input that is empty. `example` is a command line that does better. */
+export function refuseDirectory(example: string): void {
   if (!fstatSync(STDIN).isDirectory()) return;
   throw new MillraceError(
     'ERR_MILLRACE_INVALID_ARGUMENT',
-    'standard input is a directory (EISDIR): use a file or a pipe, as in `millrace ingest ./data access < ' +
-      'access.log`',
+    `standard input is a directory (EISDIR): use a file or a pipe, as in \`${example}\``,
   );
 }
 

@@ -1,7 +1,8 @@
 /** `millrace ingest`: lines on standard input become records. */
 import { Command } from 'commander';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { type AppendTarget, BoundedAppender, type Kept } from '../lines/bounded-appender.ts';
+import { RecordCollector } from '../lines/record-collector.ts';
 import { parseStreamName } from './arguments.ts';
 import { confirmBesideInput } from './confirm-settings.ts';
 import { examples } from './help.ts';
@@ -9,7 +10,7 @@ import { appendInput, type InputOptions, refuseDirectory, withInputOptions } fro
 import { interruptible } from './interruption.ts';
 import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
-import type { StoreAccess, StreamAccess } from './store-access.ts';
+import { existingStream, type StoreAccess, type StreamAccess } from './store-access.ts';
 import { accessStore, storeArgument } from './store-location.ts';
 import { type StreamSettings, streamOptionsOf, withStreamSettings } from './stream-settings.ts';
 import { bytes, counted } from './text.ts';
@@ -46,6 +47,7 @@ export function ingestCommand(): Command {
         'tail -F app.ndjson | millrace ingest http://127.0.0.1:6455 events --key-field userId',
         'cat old/*.gz | millrace ingest ./data archive --json',
         'millrace read ./data events --json | millrace ingest ./copy events --format records',
+        'millrace ingest ./data order-17 --expected-offset 3 --header source=import < events.ndjson',
       ),
     )
     .action((store: string, stream: string, options: IngestOptions) =>
@@ -54,18 +56,22 @@ export function ingestCommand(): Command {
 }
 
 async function ingest(location: string, name: string, options: IngestOptions, signal: AbortSignal): Promise<void> {
-  refuseDirectory();
-  const store = await accessStore(location, 'create', options.objects);
+  refuseDirectory('millrace ingest ./data access < access.log');
+  const { expectedOffset } = options;
+  // An offset above 0 cannot be that of a new stream, so a mistyped name creates nothing.
+  const store = await accessStore(location, (expectedOffset ?? 0) === 0 ? 'create' : 'write', options.objects);
   let result: Outcome;
   try {
-    result = await appendTo(store, name, options, signal);
+    result = await (expectedOffset === undefined
+      ? appendTo(store, name, options, signal)
+      : appendAt(store, name, { ...options, expectedOffset }, signal));
   } catch (error) {
     await store.close();
     throw error;
   }
   // What was acknowledged is kept even if the last flush fails, and a second run would append it again.
   const closeFailure = await attempt(() => store.close());
-  const failure = result.failure ?? closeFailure ?? interruption(signal);
+  const failure = result.failure ?? closeFailure ?? (expectedOffset === undefined ? interruption(signal) : undefined);
   await printSummary(name, result.kept, result.next, failure === undefined, options.json === true);
   if (failure !== undefined) throw failure;
 }
@@ -97,6 +103,36 @@ async function appendTo(
   // The summary must not depend on a server that may be gone by now.
   const info = failure === undefined && kept.records === 0 ? await stream?.info() : before;
   return { kept, next: info?.durableOffset ?? 0, failure: appendFailure ?? failure };
+}
+
+/** All of the input or nothing. The settings come last, so that a writer that loses a race changes nothing. */
+async function appendAt(
+  store: StoreAccess,
+  name: string,
+  options: IngestOptions & { readonly expectedOffset: number },
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const { expectedOffset } = options;
+  const known = await (expectedOffset === 0 ? store.findStream(name, signal) : existingStream(store, name, signal));
+  const before = await known?.info();
+  if (known !== undefined) await confirmBesideInput(options, before, (range) => known.read(range));
+  const collector = new RecordCollector();
+  const input = new BoundedAppender(collector);
+  let { kept } = input;
+  let next = before?.durableOffset ?? 0;
+  const failure = await attempt(async () => {
+    await appendInput(input, options, signal);
+    const interrupted = interruption(signal);
+    if (interrupted !== undefined) throw interrupted;
+    const stream = known ?? (await store.stream(name, {}));
+    await stream.appendAt(collector.records, expectedOffset);
+    next = expectedOffset + input.kept.records;
+    kept = { ...input.kept, firstOffset: expectedOffset, nextOffset: next };
+    const settings = streamOptionsOf(options, stream.config);
+    if (Object.keys(settings).length > 0) await stream.configure(settings);
+  });
+  if (isMillraceError(failure, 'ERR_MILLRACE_OFFSET_CONFLICT')) next = Number(failure.details['actual']);
+  return { kept, next, failure };
 }
 
 /** A quiet input, as of `tail -F`, must not hide a failure until its next line. */

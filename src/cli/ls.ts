@@ -1,5 +1,6 @@
 /** `millrace ls`: what streams a store holds. Prints as it goes, so that it holds only a part of a long list. */
 import { Command } from 'commander';
+import { printable } from '../errors/quote.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
 import type { ListStreamsOptions } from '../store/stream-listing.ts';
 import { parsePositive } from './arguments.ts';
@@ -81,7 +82,7 @@ function jsonPrinter(dir: string, log: Unflushed): Printer {
     add: async (streams) => {
       if (streams.length === 0) return;
       const complete = streams.map((stream) => ({ ...stream, unflushedRecords: log.unflushed.get(stream.name) ?? 0 }));
-      await print((isOpen ? ',' : opening) + JSON.stringify(complete).slice(1, -1));
+      await print((isOpen ? ',' : opening) + printable(JSON.stringify(complete)).slice(1, -1));
       isOpen = true;
     },
     end: (next) => {

@@ -28,9 +28,9 @@ function outputFailure(cause: Error): MillraceError {
   return new MillraceError('ERR_MILLRACE_WRITE_FAILED', message, { cause });
 }
 
-/** One JSON object on a line of its own. */
+/** One JSON object on a line of its own. `JSON.stringify` leaves some characters that steer a terminal. */
 export function printJson(value: object): Promise<void> {
-  return print(`${JSON.stringify(value)}\n`);
+  return print(`${printable(JSON.stringify(value))}\n`);
 }
 
 /** A remark beside the output, which stays what it would be without it. */

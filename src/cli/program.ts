@@ -5,19 +5,20 @@ import { warnOfAddress } from './bare-address.ts';
 import { notingDeletions } from './deletion-note.ts';
 
 const DETAILS = `
-Exit codes: 0 success, 1 failure or corruption found, 2 usage error.
+Exit codes: 0 success, 1 failure or corruption found, 2 usage error,
+3 a stream is not at the expected offset, and nothing was stored.
 Errors are one line on standard error, "millrace: CODE: message", or a JSON
 object with --json.
 
-ingest, configure, trim, recover, compact, gc, take-over, load, serve, and
-offsets with --set or --delete require exclusive access to the store; compact
---pause and --resume, gc --dry-run and serve --read-only do not. The other
-commands work while another process has the store open, and see only flushed
-records. A writer flushes when a slot of its write-ahead log is full, every 10
-seconds, and when it closes. After a crash, run millrace recover.
+ingest, batch, configure, trim, recover, compact, gc, take-over, load, serve,
+and offsets with --set or --delete require exclusive access to the store;
+compact --pause and --resume, gc --dry-run and serve --read-only do not. The
+other commands work while another process has the store open, and see only
+flushed records. A writer flushes when a slot of its write-ahead log is full,
+every 10 seconds, and when it closes. After a crash, run millrace recover.
 
-ingest, read, ls, info, offsets, configure and trim also take the URL of the
-store's server in place of the directory, with the token in MILLRACE_TOKEN.
+ingest, batch, read, ls, info, offsets, configure and trim also take the URL of
+the store's server in place of the directory, with the token in MILLRACE_TOKEN.
 They then work beside the writer, and see every durable record at once.
 
 Examples:
@@ -30,6 +31,7 @@ Examples:
 /** In the order of the help. Each is loaded when it is needed. */
 const COMMANDS: Readonly<Record<string, (program: Command) => Promise<Command>>> = {
   ingest: async () => (await import('./ingest.ts')).ingestCommand(),
+  batch: async () => (await import('./batch.ts')).batchCommand(),
   read: async () => (await import('./read.ts')).readCommand(),
   ls: async () => (await import('./ls.ts')).lsCommand(),
   info: async () => (await import('./info.ts')).infoCommand(),

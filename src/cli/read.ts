@@ -1,5 +1,5 @@
 /** `millrace read`: records on standard output. */
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { ReadFrom } from '../read/read-options.ts';
 import { parseFrom, parseLimit, parseStreamName } from './arguments.ts';
@@ -12,7 +12,8 @@ import { accessStore, storeArgument } from './store-location.ts';
 import { noteOn } from './unflushed-note.ts';
 
 interface ReadCommandOptions {
-  readonly from: ReadFrom;
+  readonly from?: ReadFrom;
+  readonly reverse?: true;
   readonly limit?: number;
   readonly follow?: true;
   readonly objects?: string;
@@ -23,13 +24,19 @@ export function readCommand(): Command {
   return new Command('read')
     .summary('print the records of a stream')
     .description(
-      "Prints the values of a stream's records as raw bytes, one per line. Use --json if values may contain " +
-        'newlines. Works while another process has the store open: a directory shows flushed records, the URL of ' +
-        "the writer's server all durable ones.",
+      "Prints the values of a stream's records as raw bytes, one per line. Use --json to see keys and headers, " +
+        'or if values may contain newlines. Works while another process has the store open: a directory shows ' +
+        "flushed records, the URL of the writer's server all durable ones.",
     )
     .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName)
-    .option('--from <place>', 'first, last, next, an offset, or @time: milliseconds or a date', parseFrom, 'first')
+    .option('--from <place>', 'first (default), last, next, an offset, or @time: milliseconds or a date', parseFrom)
+    .addOption(
+      new Option(
+        '--reverse',
+        'read newest first, from the last record or from --from, inclusive; @time starts at or before that time',
+      ).conflicts('follow'),
+    )
     .option('--limit <count>', 'stop after this many records', parseLimit)
     .option(
       '--follow',
@@ -38,11 +45,16 @@ export function readCommand(): Command {
         'flushed record',
     )
     .addOption(objectsOption())
-    .option('--json', 'print one JSON object per line: offset, timestamp, key, value (text, or {"base64"})')
+    .option(
+      '--json',
+      'print one JSON object per line: offset, timestamp, key, value (text, or {"base64"}) and, if the record has ' +
+        'any, headers (pairs of name and value)',
+    )
     .addHelpText(
       'after',
       examples(
         'millrace read ./data access --limit 10',
+        'millrace read ./data access --reverse --limit 20',
         'millrace read ./data events --from @2026-01-31T12:00:00Z --json',
         'millrace read http://127.0.0.1:6455 events --from next --follow',
       ),
@@ -55,7 +67,7 @@ export function readCommand(): Command {
 }
 
 async function read(location: string, name: string, options: ReadCommandOptions, until?: AbortSignal): Promise<void> {
-  const { from, limit } = options;
+  const { reverse = false, from = reverse ? 'last' : 'first', limit } = options;
   const json = options.json === true;
   const store = await accessStore(location, 'read', options.objects);
   const noteUnflushed = async (): Promise<void> => {
@@ -66,13 +78,20 @@ async function read(location: string, name: string, options: ReadCommandOptions,
     // Who follows waits for what is in the log only, and should know for what.
     if (until !== undefined) await noteUnflushed();
     const stream = await existingStream(store, name, until);
-    const request = { from, json, ...(limit === undefined ? {} : { limit }), ...(until && { followUntil: until }) };
+    const request = {
+      from,
+      reverse,
+      json,
+      ...(limit !== undefined && { limit }),
+      ...(until && { followUntil: until }),
+    };
     let printed = 0;
     for await (const { text, records } of stream.lines(request)) {
       await print(text);
       printed += records;
     }
-    if (printed < (limit ?? Infinity)) await noteUnflushed();
+    const wantsNewest = reverse ? from !== 'first' && typeof from !== 'number' : printed < (limit ?? Infinity);
+    if (wantsNewest) await noteUnflushed();
   } catch (error) {
     // Ctrl-C is how following ends.
     if (until?.aborted !== true || !isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;

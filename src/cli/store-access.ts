@@ -3,6 +3,7 @@ import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { ReadFrom } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
+import type { RecordInput } from '../record/record-input.ts';
 import type { ListStreamsOptions } from '../store/stream-listing.ts';
 import type { OffsetChanges } from '../stream/offset-changes.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
@@ -16,6 +17,8 @@ export interface StoreAccess {
   stream(name: string, options: StreamOptions): Promise<StreamAccess>;
   /** Pages of streams, in the order of their names. */
   list(options: ListStreamsOptions): AsyncIterable<readonly StreamInfo[]>;
+  /** `body` is that of `POST /v1/batch`. */
+  commitBatch(body: Buffer): Promise<{ readonly firstOffsets: readonly number[] }>;
   /** Durable records that this access does not see, by stream. */
   unflushed(): Promise<ReadonlyMap<string, number>>;
   close(): Promise<void>;
@@ -25,6 +28,8 @@ export interface StreamAccess extends AppendTarget, Pick<Stream, 'config' | 'inf
   /** What appends have stored, where a batch can be stored in part or between the records of other writers. */
   readonly kept?: Kept;
   read(...range: Parameters<ReadRecords>): ReturnType<ReadRecords>;
+  /** Stores all records from that offset on, or none. */
+  appendAt(records: readonly RecordInput[], expectedOffset: number): Promise<unknown>;
   changeOffsets(changes: OffsetChanges): Promise<void>;
   /** Records as `read` prints them. Each piece is to be used before the next is asked for. */
   lines(request: LinesRequest): AsyncIterable<Lines>;
@@ -32,6 +37,7 @@ export interface StreamAccess extends AppendTarget, Pick<Stream, 'config' | 'inf
 
 export interface LinesRequest {
   readonly from: ReadFrom;
+  readonly reverse?: boolean;
   readonly limit?: number;
   readonly json: boolean;
   /** Waits for new records until this is aborted, then throws `ERR_MILLRACE_ABORTED`. */

@@ -1,9 +1,11 @@
 /** The settings of a stream as options of a command, and as lines for people. */
 import { type Command, InvalidArgumentError } from 'commander';
+import { printable } from '../errors/quote.ts';
 import type { Cleanup, Compression, Retention, StreamConfig } from '../record/stream-config.ts';
+import type { StreamMetadata } from '../record/stream-metadata.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
 import { bareDurationWarning, bareSizeWarning, isNoLimit } from '../units/quantities.ts';
-import { parseBytes, parseCompression, parseDuration } from './arguments.ts';
+import { parseBytes, parseCompression, parseDuration, parseMetadata } from './arguments.ts';
 import { warnOfBareNumbers } from './bare-numbers.ts';
 import { type Cell, duration, size } from './text.ts';
 
@@ -16,6 +18,7 @@ export interface StreamSettings {
   readonly compression?: Compression;
   readonly cleanup?: Cleanup;
   readonly deletionDeadline?: Limit;
+  readonly metadata?: StreamMetadata;
   /** No setting itself: the others may delete records without a question. */
   readonly yes?: true;
 }
@@ -40,17 +43,19 @@ export function withStreamSettings(command: Command): Command {
       'deadline for erasing the bytes of removed records, such as 24h, or none',
       parseAge,
     )
+    .option('--metadata <json>', 'a JSON object of at most 16 KiB that replaces the metadata, or none', parseMetadata)
     .option('-y, --yes', 'do not ask on a terminal before a setting deletes existing records');
 }
 
 /** What the settings change in a stream that has `config`: a retention limit that is not named stays. */
 export function streamOptionsOf(settings: StreamSettings, config: StreamConfig | undefined): StreamOptions {
-  const { maxBytes, maxAge, compression, cleanup, deletionDeadline } = settings;
+  const { maxBytes, maxAge, compression, cleanup, deletionDeadline, metadata } = settings;
   const retention = retentionOf(config?.retention ?? {}, maxBytes, maxAge);
   return {
     ...(maxBytes === undefined && maxAge === undefined ? {} : { retention }),
     ...(compression === undefined ? {} : { compression }),
     ...(cleanup === undefined ? {} : { cleanup }),
+    ...(metadata === undefined ? {} : { metadata }),
     ...(deletionDeadline === undefined
       ? {}
       : { deletionDeadline: deletionDeadline === 'none' ? null : deletionDeadline }),
@@ -68,6 +73,7 @@ export function describeConfig(config: StreamConfig): readonly (readonly [string
     ['cleanup', config.cleanup],
     ['retention', limits.length === 0 ? 'unlimited' : limits.join(', ')],
     ['deletion deadline', config.deletionDeadline === undefined ? 'off' : duration(config.deletionDeadline)],
+    ...(config.metadata === undefined ? [] : [['metadata', printable(JSON.stringify(config.metadata))] as const]),
   ];
 }
 

@@ -94,6 +94,8 @@ suite('read', () => {
     const { code, stdout, stderr } = await host.run(['read', fixture.store, 'values']);
     assert.deepEqual({ code, stdout }, { code: 0, stdout: 'value 0\nvalue 1\nvalue 2\n' });
     assert.match(stderr, /^millrace: note: 2 newer records of values are in the write-ahead log only[^\n]*\n$/);
+    const newest = await host.run(['read', fixture.store, 'values', '--reverse', '--limit', '1']);
+    assert.deepEqual(newest, { code: 0, stdout: 'value 2\n', stderr });
     await writer.kill();
     fixture.remove();
   });

@@ -7,6 +7,7 @@ import { storeWith } from './store-fixture.ts';
 
 const COMMANDS = [
   'ingest',
+  'batch',
   'read',
   'ls',
   'info',
@@ -75,6 +76,14 @@ suite('usage', () => {
     ['a place that is none', ['read', 'x', 's', '--from', 'yesterday'], /first, last, next, an offset/],
     ['an offset that no number can hold', ['read', 'x', 's', '--from', '99999999999999999999'], /an offset/],
     ['a date that is none', ['read', 'x', 's', '--from', '@2026-99-99'], /a time such as/],
+    ['following backwards', ['read', 'x', 's', '--reverse', '--follow'], /'--reverse' cannot be used with .*follow/],
+    ['a negative expected offset', ['ingest', 'x', 's', '--expected-offset', '-1'], /non-negative integer/],
+    ['a header without a name', ['ingest', 'x', 's', '--header', '=v'], /name/],
+    ['a header with a long name', ['ingest', 'x', 's', '--header', `${'n'.repeat(256)}=v`], /255/],
+    ['metadata that is no JSON', ['configure', 'x', 's', '--metadata', '{owner:1}'], /Use a JSON object/],
+    ['metadata that is no object', ['configure', 'x', 's', '--metadata', '[1]'], /JSON object/],
+    ['metadata that would be rounded', ['configure', 'x', 's', '--metadata', '{"id":[9007199254740993]}'], /rounded/],
+    ['too much metadata', ['configure', 'x', 's', '--metadata', `{"a":"${'x'.repeat(16_384)}"}`], /16384/],
     ['a profile that is none', ['load', 'x', '--profile', 'up'], /steady, ramp, burst/],
     ['more threads than streams', ['load', 'x', '--threads', '2'], /--streams 2 or more/],
     ['a record without room for its stamp', ['load', 'x', '--size', '7'], /at least 8 bytes/],

@@ -15,8 +15,10 @@ export interface Call {
   /** Percent-encoded, from `/v1` on. */
   readonly path: string;
   readonly query?: Readonly<Record<string, string | number | undefined>>;
-  /** Lines, or an object to send as JSON. */
+  /** Bytes, or an object to send as JSON. */
   readonly body?: Buffer | object;
+  /** Of the body. Default: lines for bytes, otherwise JSON. */
+  readonly mediaType?: string;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -107,11 +109,11 @@ export class Client {
     });
   }
 
-  #start({ method, path, query = {}, body, signal }: Call): ClientRequest {
+  #start({ method, path, query = {}, body, mediaType, signal }: Call): ClientRequest {
     const given = Object.entries(query).filter(([, value]) => value !== undefined);
     const search = new URLSearchParams(given.map(([name, value]): [string, string] => [name, String(value)]));
-    const areLines = Buffer.isBuffer(body);
-    const type = body && { 'content-type': areLines ? 'application/x-ndjson' : 'application/json' };
+    const areBytes = Buffer.isBuffer(body);
+    const type = body && { 'content-type': mediaType ?? (areBytes ? 'application/x-ndjson' : 'application/json') };
     const timeout = this.#silenceMax * (method === undefined ? 1 : CHANGE_SILENCE_FACTOR);
     const request = httpRequest(this.#base, {
       method,
@@ -124,7 +126,7 @@ export class Client {
     request.once('timeout', () => {
       request.destroy(Object.assign(new Error(`no answer for ${timeout / 1_000} s`), { code: 'ETIMEDOUT' }));
     });
-    return request.end(areLines ? body : body && JSON.stringify(body));
+    return request.end(areBytes ? body : body && JSON.stringify(body));
   }
 
   /** Empty if the body is no JSON object. */

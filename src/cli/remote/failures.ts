@@ -11,6 +11,11 @@ export type Stage = 'connecting' | 'handshake' | 'sent';
 /** An answer's problem details. Those of an append say what it stored. */
 export type ProblemAnswer = Partial<Problem> & { readonly kept?: unknown };
 
+/** Any other missing route is more likely a wrong path in the URL. */
+const UNKNOWN_TARGET = /^((unknown|there is no) query parameter|there is nothing at \/v1\/batch:)/;
+/** Commands check their input, so such a field is never the user's mistake. */
+const UNKNOWN_FIELD = /^(a stream has no option |line \d+: it has a field )/;
+
 export class RequestFailure extends MillraceError {
   readonly status: number | undefined;
   readonly kept: unknown;
@@ -86,8 +91,8 @@ export function answerFailure(url: string, response: IncomingMessage, problem: P
   return new MillraceError('ERR_MILLRACE_REFUSED', `${answered}: ${advice}`);
 }
 
-/** Whether the server lacks a method or a query parameter. Releases differ in how they say the latter. */
+/** Whether the server lacks a route, a method, a query parameter or a field. Releases differ in how they say so. */
 function isUnknownRequest(status: number, { code, detail }: ProblemAnswer): boolean {
-  if (code !== 'ERR_MILLRACE_BAD_REQUEST') return false;
-  return status === 405 || /^(unknown|there is no) query parameter/.test(String(detail));
+  if (code === 'ERR_MILLRACE_INVALID_ARGUMENT') return UNKNOWN_FIELD.test(String(detail));
+  return code === 'ERR_MILLRACE_BAD_REQUEST' && (status === 405 || UNKNOWN_TARGET.test(String(detail)));
 }

@@ -7,20 +7,12 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { AppendTarget, Kept } from '../../lines/bounded-appender.ts';
 import { PackedValues } from '../../record/packed-values.ts';
-import { isBareValue, type RecordInput, type RecordValue } from '../../record/record-input.ts';
+import type { RecordInput } from '../../record/record-input.ts';
 import type { OffsetRange } from '../../server/append-tally.ts';
 import { counted } from '../text.ts';
 import type { Client } from './client.ts';
 import { RequestFailure, UnknownOutcome } from './failures.ts';
-
-/** Records as the lines of a request. */
-interface Encoded {
-  readonly query: Readonly<Record<string, string>>;
-  readonly text: Buffer;
-  /** Where the line of each record starts in `text`, and where the last one ends. */
-  readonly starts: Uint32Array;
-  readonly valueBytes: Uint32Array;
-}
+import { type Encoded, encodeRecords, encodeValues } from './request-lines.ts';
 
 interface Batch extends Encoded {
   /** How many of its records are durable. */
@@ -38,9 +30,6 @@ interface Stored {
 
 /** What common proxies accept by default. A single larger record is sent alone. */
 const BODY_BYTES_MAX: number = MIB;
-const PLAIN_LINES = { format: 'lines', raw: 'true' };
-const RECORDS = { format: 'records' };
-const NEWLINE = 10;
 
 export class RemoteAppender implements AppendTarget {
   readonly #client: Client;
@@ -141,44 +130,6 @@ export class RemoteAppender implements AppendTarget {
     if (batch.stored === batch.valueBytes.length) this.#queue.shift()?.resolve(batch.firstOffset);
     return sizes.length;
   }
-}
-
-/** The values are lines, so none holds a newline. */
-function encodeValues({ bytes, ranges, length, valueBytes: total }: PackedValues): Encoded {
-  const text = Buffer.allocUnsafe(total + length);
-  const starts = new Uint32Array(length + 1);
-  const valueBytes = new Uint32Array(length);
-  // Lines that lie one byte apart are copied at once, which is many times faster for short ones.
-  const areAdjacent = (ranges.at(-1) as number) - (ranges[0] as number) === text.length - 1;
-  if (areAdjacent) bytes.copy(text, 0, ranges[0], ranges.at(-1));
-  for (let index = 0, at = 0; index < length; index += 1) {
-    const [start, end] = [ranges[2 * index] as number, ranges[2 * index + 1] as number];
-    if (!areAdjacent) bytes.copy(text, at, start, end);
-    at += end - start;
-    text[at++] = NEWLINE;
-    starts[index + 1] = at;
-    valueBytes[index] = end - start;
-  }
-  return { query: PLAIN_LINES, text, starts, valueBytes };
-}
-
-function encodeRecords(records: readonly RecordInput[]): Encoded {
-  const starts = new Uint32Array(records.length + 1);
-  const valueBytes = new Uint32Array(records.length);
-  let text = '';
-  records.forEach((record, index) => {
-    const { value, key = null, timestamp } = isBareValue(record) ? { value: record } : record;
-    const time = timestamp === undefined ? '' : `,"timestamp":${timestamp}`;
-    text += `{"value":${jsonOf(value)},"key":${jsonOf(key)}${time}}\n`;
-    starts[index + 1] = text.length;
-    valueBytes[index] = Buffer.byteLength(value ?? '');
-  });
-  return { query: RECORDS, text: Buffer.from(text, 'latin1'), starts, valueBytes };
-}
-
-/** Always base64: escapes could make the line of a large record six times as long. */
-function jsonOf(content: RecordValue): string {
-  return content === null ? 'null' : `{"base64":"${Buffer.from(content).toString('base64')}"}`;
 }
 
 function unknownOutcome({ code, message }: MillraceError, records: number): MillraceError {

@@ -35,6 +35,8 @@ export class RemoteReader {
   #left: number;
   /** Records from this offset on are not printed. */
   #end = Infinity;
+  /** Where a backward read resumes: unlike `from`, this is no error at the start of the stream. */
+  #before: number | undefined;
 
   /** `path` is that of the stream. */
   constructor(client: Client, path: string, request: LinesRequest) {
@@ -47,6 +49,7 @@ export class RemoteReader {
 
   /** `info` is the stream as it is now. No page is empty. */
   pages({ durableOffset, records }: StreamInfo): AsyncGenerator<WireRecord[]> {
+    if (this.#request.reverse === true) return this.#read();
     // A place that moves must not be looked up again after an outage.
     if (this.#from === 'next' || (this.#from === 'last' && records === 0)) this.#from = durableOffset;
     const { followUntil } = this.#request;
@@ -108,7 +111,9 @@ export class RemoteReader {
   }
 
   #call(route: string, limit: number): Call {
-    return { path: `${this.#path}/${route}`, query: { from: textOf(this.#from), limit } };
+    const place = this.#before === undefined ? { from: textOf(this.#from) } : { before: this.#before };
+    const direction = this.#request.reverse === true && { reverse: 'true' };
+    return { path: `${this.#path}/${route}`, query: { ...direction, ...place, limit } };
   }
 
   /** Yields the records of the lines, if there are any, and moves on behind them. */
@@ -117,7 +122,8 @@ export class RemoteReader {
     for (const line of lines) {
       const fields = objectIn(line) as WireRecord['fields'];
       if (!Number.isSafeInteger(fields.offset)) throw notMillrace(this.#client.url, 'expected a record');
-      this.#from = fields.offset + 1;
+      if (this.#request.reverse === true) this.#before = fields.offset;
+      else this.#from = fields.offset + 1;
       if (fields.offset < this.#end) records.push({ line, fields });
     }
     this.#left -= records.length;

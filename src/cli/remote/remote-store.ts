@@ -15,9 +15,11 @@ import { type Call, Client } from './client.ts';
 import { readOnlyServer, RequestFailure, UnknownOutcome } from './failures.ts';
 import { RemoteAppender } from './remote-appender.ts';
 import { RemoteReader } from './remote-reader.ts';
+import { encodeRecords } from './request-lines.ts';
 import { decoded, linesOf, type WireRecord } from './wire-records.ts';
 
-type Described = StreamInfo & { readonly consumers: unknown };
+/** Older servers have no metadata. */
+type Described = Omit<StreamInfo, 'metadata'> & Partial<StreamInfo> & { readonly consumers: unknown };
 
 interface Listing {
   readonly streams: readonly Described[];
@@ -26,6 +28,10 @@ interface Listing {
 
 interface Configured {
   readonly config: StreamConfig;
+}
+
+interface Committed {
+  readonly firstOffsets: readonly number[];
 }
 
 const STREAMS = '/v1/streams';
@@ -70,6 +76,11 @@ export class RemoteStore implements StoreAccess {
     } while (after !== undefined && left > 0);
   }
 
+  commitBatch(body: Buffer): Promise<Committed> {
+    const call = { method: 'POST', path: '/v1/batch', body, mediaType: 'application/json' } as const;
+    return change<Committed>(this.#client, call, 'firstOffsets');
+  }
+
   /** The writer's server shows every durable record, and a read-only one does not count those that it lacks. */
   unflushed(): Promise<ReadonlyMap<string, number>> {
     return Promise.resolve(new Map());
@@ -100,6 +111,13 @@ class RemoteStream implements StreamAccess {
 
   appendOrThrow(records: readonly RecordInput[] | PackedValues): Promise<number> {
     return this.#appender.appendOrThrow(records);
+  }
+
+  /** One request, which is never split. */
+  appendAt(records: readonly RecordInput[], expectedOffset: number): Promise<unknown> {
+    const { query, text: body } = encodeRecords(records);
+    const call = { method: 'POST', path: `${this.#path}/records`, query: { ...query, expectedOffset }, body } as const;
+    return change(this.#client, call, 'records');
   }
 
   async info(signal?: AbortSignal): Promise<StreamInfo> {
@@ -162,5 +180,5 @@ function pathOf(name: string): string {
 }
 
 function infoOf({ consumers: _consumers, ...info }: Described): StreamInfo {
-  return info;
+  return { ...info, metadata: info.metadata ?? {} };
 }

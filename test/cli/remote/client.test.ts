@@ -103,10 +103,25 @@ test('a server that lacks a route or a parameter is said to be older', async (t)
   await assert.rejects(send({ query: { limit: 0 } }), { message: /^query parameter limit must be/ });
 });
 
+test('what version 0.1.0 says of batches, headers and metadata means that it is older', async (t) => {
+  const { proxy, url } = await proxiedStream(t);
+  const headers = { 'content-type': 'application/problem+json' };
+  for (const [status, code, detail, isOlder] of [
+    [404, 'BAD_REQUEST', 'there is nothing at /v1/batch: /openapi.json lists what there is', true],
+    [404, 'BAD_REQUEST', 'there is nothing at /typo/v1/batch: /openapi.json lists what there is', false],
+    [400, 'INVALID_ARGUMENT', 'line 2: it has a field "headers": value, key and timestamp are known', true],
+    [400, 'INVALID_ARGUMENT', 'a stream has no option metadata: it has compression', true],
+  ] as const) {
+    const body = JSON.stringify({ status, code: `ERR_MILLRACE_${code}`, detail });
+    proxy.plan(() => ({ kind: 'answer', status, headers, body }));
+    await assert.rejects(list(url), ({ message }: Error) => message.includes('older than this command') === isOlder);
+  }
+});
+
 test('more offset changes than a request holds apply none, and the error says what to do', async (t) => {
   const { local, remote } = await proxiedStream(t);
   await local.append('a');
-  const set = Object.fromEntries(Array.from({ length: 300 }, (_, index) => [String(index).padEnd(255, 'x'), 0]));
+  const set = Object.fromEntries(Array.from({ length: 600 }, (_, index) => [String(index).padEnd(255, 'x'), 0]));
   await assert.rejects(remote.changeOffsets({ set, delete: [] }), {
     code: 'ERR_MILLRACE_BAD_REQUEST',
     message: /nothing was changed: split --set and --delete over several commands/,

@@ -113,6 +113,26 @@ test('read', async () => {
   );
 });
 
+test('read --reverse', async () => {
+  const offsets = async (...args: readonly string[]): Promise<number[]> => {
+    const { code, stdout, stderr } = await both(['read', ...args, '--reverse', '--json']);
+    assert.equal(code, 0, stderr);
+    return stdout.match(/(?<=^\{"offset":)\d+/gm)?.map(Number) ?? [];
+  };
+  for (const from of ['last', 'next', '5', '@2999-01-01']) {
+    assert.deepEqual(await offsets('mixed', '--from', from), [4, 3, 2, 1, 0], from);
+  }
+  assert.deepEqual(await offsets('mixed', '--limit', '2'), [4, 3]);
+  assert.deepEqual(await offsets('mixed', '--from', '2'), [2, 1, 0]);
+  assert.deepEqual(await offsets('mixed', '--from', '@1700000001000', '--limit', '2'), [3, 2]);
+  assert.deepEqual(await offsets('mixed', '--from', 'first'), [0]);
+  assert.deepEqual(await offsets('mixed', '--from', '@1969-01-01'), []);
+  assert.deepEqual(await offsets('mixed', '--limit', '0'), []);
+  assert.deepEqual(await offsets('empty'), []);
+  const [forwards, backwards] = [await both(['read', 'long']), await both(['read', 'long', '--reverse'])];
+  assert.deepEqual(backwards.stdout.trim().split('\n').reverse(), forwards.stdout.trim().split('\n'));
+});
+
 test('binary values and tombstones are printed byte for byte', async () => {
   const [local, remote] = await Promise.all(
     [fixture.store, url].map((store) => buffer(startCli('read', store, 'mixed').stdout)),
@@ -163,6 +183,31 @@ test('trim and configure', async () => {
     ['configure', 'long', '--max-bytes', 'none', '--deletion-deadline', 'none', '--compression', 'none'],
   );
   await script(1, ['offsets', 'long', '--delete', 'overtaken']);
+  const oldest = await both(['read', 'long', '--reverse', '--from', '21']);
+  assert.deepEqual(oldest, { code: 0, stdout: 'record 21\nrecord 20\n', stderr: '' });
+});
+
+test('metadata is replaced whole, survives other settings, and cannot steer a terminal', async () => {
+  const metadata = async (): Promise<unknown> => {
+    const { stdout } = await both(['info', 'empty', '--json']);
+    return (JSON.parse(stdout) as { metadata: unknown }).metadata;
+  };
+  const odd = { 'a\nb': ['\u001b[2J\u009b\u202e', 0.1, null] };
+  await script(0, ['configure', 'empty', '--metadata', '{"owner":"billing"}']);
+  const shown = /^metadata +\{"a\\nb":\["\\u001b\[2J\\u009b\\u202e",0\.1,null\]\}$/m;
+  assert.match((await both(['configure', 'empty', '--metadata', JSON.stringify(odd)])).stdout, shown);
+  assert.match((await both(['info', 'empty'])).stdout, shown);
+  for (const args of [
+    ['info', 'empty'],
+    ['ls', '--prefix', 'empty'],
+    ['configure', 'empty', '--compression', 'lz4'],
+  ]) {
+    assert.match((await both([...args, '--json'])).stdout, /u009b\\u202e/);
+  }
+  assert.deepEqual(await metadata(), odd);
+  await script(0, ['configure', 'empty', '--metadata', 'none']);
+  assert.deepEqual(await metadata(), {});
+  assert.doesNotMatch((await both(['info', 'empty'])).stdout, /metadata/);
 });
 
 test('errors', async () => {
@@ -175,6 +220,8 @@ test('errors', async () => {
     ['trim', 'nope', '1'],
     ['configure', 'nope', '--max-age', '7d'],
     ['read', 'long', '--from', '3', '--json'],
+    ['read', 'long', '--from', '3', '--reverse'],
+    ['read', 'long', '--from', '30001', '--reverse'],
     ['read', 'long', '--from', '30001', '--follow'],
     ['trim', 'long', '30001'],
   );
@@ -192,6 +239,70 @@ test('ingest', async () => {
   assert.equal((await (await twin.stream('new')).get(8))?.key?.toString(), 'é');
 });
 
+test('headers survive read | ingest, and --header adds more', async () => {
+  const headers = [
+    ['é🙂"', 'ü'],
+    ['bytes', { base64: '/wA=' }],
+    ['twice', null],
+    ['twice', ''],
+  ];
+  const lines = [
+    { offset: 0, timestamp: 1, key: null, value: 'a', headers },
+    { offset: 1, timestamp: 2, key: 'k', value: null },
+  ].map((record) => `${JSON.stringify(record)}\n`);
+  await both(['ingest', 'headed', '--format', 'records'], lines.join(''));
+  assert.equal((await both(['read', 'headed', '--json'])).stdout, lines.join(''));
+  const flags = ['query=a=b', 'flag', 'empty='].flatMap((header) => ['--header', header]);
+  await both(['ingest', 'headed', ...flags], 'b\n');
+  await both(['ingest', 'headed', '--format', 'records', '--header', 'copy=1', '--expected-offset', '3'], lines[0]);
+  // Not compared whole: each store gave the plain line a timestamp of its own.
+  for (const store of [fixture.store, url]) {
+    const added = await host.succeed(['read', store, 'headed', '--from', '2', '--json']);
+    assert.deepEqual(added.match(/(?<="headers":).*(?=\}$)/gm), [
+      '[["query","a=b"],["flag",null],["empty",""]]',
+      JSON.stringify([...headers, ['copy', '1']]),
+    ]);
+  }
+  assert.equal((await both(['read', 'headed'])).stdout, 'a\n\nb\na\n');
+});
+
+test('ingest --expected-offset stores all of the input and the settings, or nothing', async () => {
+  const ingest = (offset: number, input: string, ...args: readonly string[]): Promise<CliResult> =>
+    both(['ingest', 'account', '--expected-offset', String(offset), ...args], input);
+  assert.match((await ingest(1, 'a\n')).stderr, /STREAM_NOT_FOUND/);
+  const first = await ingest(0, 'a\nb\n', '--metadata', '{"by":"winner"}');
+  assert.deepEqual(first, { code: 0, stdout: '2 records (2 B) kept in account: offsets 0 to 1\n', stderr: '' });
+  const lost = await ingest(0, 'c\n', '--metadata', '{"by":"loser"}');
+  assert.deepEqual([lost.code, lost.stdout], [3, '0 records (0 B) kept in account: the next offset is 2\n']);
+  assert.match(lost.stderr, /OFFSET_CONFLICT: .*offset 0, but the next offset is 2; nothing was stored\n$/);
+  assert.match((await ingest(3, '', '--json')).stderr, /"details":\{"stream":"account","expected":3,"actual":2\}/);
+  assert.equal((await ingest(2, '')).code, 0);
+  const bad = await ingest(2, '{"id":1}\nbad\n', '--key-field', 'id');
+  assert.match(`${bad.code} ${bad.stdout}${bad.stderr}`, /^1 0 records .*\n.*line 2/);
+  assert.equal((await both(['read', 'account'])).stdout, 'a\nb\n');
+  assert.match((await both(['configure', 'account', '--cleanup', 'delete'])).stdout, /"winner"/);
+});
+
+test('batch commits records and offsets together, or neither', async () => {
+  const batch = (expectedOffset: number, offset: number, ...args: readonly string[]): Promise<CliResult> => {
+    const appends = [
+      { stream: 'many-0', records: [{ value: 'debit' }] },
+      { stream: 'many-1', expectedOffset, records: [{ value: 'credit' }, { value: 'fee' }] },
+    ];
+    const body = { appends, offsets: [{ stream: 'many-1', consumer: 'c', offset }] };
+    return both(['batch', ...args], JSON.stringify(body, null, 2));
+  };
+  assert.deepEqual(await batch(0, 0), { code: 0, stdout: 'batch committed; first offsets: 0, 0\n', stderr: '' });
+  const lost = await batch(0, 1);
+  assert.match(`${lost.code} ${lost.stdout}${lost.stderr}`, /^3 millrace: .*many-1: .*next offset is 2/);
+  assert.match((await both(['offsets', 'many-1'])).stdout, /^c +0 +1$/m);
+  assert.equal((await batch(2, 3, '--json')).stdout, '{"firstOffsets":[1,2]}\n');
+  assert.equal((await both(['read', 'many-0'])).stdout, 'debit\ndebit\n');
+  assert.match((await both(['batch'], '{"appends":[')).stderr, /INVALID_ARGUMENT/);
+  const missing = await both(['batch'], '{"appends":[{"stream":"nope","records":[]}]}');
+  assert.match(missing.stderr, /STREAM_NOT_FOUND/);
+});
+
 test('the lock error says what the refused command can do', async () => {
   const locked = join(fixture.path, 'twin');
   const offsets = await host.run(['offsets', locked, 'mixed', '--set', 'a=0']);
@@ -206,7 +317,7 @@ test('what does not go with a URL is a usage error that repeats no secret', asyn
     [['ls', url.replace('//', '//user:secret@')], /must not contain credentials.*MILLRACE_TOKEN/],
     [['ls', `${url}?token=secret`], /must not contain credentials, a query/],
     [['ls', 'http://user:secret@'], /URL must be valid/],
-    [['verify', url], /only ingest, read/],
+    [['verify', url], /only ingest, batch, read/],
   ] as const) {
     const { code, stderr } = await host.run(args);
     assert.equal(code, 2);

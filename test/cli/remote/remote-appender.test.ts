@@ -32,6 +32,30 @@ test('batches are cut to fit a small limit of the body, up to a line that cannot
   assert.deepEqual(await valuesOf(await site.store.stream('s')), VALUES);
 });
 
+test('a conditional ingest is never split, and running it again after a lost answer stores nothing twice', async (t) => {
+  const { proxy, url, local } = await proxiedStream(t, { maxBodyBytes: 1_000 });
+  const args = ['ingest', url, 's', '--expected-offset', '0'];
+  const large = await runCli(args, VALUES.join('\n'));
+  assert.match(large.stdout + large.stderr, /^0 records .*\n.*at most 1000 bytes/);
+  proxy.plan(({ method }) => (method === 'POST' ? { kind: 'lostReply' } : undefined));
+  const lost = await runCli(args, 'a\nb\n');
+  assert.match(`${lost.code} ${lost.stderr}`, /^1 .*UNAVAILABLE: .*may or may not have been applied/);
+  proxy.plan(() => undefined);
+  assert.equal((await runCli(args, 'a\nb\n')).code, 3);
+  assert.deepEqual(await valuesOf(local), ['a', 'b']);
+});
+
+test('a conditional ingest that is interrupted stores nothing', async (t) => {
+  const { url, local } = await proxiedStream(t);
+  const child = startCommand(t, 'ingest', url, 's', '--expected-offset', '0');
+  // More than a pipe holds: once it is written, the command is reading.
+  await new Promise((resolve) => child.stdin.write('line\n'.repeat(100_000), resolve));
+  child.kill('SIGINT');
+  const { code, stdout, stderr } = await finished(child);
+  assert.match(`${code} ${stdout}${stderr}`, /^1 0 records .*\n.*ERR_MILLRACE_ABORTED/);
+  assert.deepEqual(await valuesOf(local), []);
+});
+
 test("a proxy's refusal of the size is met in the same way", async (t) => {
   const { proxy, local, remote } = await proxiedStream(t);
   proxy.plan(({ headers }) =>

@@ -39,6 +39,19 @@ test('an answer that breaks off is resumed, and one that never gets anywhere is 
   await assert.rejects(readAll(remote), { code: 'ERR_MILLRACE_UNAVAILABLE', message: /broke off/ });
 });
 
+test('a backward read resumes below its last record, and ends where a trim has moved the start', async (t) => {
+  const { proxy, local, remote } = await proxiedStream(t);
+  await local.appendMany(VALUES);
+  proxy.plan((request) => (isRead(request) ? { kind: 'cut', at: 2_000 } : undefined));
+  let printed = '';
+  for await (const { text } of remote.lines({ from: 'last', reverse: true, json: false })) {
+    printed += text.toString();
+    await Promise.all([local.append('newer'), local.trim(10)]);
+  }
+  assert.equal(printed, `${VALUES.slice(10).reverse().join('\n')}\n`);
+  assert.ok(proxy.log.filter(isRead).length > 3);
+});
+
 test('an answer that was cut between two records and looks whole is resumed', async (t) => {
   const { proxy, local, remote } = await proxiedStream(t);
   await local.appendMany(VALUES);
