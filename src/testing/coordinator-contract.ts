@@ -1,5 +1,6 @@
 /** What every coordinator must do, wherever it keeps its state. */
 import { ManualClock } from '../base/clock.ts';
+import { batches } from './coordinator/batches.ts';
 import {
   BENCH_START,
   BENCH_TIMES,
@@ -45,6 +46,7 @@ export function coordinatorContract(name: string, open: OpenCoordinator, functio
     describe('runs', () => runs(bench, functions));
     describe('tracking', () => tracking(bench, functions));
     describe('references', () => references(bench, functions));
+    describe('batches', () => batches(bench, functions));
     describe('retention', () => retention(bench, functions));
     describe('truncation', () => truncation(bench, functions));
     describe('jobs', () => jobs(bench, functions));

@@ -12,6 +12,11 @@ export function optionalCalls(open: OpenCoordinator): void {
   manyRuns(open);
   runsBefore(open);
   dueStreams(open);
+  test('batches are supported, so the contract has tested them', async (t) => {
+    const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
+    t.after(() => opened.dispose());
+    assert.equal(typeof opened.coordinator.commitBatches, 'function');
+  });
   test('cut runs are those that a log start or a truncation cuts', async (t) => {
     const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
     t.after(() => opened.dispose());

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import type fc from 'fast-check';
 import type { ManualClock } from '../../base/clock.ts';
+import type { BatchPart } from '../../coordinator/batches.ts';
 import type {
   CommitRun,
   Coordinator,
@@ -12,9 +13,10 @@ import type {
 import type { CommitJob, Job } from '../../coordinator/job.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { Retention } from '../../record/stream-config.ts';
+import { commitBatchesTo } from './batch-model.ts';
 import { type Choice, choicesOf } from './choices.ts';
 import { CoordinatorModel, isVisible, ModelRefusal, sum, visibleRecords } from './model.ts';
-import { EVERYTHING, mergedOutput, PLAIN, sampleCommit, sampleRun } from './samples.ts';
+import { EVERYTHING, mergedOutput, PLAIN, sampleBatches, sampleCommit, sampleRun } from './samples.ts';
 
 const STEP_KINDS = [
   'create',
@@ -25,6 +27,8 @@ const STEP_KINDS = [
   'commit',
   'commit',
   'commit',
+  'batches',
+  'batches',
   'replay',
   'abort',
   'trim',
@@ -154,6 +158,32 @@ export class History {
     const commit = sampleCommit(key, runs, { relative, ...(b % 4 === 0 ? { wal } : {}) });
     this.#commits.push(commit);
     await this.#commit(commit);
+  }
+
+  /** Up to four batches of up to two streams, whose conditions and offsets lie around the high watermarks. */
+  async batches({ a, b, c }: Step): Promise<void> {
+    if (this.#coordinator.commitBatches === undefined || this.#model.streams.size === 0) return;
+    const runs: CommitRun[] = [];
+    const partOf = (streamId: number, choice: number): BatchPart => {
+      const { nextOffset = 0, epoch = 0 } = this.#model.streams.get(streamId) ?? {};
+      const near = nextOffset + ((choice >> 2) % 3);
+      return {
+        streamId,
+        expectedOffset: choice % 2 === 0 ? near : undefined,
+        run: choice % 5 === 0 ? undefined : runs.push(this.#run(streamId, 0, 1 + (c % 2), epoch, choice)) - 1,
+        offsets: choice % 3 === 0 ? new Map([[NAMES[choice % NAMES.length]!, near]]) : undefined,
+      };
+    };
+    const batches = Array.from({ length: 1 + (b % 4) }, (_, index) => {
+      const streamIds = new Set([this.#streamId(a + index), this.#streamId(b >> index)]);
+      return [...streamIds].map((streamId) => partOf(streamId, (c >> index) + streamId));
+    });
+    if (a % 2 === 0) partOf(this.#streamId(a), 1);
+    const commit = sampleBatches(await this.#key(0), runs, batches);
+    const answer = await this.#coordinator.commitBatches(commit);
+    const offsets = answer.runs.map(({ firstOffset }) => firstOffset);
+    assert.deepEqual({ offsets, batches: answer.batches }, commitBatchesTo(this.#model, commit));
+    assert.deepEqual(await this.#coordinator.commitBatches(commit), { ...answer, replayed: true });
   }
 
   async replay({ a }: Step): Promise<void> {
@@ -347,6 +377,8 @@ export class History {
       },
     );
     assert.equal(totals.segments, new Set(visible.map(({ objectKey }) => objectKey)).size);
+    const consumers = [...stream.consumers].filter(([, offset]) => offset >= stream.firstOffset);
+    assert.deepEqual(new Map((await this.#coordinator.trackedOffsets(streamId)).offsets), new Map(consumers));
     const tracking = await this.#coordinator.findTrackingRuns(streamId);
     const snapshot = stream.runs.findLastIndex((run) => run.trackingSnapshot === true);
     const carriers = stream.runs.slice(Math.max(0, snapshot)).filter((run) => run.trackingBytes > 0);

@@ -28,6 +28,7 @@ export interface ModelStream {
   firstOffset: number;
   nextOffset: number;
   epoch: number;
+  readonly consumers: Map<string, number>;
 }
 
 interface ModelObject {
@@ -83,7 +84,8 @@ export class CoordinatorModel {
   }
 
   created(streamId: number, name: string, config: StreamConfig): void {
-    this.streams.set(streamId, { streamId, name, config, runs: [], firstOffset: 0, nextOffset: 0, epoch: 0 });
+    const empty = { runs: [], firstOffset: 0, nextOffset: 0, epoch: 0, consumers: new Map() };
+    this.streams.set(streamId, { streamId, name, config, ...empty });
   }
 
   deleteStream(streamId: number): boolean {
@@ -98,7 +100,8 @@ export class CoordinatorModel {
     for (const key of keys) this.objects.set(key, { key, state: 'reserved', stateAt, commit: undefined, answer: [] });
   }
 
-  commit(commit: ObjectCommit): { offsets: readonly (number | undefined)[]; replayed: boolean } {
+  /** `refused`: indexes of the runs whose batch was. */
+  commit(commit: ObjectCommit, refused?: ReadonlySet<number | undefined>): { offsets: readonly (number | undefined)[]; replayed: boolean } {
     const object = this.objects.get(commit.key);
     if (object?.commit !== undefined) {
       const same = object.commit.bytes === commit.bytes && object.commit.checksum === commit.checksum;
@@ -121,9 +124,9 @@ export class CoordinatorModel {
       if (row !== undefined) truncate(row, truncation);
     }
     const offsets: (number | undefined)[] = [];
-    for (const run of commit.runs) {
+    for (const [index, run] of commit.runs.entries()) {
       const row = stream(run.streamId);
-      if (row === undefined) {
+      if (row === undefined || refused?.has(index) === true) {
         offsets.push(undefined);
         continue;
       }

@@ -1,6 +1,6 @@
 /** Small things that every test of a coordinator needs: configs, runs, and objects that are ready to commit. */
 import { createHash } from 'node:crypto';
-import type { CommitRun, Coordinator, FindLimits, FoundRun, ObjectCommit } from '../../coordinator/coordinator.ts';
+import type { BatchCommit, CommitRun, Coordinator, FindLimits, FoundRun, ObjectCommit } from '../../coordinator/coordinator.ts';
 import type { Job, JobOutput, JobRun } from '../../coordinator/job.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 
@@ -45,6 +45,12 @@ export function sampleCommit(key: string, runs: readonly CommitRun[], more: Part
     return { ...run, byteOffset };
   });
   return { key, bytes: position + 32, checksum: sampleChecksum(placed), runs: placed, ...more };
+}
+
+/** As `sampleCommit`, of relative runs with batches. */
+export function sampleBatches(key: string, runs: readonly CommitRun[], batches: BatchCommit['batches']): BatchCommit {
+  if (runs.length === 0) return { key, bytes: 0, checksum: '0'.repeat(16), runs, batches };
+  return { ...sampleCommit(key, runs), checksum: sampleChecksum([runs, batches]), batches };
 }
 
 export async function reserveKey(coordinator: Coordinator): Promise<string> {
