@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
-import { ONE_RUN } from '../../src/coordinator/coordinator.ts';
+import { type Coordinator, ONE_RUN } from '../../src/coordinator/coordinator.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
-import { commitRuns, EVERYTHING, makeStream, sampleRun } from '../../src/testing/coordinator/samples.ts';
+import { commitRuns, EVERYTHING, makeStream, mergedOutput, reserveKey, sampleRun } from '../../src/testing/coordinator/samples.ts';
 
 const YEAR = 365 * 24 * 3_600_000;
 
@@ -12,6 +12,7 @@ export function optionalCalls(open: OpenCoordinator): void {
   manyRuns(open);
   runsBefore(open);
   dueStreams(open);
+  deadlinesOfOutputs(open);
   test('batches are supported, so the contract has tested them', async (t) => {
     const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
     t.after(() => opened.dispose());
@@ -156,5 +157,45 @@ function dueStreams(open: OpenCoordinator): void {
     const hidden = await make('behind the future', { maxAge: 1_000 }, [-YEAR, -YEAR], [5_000, 2_000]);
     assert.deepEqual(await coordinator.dueStreams?.('runs'), [overfull, old]);
     assert.deepEqual(await coordinator.dueStreams?.('records'), [old, partly, hidden]);
+  });
+}
+
+function deadlinesOfOutputs(open: OpenCoordinator): void {
+  /** Rewrites the only object as it is, while `meanwhile` happens; returns by when the output is to be rewritten. */
+  async function rewriteWhile(coordinator: Coordinator, clock: ManualClock, meanwhile: () => Promise<unknown>): Promise<number | undefined> {
+    const [input] = await coordinator.listObjects({ state: 'committed' });
+    const job = (await coordinator.claimJob('w', { kind: 'rewrite', inputKeys: [input!.key], hints: {} }, 1000))!;
+    const output = mergedOutput(job, await reserveKey(coordinator));
+    clock.advance(100);
+    await meanwhile();
+    await coordinator.commitJob({ jobId: job.jobId, token: job.token, outputs: [output], dropped: [] });
+    return (await coordinator.listObjects({ state: 'committed' }))[0]!.rewriteBy;
+  }
+
+  test('what dies while a job writes it has its deadline in the output, whatever becomes of the stream', async (t) => {
+    const cases: Record<string, (coordinator: Coordinator, streamId: number) => Promise<unknown>> = {
+      trimmed: (coordinator, streamId) => coordinator.trim(streamId, 5),
+      'truncated, and appended to': async (coordinator, streamId) => {
+        await coordinator.truncateStream({ streamId, nextOffset: 5, epoch: 1 });
+        await commitRuns(coordinator, [sampleRun(streamId, 5, 20, { epoch: 1 })]);
+      },
+      'trimmed, and without a deadline since': async (coordinator, streamId) => {
+        await coordinator.trim(streamId, 5);
+        await coordinator.configureStream(streamId, ({ deletionDeadline: _, ...config }) => config);
+      },
+      deleted: (coordinator, streamId) => coordinator.deleteStream(streamId),
+    };
+    const clock = new ManualClock(BENCH_START);
+    const opened = await open(clock, BENCH_TIMES);
+    t.after(() => opened.dispose());
+    const { coordinator } = opened;
+    for (const [name, happens] of Object.entries(cases)) {
+      const streamId = await makeStream(coordinator, name, { deletionDeadline: 500 });
+      const rest = await makeStream(coordinator, `beside ${name}`);
+      await commitRuns(coordinator, [sampleRun(streamId, 0, 10), sampleRun(rest, 0, 10)]);
+      const deadline = clock.now() + 600;
+      assert.equal(await rewriteWhile(coordinator, clock, () => happens(coordinator, streamId)), deadline, name);
+      for (const each of await coordinator.streams()) await coordinator.deleteStream(each.streamId);
+    }
   });
 }

@@ -8,7 +8,7 @@ import { CODEC } from '../../src/codec/compression.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import { CHUNK_HEADER_BYTES, CHUNK_TYPE } from '../../src/segment/chunk-format.ts';
 import { chunkBody, chunkTracking, decodeChunk, readStoredChunk } from '../../src/segment/chunk-reader.ts';
-import { SEGMENT_HEADER_BYTES } from '../../src/segment/format.ts';
+import { FOOTER_FIELD, SEGMENT_HEADER_BYTES, TAIL_BYTES, TAIL_FIELD } from '../../src/segment/format.ts';
 import { GENTLE_WRITE_BYTES, OUTPUT_BUFFER_BYTES } from '../../src/segment/paged-output.ts';
 import { SegmentReader } from '../../src/segment/reader.ts';
 import { SegmentWriter } from '../../src/segment/writer.ts';
@@ -18,6 +18,7 @@ import {
   MemorySink,
   MemorySource,
   recordsChunk,
+  repairFooter,
   text,
   trackingChunk,
   writeSegment,
@@ -268,6 +269,22 @@ describe('the segment writer refuses', () => {
       assert.equal(sink.state, 'aborted');
     });
   }
+
+  it('several relative runs of a stream in any version but 2', async () => {
+    const write = (second: number) =>
+      writeSegment(async (writer) => {
+        for (const streamId of [5, second]) await addRun(writer, streamId, 0, true);
+      });
+    const footerOf = async (content: Uint8Array) =>
+      (await SegmentReader.open(new MemorySource(content), EXPECTED)).footer;
+    assert.equal((await footerOf((await write(6)).content)).version, 1);
+    const split = Buffer.from((await write(5)).content);
+    const { version, position } = await footerOf(split);
+    assert.deepEqual([version, split.readUInt16LE(split.length - TAIL_BYTES + TAIL_FIELD.version)], [2, 2]);
+    split.writeUInt16LE(1, position + FOOTER_FIELD.version);
+    repairFooter(split, position);
+    await assert.rejects(footerOf(split), { code: 'ERR_MILLRACE_SEGMENT_CORRUPT', message: /claims offset 0 after/ });
+  });
 
   async function addRun(writer: SegmentWriter, streamId: number, offset: number, relative = false): Promise<void> {
     writer.beginRun(streamId, offset, { relative });

@@ -3,6 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { ManualClock } from '../../src/base/clock.ts';
 import type { Coordinator, TrackedOffsets } from '../../src/coordinator/coordinator.ts';
 import { type ErrorCode, MillraceError } from '../../src/index.ts';
@@ -138,4 +139,30 @@ test('a listing that is older than a finished write does not lower the count of 
   answer();
   await listing;
   assert.equal(references.stats().references, 1);
+});
+
+test('a batch is not committed while an earlier offset of its reference is on its way', async () => {
+  const subject = new Subject();
+  const { references } = subject;
+  let written = (): void => undefined;
+  subject.written = new Promise((resolve) => (written = resolve));
+  const storing = references.store('a', 1, true);
+  await setImmediate();
+  const storedOnceReady = references
+    .hold(new Map([['a', 2]]))
+    .prepare()
+    .then(() => subject.stored.get('a'));
+  await setImmediate();
+  written();
+  assert.deepEqual(await Promise.all([storedOnceReady, storing]), [1, undefined]);
+});
+
+test('whoever waits for an offset behind a batch hears that it was forgotten', async () => {
+  const { references, stored } = new Subject();
+  const hold = references.hold(new Map([['a', 1]]));
+  const storing = references.store('a', 2, true);
+  references.discard();
+  hold.end(false);
+  await assert.rejects(storing, { code: 'ERR_MILLRACE_CLOSED' });
+  assert.equal(stored.size, 0);
 });

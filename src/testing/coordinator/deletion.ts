@@ -85,42 +85,6 @@ export function deletion(bench: () => Bench, { test }: TestFunctions): void {
     assert.equal(await rewriteBy(), BENCH_START + 500);
   });
 
-  /** Rewrites the only object as it is, while `meanwhile` happens; returns by when the output is to be rewritten. */
-  async function rewriteWhile(meanwhile: () => Promise<unknown>): Promise<number | undefined> {
-    const { coordinator, clock } = bench();
-    const [input] = await coordinator.listObjects({ state: 'committed' });
-    const job = (await coordinator.claimJob('w', { kind: 'rewrite', inputKeys: [input!.key], hints: {} }, 1000))!;
-    const output = mergedOutput(job, await reserveKey(coordinator));
-    clock.advance(100);
-    await meanwhile();
-    await coordinator.commitJob({ jobId: job.jobId, token: job.token, outputs: [output], dropped: [] });
-    return (await coordinator.listObjects({ state: 'committed' }))[0]!.rewriteBy;
-  }
-
-  test('what dies while a job writes it has its deadline in the output, whatever becomes of the stream', async () => {
-    const cases: Record<string, (coordinator: Coordinator, streamId: number) => Promise<unknown>> = {
-      trimmed: (coordinator, streamId) => coordinator.trim(streamId, 5),
-      'truncated, and appended to': async (coordinator, streamId) => {
-        await coordinator.truncateStream({ streamId, nextOffset: 5, epoch: 1 });
-        await commitRuns(coordinator, [sampleRun(streamId, 5, 20, { epoch: 1 })]);
-      },
-      'trimmed, and without a deadline since': async (coordinator, streamId) => {
-        await coordinator.trim(streamId, 5);
-        await coordinator.configureStream(streamId, ({ deletionDeadline: _, ...config }) => config);
-      },
-      deleted: (coordinator, streamId) => coordinator.deleteStream(streamId),
-    };
-    const { coordinator, clock } = bench();
-    for (const [name, happens] of Object.entries(cases)) {
-      const streamId = await makeStream(coordinator, name, { deletionDeadline: 500 });
-      const rest = await makeStream(coordinator, `beside ${name}`);
-      await commitRuns(coordinator, [sampleRun(streamId, 0, 10), sampleRun(rest, 0, 10)]);
-      const deadline = clock.now() + 600;
-      assert.equal(await rewriteWhile(() => happens(coordinator, streamId)), deadline, name);
-      for (const each of await coordinator.streams()) await coordinator.deleteStream(each.streamId);
-    }
-  });
-
   test('an output that still holds dead bytes keeps the deadline of its inputs', async () => {
     const { coordinator, clock } = bench();
     const strict = await makeStream(coordinator, 'strict', { deletionDeadline: 500 });

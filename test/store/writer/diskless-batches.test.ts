@@ -53,7 +53,7 @@ suite('conditional appends without a WAL', () => {
       a.appendMany(['plain 1', 'plain 2']),
       a.appendMany([], { expectedOffset: 3 }),
       b.append('other'),
-      a.append('won 3', { expectedOffset: 3 }),
+      a.append('won 3', { expectedOffset: 3, headers: [['h', null]] }),
       a.appendMany(['won 4', 'won 5'], { expectedOffset: 4 }),
       a.appendMany([], { expectedOffset: 5 }),
       a.append('plain 6'),
@@ -61,6 +61,9 @@ suite('conditional appends without a WAL', () => {
     assert.deepEqual(told, [0, 'OFFSET_CONFLICT 1', 1, 3, 0, 3, 4, 'OFFSET_CONFLICT 6', 6]);
     assert.deepEqual([store.stats().flush?.segments, store.stats().flush?.refusedRuns], [1, 0]);
     assert.deepEqual(await valuesOf(a), ['plain 0', 'plain 1', 'plain 2', 'won 3', 'won 4', 'won 5', 'plain 6']);
+    const backwards = (await collect(a.read({ reverse: true }))).map(({ value }) => String(value));
+    assert.deepEqual(backwards.reverse(), await valuesOf(a));
+    assert.deepEqual((await a.get(3))?.headers, [['h', null]]);
     assert.equal(String((await a.get(5))?.value), 'won 5');
     assert.deepEqual((await store.verify()).problems, []);
   });
