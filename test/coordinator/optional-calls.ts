@@ -4,7 +4,14 @@ import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
 import { type Coordinator, ONE_RUN } from '../../src/coordinator/coordinator.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
-import { commitRuns, EVERYTHING, makeStream, mergedOutput, reserveKey, sampleRun } from '../../src/testing/coordinator/samples.ts';
+import {
+  commitRuns,
+  EVERYTHING,
+  makeStream,
+  mergedOutput,
+  reserveKey,
+  sampleRun,
+} from '../../src/testing/coordinator/samples.ts';
 
 const YEAR = 365 * 24 * 3_600_000;
 
@@ -162,7 +169,11 @@ function dueStreams(open: OpenCoordinator): void {
 
 function deadlinesOfOutputs(open: OpenCoordinator): void {
   /** Rewrites the only object as it is, while `meanwhile` happens; returns by when the output is to be rewritten. */
-  async function rewriteWhile(coordinator: Coordinator, clock: ManualClock, meanwhile: () => Promise<unknown>): Promise<number | undefined> {
+  async function rewriteWhile(
+    coordinator: Coordinator,
+    clock: ManualClock,
+    meanwhile: () => Promise<unknown>,
+  ): Promise<number | undefined> {
     const [input] = await coordinator.listObjects({ state: 'committed' });
     const job = (await coordinator.claimJob('w', { kind: 'rewrite', inputKeys: [input!.key], hints: {} }, 1000))!;
     const output = mergedOutput(job, await reserveKey(coordinator));

@@ -101,7 +101,10 @@ export class CoordinatorModel {
   }
 
   /** `refused`: indexes of the runs whose batch was. */
-  commit(commit: ObjectCommit, refused?: ReadonlySet<number | undefined>): { offsets: readonly (number | undefined)[]; replayed: boolean } {
+  commit(
+    commit: ObjectCommit,
+    refused?: ReadonlySet<number | undefined>,
+  ): { offsets: readonly (number | undefined)[]; replayed: boolean } {
     const object = this.objects.get(commit.key);
     if (object?.commit !== undefined) {
       const same = object.commit.bytes === commit.bytes && object.commit.checksum === commit.checksum;

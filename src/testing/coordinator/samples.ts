@@ -1,6 +1,13 @@
 /** Small things that every test of a coordinator needs: configs, runs, and objects that are ready to commit. */
 import { createHash } from 'node:crypto';
-import type { BatchCommit, CommitRun, Coordinator, FindLimits, FoundRun, ObjectCommit } from '../../coordinator/coordinator.ts';
+import type {
+  BatchCommit,
+  CommitRun,
+  Coordinator,
+  FindLimits,
+  FoundRun,
+  ObjectCommit,
+} from '../../coordinator/coordinator.ts';
 import type { Job, JobOutput, JobRun } from '../../coordinator/job.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 
