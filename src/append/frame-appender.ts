@@ -28,6 +28,8 @@ export interface WritableStreamState extends RefusalOwner {
   readonly streamId: number;
   /** Offset of the next record. */
   nextOffset: number;
+  /** Without a WAL: records that `nextOffset` counts although the coordinator refused their batch. */
+  refusedRecords?: number;
   epoch: number;
   /** User bytes appended since the store was opened. */
   userBytes: number;

@@ -295,9 +295,9 @@ export class FlushScheduler {
     const claims = this.#options.claims?.(slot);
     const claiming = claims === undefined ? runs : withClaims(runs, claims);
     const commit = { key, bytes, checksum, runs: claiming, truncations, relative, ...(relative ? {} : { wal }) };
-    const answer = await this.#persist(() =>
-      batches.length === 0 ? coordinator.commitObject(commit) : commitLocalBatches(coordinator, commit, runs, batches),
-    );
+    const committing = (): Promise<CommitAnswer> =>
+      batches.length === 0 ? coordinator.commitObject(commit) : commitLocalBatches(coordinator, commit, runs, batches);
+    const answer = await this.#persist(committing);
     this.counters.segments += 1;
     for (const { refused } of answer.runs) if (refused === true) this.counters.refusedRuns += 1;
     this.counters.storedBytes += bytes;

@@ -100,6 +100,10 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
   judged(answer: BatchAnswer): void {
     this.#answer = answer;
     for (const hold of this.#holds) hold.end(answer.refusal === undefined);
+    if (answer.refusal === undefined) return;
+    for (const { stream, records } of this.#parts.values()) {
+      stream.refusedRecords = (stream.refusedRecords ?? 0) + records;
+    }
   }
 
   outcome(): number[] {

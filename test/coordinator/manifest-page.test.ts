@@ -130,7 +130,7 @@ suite('the manifest page', () => {
 
   for (const [header, codec, count] of [
     ['| tag | row | fields |', snapshotRow, 12],
-    ['| tag | event | fields |', stateEvent, 20],
+    ['| tag | event | fields |', stateEvent, 21],
   ] as const) {
     test(`every tag of the table ${header} is known, and no other`, () => {
       const tags = tableOf(header).map(([tag]) => Number(tag));

@@ -7,9 +7,9 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   {
     name: 'slot released before its commit',
     file: SCHEDULER,
-    source: `const answer = await this.#persist(() => coordinator.commitObject(commit));`,
+    source: `const answer = await this.#persist(committing);`,
     replacement: `const answer = undefined;
-    this.#persist(() => coordinator.commitObject(commit)).catch((error: unknown) => {
+    this.#persist(committing).catch((error: unknown) => {
       this.#fail(error);
     });`,
     breaks: 'a crash at any step finds a record in the log or in a committed segment',
