@@ -32,7 +32,8 @@ let scratch: Buffer | undefined;
  * `ERR_MILLRACE_INVALID_ARGUMENT` or `ERR_MILLRACE_RECORD_TOO_LARGE`.
  */
 export function keyField(key: AppendOptions['key'] | KeyField, headers: AppendOptions['headers']): KeyField {
-  if (key instanceof KeyWithHeaders) return key;
+  // Runs for each record, and `instanceof` would walk the prototypes of every buffer.
+  if (!ArrayBuffer.isView(key) && key instanceof KeyWithHeaders) return key;
   const bytes = keyBytes(key);
   return headers === undefined || headers === null ? bytes : withHeaders(bytes, headers);
 }

@@ -271,10 +271,11 @@ class RecordDecoder {
       if (position + headerBytes > frameEnd) throw this.#corrupt('a record header outside its frame', position);
       const valueBytes = view.getUint32(position, true);
       const keyWord = view.getUint32(position + 4, true);
-      const content = (valueBytes === ABSENT ? 0 : valueBytes) + keyFieldBytes(keyWord);
+      const hasKey = keyWord !== ABSENT;
+      const content = (valueBytes === ABSENT ? 0 : valueBytes) + (hasKey ? keyFieldBytes(keyWord) : 0);
       const end = position + headerBytes + content;
       if (end > frameEnd) throw this.#corrupt(`a record of ${content} bytes outside its frame`, position);
-      if (headerCount(keyWord) > 0) this.#checkHeaders(header, position, keyWord);
+      if (hasKey && headerCount(keyWord) > 0) this.#checkHeaders(header, position, keyWord);
       const delta = sparse ? view.getUint32(position + 12, true) : index;
       if (delta <= previous || delta >= header.offsetSpan) throw this.#corrupt('record offsets out of order', position);
       previous = delta;

@@ -4,11 +4,15 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
+import { loadChecksum } from '../../src/codec/checksum.ts';
 import { type OpenOptions, restore, type Store } from '../../src/index.ts';
 import { BLOCK_MAGIC } from '../../src/ring/block-format.ts';
 import { CHUNK_FIELD } from '../../src/segment/chunk-format.ts';
+import { describeChunk } from '../../src/segment/describe.ts';
 import { SegmentReader } from '../../src/segment/reader.ts';
-import { MemorySource } from '../segment/fixture.ts';
+import { verifySegment } from '../../src/segment/verify.ts';
+import { FACTS, MemorySource, recordsChunk, writeSegment } from '../segment/fixture.ts';
+import { encodeFrame } from '../support/frames.ts';
 import { checkContent, type Content, mixedRecords } from '../support/headers.ts';
 import { collect, StoreFolder, SMALL_WAL } from '../support/test-store.ts';
 
@@ -134,6 +138,27 @@ suite('headers', () => {
     await store.compact({ force: true });
     const kept = history.filter(({ value }) => String(value) !== 'old');
     await checkStore(store, kept);
+  });
+
+  test('are shown by dump and checked by verify, in a segment whose checksums hold', async () => {
+    await loadChecksum();
+    const body = encodeFrame([{ key: null, value: null, headers: [['a', 'b']], timestamp: 0 }]);
+    const inspect = async (hasHeaders: boolean): Promise<string> => {
+      const { content } = await writeSegment(async (writer) => {
+        writer.beginRun(1, 0);
+        await writer.addChunk(recordsChunk(1, 0, [Buffer.from('ab')], { body, hasHeaders }));
+        writer.endRun();
+      });
+      const source = new MemorySource(content);
+      const chunk = await (await SegmentReader.open(source, FACTS)).chunk(0);
+      assert.equal(describeChunk(chunk).headers, hasHeaders || undefined);
+      return (await verifySegment(source, FACTS)).problems.join();
+    };
+    assert.equal(await inspect(true), '');
+    assert.match(await inspect(false), /a frame with headers in a chunk without/);
+    // The length of the header's name.
+    body[60] = 2;
+    assert.match(await inspect(true), /headers that do not end with their key field/);
   });
 
   test('count for retention', async (t) => {
