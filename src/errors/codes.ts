@@ -49,7 +49,7 @@ export const ERROR_CODES = {
   ERR_MILLRACE_STORE_NOT_FOUND: { kind: 'not-found', retryable: false },
   /** The target holds no complete backup, or none with that number. */
   ERR_MILLRACE_BACKUP_NOT_FOUND: { kind: 'not-found', retryable: false },
-  /** A record is larger than `maxRecordBytes`, or its key is larger than 64 KiB. */
+  /** A record exceeds `maxRecordBytes`, or a limit on keys (64 KiB) or headers (1,024, 64 KiB, 255 bytes a name). */
   ERR_MILLRACE_RECORD_TOO_LARGE: { kind: 'limit', retryable: false },
   /** A batch, or a conditional `appendMany`, does not fit one slot. Nothing was stored. */
   ERR_MILLRACE_BATCH_TOO_LARGE: { kind: 'limit', retryable: false },

@@ -24,7 +24,7 @@ export interface StreamInfo {
   readonly durableOffset: number;
   /** Durable user records, counted exactly. */
   readonly records: number;
-  /** Bytes of their keys and values. A run of a segment that a trim or truncation cuts counts whole. */
+  /** Bytes of their keys, headers and values. A run of a segment that a trim or truncation cuts counts whole. */
   readonly userBytes: number;
   /** Stored bytes of consumer offsets and publisher ids. */
   readonly trackingBytes: number;

@@ -92,7 +92,7 @@ export interface OpenOptions {
    * processes open at once. Default: this process, in the store's directory.
    */
   readonly coordinator?: CoordinatorComponent;
-  /** Largest record, key and value together. Default 16 MiB, less where a slot is smaller. */
+  /** Largest record, key, headers and value together. Default 16 MiB, less where a slot is smaller. */
   readonly maxRecordBytes?: number;
   /**
    * Bytes of read cache. Default 32 MiB. It holds decoded chunks for `get`. With `objects` set, those take at most

@@ -55,7 +55,7 @@ const ROWS: readonly MetricRow[] = [
   {
     name: 'millrace_append_bytes_total',
     type: 'counter',
-    help: "Key and value bytes appended by the store's own thread.",
+    help: "Key, header and value bytes appended by the store's own thread.",
     value: ({ appends }) => appends?.userBytes,
   },
   {

@@ -37,7 +37,7 @@ export interface StoreStats {
     | {
         /** User records. */
         readonly records: number;
-        /** Bytes of keys and values. */
+        /** Bytes of keys, headers and values. */
         readonly userBytes: number;
         /** From the call of an append until it was durable, a call of `appendMany` counted once. */
         readonly latency: LatencyCounts;
