@@ -30,7 +30,8 @@ export class RecordCollector implements AppendTarget {
   appendOrThrow(records: readonly RecordInput[] | PackedValues): Promise<number> {
     const first = this.records.length;
     for (const record of records instanceof PackedValues ? records.kept().values() : records) {
-      const { value, key = null, headers = [] } = isBareValue(record) ? { value: record } : record;
+      const { value, key = null, headers: given } = isBareValue(record) ? { value: record } : record;
+      const headers = given ?? [];
       this.#bytes += exactValueRoom(value) + exactValueRoom(key);
       for (const [name, content] of headers) this.#bytes += exactValueRoom(name) + exactValueRoom(content);
       this.#items += 1 + headers.length;

@@ -5,7 +5,7 @@ import { quote } from '../errors/quote.ts';
 import { LARGE_BODY_BYTES, MIB } from '../limits/limits.ts';
 import { BoundedAppender } from '../lines/bounded-appender.ts';
 import { checkLimits, LINE_FORMATS } from '../lines/line-reader.ts';
-import { headersOfText } from '../lines/record-line.ts';
+import { headersOfText, type LineRecord } from '../lines/record-line.ts';
 import { secondsWarning } from '../lines/seconds-warning.ts';
 import type { AppendOptions } from '../record/record-input.ts';
 import type { Stream } from '../stream/stream.ts';
@@ -99,7 +99,7 @@ function conditionOf(exchange: Exchange): AppendCondition {
   return { expectedOffset: exchange.queryNumber('expectedOffset', 0, 0, Number.MAX_SAFE_INTEGER) };
 }
 
-function headersOf(exchange: Exchange): Pick<LineQuery, 'headers'> {
+function headersOf(exchange: Exchange): Pick<LineRecord, 'headers'> {
   const text = exchange.query('headers');
   if (text === undefined) return {};
   const where = 'query parameter headers';

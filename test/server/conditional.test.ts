@@ -21,10 +21,10 @@ test('every form of body is stored at the expected offset, and refused with the 
   for (const [offset, [query, ask]] of forms.entries()) {
     const ranges = [{ firstOffset: offset, records: 1 }];
     assert.deepEqual(
-      (await client.ask('POST', PATH + offset + query, ask)).json(),
+      (await client.ask('POST', `${PATH}${offset}${query}`, ask)).json(),
       query === '&key=k' ? { offset, duplicate: false } : { records: 1, duplicates: 0, ranges },
     );
-    const again = await client.ask('POST', PATH + offset + query, ask);
+    const again = await client.ask('POST', `${PATH}${offset}${query}`, ask);
     assert.deepEqual(
       [again.status, again.code, again.json().details],
       [409, 'ERR_MILLRACE_OFFSET_CONFLICT', { stream: 's', expected: offset, actual: offset + 1 }],
