@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { dirname, join } from 'node:path';
 import { ManualClock } from '../../src/base/clock.ts';
-import { open, type Store } from '../../src/index.ts';
+import { open, restore, type Store, type StreamRecord } from '../../src/index.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { DIRECTORY, dump, openOver } from '../coordinator/fixture.ts';
 import { collect } from '../support/test-store.ts';
@@ -18,8 +18,8 @@ export interface StreamContent {
   readonly nextOffset: number;
   readonly recordCount: number;
   readonly epoch: number;
-  /** `[offset, timestamp, key, value]`; bytes as Latin-1, which keeps every one of them. */
-  readonly records: readonly (readonly [number, number, string | null, string | null])[];
+  /** `[offset, timestamp, key, value]`, then each header; bytes as Latin-1, which keeps every one of them. */
+  readonly records: readonly (readonly unknown[])[];
   /** `[reference, offset]` of each consumer. */
   readonly consumers: readonly (readonly [string, number])[];
   /** `[reference, last publishing id]` of each publisher; empty where the store was opened for reading alone. */
@@ -28,6 +28,10 @@ export interface StreamContent {
 
 function latin1(bytes: Buffer | null): string | null {
   return bytes === null ? null : bytes.toString('latin1');
+}
+
+function plainRecord({ offset, timestamp, key, value, headers }: StreamRecord): unknown[] {
+  return [offset, timestamp, latin1(key), latin1(value), ...headers.map(([name, bytes]) => [name, latin1(bytes)])];
 }
 
 /** Reads all records of all streams, and what is known of consumers and publishers. */
@@ -41,6 +45,8 @@ export async function contentOf(store: Store, readOnly = false): Promise<StreamC
       const last = await stream.publisher(reference).lastPublishingId();
       if (last !== undefined) publishers.push([reference, last]);
     }
+    const forwards = (await collect(stream.read())).map(plainRecord);
+    assert.deepEqual((await collect(stream.read({ reverse: true }))).map(plainRecord).reverse(), forwards);
     streams.push({
       name,
       config,
@@ -48,14 +54,20 @@ export async function contentOf(store: Store, readOnly = false): Promise<StreamC
       nextOffset,
       recordCount: records,
       epoch,
-      records: (await collect(stream.read())).map(
-        ({ offset, timestamp, key, value }) => [offset, timestamp, latin1(key), latin1(value)] as const,
-      ),
+      records: forwards,
       consumers: (await stream.offsets()).map(({ reference, offset }) => [reference, offset] as const),
       publishers,
     });
   }
   return streams;
+}
+
+/** What the recipe of that name has left in `dir`. A backup is restored next to it. */
+export async function contentOfGolden(name: string, dir: string): Promise<unknown> {
+  if (name === 'manifest') return contentOfManifest(dir);
+  if (name !== 'backup') return contentOfStore(dir);
+  await restore(dir, `${dir}-restored`);
+  return contentOfStore(`${dir}-restored`);
 }
 
 /** Opens a store, whatever it is, for writing, and reads all of it. Every check that the engine has must pass. */
@@ -72,7 +84,7 @@ export async function contentOfStore(dir: string): Promise<StreamContent[]> {
 }
 
 /** Opens a manifest without a store around it, and asks it everything. */
-export async function contentOfManifest(dir: string): Promise<unknown> {
+async function contentOfManifest(dir: string): Promise<unknown> {
   const fileSystem = new SimulatedDisk({ directories: [dirname(DIRECTORY)] });
   for (const name of filesBelow(join(dir, 'manifest'))) {
     fileSystem.put(join(DIRECTORY, name), readBytes(join(dir, 'manifest', name)));

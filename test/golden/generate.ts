@@ -5,7 +5,7 @@
 import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { contentOfManifest, contentOfStore } from './content.ts';
+import { contentOfGolden } from './content.ts';
 import { goldenContentPath, goldenPath } from './fixtures.ts';
 import { RECIPES } from './recipes.ts';
 
@@ -19,7 +19,7 @@ for (const { name, version, holds, make } of RECIPES) {
   const [made, copy] = [join(scratch.path, 'made'), join(scratch.path, 'copy')];
   await make(made, join(scratch.path, 'scratch'));
   cpSync(made, copy, { recursive: true });
-  const content = await (name === 'manifest' ? contentOfManifest(copy) : contentOfStore(copy));
+  const content = await contentOfGolden(name, copy);
   mkdirSync(dirname(dir), { recursive: true });
   cpSync(made, dir, { recursive: true, filter: (path) => !/^(LOCK|RESERVE)/.test(basename(path)) });
   writeFileSync(goldenContentPath(name, version), `${JSON.stringify(content, undefined, 1)}\n`);

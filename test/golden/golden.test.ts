@@ -3,14 +3,17 @@ import assert from 'node:assert/strict';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
+import { BACKUP_HEAD_BYTES } from '../../src/backup/format.ts';
 import { BLOCK_FIELD, blockBytes } from '../../src/coordinator/manifest/format.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
-import { viewOf } from '../../src/base/bytes.ts';
+import { PAGE_BYTES, viewOf } from '../../src/base/bytes.ts';
 import { open } from '../../src/index.ts';
+import { BLOCK_MAGIC, readBlockHeader } from '../../src/ring/block-format.ts';
+import { TAIL_BYTES, TAIL_FIELD } from '../../src/segment/format.ts';
 import { findBlocks } from '../../src/wal/scan.ts';
 import { readSlotHeader } from '../../src/wal/slot-format.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { contentOf, contentOfManifest, contentOfStore } from './content.ts';
+import { contentOf, contentOfGolden } from './content.ts';
 import { copyGolden, filesBelow, goldenContent, goldenPath, readBytes } from './fixtures.ts';
 import { RECIPES } from './recipes.ts';
 import { compressedBlocksIn } from './wal-blocks.ts';
@@ -24,27 +27,34 @@ function scratch(t: TestContext, name: string): string {
   return join(directory.path, name);
 }
 
-/** The highest version among the blocks of a manifest. */
-function manifestVersion(dir: string): number {
+/** The highest version among the manifest blocks of a file; in a backup they follow its head. */
+function blockVersion(path: string): number {
+  const bytes = readFileSync(path);
   let version = 0;
-  for (const file of filesBelow(join(dir, 'manifest'))) {
-    const bytes = readFileSync(join(dir, 'manifest', file));
-    for (let at = 0; at < bytes.length; at += blockBytes(bytes.readUInt32LE(at + BLOCK_FIELD.payloadBytes))) {
-      version = Math.max(version, bytes.readUInt16LE(at + BLOCK_FIELD.version));
-    }
+  let at = path.endsWith('.backup') ? BACKUP_HEAD_BYTES : 0;
+  for (; at < bytes.length; at += blockBytes(bytes.readUInt32LE(at + BLOCK_FIELD.payloadBytes))) {
+    version = Math.max(version, bytes.readUInt16LE(at + BLOCK_FIELD.version));
   }
   return version;
 }
 
+function manifestVersions(dir: string, names: RegExp = /^(manifest|backups)\//): number[] {
+  return filesBelow(dir)
+    .filter((file) => names.test(file))
+    .map((file) => blockVersion(join(dir, file)));
+}
+
 function formatVersion(dir: string): number {
+  const manifestVersion = Math.max(...manifestVersions(dir));
+  if (manifestVersion === 6) return 6;
   if (filesBelow(dir).includes('OWNER')) return 5;
   const slots = filesBelow(dir).filter((file) => file.endsWith('.wal'));
   if (slots.some((file) => readSlotHeader(viewOf(readBytes(join(dir, file)))).version > 1)) return 4;
-  return compressedBlocksIn(dir) > 0 ? 3 : manifestVersion(dir);
+  return compressedBlocksIn(dir) > 0 ? 3 : manifestVersion;
 }
 
 async function assertHolds(name: string, dir: string, content: unknown): Promise<void> {
-  const found = await (name === 'manifest' ? contentOfManifest(dir) : contentOfStore(dir));
+  const found = await contentOfGolden(name, dir);
   assertIncludes(JSON.parse(JSON.stringify(found)), content, name);
 }
 
@@ -109,6 +119,27 @@ suite('golden stores', () => {
       [2, 24_576, 57_344],
       [2, 8_192, 8_192],
     ]);
+  });
+
+  test('of version 6 have headers in a raw and a compressed block, and metadata in a snapshot and a log', () => {
+    const versions = filesBelow(join(goldenPath('killed', 6), 'wal')).flatMap((file) => {
+      const view = viewOf(readBytes(join(goldenPath('killed', 6), 'wal', file)));
+      const pages = Array.from({ length: view.byteLength / PAGE_BYTES }, (_, page) =>
+        readBlockHeader(view, page * PAGE_BYTES),
+      );
+      return pages.filter(({ magic }) => magic === BLOCK_MAGIC).map(({ version }) => version);
+    });
+    assert.deepEqual(versions, [4, 4, 4, 3]);
+    assert.deepEqual(manifestVersions(goldenPath('metadata', 6), /\.(log|snapshot)$/), [6, 6]);
+  });
+
+  test('of version 6 have a segment with several relative runs of a stream', () => {
+    const objects = join(goldenPath('diskless', 6), 'objects');
+    const versions = filesBelow(objects).map((file) => {
+      const bytes = readFileSync(join(objects, file));
+      return bytes.readUInt16LE(bytes.length - TAIL_BYTES + TAIL_FIELD.version);
+    });
+    assert.deepEqual(versions, [1, 2]);
   });
 
   test('are small enough to have every bit changed', () => {

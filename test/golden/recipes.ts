@@ -10,6 +10,13 @@ import { PLAIN } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { DIRECTORY, EVENTFUL, openOver } from '../coordinator/fixture.ts';
 import { makeCompressed } from './compressed-recipe.ts';
+import {
+  makeBackup,
+  makeCompactedHeaders,
+  makeKilledBatches,
+  makeMetadata,
+  makeRefusedBatch,
+} from './event-recipes.ts';
 import { makeGrowing } from './growing-recipe.ts';
 
 /** Far from any age at which something happens by itself. */
@@ -223,6 +230,11 @@ export const RECIPES: readonly Recipe[] = [
   { name: 'killed', version: 3, holds: 'a store that was killed with compressed writes', make: makeCompressed },
   { name: 'killed', version: 4, holds: 'a store that was killed while a WAL file grew', make: makeGrowing },
   { name: 'claimed', version: 5, holds: 'a store that has claimed the location of its objects', make: makeClaimed },
+  { name: 'killed', version: 6, holds: 'a store that was killed with batches and headers', make: makeKilledBatches },
+  { name: 'compacted', version: 6, holds: 'merged and key-compacted headers', make: makeCompactedHeaders },
+  { name: 'metadata', version: 6, holds: 'stream metadata in a snapshot and a log', make: makeMetadata },
+  { name: 'diskless', version: 6, holds: 'a store without a WAL that refused a batch', make: makeRefusedBatch },
+  { name: 'backup', version: 6, holds: 'a backup with headers and metadata', make: makeBackup },
 ];
 
 /** A location that is named is claimed, even in the store's directory, where the fixture keeps it. */
