@@ -6,7 +6,7 @@ import { type Coordinator, ONE_RUN } from '../../coordinator/coordinator.ts';
 import { isDiskFull, ROOM_REMEDY } from '../../errors/write-failure.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { metadataText } from '../../record/stream-metadata.ts';
-import { intercepted } from './intercepted.ts';
+import { intercepted, type Interceptors } from './intercepted.ts';
 import type { Reserve } from './reserve.ts';
 
 /** More than a run takes in the manifest's log. */
@@ -36,24 +36,8 @@ export function rationed<Inner extends Coordinator>(inner: Inner, reserve: Reser
       const [first] = (await inner.findRuns(streamId, 0, ONE_RUN)).runs;
       return first !== undefined && beforeOffset >= first.endOffset;
     });
-  /** Metadata frees no room and may exceed a loan, so it needs free room, together with all that is under way. */
-  let metadataBytes = 0;
-  const describing = <T>(change: (admit: (metadata: string | undefined) => void) => Promise<T>): Promise<T> => {
-    let bytes = 0;
-    const admit = (metadata: string | undefined): void => {
-      if (metadata === undefined) return;
-      bytes = Buffer.byteLength(metadata);
-      metadataBytes += bytes;
-      if (reserve.isFull(metadataBytes)) throw full(ROOM_REMEDY);
-    };
-    return sparing(() => change(admit)).finally(() => (metadataBytes -= bytes));
-  };
   return intercepted(inner, {
-    createStream: (call, _, config) =>
-      describing((admit) => {
-        admit(metadataText(config.metadata));
-        return call();
-      }),
+    ...rationedConfigs(inner, reserve, sparing, () => full(ROOM_REMEDY)),
     reserveObjects: (call) => ofJob(call),
     commitObject: (call, { runs }) => fitting(call, runs.length),
     commitBatches: (call, { runs, batches }) => fitting(call, runs.length + batches.flat().length),
@@ -66,15 +50,6 @@ export function rationed<Inner extends Coordinator>(inner: Inner, reserve: Reser
         outputs.reduce((sum, { runs }) => sum + runs.length, 0),
       ),
     expire: async (call) => (reserve.isFull() ? { reservations: 0, jobs: 0, tombstones: 0 } : call()),
-    configureStream: (_, streamId, change) =>
-      describing((admit) =>
-        inner.configureStream(streamId, (config) => {
-          const changed = change(config);
-          const metadata = metadataText(changed.metadata);
-          if (metadata !== metadataText(config.metadata)) admit(metadata);
-          return changed;
-        }),
-      ),
     trim: trimming,
     trimUnflushed: trimming,
     deleteStream: lending,
@@ -90,4 +65,40 @@ export function rationed<Inner extends Coordinator>(inner: Inner, reserve: Reser
         if (!isDiskFull(error)) throw error;
       }),
   });
+}
+
+/** Metadata frees no room and may exceed a loan, so it needs free room, together with all that is under way. */
+function rationedConfigs(
+  inner: Coordinator,
+  reserve: Reserve,
+  sparing: <T>(change: () => Promise<T>) => Promise<T>,
+  full: () => MillraceError,
+): Interceptors {
+  let pendingBytes = 0;
+  const admitting = <T>(change: (admit: (metadata: string | undefined) => void) => Promise<T>): Promise<T> => {
+    let bytes = 0;
+    const admit = (metadata: string | undefined): void => {
+      if (metadata === undefined) return;
+      bytes = Buffer.byteLength(metadata);
+      pendingBytes += bytes;
+      if (reserve.isFull(pendingBytes)) throw full();
+    };
+    return sparing(() => change(admit)).finally(() => (pendingBytes -= bytes));
+  };
+  return {
+    createStream: (call, _, config) =>
+      admitting(async (admit) => {
+        admit(metadataText(config.metadata));
+        return call();
+      }),
+    configureStream: (_, streamId, change) =>
+      admitting((admit) =>
+        inner.configureStream(streamId, (config) => {
+          const changed = change(config);
+          const metadata = metadataText(changed.metadata);
+          if (metadata !== metadataText(config.metadata)) admit(metadata);
+          return changed;
+        }),
+      ),
+  };
 }

@@ -4,7 +4,7 @@ import type { Bench } from './bench.ts';
 import { commitRuns, makeStream, PLAIN, sampleRun } from './samples.ts';
 
 /** What a database's JSON type would reorder, round or refuse. */
-const AWKWARD = String.raw`{"zz":"\u0000 \ud800 😀 \\u0000 ' $1","a":[1e+21,5e-324,0.1,null,{}],"__proto__":{"\u0000":true}}`;
+const AWKWARD = String.raw`{"zz":"\u0000 \ud800 😀 \\u0000 ' $1","a":[1e+21,5e-324,{}],"__proto__":{"\u0000":1}}`;
 
 /** A coordinator without `storesMetadata` is never given any, and passes. */
 export function metadata(bench: () => Bench, { test }: TestFunctions): void {

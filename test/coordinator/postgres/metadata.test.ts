@@ -30,7 +30,8 @@ test('metadata in the config column', { skip: 'missing' in postgres && postgres.
   await t.test('is not written again by a commit', async () => {
     await client.query(`
       CREATE FUNCTION ${schema}.refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'written'; END $$;
-      CREATE TRIGGER refuse BEFORE UPDATE OF config ON ${schema}.streams FOR EACH ROW EXECUTE FUNCTION ${schema}.refuse()`);
+      CREATE TRIGGER refuse BEFORE UPDATE OF config ON ${schema}.streams
+        FOR EACH ROW EXECUTE FUNCTION ${schema}.refuse()`);
     await assert.doesNotReject(commitRuns(coordinator, [sampleRun(streamId, 0, 10)]));
     await client.query(`DROP TRIGGER refuse ON ${schema}.streams`);
   });
