@@ -15,7 +15,7 @@ export interface LineRecord {
 
 const [VALUE, KEY, TIMESTAMP, HEADERS] = [0, 1, 2, 4];
 const NAMES: readonly Buffer[] = ['value', 'key', 'timestamp', 'offset', 'headers'].map((name) => Buffer.from(name));
-/** A record has four values for each header and eight others at most, and may be long enough for seconds of scanning. */
+/** A record has at most four values per header and eight others, yet may be long enough for seconds of scanning. */
 const LIMITS = { maxValues: 5 * HEADERS_MAX };
 const NAME_BYTES_SHOWN = 400;
 

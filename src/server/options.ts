@@ -15,7 +15,10 @@ export interface ServeOptions {
   readonly allowedHosts?: readonly string[];
   /** Bytes of one append's body. Default 1 GiB. */
   readonly maxBodyBytes?: number;
-  /** Bytes of one line of a body. Default 100 MiB: the largest usual record, with every byte escaped. */
+  /**
+   * Bytes of one line of a body, and of the whole body of a conditional append or a batch. Default 100 MiB: the largest
+   * usual record, with every byte escaped.
+   */
   readonly maxLineBytes?: number;
   /** Requests that follow a stream at once. Default 256. */
   readonly maxFollowers?: number;

@@ -1,4 +1,4 @@
-/** A record as a row: keys, values and headers as text, as pretty JSON, or as hexadecimal digits. Always as text nodes. */
+/** A record as a row: keys, values and headers as text, pretty JSON or hexadecimal digits. Always as text nodes. */
 import { download } from './api.js';
 import { element } from './dom.js';
 import { bytes, plural, time } from './format.js';
