@@ -40,7 +40,7 @@ async function valuesOf(stream: Stream): Promise<string[]> {
 /** The value, or the code and the actual offset. */
 function outcomes(calls: readonly Promise<unknown>[]): Promise<unknown[]> {
   const told = ({ code, details }: MillraceError): string => `${code.slice(13)} ${String(details['actual'] ?? '')}`;
-  return Promise.all(calls.map((call) => call.catch((error: MillraceError) => told(error).trim())));
+  return Promise.all(calls.map((call) => call.catch((error: unknown) => told(error as MillraceError).trim())));
 }
 
 suite('conditional appends without a WAL', () => {
