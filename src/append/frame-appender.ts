@@ -16,7 +16,7 @@ import {
   recordBytes,
 } from '../record/frame-format.ts';
 import { type FrameFacts, FrameMemory, finishFrame, writeRecord, writeTextRecord } from '../record/frame-writer.ts';
-import { headerCount, type KeyField, keyFieldBytes, keyRoom, prefixBytes } from '../record/header-format.ts';
+import { headerCount, KEY_FIELD_MASK, type KeyField, keyRoom, prefixBytes } from '../record/header-format.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import { exactValueRoom, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import { publisherExtensionBytes, writePublisherExtension } from '../record/tracking-format.ts';
@@ -202,9 +202,12 @@ export class FrameAppender {
       const delta = (timestamps?.[index + count] ?? now) - this.#timestamp;
       if (next - from + FRAME_PADDING > room || delta > DELTA_MAX || delta < -DELTA_MAX) break;
       words[(to >>> 2) + 2] = delta;
-      const headers = headerCount(keyWordAt(words, to));
-      if (headers > 0) this.#flags = FRAME_FLAG.headers;
-      userBytes += content - prefixBytes(headers);
+      userBytes += content;
+      const keyWord = words[(to >>> 2) + 1] as number;
+      if (keyWord > KEY_FIELD_MASK) {
+        this.#flags = FRAME_FLAG.headers;
+        userBytes -= prefixBytes(headerCount(keyWord));
+      }
       to = next;
     }
     copyRecords(this.#memory, this.#end, chunk.memory, from, to - from);
@@ -329,13 +332,9 @@ function keyedRecordBytes(key: KeyField, value: RecordValue, room: number): numb
   return recordBytes(keyBytes, keyBytes > ESTIMATED_KEY_BYTES_MAX ? exactValueRoom(value) : room);
 }
 
-function keyWordAt(words: Int32Array, at: number): number {
-  return (words[(at >>> 2) + 1] as number) >>> 0;
-}
-
-/** Bytes of the key field and the value of the record at `at`; an absent value has a negative length. */
+/** Bytes of the key field and the value of the record at `at`; an absent one has a negative length. */
 function contentBytes(words: Int32Array, at: number): number {
-  return Math.max(0, words[at >>> 2] as number) + keyFieldBytes(keyWordAt(words, at));
+  return Math.max(0, words[at >>> 2] as number) + (Math.max(0, words[(at >>> 2) + 1] as number) & KEY_FIELD_MASK);
 }
 
 function copyRecords(target: FrameMemory, at: number, source: FrameMemory, from: number, bytes: number): void {

@@ -21,7 +21,7 @@ export const NO_HEADERS: readonly never[] = Object.freeze([]);
 
 const COUNT_SHIFT = 20;
 /** The bits of a key word that hold the length of the key field. */
-const KEY_FIELD_MASK: number = (1 << COUNT_SHIFT) - 1;
+export const KEY_FIELD_MASK: number = (1 << COUNT_SHIFT) - 1;
 /** In front of the key, and of each header. */
 export const KEY_PREFIX_BYTES = 4;
 export const HEADER_PREFIX_BYTES = 3;

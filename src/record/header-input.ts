@@ -32,10 +32,9 @@ let scratch: Buffer | undefined;
  * `ERR_MILLRACE_INVALID_ARGUMENT` or `ERR_MILLRACE_RECORD_TOO_LARGE`.
  */
 export function keyField(key: AppendOptions['key'] | KeyField, headers: AppendOptions['headers']): KeyField {
-  // Runs for each record, and `instanceof` would walk the prototypes of every buffer.
-  if (!ArrayBuffer.isView(key) && key instanceof KeyWithHeaders) return key;
-  const bytes = keyBytes(key);
-  return headers === undefined || headers === null ? bytes : withHeaders(bytes, headers);
+  // Small enough to be inlined into the loop over a batch.
+  if (headers !== undefined) return withHeaders(keyBytes(key as AppendOptions['key']), headers ?? []);
+  return ArrayBuffer.isView(key) || !(key instanceof KeyWithHeaders) ? keyBytes(key) : key;
 }
 
 function withHeaders(key: Uint8Array | null, headers: unknown): KeyField {
