@@ -105,18 +105,23 @@ export class Loader {
     }
   }
 
-  /** Loads publishers of a locked stream: those named, and as many that would have to make room for them. */
-  async loadPublishers(streamId: number, references: readonly string[]): Promise<void> {
-    assert(this.excerpt.lockedStreams.has(streamId), 'publishers are read under the lock of their stream');
-    const stream = this.excerpt.state.stream(streamId);
-    const excess = stream.publisherCount + references.length - PUBLISHERS_MAX;
-    const { publisher_marks } = this.tables;
-    const named = `SELECT * FROM ${publisher_marks} WHERE stream_id = $1 AND reference = ANY ($2::text[])`;
-    const oldest = `SELECT * FROM ${publisher_marks} WHERE stream_id = $1 AND reference <> ALL ($2::text[])
-      ORDER BY marked_offset LIMIT ${excess}`;
-    const text = excess > 0 ? `(${named}) UNION ALL (${oldest})` : named;
-    for (const mark of await this.session.rows<PublisherRecord>(text, [streamId, references])) {
-      stream.writablePublishers().set(mark.reference, { publishingId: mark.publishing_id, offset: mark.marked_offset });
+  /** Loads publishers of locked streams, by stream id: those named, and as many that would have to make room. */
+  async loadPublishers(named: ReadonlyMap<number, ReadonlySet<string>>): Promise<void> {
+    if (named.size === 0) return;
+    const { state, lockedStreams } = this.excerpt;
+    const wanted = [...named].map(([id, names]) => {
+      assert(lockedStreams.has(id), 'publishers are read under the lock of their stream');
+      const excess = state.stream(id).publisherCount + names.size - PUBLISHERS_MAX;
+      // Named ones may be among the oldest, and then make no room.
+      return { id, names: [...names], oldest: excess > 0 ? excess + names.size : 0 };
+    });
+    const marks = `SELECT * FROM ${this.tables.publisher_marks} WHERE stream_id = id`;
+    const text = `SELECT mark.* FROM json_to_recordset($1::json) AS wanted (id bigint, names text[], oldest integer),
+      LATERAL ((${marks} AND reference = ANY (names))
+        UNION ALL (${marks} ORDER BY marked_offset LIMIT oldest)) AS mark`;
+    for (const mark of await this.session.rows<PublisherRecord>(text, [JSON.stringify(wanted)])) {
+      const publishers = state.stream(mark.stream_id).writablePublishers();
+      publishers.set(mark.reference, { publishingId: mark.publishing_id, offset: mark.marked_offset });
     }
   }
 

@@ -94,7 +94,7 @@ async function loadPublishers(loader: Loader, runs: ObjectCommit['runs']): Promi
     for (const reference of references) known.add(reference);
     named.set(streamId, known);
   }
-  for (const [streamId, references] of named) await loader.loadPublishers(streamId, [...references]);
+  await loader.loadPublishers(named);
 }
 
 export function abort(database: Database, key: string): Promise<boolean> {

@@ -27,7 +27,8 @@ describe('batches in PostgreSQL', { skip }, () => {
     const roundTrips = async (count: number): Promise<number> => {
       const ids: number[] = [];
       while (ids.length < count) ids.push(await makeStream(coordinator, `${ids.length} of ${count}`));
-      const runs = ids.map((streamId) => sampleRun(streamId, 0, 1));
+      const publishers = [{ reference: 'p', previousId: undefined, publishingId: 1, offset: 0 }];
+      const runs = ids.map((streamId) => sampleRun(streamId, 0, 1, { publishers }));
       const batches = ids.map((streamId, run) => [{ streamId, run, expectedOffset: 0, offsets: new Map([['c', 0]]) }]);
       const commit = sampleBatches(await reserveKey(coordinator), runs, batches);
       mock.resetCalls();
