@@ -1,19 +1,61 @@
-/** Random histories of a whole store against plain lists: appends, cuts at both ends, deletions, flushes, kills. */
+/**
+ * Random histories of a whole store against plain lists: appends with and without conditions, batches, reads in both
+ * directions, cuts at both ends, metadata, deletions, flushes, merges, kills.
+ */
 import assert from 'node:assert/strict';
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import fc from 'fast-check';
-import type { Store } from '../../src/index.ts';
+import type { OpenOptions, Store, Stream, StreamRecord } from '../../src/index.ts';
 import { anyShare } from '../support/any-share.ts';
-import { coded, flushesSettled, numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
+import { coded, collect, flushesSettled, numbered, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
 
 const NAMES = ['a', 'b', 'c'];
+const CONSUMER = 'billing';
 const GEOMETRIES = [SMALL_WAL, { ...SMALL_WAL, slots: 3 }, { ...SMALL_WAL, slotBytes: 2 * SMALL_WAL.slotBytes }];
 
 const name = fc.constantFrom(...NAMES);
 const share = anyShare();
+const headers = fc.array(fc.tuple(fc.constantFrom('trace', 'é'), fc.constantFrom(null, '', 'x', 'ü'.repeat(100))), {
+  maxLength: 3,
+});
+/** Every other record has the headers. `miss`: by how much the expected offset is wrong; `undefined` without one. */
+const append = fc.record({
+  name,
+  count: fc.integer({ min: 0, max: 5 }),
+  bytes: fc.constantFrom(0, 50, 3_000, 3_000),
+  headers,
+  miss: fc.constantFrom(undefined, 0, 0, 0, 0, -1, 1),
+});
+type Append = typeof append extends fc.Arbitrary<infer T> ? T : never;
+/** An append or an offset by itself, or a batch of both. */
+const write = fc.oneof(
+  append,
+  fc.record({ name, share }),
+  fc.record({
+    appends: fc.array(append, { minLength: 1, maxLength: 3 }),
+    offsets: fc.array(fc.record({ name, share }), { maxLength: 2 }),
+  }),
+);
+type Write = typeof write extends fc.Arbitrary<infer T> ? T : never;
 const step = fc.oneof(
+  {
+    weight: 8,
+    arbitrary: fc.record({
+      does: fc.constant('write' as const),
+      writes: fc.array(write, { minLength: 1, maxLength: 9 }),
+    }),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.record({
+      does: fc.constant('configure' as const),
+      name,
+      metadata: fc.constantFrom(null, {}, { owner: 'billing' }, { tags: ['é', null], limits: { bytes: 1.5 } }),
+    }),
+  },
+  { weight: 1, arbitrary: fc.record({ does: fc.constant('merge' as const) }) },
   {
     weight: 8,
     arbitrary: fc.record({
@@ -37,28 +79,66 @@ const step = fc.oneof(
 );
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
-/** Values by offset; those below `first` are trimmed. */
+interface ModelRecord {
+  readonly value: string;
+  readonly headers: [string, string | null][];
+}
+
+/** Records by offset; those below `first` are trimmed. */
 interface ModelStream {
-  values: string[];
+  values: ModelRecord[];
+  metadata: object;
+  /** The consumer's offset, -1 without one. */
+  stored: number;
   first: number;
   /** A run of a segment may have been cut: all of its bytes count as long as it is there. */
   cut: boolean;
 }
 
+/** What `ERR_MILLRACE_OFFSET_CONFLICT` has to tell. */
+interface Conflict {
+  readonly stream: string;
+  readonly expected: number;
+  readonly actual: number;
+}
+
+async function recordsOf(read: AsyncIterable<StreamRecord>): Promise<ModelRecord[]> {
+  return (await collect(read)).map(({ value, headers }) => ({
+    value: String(value),
+    headers: headers.map(([name, bytes]) => [name, bytes?.toString() ?? null]),
+  }));
+}
+
+function optionsOf(wal: typeof SMALL_WAL, diskless: boolean): Partial<OpenOptions> {
+  const { slots, slotBytes } = wal;
+  return { compaction: false, ...(diskless ? { wal: false, diskless: { slots, slotBytes, interval: 1 } } : { wal }) };
+}
+
+/** Of a record; `undefined` when the stream has none. */
+function offsetIn({ values, first }: ModelStream, share: number): number | undefined {
+  return values.length === first ? undefined : first + Math.floor(share * (values.length - 1 - first));
+}
+
+function userBytesOf({ value, headers }: ModelRecord): number {
+  return Buffer.byteLength(value + headers.flat().join(''));
+}
+
 class Run {
   readonly #folder: StoreFolder;
   readonly #model = new Map<string, ModelStream>();
+  readonly #diskless: boolean;
   #store: Store;
   #serial = 0;
 
-  private constructor(folder: StoreFolder, store: Store) {
+  private constructor(folder: StoreFolder, store: Store, diskless: boolean) {
+    this.#diskless = diskless;
     this.#folder = folder;
     this.#store = store;
   }
 
-  static async start(t: TestContext): Promise<Run> {
+  static async start(t: TestContext, diskless = false): Promise<Run> {
     const folder = new StoreFolder(t);
-    return new Run(folder, await folder.open());
+    return new Run(folder, await folder.open(optionsOf(SMALL_WAL, diskless)), diskless);
   }
 
   async take(action: Step): Promise<void> {
@@ -67,7 +147,10 @@ class Run {
     else if (action.does === 'kill') await this.#reopen(action.geometry, true);
     else if (action.does === 'delete') await this.#delete(action.name);
     else if (action.does === 'append') await this.#append(action);
-    else await this.#cutOrRead(action);
+    else if (action.does === 'write') await this.#write(action.writes);
+    else if (action.does === 'merge') await this.#store.compact({ force: true });
+    else if (action.does === 'configure') await this.#configure(action);
+    else if (action.does !== 'truncate' || !this.#diskless) await this.#cutOrRead(action);
   }
 
   /** Everything is as in the model, now and, after a kill, again. */
@@ -82,7 +165,7 @@ class Run {
   }
 
   #modelOf(stream: string): ModelStream {
-    const known = this.#model.get(stream) ?? { values: [], first: 0, cut: false };
+    const known = this.#model.get(stream) ?? { values: [], metadata: {}, stored: -1, first: 0, cut: false };
     this.#model.set(stream, known);
     return known;
   }
@@ -93,7 +176,87 @@ class Run {
     const added = numbered(count, 'x'.repeat(bytes), (this.#serial += 1_000));
     if (many) assert.equal(await stream.appendMany(added), values.length);
     else assert.equal((await Promise.all(added.map((value) => stream.append(value))))[0], values.length);
-    values.push(...added);
+    values.push(...added.map((value) => ({ value, headers: [] })));
+  }
+
+  /** Nothing waits for what is before it: each condition is judged as if all earlier calls had ended. */
+  async #write(writes: readonly Write[]): Promise<void> {
+    const streams = new Map<string, Stream>();
+    for (const name of NAMES) {
+      this.#modelOf(name);
+      streams.set(name, await this.#store.stream(name));
+    }
+    const before = structuredClone(this.#model);
+    const answers = writes.map(async (write) => {
+      if (!('share' in write)) return this.#start(write, streams);
+      const offset = offsetIn(before.get(write.name)!, write.share);
+      // Without a WAL, nothing orders an offset by itself and a batch that is under way.
+      if (offset === undefined || this.#diskless) return;
+      this.#modelOf(write.name).stored = offset;
+      await streams.get(write.name)!.storeOffset(CONSUMER, offset, { durable: true });
+    });
+    await Promise.all(answers);
+  }
+
+  /** Changes the model and makes the call at once; resolves when the answer is as the model says. */
+  async #start(write: Exclude<Write, { share: number }>, streams: ReadonlyMap<string, Stream>): Promise<void> {
+    const after = new Map(NAMES.map((name) => [name, structuredClone(this.#modelOf(name))]));
+    const conflicts: Conflict[] = [];
+    const plan = ({ name, count, bytes, headers, miss }: Append) => {
+      const { values } = after.get(name)!;
+      const actual = values.length;
+      const expected = Math.max(0, actual + (miss ?? 0));
+      if (expected !== actual) conflicts.push({ stream: name, expected, actual });
+      const records = numbered(count, 'x'.repeat(bytes), (this.#serial += 1_000)).map((value, index) => {
+        return { value, headers: index % 2 === 0 ? headers : [] };
+      });
+      values.push(...records);
+      return {
+        stream: streams.get(name)!,
+        records,
+        actual,
+        options: miss === undefined ? {} : { expectedOffset: expected },
+      };
+    };
+    // Without a WAL, an empty append that has no condition does not ask the coordinator where the stream ends.
+    if (this.#diskless && 'count' in write && write.count === 0 && write.miss === undefined) return;
+    const planned = ('appends' in write ? write.appends : [write]).map(plan);
+    let answer: Promise<number[]>;
+    if ('appends' in write) {
+      const batch = this.#store.batch();
+      for (const { stream, records, options } of planned) batch.append(stream, records, options);
+      for (const { name, share } of write.offsets) {
+        const model = after.get(name)!;
+        const offset = offsetIn(model, share);
+        if (offset === undefined) continue;
+        model.stored = offset;
+        batch.storeOffset(streams.get(name)!, CONSUMER, offset);
+      }
+      answer = batch.commit();
+    } else {
+      answer = Promise.all(
+        planned.map(({ stream, records, options }) => {
+          const [only, second] = records;
+          if (only === undefined || second !== undefined) return stream.appendMany(records, options);
+          return stream.append(only.value, { ...options, headers: only.headers });
+        }),
+      );
+    }
+    const [conflict] = conflicts;
+    if (conflict === undefined) {
+      for (const [name, model] of after) this.#model.set(name, model);
+      assert.deepEqual(
+        await answer,
+        planned.map(({ actual }) => actual),
+      );
+    } else {
+      await assert.rejects(answer, { code: 'ERR_MILLRACE_OFFSET_CONFLICT', details: conflict });
+    }
+  }
+
+  async #configure({ name, metadata }: Extract<Step, { does: 'configure' }>): Promise<void> {
+    this.#modelOf(name).metadata = metadata ?? {};
+    await (await this.#store.stream(name)).configure({ metadata });
   }
 
   async #delete(name: string): Promise<void> {
@@ -107,8 +270,13 @@ class Run {
     const offset = model.first + Math.floor(action.share * (model.values.length - model.first));
     if (action.does === 'read') {
       const { limit } = action;
-      assert.deepEqual(await texts(stream.read({ from: offset, limit })), model.values.slice(offset, offset + limit));
-      assert.equal((await stream.get(offset))?.value?.toString(), model.values[offset]);
+      assert.deepEqual(
+        await recordsOf(stream.read({ from: offset, limit })),
+        model.values.slice(offset, offset + limit),
+      );
+      const backwards = model.values.slice(model.first, offset + 1).reverse();
+      assert.deepEqual(await recordsOf(stream.read({ from: offset, limit, reverse: true })), backwards.slice(0, limit));
+      assert.equal((await stream.get(offset))?.value?.toString(), model.values[offset]?.value);
     } else if (action.does === 'trim') {
       await stream.trim(offset);
       model.first = offset;
@@ -117,6 +285,7 @@ class Run {
       await stream.truncate({ after: offset - 1 });
       model.cut ||= offset < model.values.length;
       model.values.length = offset;
+      model.stored = Math.min(model.stored, offset - 1);
       await assert.rejects(stream.truncate({ after: offset }), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
     }
   }
@@ -133,7 +302,7 @@ class Run {
       rmSync(dir, { recursive: true });
       renameSync(copy, dir);
     }
-    this.#store = await this.#folder.open({ wal });
+    this.#store = await this.#folder.open(optionsOf(wal, this.#diskless));
   }
 
   async #checkAll(): Promise<void> {
@@ -141,26 +310,35 @@ class Run {
       (await this.#store.streams()).map((stream) => stream.name),
       [...this.#model.keys()].sort(),
     );
-    for (const [stream, { values, first, cut }] of this.#model) {
+    for (const [stream, { values, metadata, stored, first, cut }] of this.#model) {
       const handle = await this.#store.stream(stream);
-      assert.deepEqual(await texts(handle.read()), values.slice(first));
-      const { firstOffset, nextOffset, durableOffset, records, userBytes } = await handle.info();
+      assert.deepEqual(await recordsOf(handle.read()), values.slice(first));
+      assert.deepEqual(await recordsOf(handle.read({ reverse: true })), values.slice(first).reverse());
+      assert.equal(await handle.queryOffset(CONSUMER), stored >= Math.max(0, first - 1) ? stored : undefined);
+      const info = await handle.info();
+      assert.deepEqual(info.metadata, metadata);
+      const { firstOffset, nextOffset, durableOffset, records, userBytes } = info;
       const end = values.length;
       assert.deepEqual([firstOffset, nextOffset, durableOffset, records], [first, end, end, end - first]);
-      const bytes = values.slice(first).reduce((sum, value) => sum + value.length, 0);
+      const bytes = values.slice(first).reduce((sum, record) => sum + userBytesOf(record), 0);
       assert.ok(cut ? userBytes >= bytes : userBytes === bytes, `${userBytes} user bytes, ${bytes} expected`);
     }
   }
 }
 
-test('any history of a store reads as plain lists would, before and after kills', async (t) => {
-  const property = fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 18 }), async (steps) => {
-    const run = await Run.start(t);
-    for (const action of steps) await run.take(action);
-    await run.finish();
+for (const [kind, diskless, numRuns] of [
+  ['a store', false, 15],
+  ['a diskless store', true, 8],
+] as const) {
+  test(`any history of ${kind} reads as plain lists would, before and after kills`, async (t) => {
+    const property = fc.asyncProperty(fc.array(step, { minLength: 8, maxLength: 26 }), async (steps) => {
+      const run = await Run.start(t, diskless);
+      for (const action of steps) await run.take(action);
+      await run.finish();
+    });
+    await fc.assert(property, { numRuns, endOnFailure: true });
   });
-  await fc.assert(property, { numRuns: 15, endOnFailure: true });
-});
+}
 
 test('truncating the small records of a run never counts fewer user bytes than its large ones hold', async (t) => {
   const run = await Run.start(t);
