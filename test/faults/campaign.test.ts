@@ -8,13 +8,16 @@ import type { DiskCall, DiskFault } from '../../src/testing/disk/calls.ts';
 import { RingSupply } from '../../src/testing/simulated-environment.ts';
 import { commandFor, replay, runCampaign, workloadOf } from './campaign.ts';
 import { NO_FAULT, runFaultCase } from './disk-errors.ts';
-import { explore, newCounts } from './explore.ts';
+import { type Counts, explore, newCounts } from './explore.ts';
 import { runSharedCase } from './shared.ts';
+import type { Mode } from './steps.ts';
+import type { Fate } from '../support/ledger.ts';
 import { SEED } from '../support/seed.ts';
 
 /** An ordinary run takes a slice of it; `npm run test:faults` goes on for longer. */
 const SLICE = { seed: SEED, seconds: Infinity, workloads: 7 };
 const CALLS_FAILED = 40;
+const SHARED_SEEDS = 12;
 /** What waits for nothing but the thread itself; files, timers, workers and sockets have other kinds. */
 const IN_THE_LOOP = ['PROMISE', 'Immediate', 'TickObject', 'Microtask'];
 
@@ -91,6 +94,36 @@ describe('a store on a disk that loses power', () => {
     assert.ok(failure.steps.length < workloadOf(failure.seed).steps.length);
     assert.ok((await replay(failure, faults)) instanceof Error);
     assert.equal(await replay(failure), undefined);
+  });
+});
+
+describe('transfers between accounts', () => {
+  before(loadChecksum);
+
+  /** What the workload of each seed has to reach. If a seed no longer does, look for one that does. */
+  const cases: readonly [string, number, Mode, (keyof Counts)[]][] = [
+    ['in raw writes larger than a block', 174, 'local', ['transfersLarge', 'torn', 'duringRecovery']],
+    ['in compressed writes and on a full ring', 86, 'local', ['tornPacked', 'transfersQueued']],
+    ['in compressed writes larger than a block', 22, 'local', ['transfersLarge', 'tornCompressed']],
+    ['without a WAL and on a full ring', 118, 'diskless', ['transfersQueued']],
+    ['without a WAL when larger than a block', 70, 'diskless', ['transfersLarge']],
+  ];
+  for (const [how, seed, mode, reached] of cases) {
+    it(`keep their total after every power loss ${how}`, async () => {
+      const [workload, counts] = [workloadOf(seed), newCounts()];
+      assert.equal(workload.mode, mode);
+      await explore({ seed, workload, counts, rings: new RingSupply() });
+      for (const count of ['transfers', 'transfersRefused', ...reached] as const) assert.ok(counts[count] > 0, count);
+    });
+  }
+
+  it('keep their total in a shared store whose requests are lost and repeated', async () => {
+    const rings = new RingSupply();
+    const met = new Set<Fate>();
+    for (let seed = 1; seed <= SHARED_SEEDS; seed += 1) {
+      for (const fate of (await runSharedCase({ seed, steps: 60, rings })).fates) met.add(fate);
+    }
+    assert.deepEqual(met, new Set(['acknowledged', 'refused', 'unknown']));
   });
 });
 

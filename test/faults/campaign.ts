@@ -8,7 +8,7 @@ import { RingSupply } from '../../src/testing/simulated-environment.ts';
 import { type FaultPlan, NO_FAULT, runFaultCase } from './disk-errors.ts';
 import { type Counts, explore, type ExploreOptions, newCounts } from './explore.ts';
 import { runSharedCase } from './shared.ts';
-import { drawWorkload, type Workload } from './steps.ts';
+import { drawWorkload, withTransfers, type Workload } from './steps.ts';
 
 const STEPS_MIN = 4;
 const STEPS_MAX = 40;
@@ -23,10 +23,11 @@ const SHARED_STEPS = 60;
 /** Milliseconds after which a failure is as small as it gets. */
 const SHRINK_MAX = 60_000;
 
-/** The workload of one seed. */
+/** The workload of one seed. One seed in eight has transfers between accounts. */
 export function workloadOf(seed: number): Workload {
   const random = new SeededRandom(seed);
-  return drawWorkload(random, STEPS_MIN + random.below(STEPS_MAX - STEPS_MIN));
+  const workload = drawWorkload(random, STEPS_MIN + random.below(STEPS_MAX - STEPS_MIN));
+  return seed % 8 === 6 ? withTransfers(random, workload) : workload;
 }
 
 /** A workload in which something goes wrong. */
@@ -86,7 +87,7 @@ export async function runCampaign(options: CampaignOptions): Promise<{ counts: C
       }
       if (counts.workloads % WORKLOADS_PER_SHARED !== 1) continue;
       shared = SHARED_STEPS;
-      counts.sharedRecords += await runSharedCase({ seed, steps: shared, rings });
+      counts.sharedRecords += (await runSharedCase({ seed, steps: shared, rings })).records;
     } catch (error) {
       options.failed?.(error);
       const what = shared !== undefined ? { shared } : plan !== undefined ? { plan } : {};

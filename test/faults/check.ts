@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import type { Store, Stream } from '../../src/index.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
+import { ACCOUNTS, audit, type Book, checkFates, consumersOf, isLedger, lineOf } from '../support/ledger.ts';
 import {
   type Change,
   type Deed,
@@ -47,7 +48,7 @@ export async function lookAt(store: Store, keep = (text: string): string => text
     const { firstOffset, nextOffset, durableOffset, records: count } = await stream.info();
     const content = await contentOf(stream, keep);
     const offsets = new Map<string, number>();
-    for (const consumer of CONSUMERS) {
+    for (const consumer of isLedger(name) ? consumersOf(name) : CONSUMERS) {
       const offset = await stream.queryOffset(consumer);
       if (offset !== undefined) offsets.set(consumer, offset);
     }
@@ -62,13 +63,31 @@ export async function lookAt(store: Store, keep = (text: string): string => text
 export function checkSeen(seen: SeenStore, oracle: Oracle, moment: number, floor?: Floor): Found {
   const expected = oracle.streamsAt(moment);
   for (const name of seen.keys()) {
-    assert.ok(expected.has(name), `${name} is there, and nobody made it or it was deleted`);
+    assert.ok(expected.has(name) || isLedger(name), `${name} is there, and nobody made it or it was deleted`);
   }
-  const found = new Map<string, FoundStream>();
+  const found = checkLedger(seen, oracle, moment, floor);
   for (const [name, { history, certain }] of expected) {
     const stream = seen.get(name);
     if (stream !== undefined) found.set(name, checkStream(stream, history, moment, floor?.get(name)));
     else assert.ok(!certain && !floor?.has(name), `${name} was acknowledged and is gone`);
+  }
+  return found;
+}
+
+function checkLedger(seen: SeenStore, oracle: Oracle, moment: number, floor?: Floor): Map<string, FoundStream> {
+  const found = new Map<string, FoundStream>();
+  const books = new Map<string, Book>();
+  for (const [name, { content, firstOffset, nextOffset, config, offsets }] of seen) {
+    if (!isLedger(name)) continue;
+    const records = [...content.values()];
+    assert.equal(records.length, nextOffset, `${name}: as many records as offsets`);
+    found.set(name, { records, changes: nextOffset, firstOffset, config, offsets, publishingId: undefined });
+    books.set(name, { lines: records.map(({ value }) => value ?? ''), offsets });
+  }
+  checkFates(audit(books), oracle.fatesAt(moment));
+  for (const name of ACCOUNTS) {
+    const served = floor?.get(name)?.records ?? [];
+    assert.deepEqual(found.get(name)?.records.slice(0, served.length) ?? [], served, `${name}: what was served stays`);
   }
   return found;
 }
@@ -121,21 +140,23 @@ function checkStream(
   return { records, changes: kept, firstOffset, config: stream.config, offsets, publishingId };
 }
 
-/** What a reader sees of a stream, by offset. */
+/** What a reader sees of a stream, by offset. Entries of accounts are checked, and lose their padding. */
 export async function contentOf(
   stream: Stream,
   keep = (text: string): string => text,
 ): Promise<Map<number, ModelRecord>> {
   const content = new Map<number, ModelRecord>();
+  const isAccount = ACCOUNTS.includes(stream.name);
   let last = -1;
   for await (const batch of stream.readBatches()) {
     for (let index = 0; index < batch.length; index += 1) {
-      const { offset, key, value } = batch.record(index);
+      const record = batch.record(index);
+      const { offset, key, value } = record;
       assert.ok(offset > last, `${stream.name}: offset ${offset} comes after ${last}`);
       last = offset;
       content.set(offset, {
         key: key === null ? null : keep(key.toString()),
-        value: value === null ? null : keep(value.toString()),
+        value: value === null ? null : keep(isAccount ? lineOf(record) : value.toString()),
       });
     }
   }

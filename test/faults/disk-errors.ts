@@ -96,22 +96,22 @@ class FaultyCalls {
 
 /** Resolves with how many calls could have failed; rejects with what is wrong. */
 export async function runFaultCase({ seed, workload, plan, rings }: FaultCase): Promise<number> {
-  const { mode, direct, compression } = workload;
+  const { mode, direct, compression, slotBytes } = workload;
   const random = new SeededRandom(seed);
   const time = new SimulatedTime();
   const disk = new SimulatedDisk({ direct, now: () => time.now() });
   const faulty = new FaultyCalls(plan, time);
   disk.onCall = faulty.onCall;
-  const worker = new Worker({ disk, time, mode, compression, seed: random.uint32(), rings }, new Oracle());
+  const worker = new Worker({ disk, time, mode, compression, slotBytes, seed: random.uint32(), rings }, new Oracle());
   try {
     const isOpen = await attempt(() => worker.open());
     if (isOpen) await work(worker, workload);
     assert.deepEqual(faulty.retries, [], 'nothing is tried again after a failed sync');
     faulty.healed = true;
-    const { oracle } = worker;
+    const { oracle, geometry } = worker;
     const store = worker.store;
     if (store !== undefined) await checkReads(store, oracle, oracle.now + 1);
-    const atOnce = { snapshot: disk.snapshot(), oracle, moment: oracle.now + 1, now: time.now(), slots: worker.slots };
+    const atOnce = { snapshot: disk.snapshot(), oracle, moment: oracle.now + 1, now: time.now(), geometry };
     // Closing a store that has stopped ends, well or not.
     if (store !== undefined) await attempt(() => settle(time, store.close()));
     const closed = { ...atOnce, snapshot: disk.snapshot(), moment: oracle.now + 1 };

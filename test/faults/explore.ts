@@ -22,9 +22,9 @@ import {
   type RecoveryOptions,
   type RecoveryStep,
 } from './recovery.ts';
-import type { Workload } from './steps.ts';
+import { SLOT_BYTES, type Workload } from './steps.ts';
 import { TornWrite } from './torn-write.ts';
-import { settle, Worker } from './worker.ts';
+import { settle, type TransferCounts, Worker } from './worker.ts';
 
 /** Disks that losses at one step leave, at most. */
 const STATES_OF_STEP = 1_024;
@@ -44,7 +44,7 @@ const STATES_OF_RECOVERY_STEP = 16;
 /** One in so many recovered stores goes on: it is written to, verified and opened again. */
 const STORES_CONTINUED = 450;
 
-export interface Counts {
+export interface Counts extends TransferCounts {
   /** Disks that a loss left, and what is on them held against the oracle. */
   states: number;
   /** Of them, after a loss during a recovery. */
@@ -85,6 +85,10 @@ export function newCounts(): Counts {
     workloads: 0,
     failedCalls: 0,
     sharedRecords: 0,
+    transfers: 0,
+    transfersLarge: 0,
+    transfersQueued: 0,
+    transfersRefused: 0,
     trace: 0n,
   };
 }
@@ -113,23 +117,24 @@ export interface ExploreOptions {
 /** Rejects with what is wrong. */
 export async function explore(options: ExploreOptions): Promise<void> {
   const { workload, seed, counts, rings } = options;
-  const { mode, direct, compression } = workload;
+  const { mode, direct, compression, slotBytes } = workload;
   const random = new SeededRandom(seed);
   const time = new SimulatedTime();
   counts.workloads += 1;
   const begin = (disk: SimulatedDisk, slots: number, oracle: Oracle): Worker => {
-    const worker = new Worker({ disk, time, mode, compression, seed: random.uint32(), rings, slots }, oracle);
+    const common = { time, mode, compression, slotBytes, rings, counts };
+    const worker = new Worker({ ...common, disk, seed: random.uint32(), slots }, oracle);
     disk.onCall = options.onCall;
     disk.onStep = ({ operation, path, position }) => {
       const during = `${operation} ${path} ${position ?? ''}`;
       counts.trace = xxh64(Buffer.from(during), counts.trace);
-      const { oracle, slots: open } = worker;
+      const { oracle, geometry } = worker;
       points.push({
         snapshot: disk.snapshot(),
         oracle,
         moment: oracle.now + 1,
         now: time.now(),
-        slots: open,
+        geometry,
         during,
       });
     };
@@ -146,14 +151,14 @@ export async function explore(options: ExploreOptions): Promise<void> {
       if (worker.failure !== undefined) throw worker.failure;
       continue;
     }
-    const { slots, oracle } = worker;
+    const { geometry, oracle } = worker;
     const lost = disk.snapshot();
     disk.disconnect();
     worker.environment.dispose();
     await tryLosses(options, random, points);
     points = [];
     disk = step.power ? SimulatedDisk.afterPowerLoss(lost, randomSurvival(new SeededRandom(step.seed))) : killed(lost);
-    worker = begin(disk, slots, oracle);
+    worker = begin(disk, geometry.slots, oracle);
     worker.oracle = oracle.after(await checkStore(await worker.open(), oracle, oracle.now + 1));
   }
   await settle(time, worker.close());
@@ -196,6 +201,11 @@ interface Judging {
   readonly isLate: () => boolean;
 }
 
+/** Larger slots get fewer states, each of which costs more. */
+function scaled(states: number, { point }: Judging['recovery']): number {
+  return Math.ceil((states * SLOT_BYTES) / point.geometry.slotBytes);
+}
+
 /** Leaves `torn` whole or gone. Resolves with one of the losses after which it can be torn, by chance. */
 async function tryLossesAt(judging: Judging, torn: TornWrite | undefined): Promise<Loss | undefined> {
   const { known, recovery, counts, decisions, isLate } = judging;
@@ -204,7 +214,7 @@ async function tryLossesAt(judging: Judging, torn: TornWrite | undefined): Promi
   };
   let chosen: Loss | undefined;
   let count = 0;
-  for (const loss of lossesAt(recovery.point.snapshot, decisions, STATES_OF_STEP, drawn, torn)) {
+  for (const loss of lossesAt(recovery.point.snapshot, decisions, scaled(STATES_OF_STEP, recovery), drawn, torn)) {
     if (isLate()) return undefined;
     if (torn?.isIn(loss.remains) === true) {
       count += 1;
@@ -229,7 +239,7 @@ async function tryLossesAt(judging: Judging, torn: TornWrite | undefined): Promi
 async function tryTears(judging: Judging, torn: TornWrite, left: Loss): Promise<void> {
   const { known, recovery, counts, decisions, isLate } = judging;
   const outcomes = new Map<string, { readonly log: Answer; readonly found: Floor }>();
-  for (const search of torn.tears(decisions, TEARS_OF_STEP)) {
+  for (const search of torn.tears(decisions, scaled(TEARS_OF_STEP, recovery))) {
     if (isLate()) return;
     counts.states += 1;
     counts.torn += 1;

@@ -70,14 +70,14 @@ export class KnownDisks {
   }
 
   async #seenOn({ snapshot, remains }: Loss, options: Omit<RecoveryOptions, 'disk'>): Promise<SeenStore> {
-    const { now, slots } = options.point;
+    const { now, geometry } = options.point;
     let disk: SimulatedDisk | undefined;
     const diskOf = (): SimulatedDisk => (disk ??= SimulatedDisk.of(snapshot, remains));
     const ask = (question: Question): Answer | Promise<Answer> => {
       if (question.about === 'manifest') return this.#parts.manifest(remains, diskOf);
       return question.about === 'log' ? this.#parts.log(remains) : answer(remains, question);
     };
-    const root = getOrMake(this.#roots, `${now} ${slots}`, newBranch);
+    const root = getOrMake(this.#roots, `${now} ${geometry.slots}`, newBranch);
     let branch: Branch | undefined = root;
     while (branch?.question !== undefined) {
       const said: Answer | Promise<Answer> = ask(branch.question);

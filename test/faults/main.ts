@@ -145,6 +145,8 @@ function report(done: readonly (Progress | undefined)[]): string {
     `  ${opened} stores opened, and ${parts} manifests and WALs recovered; every other state matches one of`,
     '    these in all the data that opening reads',
     `  ${duringRecovery} lost power during recovery, and ${continued} stores were written to and reopened`,
+    `${counts.transfers} transfers were acknowledged, and ${counts.transfersRefused} refused:`,
+    `  ${counts.transfersLarge} acknowledged ones exceeded a block, and ${counts.transfersQueued} found the ring full`,
     `${failedCalls} workloads with a failing call`,
     `${sharedRecords} records acknowledged over unreliable services`,
   ].join('\n');

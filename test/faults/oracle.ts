@@ -3,6 +3,7 @@
  * Moments are counted, so that one history answers for every crash on its way.
  */
 import type { StreamConfig } from '../../src/record/stream-config.ts';
+import { ACCOUNTS, entryOf, type Fate, isLedger } from '../support/ledger.ts';
 
 /** A value as text, `null` for a tombstone. */
 export interface ModelRecord {
@@ -103,6 +104,8 @@ export type Found = ReadonlyMap<string, FoundStream>;
 export class Oracle {
   now = 0;
   readonly streams: StreamHistory[] = [];
+  /** By name. The streams of the ledger have no history: a race decides what they hold. */
+  readonly transfers: Map<string, Deed<undefined>> = new Map();
 
   moment(): number {
     this.now += 1;
@@ -148,15 +151,29 @@ export class Oracle {
     return streams;
   }
 
+  /** Of the transfers begun before a moment. One that is refused later must not be there at any time. */
+  fatesAt(moment: number): Map<string, Fate> {
+    const fates = new Map<string, Fate>();
+    for (const [name, { startedAt, ackedAt, refusedAt }] of this.transfers) {
+      if (startedAt >= moment) continue;
+      fates.set(name, ackedAt < moment ? 'acknowledged' : refusedAt < Infinity ? 'refused' : 'unknown');
+    }
+    return fates;
+  }
+
   /** An oracle for which what was found was acknowledged, and nothing else was ever asked for. */
   after(found: Found): Oracle {
     const oracle = new Oracle();
+    const sure = <T>(content: T): Deed<T> => {
+      const deed = new Deed(content, oracle.moment());
+      deed.ackedAt = oracle.moment();
+      return deed;
+    };
+    for (const { value } of ACCOUNTS.flatMap((name) => found.get(name)?.records ?? [])) {
+      oracle.transfers.set(entryOf(value ?? '').transfer, sure(undefined));
+    }
     for (const [name, stream] of found) {
-      const sure = <T>(content: T): Deed<T> => {
-        const deed = new Deed(content, oracle.moment());
-        deed.ackedAt = oracle.moment();
-        return deed;
-      };
+      if (isLedger(name)) continue;
       const history = new StreamHistory(name, sure(stream.config), stream.records, (stream.publishingId ?? -1) + 1);
       history.trims.push(sure(stream.firstOffset));
       for (const [reference, offset] of stream.offsets) history.offsets.set(reference, [sure(offset)]);

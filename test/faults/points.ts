@@ -9,14 +9,14 @@ import { settle, Worker } from './worker.ts';
 
 /** The steps of the disk in a workload without crashes. */
 export async function pointsOf(seed: number): Promise<CrashPoint[]> {
-  const { mode, direct, steps, compression } = workloadOf(seed);
+  const { mode, direct, steps, compression, slotBytes } = workloadOf(seed);
   const time = new SimulatedTime();
   const disk = new SimulatedDisk({ direct, now: () => time.now() });
-  const worker = new Worker({ disk, time, mode, compression, seed, rings: new RingSupply() }, new Oracle());
+  const worker = new Worker({ disk, time, mode, compression, slotBytes, seed, rings: new RingSupply() }, new Oracle());
   const points: CrashPoint[] = [];
   disk.onStep = () => {
-    const { oracle, slots } = worker;
-    points.push({ snapshot: disk.snapshot(), oracle, moment: oracle.now + 1, now: time.now(), slots });
+    const { oracle, geometry } = worker;
+    points.push({ snapshot: disk.snapshot(), oracle, moment: oracle.now + 1, now: time.now(), geometry });
   };
   await worker.open();
   for (const step of steps) if (step.do !== 'crash') await worker.step(step);

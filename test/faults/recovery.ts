@@ -1,6 +1,7 @@
 /** A store that is opened again after a crash, and held against what was acknowledged before it. */
 import assert from 'node:assert/strict';
 import type { Store } from '../../src/index.ts';
+import type { RingGeometry } from '../../src/ring/geometry.ts';
 import { openIn } from '../../src/store/open/open.ts';
 import { type Survival, survivingPages } from '../../src/testing/disk/power-loss.ts';
 import type { DiskReads } from '../../src/testing/disk/reads.ts';
@@ -8,6 +9,7 @@ import { type DiskSnapshot, SimulatedDisk } from '../../src/testing/disk/simulat
 import { type RingSupply, SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { WAL_COMPRESSION_MODES } from '../../src/wal/compression-state.ts';
+import { audit, readBooks } from '../support/ledger.ts';
 import { checkStore, type Floor, lookAt, type SeenStore } from './check.ts';
 import type { Oracle } from './oracle.ts';
 import type { Mode } from './steps.ts';
@@ -21,7 +23,7 @@ export interface CrashPoint {
   readonly moment: number;
   /** Milliseconds since the epoch. */
   readonly now: number;
-  readonly slots: number;
+  readonly geometry: RingGeometry;
 }
 
 /** Of a process that is killed: the disk goes on as it is. */
@@ -114,7 +116,7 @@ class Recovery {
   open(): Promise<Store> {
     const { mode, point, seed } = this.#options;
     const compression = WAL_COMPRESSION_MODES[seed % WAL_COMPRESSION_MODES.length];
-    return this.settle(openIn(this.#environment, optionsFor(mode, point.slots, compression)));
+    return this.settle(openIn(this.#environment, optionsFor(mode, point.geometry, compression)));
   }
 
   settle<T>(promise: Promise<T>): Promise<T> {
@@ -143,6 +145,7 @@ class Recovery {
       assert.equal(end, records.length + (name === 'plain' ? 1 : 0), `${name}: ends where it ended`);
       assert.ok(start >= firstOffset, `${name}: starts where it started`);
     }
+    audit(await readBooks(again));
     await this.settle(again.close());
   }
 }

@@ -19,6 +19,8 @@ import { FaultyObjectStore, type ObjectFault } from '../../src/testing/faulty-ob
 import { type RingSupply, SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { type FaultRates, type ServiceFault, UnreliableService } from '../../src/testing/unreliable-service.ts';
+import { audit, checkFates, type Fate, readBooks } from '../support/ledger.ts';
+import { drawTransfer, prepareTransfer } from '../support/teller.ts';
 import { settle } from './worker.ts';
 
 const STREAMS: readonly string[] = ['left', 'right'];
@@ -34,6 +36,7 @@ class Book {
     STREAMS.map((name) => [name, new Map()]),
   );
   readonly trimmedTo: Map<string, number> = new Map();
+  readonly transfers: Map<string, Fate> = new Map();
 
   of(stream: string): Map<string, number | undefined> {
     const sent = this.sent.get(stream);
@@ -139,7 +142,21 @@ class Client {
         if (durableOffset > 0) await stream.storeOffset('consumer', durableOffset - 1, { durable: true });
       }
     } catch (error) {
-      if (!isMillraceError(error) || error.code === 'ERR_MILLRACE_WORKER_DIED') throw error;
+      throwUnexpected(error);
+    }
+  }
+
+  /** Starts a transfer and an append, which may share an object; resolves when they have ended, however. */
+  async transfer(): Promise<void> {
+    const { transfers } = this.#book;
+    const name = `${this.name}-${(this.#values += 1)}`;
+    assert.ok(this.#store !== undefined);
+    try {
+      const commit = await prepareTransfer(this.#store, name, drawTransfer(this.#world.random, false));
+      transfers.set(name, 'unknown');
+      await Promise.all([commit().then((fate) => transfers.set(name, fate), throwUnexpected), this.act(0)]);
+    } catch (error) {
+      throwUnexpected(error);
     }
   }
 
@@ -203,14 +220,27 @@ class Client {
   }
 }
 
+/** A transfer answers for its own conflict: no other call may meet one. */
+function throwUnexpected(error: unknown): void {
+  const unexpected = ['ERR_MILLRACE_WORKER_DIED', 'ERR_MILLRACE_OFFSET_CONFLICT', 'ERR_MILLRACE_UNSUPPORTED'];
+  if (!isMillraceError(error) || unexpected.includes(error.code)) throw error;
+}
+
+export interface SharedOutcome {
+  /** That were acknowledged. */
+  readonly records: number;
+  /** Of each transfer that was committed. */
+  readonly fates: readonly Fate[];
+}
+
 export interface SharedCase {
   readonly seed: number;
   readonly steps: number;
   readonly rings: RingSupply;
 }
 
-/** Rejects with what is wrong. Resolves with how many records were acknowledged. */
-export async function runSharedCase({ seed, steps, rings }: SharedCase): Promise<number> {
+/** Rejects with what is wrong. */
+export async function runSharedCase({ seed, steps, rings }: SharedCase): Promise<SharedOutcome> {
   const world = new World(seed, rings);
   const { random, time } = world;
   await world.start();
@@ -238,8 +268,13 @@ export async function runSharedCase({ seed, steps, rings }: SharedCase): Promise
   for (let step = 0; step < steps; step += 1) {
     const index = random.below(CLIENTS);
     const client = clients[index] as Client;
-    const draw = random.below(110);
-    if (draw >= 105) {
+    const draw = random.below(135);
+    if (draw >= 110) {
+      // Two at once, often in different processes, so that they race.
+      for (const racer of [client, clients[random.below(CLIENTS)] as Client]) {
+        acts.set(racer, [...(acts.get(racer) ?? []), racer.transfer()]);
+      }
+    } else if (draw >= 105) {
       client.kill();
       acts.delete(client);
       clients[index] = await begin();
@@ -255,7 +290,7 @@ export async function runSharedCase({ seed, steps, rings }: SharedCase): Promise
   for (const client of clients) client.heal();
   await settle(time, Promise.all([...acts.values()].flat()));
   for (const client of clients) await client.close();
-  return checkShared(world, book);
+  return { records: await checkShared(world, book), fates: [...book.transfers.values()] };
 }
 
 async function checkShared(world: World, book: Book): Promise<number> {
@@ -270,11 +305,13 @@ async function checkShared(world: World, book: Book): Promise<number> {
   const store = await client.open();
   let acknowledged = 0;
   for (const name of STREAMS) acknowledged += await checkStream(store, world, name, book);
+  checkFates(audit(await settle(time, readBooks(store))), book.transfers);
   assert.deepEqual((await settle(time, store.verify())).problems, []);
   time.passAtOnce(LONG);
   await settle(time, store.compact({ force: true }));
   time.passAtOnce(LONG);
   await settle(time, store.compact({ force: true }));
+  checkFates(audit(await settle(time, readBooks(store))), book.transfers);
   const stored: string[] = [];
   for await (const { key } of objects.list()) stored.push(key);
   const committed = (await coordinator.listObjects({ state: 'committed' })).map(({ key }) => key);

@@ -1,6 +1,7 @@
 /** What a workload does to a store, as plain data: drawn from a seed, and taken apart when a failure is shrunk. */
 import type { Random } from '../../src/base/random.ts';
 import type { StreamOptions, WalCompression } from '../../src/index.ts';
+import { drawTransfer, type Transfer } from '../support/teller.ts';
 
 /** An append in a backlog. `noise`: the share of its value that does not compress, in hundredths. */
 export interface NoisyAppend {
@@ -15,6 +16,16 @@ export type Step =
   | { readonly do: 'appendMany'; readonly stream: string; readonly sizes: readonly number[]; readonly wait: boolean }
   /** The appends of each block come in a tick of their own, and the WAL writes only after the last. */
   | { readonly do: 'backlog'; readonly blocks: readonly (readonly NoisyAppend[])[]; readonly wait: boolean }
+  /**
+   * Transfers that all rest on the same balances, so those with an account in common race. They are committed tick by
+   * tick as in a backlog. `fullRing`: behind appends that leave no room.
+   */
+  | {
+      readonly do: 'transfer';
+      readonly ticks: readonly (readonly Transfer[])[];
+      readonly fullRing: boolean;
+      readonly wait: boolean;
+    }
   /** Ids that follow the last one; `again`: with the last two before them once more. */
   | {
       readonly do: 'publish';
@@ -55,7 +66,14 @@ export interface Workload {
   readonly steps: readonly Step[];
   /** Of the WAL. Each opening takes one of them. */
   readonly compression: readonly WalCompression[];
+  readonly slotBytes: number;
 }
+
+export const SLOT_BYTES: number = 64 * 1024;
+/** Holds one large transfer. */
+const LARGE_SLOT_BYTES = 1_536 * 1024;
+/** Every state of a workload with large transfers takes megabytes to check. */
+const LARGE_STEPS_MAX = 6;
 
 /** The first is for publishers alone, the last is compacted by key. */
 export const PUBLISHED = 'published';
@@ -71,9 +89,23 @@ export function drawWorkload(random: Random, length: number): Workload {
   const mode = random.below(4) === 0 ? 'diskless' : 'local';
   const direct = random.below(4) > 0;
   const steps = Array.from({ length }, () => drawStep(random, mode));
-  if (mode === 'diskless' || random.below(2) === 0) return { mode, direct, steps, compression: ['auto'] };
+  const workload = { mode, direct, steps, compression: ['auto'], slotBytes: SLOT_BYTES } as const;
+  if (mode === 'diskless' || random.below(2) === 0) return workload;
   const compression = ['always', 'always', 'always', 'always', 'auto', 'never'] as const;
-  return { mode, direct, steps: steps.map((step) => forCompression(random, step)), compression };
+  return { ...workload, steps: steps.map((step) => forCompression(random, step)), compression };
+}
+
+/** Puts transfers in the place of the first step and of most appends. One workload in four gets large ones. */
+export function withTransfers(random: Random, workload: Workload): Workload {
+  const large = random.below(4) === 0;
+  const some = <T>(most: number, draw: () => T): T[] => Array.from({ length: 1 + random.below(most) }, draw);
+  const steps = workload.steps.slice(0, large ? LARGE_STEPS_MAX : undefined).map((step, index): Step => {
+    const appends = ['append', 'appendMany', 'backlog', 'publish'].includes(step.do);
+    if (index > 0 && (!appends || random.below(4) === 0)) return step;
+    const ticks = some(3, () => some(2, () => drawTransfer(random, large && random.below(2) === 0)));
+    return { do: 'transfer', ticks, fullRing: !large && random.below(5) === 0, wait: random.below(3) > 0 };
+  });
+  return { ...workload, steps, slotBytes: large ? LARGE_SLOT_BYTES : SLOT_BYTES };
 }
 
 /** Makes backlogs of some appends, and sets deadlines, so that the gaps behind compressed writes are erased. */

@@ -10,18 +10,23 @@ import {
   type StreamOptions,
   type WalCompression,
 } from '../../src/index.ts';
+import type { RingGeometry } from '../../src/ring/geometry.ts';
 import { openIn } from '../../src/store/open/open.ts';
 import { configOf } from '../../src/stream/stream-options.ts';
 import { type RingSupply, SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import type { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import type { SimulatedTime } from '../../src/testing/simulated-time.ts';
+import { isLedger } from '../support/ledger.ts';
+import { type Commit, prepareTransfer } from '../support/teller.ts';
 import { CONSUMERS, contentOf, PUBLISHER } from './check.ts';
 import { HeldWal } from './held-wal.ts';
 import { Deed, type ModelRecord, type Oracle, type StreamHistory } from './oracle.ts';
 import { KEYED, type Mode, type Step, type Workload } from './steps.ts';
 
 export const DIRECTORY = '/store';
-const SLOT_BYTES = 64 * 1024;
+/** Of the appends that fill a ring. */
+const BALLAST_BYTES = 15_000;
+const BLOCK_BYTES = 1024 * 1024;
 /** Turns of the event loop without a result, after which only time can bring it. */
 const TURNS_MAX = 12;
 /** Timers that may have to fire before anything ends. */
@@ -29,10 +34,14 @@ const TIMERS_MAX = 2_000;
 /** Answers that say that nothing was done. */
 const REFUSALS = ['ERR_MILLRACE_OFFSET_OUT_OF_RANGE', 'ERR_MILLRACE_STREAM_NOT_FOUND'] as const;
 
-export function optionsFor(mode: Mode, slots: number, compression: WalCompression = 'auto'): OpenOptions {
+export function optionsFor(
+  mode: Mode,
+  { slots, slotBytes }: RingGeometry,
+  compression: WalCompression = 'auto',
+): OpenOptions {
   const common = { dir: DIRECTORY, compaction: false } as const;
-  if (mode === 'local') return { ...common, wal: { slots, slotBytes: SLOT_BYTES, compression } };
-  return { ...common, wal: false, diskless: { slots, slotBytes: SLOT_BYTES } };
+  if (mode === 'local') return { ...common, wal: { slots, slotBytes, compression } };
+  return { ...common, wal: false, diskless: { slots, slotBytes } };
 }
 
 export interface WorkerOptions {
@@ -44,6 +53,18 @@ export interface WorkerOptions {
   readonly rings: RingSupply;
   /** Slots to open with. Default 2. */
   readonly slots?: number;
+  readonly slotBytes: number;
+  /** Where it counts its transfers. */
+  readonly counts?: TransferCounts;
+}
+
+export interface TransferCounts {
+  /** Transfers that were acknowledged. */
+  transfers: number;
+  /** Of those, the ones larger than a block, and the ones that found the ring full. */
+  transfersLarge: number;
+  transfersQueued: number;
+  transfersRefused: number;
 }
 
 /** Waits for what happens in turns of the event loop, and lets time pass where nothing else helps. */
@@ -97,14 +118,14 @@ export class Worker {
     return this.#store;
   }
 
-  get slots(): number {
-    return this.#slots;
+  get geometry(): RingGeometry {
+    return { slots: this.#slots, slotBytes: this.#options.slotBytes };
   }
 
   async open(): Promise<Store> {
     const { mode, time, compression } = this.#options;
     const chosen = compression.length > 1 ? compression[this.#random.below(compression.length)] : compression[0];
-    this.#store = await settle(time, openIn(this.environment, optionsFor(mode, this.#slots, chosen)));
+    this.#store = await settle(time, openIn(this.environment, optionsFor(mode, this.geometry, chosen)));
     return this.#store;
   }
 
@@ -160,12 +181,14 @@ export class Worker {
       this.#slots = step.slots;
       await this.open();
     } else if (step.do === 'openSecond') {
-      const second = openIn(this.environment, optionsFor(this.#options.mode, this.#slots));
+      const second = openIn(this.environment, optionsFor(this.#options.mode, this.geometry));
       await assert.rejects(this.#settle(second), { code: 'ERR_MILLRACE_LOCKED' });
     } else if (step.do === 'readBeside') {
       await this.#readBeside();
     } else if (step.do === 'backlog') {
       await this.#backlog(step);
+    } else if (step.do === 'transfer') {
+      await this.#transfer(step);
     } else {
       const work = step.do === 'flush' ? store.flush() : store.compact({ force: true });
       const noted = work.catch((error: unknown) => {
@@ -190,6 +213,45 @@ export class Worker {
     if (wait) await this.quiesce();
   }
 
+  async #transfer({ ticks, fullRing, wait }: Extract<Step, { do: 'transfer' }>): Promise<void> {
+    const store = this.#running();
+    const { stream, history } = await this.#streamOf('plain');
+    const { slots, slotBytes } = this.geometry;
+    const length = fullRing ? Math.ceil((slots * slotBytes) / BALLAST_BYTES) : 0;
+    const ballast = Array.from({ length }, () => () => this.#append(stream, history, [BALLAST_BYTES]));
+    const prepared: (() => Promise<unknown>)[][] = [];
+    for (const transfers of ticks) {
+      const starts = ballast.splice(0);
+      for (const transfer of transfers) {
+        const name = `${this.#options.seed}.${(this.#values += 1)}`;
+        const commit = await this.#settle(prepareTransfer(store, name, transfer));
+        starts.push(() => this.#commit(name, commit, 2 * transfer.records * transfer.bytes));
+      }
+      prepared.push(starts);
+    }
+    await this.#wal.backlog(
+      prepared.map((starts) => (): void => {
+        for (const start of starts)
+          this.#pending.push(start().catch((error: unknown) => (this.failure ??= error as Error)));
+      }),
+    );
+    if (wait) await this.quiesce();
+  }
+
+  async #commit(name: string, commit: Commit, bytes: number): Promise<void> {
+    const { oracle } = this;
+    const deed = new Deed(undefined, oracle.moment());
+    oracle.transfers.set(name, deed);
+    const isQueued = (this.#running().stats().ring?.queuedBytes ?? 0) > 0;
+    const isRefused = (await commit()) === 'refused';
+    deed[isRefused ? 'refusedAt' : 'ackedAt'] = oracle.moment();
+    const { counts } = this.#options;
+    if (counts === undefined) return;
+    counts[isRefused ? 'transfersRefused' : 'transfers'] += 1;
+    if (!isRefused && isQueued) counts.transfersQueued += 1;
+    if (!isRefused && bytes > BLOCK_BYTES) counts.transfersLarge += 1;
+  }
+
   /** A reader of another process sees records at their offsets, each as it was appended, some of them or all. */
   async #readBeside(): Promise<void> {
     const { oracle } = this;
@@ -197,6 +259,7 @@ export class Worker {
     const options = { dir: DIRECTORY, readOnly: true, ...(mode === 'diskless' ? { wal: false as const } : {}) };
     const reader = await this.#settle(openIn(this.environment, options));
     for (const { name } of await reader.streams()) {
+      if (isLedger(name)) continue;
       const history = oracle.streams.findLast((stream) => stream.name === name);
       assert.ok(history !== undefined, `a reader sees ${name}, which nobody made`);
       const stream = await this.#settle(reader.stream(name));

@@ -1,8 +1,9 @@
-/** Actors that share streams: many append, publish, store offsets, flush, trim and merge at once. */
+/** Actors that share streams: many append, publish, store offsets, transfer, flush, trim and merge at once. */
 import type { SeededRandom } from '../../src/base/random.ts';
 import assert from 'node:assert/strict';
 import type { Store, Stream } from '../../src/index.ts';
 import { isMillraceError } from '../../src/index.ts';
+import { drawTransfer, prepareTransfer } from '../support/teller.ts';
 import { report } from './reports.ts';
 import { markOf, valueOf, valuesOf } from './values.ts';
 import { type ActorName, sharedNames, streamOptions, type Workload } from './workloads.ts';
@@ -54,6 +55,8 @@ export class Actors {
         return [this.#repeat(() => this.#cast.store.compact({ force: true }))];
       case 'follow':
         return this.#streams.map((stream) => this.#follow(stream));
+      case 'transfer':
+        return [this.#transfer()];
     }
   }
 
@@ -125,6 +128,19 @@ export class Actors {
       await stream.storeOffset(reference, offset, { durable: true });
       report({ type: 'stored', stream: name, reference, offset });
     });
+  }
+
+  /** Races the other tellers. */
+  async #transfer(): Promise<void> {
+    const { store, workload, random, nextName, signal } = this.#cast;
+    while (!signal.aborted) {
+      const transfer = nextName();
+      const large = workload.largeTransfers !== undefined && random.below(workload.largeTransfers) === 0;
+      const drawn = drawTransfer(random, large);
+      const commit = await prepareTransfer(store, transfer, drawn);
+      report({ type: 'transferring', transfer });
+      report({ type: 'transferred', transfer, fate: await commit(), records: 2 * drawn.records, large });
+    }
   }
 
   async #trim(): Promise<void> {

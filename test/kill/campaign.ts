@@ -7,7 +7,7 @@ import type { OperationCounts } from '../support/fault-shim.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { type Death, killRound } from './campaign-round.ts';
 import { CuttableDisk } from './cuttable-disk.ts';
-import { Expectation } from './expectation.ts';
+import { Expectation, type TransferFigures } from './expectation.ts';
 import type { FileSystemName } from './image-mounts.ts';
 import { chooseWeapon, isTimed, type Moment, progressMoment, randomMoment, type Weapon, WORK_MAX } from './moment.ts';
 import { compressionOf, WORKLOADS, workloadNamed } from './workloads.ts';
@@ -44,6 +44,7 @@ export interface CampaignFigures {
   readonly compressed: number;
   /** Records that were acknowledged, and found again. */
   readonly records: number;
+  readonly transfers: Readonly<TransferFigures>;
   /** The operation that a process of each workload is killed at next, where that goes one by one. */
   readonly operation: number;
 }
@@ -77,7 +78,15 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignFig
   const workloads = options.workloads ?? shuffled(Object.keys(WORKLOADS), random);
   const end = performance.now() + 1_000 * seconds;
   const sweeps = new Map(workloads.map((name) => [name, everyMoment(every ?? 1)]));
-  let figures: CampaignFigures = { kills: 0, atOperations: 0, compressed: 0, records: 0, operation: every ?? 1 };
+  const transfers = { acknowledged: 0, refused: 0, large: 0 };
+  let figures: CampaignFigures = {
+    kills: 0,
+    atOperations: 0,
+    compressed: 0,
+    records: 0,
+    transfers,
+    operation: every ?? 1,
+  };
   const directory = temporaryDirectory();
   const disk = power === undefined ? undefined : new CuttableDisk(directory.path, power);
   const isDone = (): boolean => figures.kills >= most || (performance.now() >= end && figures.records > 0);
@@ -86,7 +95,7 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignFig
   for (let number = 0; !isDone(); number += 1) {
     const workload = workloads[number % workloads.length] as string;
     const dir = join(disk?.path ?? directory.path, `store-${number}`);
-    const expectation = new Expectation(workloadNamed(workload));
+    const expectation = new Expectation(workloadNamed(workload), transfers);
     const { records } = figures;
     const longest = every === undefined ? 1 + random.below(KILLS_PER_STORE) : KILLS_PER_STORE;
     const rounds = killsPerStore ?? (workloadNamed(workload).births === true ? KILLS_PER_BIRTH : longest);
@@ -108,7 +117,7 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignFig
       const atOperations = figures.atOperations + (death.by === 'operation' ? 1 : 0);
       if (isWhole(moment, death)) counts.set(workload, death.counts);
       const [kills, compressed] = [figures.kills + 1, figures.compressed + Number(death.compressed)];
-      figures = { kills, atOperations, compressed, records: records + expectation.records, operation };
+      figures = { kills, atOperations, compressed, records: records + expectation.records, transfers, operation };
       progress?.(figures);
     }
     rmSync(dir, { recursive: true, force: true });

@@ -1,6 +1,7 @@
 /** What must be in a store after its process was killed, and whether it is. */
 import assert from 'node:assert/strict';
 import type { Store, Stream } from '../../src/index.ts';
+import { audit, checkFates, type Fate, readBooks } from '../support/ledger.ts';
 import { PUBLISHER } from './actors.ts';
 import { OwnedStream } from './owned-stream.ts';
 import type { Report } from './reports.ts';
@@ -25,7 +26,12 @@ interface StreamExpectation {
 /** A stream as it was found: offsets and values. */
 export type Content = readonly { readonly offset: number; readonly value: string }[];
 
+/** `large` counts those of the acknowledged that exceed a block. */
+export type TransferFigures = Record<'acknowledged' | 'refused' | 'large', number>;
+
 export class Expectation {
+  readonly #fates = new Map<string, Fate>();
+  readonly #transfers: TransferFigures;
   readonly #streams = new Map<string, StreamExpectation>();
   readonly #owned: ReadonlyMap<string, OwnedStream>;
   readonly #shared: readonly string[];
@@ -34,7 +40,9 @@ export class Expectation {
   /** Acknowledged records. */
   records = 0;
 
-  constructor(workload: Workload) {
+  /** `transfers`: where it counts them. */
+  constructor(workload: Workload, transfers: TransferFigures = { acknowledged: 0, refused: 0, large: 0 }) {
+    this.#transfers = transfers;
     this.#shared = sharedNames(workload);
     this.#retained = workload.retention !== undefined;
     const keyed = workload.owned?.keyed === true;
@@ -57,6 +65,10 @@ export class Expectation {
     }
     if (report.type === 'done') {
       this.#owned.get(report.stream)?.finish();
+      return;
+    }
+    if (report.type === 'transferring' || report.type === 'transferred') {
+      this.#transferred(report);
       return;
     }
     const stream = this.#stream(report.stream);
@@ -100,6 +112,11 @@ export class Expectation {
     const found = new Map<string, Content>();
     for (const name of this.#shared) found.set(name, await this.#checkShared(store, name));
     for (const [name, owned] of this.#owned) found.set(name, await owned.check(store, name));
+    const transfers = audit(await readBooks(store));
+    checkFates(transfers, this.#fates);
+    // The first recovery decides for good.
+    for (const transfer of this.#fates.keys())
+      this.#fates.set(transfer, transfers.has(transfer) ? 'acknowledged' : 'refused');
     return found;
   }
 
@@ -139,6 +156,15 @@ export class Expectation {
     expected.trimmed = firstOffset;
     expected.trimming = firstOffset;
     return content;
+  }
+
+  #transferred(report: Extract<Report, { transfer: string }>): void {
+    this.#fates.set(report.transfer, report.type === 'transferred' ? report.fate : 'unknown');
+    if (report.type === 'transferring') return;
+    this.#transfers[report.fate] += 1;
+    if (report.fate === 'refused') return;
+    this.#transfers.large += Number(report.large);
+    this.records += report.records;
   }
 
   #published(

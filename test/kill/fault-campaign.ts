@@ -32,7 +32,7 @@ export const FAULT_KINDS: readonly FaultKind[] = [
 ];
 
 /** Workloads that between them make every kind of file. */
-export const FAULT_WORKLOADS = ['everything', 'no WAL', 'endless', 'keys', 'lanes', 'deletions'] as const;
+export const FAULT_WORKLOADS = ['everything', 'no WAL', 'endless', 'keys', 'lanes', 'deletions', 'transfers'] as const;
 const ROUNDS_PER_STORE = 8;
 const WORK = 250;
 /** How long a process may take to reach its fault, in milliseconds: only a hang takes longer. */

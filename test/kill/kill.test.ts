@@ -22,9 +22,11 @@ test('a process killed at any moment loses nothing that it was told is durable',
     killsPerStore: KILLS_PER_STORE,
     weapon,
   };
-  const { atOperations, compressed, records } = await runCampaign(options);
+  const { atOperations, compressed, records, transfers } = await runCampaign(options);
   assert.equal(atOperations, weapon === 'shim' ? KILLS / 2 : 0);
   assert.ok(records > 0);
+  // Another seed may kill the tellers before they have come so far.
+  if (SEED === 1) assert.ok(transfers.large > 0 && transfers.refused > 0, JSON.stringify(transfers));
   assert.ok(compressed > 0, 'kills left compressed blocks');
   assert.ok(countDescriptors() <= descriptors + 3, 'opening after a kill leaves no descriptor behind');
 });

@@ -1,5 +1,6 @@
 /** What the process that will be killed tells its parent, a line each: everything in it is durable. */
 import { writeSync } from 'node:fs';
+import type { Fate } from '../support/ledger.ts';
 import type { Step } from './owned-stream.ts';
 import type { Sample } from './sampler.ts';
 import type { Survival } from './survivor.ts';
@@ -39,6 +40,15 @@ export type Report =
   /** Of a stream that one actor has to itself: `step` may be done from now on, and is done. */
   | { readonly type: 'step'; readonly stream: string; readonly step: Step }
   | { readonly type: 'done'; readonly stream: string }
+  /** The transfer may be there from now on. */
+  | { readonly type: 'transferring'; readonly transfer: string }
+  | {
+      readonly type: 'transferred';
+      readonly transfer: string;
+      readonly fate: Exclude<Fate, 'unknown'>;
+      readonly records: number;
+      readonly large: boolean;
+    }
   /** Once a second, from processes that are asked for it. */
   | Sample
   /** The last one, of a process that was to survive. */
@@ -46,7 +56,7 @@ export type Report =
 
 /** Reports of what is only asked for: it may have happened, whenever the report was made. */
 export function isIntention({ type }: Report): boolean {
-  return type === 'open' || type === 'storing' || type === 'trimming' || type === 'step';
+  return ['open', 'storing', 'trimming', 'step', 'transferring'].includes(type);
 }
 
 /** A report, and when it was made: see `monotonicNow`. */

@@ -81,7 +81,7 @@ function run(
       if (report.type === 'sample') sampled?.(report);
       if (report.type === 'survived') survival = report;
       else expectation.add(report);
-      if (report.type === 'appended' || report.type === 'published') {
+      if (['appended', 'published', 'transferred'].includes(report.type)) {
         appends += 1;
         acknowledged?.(appends);
       }

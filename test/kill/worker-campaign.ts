@@ -16,8 +16,8 @@ type Death = Omit<Mortality, 'ended'>;
 
 /** What is at work when the worker ends, in turn. */
 const WORKLOADS: Readonly<Record<'wal' | 'flush' | 'rewrite', readonly string[]>> = {
-  wal: ['endless', 'flushes', 'keys'],
-  flush: ['lanes', 'flushes', 'deletions', 'keys', 'endless'],
+  wal: ['endless', 'flushes', 'keys', 'transfers'],
+  flush: ['lanes', 'flushes', 'deletions', 'keys', 'endless', 'transfers'],
   rewrite: ['keys', 'merges', 'everything'],
 };
 const ENDS = ['exit', 'throw', 'memory'] as const;

@@ -2,7 +2,8 @@
 import type { OpenOptions, Retention, StreamOptions, WalCompression } from '../../src/index.ts';
 
 /** What goes on in a process, each in a loop of its own. */
-export type ActorName = 'append' | 'group' | 'publish' | 'store-offsets' | 'flush' | 'trim' | 'compact' | 'follow';
+export type ActorName =
+  'append' | 'group' | 'publish' | 'store-offsets' | 'flush' | 'trim' | 'compact' | 'follow' | 'transfer';
 
 /** What is done to a stream that one actor has to itself, one step after the other. */
 export type StepKind = 'append' | 'truncate' | 'trim' | 'delete' | 'configure';
@@ -38,9 +39,15 @@ export interface Workload {
   readonly work?: number;
   /** The first process of each store is killed early, and each process may want another ring. Default false. */
   readonly births?: boolean;
+  /** One transfer in so many is larger than a block. Default none. */
+  readonly largeTransfers?: number;
+  /** The ring has two slots of this size, whatever a process wants. Default: it varies. */
+  readonly slotBytes?: number;
 }
 
 const APPENDS: readonly ActorName[] = ['append', 'append', 'append', 'group', 'group', 'group'];
+
+const TELLERS: readonly ActorName[] = ['transfer', 'transfer', 'transfer', 'transfer'];
 
 /** Steps of streams that grow, are trimmed at times, and rarely begin anew. */
 const GROWTH: readonly StepKind[] = [...Array.from({ length: 120 }, () => 'append' as const), 'trim', 'trim', 'delete'];
@@ -99,6 +106,28 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     owned: { streams: 3, steps: ['append', 'append', 'trim', 'configure', 'delete'] },
     diskless: true,
   },
+  // The appends keep the ring full, and the large transfers do not fit it.
+  transfers: {
+    shared: 2,
+    actors: [...TELLERS, 'append', 'group', 'compact'],
+    largeTransfers: 40,
+    slotBytes: 64 * 1024,
+    work: 1_000,
+  },
+  'large transfers': {
+    shared: 1,
+    actors: [...TELLERS, 'flush'],
+    largeTransfers: 6,
+    slotBytes: 2 * 1024 * 1024,
+    work: 500,
+  },
+  'transfers without a WAL': {
+    shared: 2,
+    actors: [...TELLERS, 'append', 'compact'],
+    largeTransfers: 10,
+    slotBytes: 2 * 1024 * 1024,
+    diskless: true,
+  },
 };
 
 export function workloadNamed(name: string): Workload {
@@ -130,6 +159,8 @@ export function compressionOf(seed: number): WalCompression {
 }
 
 /** How the store of a workload is opened, by the process that is killed and by the one that checks. */
-export function openOptions({ diskless = false }: Workload, options: OpenOptions): OpenOptions {
-  return diskless ? { ...options, wal: false, diskless: { interval: 5, slotBytes: 64 * 1024 } } : options;
+export function openOptions({ diskless = false, slotBytes }: Workload, options: OpenOptions): OpenOptions {
+  const ring = slotBytes === undefined ? {} : { slots: 2, slotBytes };
+  if (diskless) return { ...options, wal: false, diskless: { interval: 5, slotBytes: 64 * 1024, ...ring } };
+  return { ...options, wal: { ...options.wal, ...ring } };
 }

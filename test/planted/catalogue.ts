@@ -1,5 +1,6 @@
 /** All mutations. */
 import type { PlantedBug } from './bug.ts';
+import { BATCH_BUGS } from './bugs/batches.ts';
 import { COMPACTION_BUGS } from './bugs/compaction.ts';
 import { COMPRESSION_BUGS } from './bugs/compression.ts';
 import { COORDINATOR_BUGS } from './bugs/coordinator.ts';
@@ -21,6 +22,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...COMPACTION_BUGS,
   ...OBJECT_BUGS,
   ...STORE_BUGS,
+  ...BATCH_BUGS,
   ...POSTGRES_BUGS,
 ];
 
