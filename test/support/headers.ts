@@ -31,6 +31,7 @@ export function userBytesOf(records: readonly Content[]): number {
 export async function checkContent(stream: Stream, expected: readonly Content[]): Promise<void> {
   const records = await collect(stream.read());
   assert.deepEqual(records.map(contentOf), expected);
+  assert.deepEqual(await collect(stream.read({ reverse: true })), records.toReversed());
   let next = 0;
   for await (const batch of stream.readBatches({ reuse: true })) {
     for (let index = 0; index < batch.length; index += 1) {
