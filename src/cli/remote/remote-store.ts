@@ -117,7 +117,7 @@ class RemoteStream implements StreamAccess {
   appendAt(records: readonly RecordInput[], expectedOffset: number): Promise<unknown> {
     const { query, text: body } = encodeRecords(records);
     const call = { method: 'POST', path: `${this.#path}/records`, query: { ...query, expectedOffset }, body } as const;
-    return change(this.#client, call, 'records');
+    return change<{ records: number }>(this.#client, call, 'records');
   }
 
   async info(signal?: AbortSignal): Promise<StreamInfo> {

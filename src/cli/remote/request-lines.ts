@@ -50,7 +50,7 @@ export function encodeRecords(records: readonly RecordInput[]): Encoded {
 
 /** Omitted without headers, which older servers refuse. The text is written as Latin-1, so names are encoded here. */
 function headersField(headers: AppendOptions['headers']): string {
-  if (headers === undefined || headers.length === 0) return '';
+  if (headers === undefined || headers === null || headers.length === 0) return '';
   const pairs = headers.map(([name, value]) => `[${JSON.stringify(name)},${jsonOf(value)}]`);
   return Buffer.from(`,"headers":[${pairs.join(',')}]`).toString('latin1');
 }
