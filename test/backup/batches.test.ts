@@ -42,7 +42,7 @@ async function transfer(store: Store, first: number, count: number): Promise<voi
 async function checkWhole(store: Store): Promise<number> {
   const entries: Entry[] = [];
   for (const name of ACCOUNTS) {
-    for (const { value } of await collect((await store.stream(name)).json<Entry>().read())) entries.push(value);
+    for (const { value } of await collect((await store.stream(name)).json<Entry>().read())) entries.push(value!);
   }
   for (const teller of TELLERS) {
     const count = ((await (await store.stream('orders')).queryOffset(teller)) ?? -1) + 1;

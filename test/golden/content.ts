@@ -11,6 +11,8 @@ import { filesBelow, readBytes } from './fixtures.ts';
 /** Publishers cannot be listed: these are the ones that golden stores have. */
 const PUBLISHERS = ['sensor-7', 'gateway'];
 
+type PlainRecord = readonly [number, number, string | null, string | null, ...unknown[]];
+
 export interface StreamContent {
   readonly name: string;
   readonly config: unknown;
@@ -19,7 +21,7 @@ export interface StreamContent {
   readonly recordCount: number;
   readonly epoch: number;
   /** `[offset, timestamp, key, value]`, then each header; bytes as Latin-1, which keeps every one of them. */
-  readonly records: readonly (readonly unknown[])[];
+  readonly records: readonly PlainRecord[];
   /** `[reference, offset]` of each consumer. */
   readonly consumers: readonly (readonly [string, number])[];
   /** `[reference, last publishing id]` of each publisher; empty where the store was opened for reading alone. */
@@ -30,7 +32,7 @@ function latin1(bytes: Buffer | null): string | null {
   return bytes === null ? null : bytes.toString('latin1');
 }
 
-function plainRecord({ offset, timestamp, key, value, headers }: StreamRecord): unknown[] {
+function plainRecord({ offset, timestamp, key, value, headers }: StreamRecord): PlainRecord {
   return [offset, timestamp, latin1(key), latin1(value), ...headers.map(([name, bytes]) => [name, latin1(bytes)])];
 }
 

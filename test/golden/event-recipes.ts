@@ -12,9 +12,11 @@ const WAL = { slots: 2, slotBytes: 64 * 1024, flushInterval: NEVER } as const;
 const CONFLICT = { code: 'ERR_MILLRACE_OFFSET_CONFLICT' };
 const METADATA = { owner: 'billing', schema: { version: 2, fields: ['id', null] }, 'kéy\0': '\ud800' };
 
+type EventInput = Extract<RecordInput, { readonly value: unknown }>;
+
 /** Headers that repeat, are null, empty or binary; beside every kind of key and value, and records without any. */
-function events(count: number, from = 0): RecordInput[] {
-  return Array.from({ length: count }, (_, index): RecordInput => {
+function events(count: number, from = 0): EventInput[] {
+  return Array.from({ length: count }, (_, index): EventInput => {
     const number = from + index;
     const record = {
       value: number % 7 === 6 ? null : `event ${number} ${'mill '.repeat(number % 9)}`,

@@ -30,7 +30,18 @@ suite('metadata as text', () => {
   });
 
   test('refuses what JSON would drop or convert, and says where', () => {
-    const values = [undefined, NaN, Infinity, 1n, Symbol('s'), () => 1, new Date(), new Set(), Buffer.of(1), Object(1)];
+    const values = [
+      undefined,
+      NaN,
+      Infinity,
+      1n,
+      Symbol('s'),
+      () => 1,
+      new Date(),
+      new Set(),
+      Buffer.of(1),
+      Object(1) as object,
+    ];
     for (const value of values) refuses({ list: [0, { value }] }, 'metadata["list"][1]["value"] must be a JSON value');
     refuses({ holes: new Array(2 ** 32 - 1) }, 'metadata["holes"][0]');
     refuses({ toJSON: () => ({}) }, 'not a function');
