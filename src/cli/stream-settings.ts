@@ -30,7 +30,7 @@ export function withStreamSettings(command: Command): Command {
     'deletion-deadline': bareDurationWarning,
   };
   return warnOfBareNumbers(command, judges)
-    .option('--max-bytes <size>', 'retention: key and value bytes to keep, such as 10GiB, or none', parseSize)
+    .option('--max-bytes <size>', 'retention: key, header and value bytes to keep, such as 10GiB, or none', parseSize)
     .option(
       '--max-age <duration>',
       'retention: how long to keep a record after its timestamp, such as 7d, or none',
