@@ -4,6 +4,7 @@
  */
 import { READ_COST } from '../base/loop-share.ts';
 import { type FoundRuns, ONE_RUN } from '../coordinator/coordinator.ts';
+import { readFrameHeader } from '../record/frame-reader.ts';
 import { RecordBatch } from '../record/record-batch.ts';
 import { BatchMemory } from '../record/record-index.ts';
 import { BackwardScan } from './backward-scan.ts';
@@ -112,12 +113,17 @@ class BackwardCursor {
       yield* this.#stepInRuns();
       return;
     }
-    const frames = unflushed.readBefore(streamId, this.#end, this.#scan.readBytes) ?? new Uint8Array(0);
+    const frames = unflushed.readBefore(streamId, this.#end, this.#scan.readBytes);
+    if (frames === undefined) {
+      this.#end = first;
+      return;
+    }
     this.#scan.took(frames.length);
     const origin = { name: `the memtable of ${name}`, baseOffset: 0 };
     const batch = RecordBatch.decode(frames, origin, first, this.#end, this.#memory);
     if (batch.length > 0) yield batch;
-    else this.#end = first;
+    // Offsets that a salvage found lost have a frame without records.
+    else this.#end = Math.max(first, readFrameHeader(new DataView(frames.buffer, frames.byteOffset), 0).firstOffset);
   }
 
   async *#stepInRuns(): AsyncGenerator<RecordBatch> {

@@ -178,3 +178,17 @@ test('a manifest out of an older backup is called older than the log, and nothin
     });
   }
 });
+
+test('a backward read goes on behind salvaged offsets that are in no segment yet', async (t) => {
+  const folder = new StoreFolder(t);
+  await killedAfter(folder, async (store) => {
+    const stream = await store.stream('a');
+    for (let offset = 0; offset < 4; offset += 1) await stream.append(Buffer.alloc(6_000));
+  });
+  // Each block takes two pages, and its frame exceeds a first backward read. The third is damaged.
+  overwrite(folder.path('wal', SLOT_0), 5 * 4096 + 100, Buffer.alloc(8, 0xee));
+  const stream = await (await folder.open({ wal: WAL, salvage: true })).stream('a');
+  const reads = [3, 2].map((from) => collect(stream.read({ reverse: true, from })));
+  const offsets = (await Promise.all(reads)).map((records) => records.map(({ offset }) => offset).join());
+  assert.deepEqual(offsets, ['3,1,0', '1,0']);
+});
