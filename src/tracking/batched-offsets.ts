@@ -3,11 +3,17 @@
 /** One batch's offsets for one stream, by reference. */
 export type BatchedSet = ReadonlyMap<string, number>;
 
+interface Shown {
+  offset: number | undefined;
+  /** What is shown once each of these batches is durable. */
+  readonly batches: Map<BatchedSet, number | undefined>;
+}
+
 export class BatchedOffsets {
   /** Batches that are not in the log yet, each with its references that were stored again after its call. */
   readonly #waiting = new Map<BatchedSet, Set<string>>();
-  /** What queries answer for references whose last offset is in the log, but not durable: and whose offset that is. */
-  readonly #shown = new Map<string, { offset: number | undefined; readonly batches: Set<BatchedSet> }>();
+  /** What queries answer for references whose last offset is in the log, but not durable. */
+  readonly #shown = new Map<string, Shown>();
 
   get isIdle(): boolean {
     return this.#waiting.size === 0 && this.#shown.size === 0;
@@ -28,24 +34,35 @@ export class BatchedOffsets {
     const superseded = this.#waiting.get(batch);
     this.#waiting.delete(batch);
     const written = new Map<string, number | undefined>(batch);
-    for (const reference of batch.keys()) {
+    for (const [reference, offset] of batch) {
       if (superseded?.has(reference) === true) {
         written.set(reference, current(reference));
         continue;
       }
-      const shown = this.#shown.get(reference) ?? { offset: current(reference), batches: new Set() };
+      const shown: Shown = this.#shown.get(reference) ?? { offset: current(reference), batches: new Map() };
       this.#shown.set(reference, shown);
-      shown.batches.add(batch);
+      shown.batches.set(batch, offset);
     }
     return written;
   }
 
   durable(batch: BatchedSet): void {
-    for (const [reference, offset] of batch) {
+    for (const reference of batch.keys()) {
       const shown = this.#shown.get(reference);
-      if (shown?.batches.delete(batch) !== true) continue;
-      shown.offset = offset;
+      if (shown?.batches.has(batch) !== true) continue;
+      shown.offset = shown.batches.get(batch);
+      shown.batches.delete(batch);
       if (shown.batches.size === 0) this.#shown.delete(reference);
+    }
+  }
+
+  /** The stream was cut to end at `nextOffset`: no query may answer with an offset behind that. */
+  cut(nextOffset: number): void {
+    const within = (offset: number | undefined): number | undefined =>
+      offset === undefined || nextOffset === 0 ? undefined : Math.min(offset, nextOffset - 1);
+    for (const shown of this.#shown.values()) {
+      shown.offset = within(shown.offset);
+      for (const [batch, offset] of shown.batches) shown.batches.set(batch, within(offset));
     }
   }
 

@@ -181,6 +181,7 @@ export class StreamTracker implements StreamReferences {
   /** The stream was cut to end at `nextOffset`: consumers go back to its end, or go where that is no longer there. */
   cut(nextOffset: number, firstOffset: number): void {
     this.state.cut(nextOffset);
+    this.#batched?.cut(nextOffset);
     // The runs behind the cut go, with the tracking in them: the segment that commits the cut has to hold all of it.
     this.#unsnapshotted.wantSnapshot();
     for (const [reference, offset] of this.#pending) {

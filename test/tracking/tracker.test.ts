@@ -263,3 +263,25 @@ test('a snapshot at any moment equals the log so far, and the deltas behind it c
     { numRuns: 500 },
   );
 });
+
+test('a truncation also takes back the offsets that are shown while batches are not durable', async () => {
+  const { tracker } = new SimulatedTracker();
+  const placed = (offset: number): Map<string, number> => {
+    const batch = new Map([['a', offset]]);
+    tracker.batched.called(batch);
+    tracker.placeBatch(batch, () => undefined);
+    return batch;
+  };
+  await tracker.store('a', 9, true);
+  const before = placed(8);
+  tracker.cut(3, 0);
+  const after = placed(1);
+  assert.equal(tracker.position('a').offset, 2);
+  tracker.batched.durable(before);
+  assert.equal(tracker.position('a').offset, 2);
+  tracker.batched.durable(after);
+  assert.equal(tracker.position('a').offset, 1);
+  placed(2);
+  tracker.cut(0, 0);
+  assert.equal(tracker.position('a').offset, undefined);
+});
