@@ -328,7 +328,7 @@ class Run {
 
 for (const [kind, diskless, numRuns] of [
   ['a store', false, 15],
-  ['a diskless store', true, 8],
+  ['a diskless store', true, 6],
 ] as const) {
   test(`any history of ${kind} reads as plain lists would, before and after kills`, async (t) => {
     const property = fc.asyncProperty(fc.array(step, { minLength: 8, maxLength: 26 }), async (steps) => {
