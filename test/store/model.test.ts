@@ -348,3 +348,11 @@ test('truncating the small records of a run never counts fewer user bytes than i
   await run.take({ does: 'truncate', name: 'a', share: 0.5 });
   await run.finish();
 });
+
+test('a condition counts the appends that wait for room in the ring', async (t) => {
+  const run = await Run.start(t);
+  const one: Append = { name: 'b', count: 1, bytes: 50, headers: [], miss: 0 };
+  const ballast = Array.from({ length: 10 }, (): Append => ({ ...one, name: 'a', count: 5, bytes: 3_000 }));
+  await run.take({ does: 'write', writes: [...ballast, one, { ...one, miss: -1 }, one] });
+  await run.finish();
+});

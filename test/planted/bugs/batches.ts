@@ -2,6 +2,7 @@
 import { type PlantedBug, test } from '../bug.ts';
 
 const ATOMIC = 'the records and offsets of a batch are stored together or not at all';
+const ONE_WINS = 'of racing writers exactly one wins';
 
 export const BATCH_BUGS: readonly PlantedBug[] = [
   {
@@ -20,6 +21,14 @@ export const BATCH_BUGS: readonly PlantedBug[] = [
     ),
   },
   {
+    name: 'condition judged ahead of the appends that wait',
+    file: 'src/append/conditional-append.ts',
+    source: `!lane.hasQueue && `,
+    replacement: '',
+    breaks: ONE_WINS,
+    caughtBy: test('store/model', 'a condition counts the appends that wait for room in the ring'),
+  },
+  {
     name: 'offsets of a refused batch stored',
     file: 'src/coordinator/commands/batch-placement.ts',
     source: `if (refusal === undefined && offsets !== undefined`,
@@ -32,7 +41,7 @@ export const BATCH_BUGS: readonly PlantedBug[] = [
     file: 'src/coordinator/commands/commit-batches.ts',
     source: `const reason = REFUSAL_REASONS[code - 1];`,
     replacement: `const reason = undefined;`,
-    breaks: 'of racing writers exactly one wins',
+    breaks: ONE_WINS,
     caughtBy: test('faults/campaign', 'keep their total in a shared store whose requests are lost and repeated'),
   },
 ];
