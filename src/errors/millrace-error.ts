@@ -33,6 +33,16 @@ export class MillraceError extends Error {
 }
 
 /** Whether `error` is a millrace error, from any copy of the package; with `code`, of that code. */
+export function isMillraceError(
+  error: unknown,
+  code: 'ERR_MILLRACE_OFFSET_CONFLICT',
+): error is MillraceError & {
+  /** `actual` is the offset that the first record would have got. */
+  readonly details: Readonly<Record<'expected' | 'actual', number>>;
+};
+/** The same for any code, or none. */
+export function isMillraceError(error: unknown, code?: ErrorCode): error is MillraceError;
+/** Both forms. */
 export function isMillraceError(error: unknown, code?: ErrorCode): error is MillraceError {
   if (typeof error !== 'object' || error === null || !(BRAND in error)) return false;
   return code === undefined || (error as { code?: unknown }).code === code;

@@ -31,13 +31,12 @@ export interface ReadOptions {
   /**
    * Read backwards, newest first, also inside a batch. Default false. `from` names the first record returned:
    * - `last` and `next`: the newest durable one. `first`: the oldest, and so the only one.
-   * - An offset: the newest record at or below it. Offsets are refused as they are forwards.
+   * - An offset: the newest record at or below it. Below the log start, and at -1, there is none.
    * - A timestamp: the record before the first one, in offset order, that is later than it.
    *
-   * The reading ends at the log start, wherever a trim has moved it by then. So `onTrimmed` only concerns an offset
-   * below the log start, for which `skip` returns nothing, and `skipped` is never called. A truncation of records that
-   * were returned ends it with `ERR_MILLRACE_STREAM_TRUNCATED`. With `follow` or `from: { reference }` it is
-   * `ERR_MILLRACE_INVALID_ARGUMENT`.
+   * The reading ends at the log start, wherever a trim has moved it by then. So `onTrimmed` and `skipped` have no
+   * effect. A truncation of records that were returned ends it with `ERR_MILLRACE_STREAM_TRUNCATED`. With `follow` or
+   * `from: { reference }` it is `ERR_MILLRACE_INVALID_ARGUMENT`.
    */
   readonly reverse?: boolean;
   /** Stop after this many records. Default unlimited. */

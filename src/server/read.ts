@@ -67,7 +67,7 @@ function rangeOptionsOf(exchange: Exchange): ReadOptions {
     throw badRequest(400, 'query parameter before requires reverse=true, and must not be used with from or consumer');
   }
   const before = exchange.queryNumber('before', 0, 0, Number.MAX_SAFE_INTEGER);
-  return before === 0 ? { ...options, limit: 0 } : { reverse, from: before - 1, onTrimmed: 'skip' };
+  return { reverse, from: before - 1 };
 }
 
 /** Batches that are not too large to be turned into text at once. */

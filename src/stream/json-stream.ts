@@ -8,12 +8,13 @@ import { type AppendOptions, checkRecordObject, type RecordInput } from '../reco
 import { copyRecord, plainRecord, snapshotKey, snapshotRecords } from '../record/record-snapshot.ts';
 import type { AppendControl } from './append-control.ts';
 import type { ReadOptions } from '../read/read-options.ts';
+import type { StreamInfo } from '../read/stream-info.ts';
 
 /** A record whose value was parsed. `null` values are tombstones. */
 export interface JsonRecord<T> extends Omit<StreamRecord, 'value' | 'key' | 'headers'> {
   /** The key as text; `null` without one. */
   readonly key: string | null;
-  /** In order, with their values as text. */
+  /** In order, with their values as UTF-8 text. Read binary ones through the `Stream`. */
   readonly headers: readonly [name: string, value: string | null][];
   /** The parsed value; `null` marks a tombstone. */
   readonly value: T | null;
@@ -31,6 +32,7 @@ export interface JsonTarget {
   appendMany(records: readonly RecordInput[], options?: AppendCondition & AppendControl): Promise<number>;
   read(options?: ReadOptions): AsyncIterableIterator<StreamRecord>;
   get(offset: number): Promise<StreamRecord | undefined>;
+  info(): Promise<StreamInfo>;
 }
 
 /**
@@ -70,11 +72,19 @@ export class JsonStream<T> {
     const record = await this.#stream.get(offset);
     return record && parsed<T>(record);
   }
+
+  /** As `Stream.info`. */
+  info(): Promise<StreamInfo> {
+    return this.#stream.info();
+  }
 }
 
 /** Snapshots of the records, with their values as JSON text. */
 export function jsonInputs(records: readonly JsonInput<unknown>[]): RecordInput[] {
   return snapshotRecords(records, (record) => {
+    if (typeof record === 'object' && record !== null && !('value' in record)) {
+      throw invalid('a JSON record must be an object with a value, such as { value: { id: 1 } }');
+    }
     checkRecordObject(record);
     const { key, headers, timestamp, value } = record;
     const input = plainRecord(textOf(value), snapshotKey(key, headers), timestamp);

@@ -4,7 +4,7 @@ import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { STREAM_CONFIG_DEFAULT, type Retention, type StreamConfig, withMetadata } from '../record/stream-config.ts';
-import { metadataText, type StreamMetadata } from '../record/stream-metadata.ts';
+import { metadataText } from '../record/stream-metadata.ts';
 
 /** Every option may be left out: a new stream takes the default, an existing one keeps what it has. */
 export type StreamOptions = Partial<Omit<StreamConfig, 'deletionDeadline' | 'metadata'>> & {
@@ -14,7 +14,7 @@ export type StreamOptions = Partial<Omit<StreamConfig, 'deletionDeadline' | 'met
    * A JSON object to keep with the stream, which `info()` returns. It is copied, and replaces the previous one whole;
    * `null` or `{}` clears it. `ERR_MILLRACE_UNSUPPORTED` with a coordinator that lacks `storesMetadata`.
    */
-  readonly metadata?: StreamMetadata | null;
+  readonly metadata?: object | null;
 };
 
 const NAMES = new Set(['compression', 'retention', 'cleanup', 'deletionDeadline', 'metadata']);

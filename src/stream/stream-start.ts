@@ -101,11 +101,18 @@ export async function backwardPlaceOf(
 ): Promise<CursorStart> {
   const { from = 'last' } = options;
   const forwards = (place: ReadFrom): Promise<CursorStart> =>
-    placeOf(context, stream, { ...options, from: place }, halt, { begunAt: undefined, hasFailed: false });
+    placeOf(context, stream, { ...options, from: place, onTrimmed: 'skip', skipped: undefined }, halt, {
+      begunAt: undefined,
+      hasFailed: false,
+    });
   const end = await forwards('next');
   const below = (offset: number): CursorStart => ({ ...end, offset: Math.min(end.offset, offset) });
   if (from === 'last' || from === 'next') return end;
-  if (typeof from === 'number') return below((await forwards(from)).offset + 1);
+  if (typeof from === 'number') {
+    // Refuses what is no offset, or beyond the end. The last batch of a backward reading continues at -1.
+    if (from !== -1) await forwards(from);
+    return below(from + 1);
+  }
   assert(from === 'first' || 'timestamp' in from, 'consumers read forwards');
   // A search by time passes over the runs without records that may lie in front of the oldest one.
   const timestamp = from === 'first' ? -Number.MAX_VALUE : Math.floor(timestampOf(from.timestamp)) + 1;

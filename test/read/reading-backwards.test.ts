@@ -150,11 +150,12 @@ test('places that a stream does not have, and options without a meaning backward
   const stream = await (await openStore(t)).stream('s');
   await stream.appendMany(numbered(5));
   await stream.trim(2);
-  for (const from of [-1, 1, 1.5, 6]) {
+  for (const from of [-2, 1.5, 6]) {
     await assert.rejects(offsetsBack(stream, { from }), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE', String(from)));
   }
   const skipped = (): void => assert.fail('nothing is passed over');
-  assert.deepEqual(await offsetsBack(stream, { from: 1, onTrimmed: 'skip', skipped }), []);
+  // Where the last batch of a reading continues, with and without a trim.
+  for (const from of [-1, 1]) assert.deepEqual(await offsetsBack(stream, { from, skipped }), []);
   assert.deepEqual(await offsetsBack(stream, { follow: false }), [4, 3, 2]);
   for (const [options, mention] of [
     [{ reverse: true, follow: true }, 'follow'],

@@ -28,6 +28,11 @@ suite('JSON', () => {
     assert.equal(records[0]?.timestamp, 5);
     assert.deepEqual((await orders.get(2))?.value, { item: 'rye' });
     assert.equal(await orders.get(9), undefined);
+    assert.equal((await orders.info()).nextOffset, 4);
+    await assert.rejects(
+      orders.appendMany([{ item: 'x' } as never]),
+      coded('ERR_MILLRACE_INVALID_ARGUMENT', '{ value'),
+    );
     assert.equal(String((await stream.get(1))?.value), '{"item":"oats"}');
   });
 
