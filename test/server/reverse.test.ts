@@ -36,7 +36,7 @@ test('are paged by the last offset until a page is empty, also in a trimmed stre
   assert.deepEqual(await pages(), [[4, 3], [2, 1], [0], []]);
   await orders.trim(2);
   assert.deepEqual(await pages(), [[4, 3], [2], []]);
-  assert.equal((await client.get(`${PATH}?reverse=true&from=1`)).status, 416);
+  assert.deepEqual(await offsetsOf(client, '&from=1'), []);
 });
 
 test('refuse what has no meaning backwards', async (t) => {

@@ -183,6 +183,7 @@ test('trim and configure', async () => {
     ['configure', 'long', '--max-bytes', 'none', '--deletion-deadline', 'none', '--compression', 'none'],
   );
   await script(1, ['offsets', 'long', '--delete', 'overtaken']);
+  assert.equal((await both(['read', 'long', '--reverse', '--from', '3'])).stdout, '');
   const oldest = await both(['read', 'long', '--reverse', '--from', '21']);
   assert.deepEqual(oldest, { code: 0, stdout: 'record 21\nrecord 20\n', stderr: '' });
 });
@@ -220,7 +221,6 @@ test('errors', async () => {
     ['trim', 'nope', '1'],
     ['configure', 'nope', '--max-age', '7d'],
     ['read', 'long', '--from', '3', '--json'],
-    ['read', 'long', '--from', '3', '--reverse'],
     ['read', 'long', '--from', '30001', '--reverse'],
     ['read', 'long', '--from', '30001', '--follow'],
     ['trim', 'long', '30001'],
