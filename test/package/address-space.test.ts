@@ -82,6 +82,20 @@ suite('an address-space limit', { skip }, () => {
     assert.equal(project(t, { 'app.mjs': program })(command), 'ERR_MILLRACE_OUT_OF_MEMORY\n');
   });
 
+  test('leaves many diskless slots no room to grow for batches, but the default ones', (t) => {
+    const program = `
+      import { open } from ${LIBRARY};
+      for (const slots of [8, 64]) {
+        const store = await open({ dir: 'store', wal: false, diskless: { slots } });
+        const records = new Array(9).fill(Buffer.alloc(4 * 2 ** 20));
+        const committed = store.batch().append(await store.stream('s'), records).commit();
+        await committed.catch(({ details }) => console.log(Math.round(details.maxBatchBytes / 2 ** 20)));
+        await store.close();
+      }
+    `;
+    assert.equal(project(t, { 'app.mjs': program })(limited(48, '--disable-wasm-trap-handler', 'app.mjs')), '32\n8\n');
+  });
+
   test('of 48 GiB is enough with the flag that the error names', (t) => {
     const run = project(t, { 'app.mjs': `import { tour } from ${TOUR}; await tour(await import(${LIBRARY}), '.');` });
     run(limited(48, '--disable-wasm-trap-handler', 'app.mjs'));

@@ -1,5 +1,6 @@
 /** Options of stores without a WAL. */
 import { checkOptionNames } from '../../errors/option-names.ts';
+import { limitedAddressSpace } from '../../base/address-space.ts';
 import {
   DISKLESS_INTERVAL_DEFAULT,
   DISKLESS_SLOT_BYTES_DEFAULT,
@@ -18,7 +19,7 @@ import { invalid, whole } from '../../errors/argument-checks.ts';
 export interface DisklessOptions {
   /**
    * An object is uploaded when it holds this many bytes, a multiple of 64 KiB; it also bounds an atomic batch. Default
-   * 8 MiB, and 32 MiB for a batch.
+   * 8 MiB, and 32 MiB for a batch unless there are more than 8 slots under an address-space limit.
    */
   readonly slotBytes?: number;
   /**
@@ -56,7 +57,12 @@ export function disklessSettings(given: DisklessOptions = {}): DisklessSettings 
     maxQueuedBytes: whole('diskless.maxQueuedBytes', given.maxQueuedBytes, QUEUED_BYTES_DEFAULT, 0, most),
   };
   const problem = geometryProblem(settings);
-  const batchSlotBytes = given.slotBytes === undefined ? SLOT_BYTES_DEFAULT : settings.slotBytes;
+  const batchSlotBytes = given.slotBytes === undefined && mayGrow(settings) ? SLOT_BYTES_DEFAULT : settings.slotBytes;
   if (problem === undefined) return { ...settings, batchSlotBytes };
   throw invalid(`options diskless.slots ${settings.slots} and diskless.slotBytes ${settings.slotBytes}: ${problem}`);
+}
+
+/** Room to grow is reserved at open: for many slots, gigabytes that a limited address space may not have. */
+function mayGrow({ slots }: Required<DisklessOptions>): boolean {
+  return slots <= DISKLESS_SLOTS_DEFAULT || limitedAddressSpace() === undefined;
 }
