@@ -36,18 +36,20 @@ function openerOf(t: TestContext): Opener {
 
 async function sharesQueries(t: TestContext): Promise<void> {
   const openShared = openerOf(t);
-  const [writer, reader] = [await openShared(), await openShared()];
+  // Streams are created one after the other: on a busy machine the last of them waits seconds for a connection.
+  const patient = { connectTimeout: 240_000, lockTimeout: 240_000 };
+  const [writer, reader] = [await openShared(patient), await openShared(patient)];
   const names = numbered(100, 'stream ');
   const written = await Promise.all(names.map((name) => writer.stream(name, { retention: { maxAge: 3_600_000 } })));
   const read = await Promise.all(names.map((name) => reader.stream(name)));
   const calls = (name: string): number => reader.stats().coordinator[name]?.durations.count ?? 0;
-  const atOpening = calls('findRuns');
+  const [atOpening, pollsBefore] = [calls('findRuns'), calls('refresh')];
   const followers = read.flatMap((stream) => [new Followed(stream), new Followed(stream)]);
   for (const value of numbered(2)) {
     await Promise.all(written.map((stream) => stream.append(value)));
     await Promise.all(followers.map((follower) => follower.receives(value)));
   }
-  assert.ok(calls('findManyRuns') <= calls('refresh') + 4, 'one request a poll, and a few to start');
+  assert.ok(calls('findManyRuns') <= calls('refresh') - pollsBefore + 4, 'one request a poll, and a few to start');
   // This applies retention as the timers do.
   await reader.compact({ stream: 'stream 0' });
   assert.equal(calls('findRuns'), atOpening);
