@@ -28,8 +28,8 @@ export interface WritableStreamState extends RefusalOwner {
   readonly streamId: number;
   /** Offset of the next record. */
   nextOffset: number;
-  /** Without a WAL: records that `nextOffset` counts although the coordinator refused their batch. */
-  refusedRecords?: number;
+  /** Without a WAL: records that `nextOffset` counts although their batch was refused, or still may be. */
+  unconfirmedRecords?: number;
   epoch: number;
   /** User bytes appended since the store was opened. */
   userBytes: number;

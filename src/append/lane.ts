@@ -207,7 +207,7 @@ export class Lane {
     const group = groupOf(records, published);
     const room = this.#measure(group, published);
     const firstOffset = stream.nextOffset;
-    if (group.length === 0) return Promise.resolve(firstOffset - (stream.refusedRecords ?? 0));
+    if (group.length === 0) return Promise.resolve(firstOffset - (stream.unconfirmedRecords ?? 0));
     if (this.#queue.length > 0 || !this.#makeRoom(room)) {
       if (published?.bounded === true) this.#refuseFull(room.bytes);
       return this.#enqueue(stream, group, room, 0, firstOffset, splits);

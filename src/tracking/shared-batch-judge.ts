@@ -90,6 +90,7 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
       return { streamId: stream.streamId, localOffset: stream.nextOffset - records, records, expectedOffset, offsets };
     });
     this.#filling.add(this, this.entries);
+    this.#countUnconfirmed(1);
   }
 
   prepare(): Promise<void> | undefined {
@@ -100,10 +101,7 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
   judged(answer: BatchAnswer): void {
     this.#answer = answer;
     for (const hold of this.#holds) hold.end(answer.refusal === undefined);
-    if (answer.refusal === undefined) return;
-    for (const { stream, records } of this.#parts.values()) {
-      stream.refusedRecords = (stream.refusedRecords ?? 0) + records;
-    }
+    if (answer.refusal === undefined) this.#countUnconfirmed(-1);
   }
 
   outcome(): number[] {
@@ -115,6 +113,12 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
 
   ended(): void {
     for (const hold of this.#holds) hold.end(false);
+  }
+
+  #countUnconfirmed(sign: 1 | -1): void {
+    for (const { stream, records } of this.#parts.values()) {
+      stream.unconfirmedRecords = (stream.unconfirmedRecords ?? 0) + sign * records;
+    }
   }
 
   #partOf(stream: NamedStreamState): Part {

@@ -61,7 +61,8 @@ suite('conditional appends without a WAL', () => {
     assert.deepEqual(told, [0, 'OFFSET_CONFLICT 1', 1, 3, 0, 3, 4, 'OFFSET_CONFLICT 6', 6]);
     assert.deepEqual([store.stats().flush?.segments, store.stats().flush?.refusedRuns], [1, 0]);
     assert.deepEqual(await valuesOf(a), ['plain 0', 'plain 1', 'plain 2', 'won 3', 'won 4', 'won 5', 'plain 6']);
-    assert.equal(await a.appendMany([]), 7, 'refused records are not counted');
+    const aroundRefusal = [a.appendMany([]), a.append('lost', { expectedOffset: 0 }), a.appendMany([])];
+    assert.deepEqual(await outcomes(aroundRefusal), [7, 'OFFSET_CONFLICT 7', 7], 'refused records are not counted');
     const backwards = (await collect(a.read({ reverse: true }))).map(({ value }) => String(value));
     assert.deepEqual(backwards.reverse(), await valuesOf(a));
     assert.deepEqual((await a.get(3))?.headers, [['h', null]]);
