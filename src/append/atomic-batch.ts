@@ -5,6 +5,7 @@ import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { FRAME_ALIGNMENT, FRAME_KIND } from '../record/frame-format.ts';
 import type { RecordInput } from '../record/record-input.ts';
+import type { RecordSpool } from '../record/record-spool.ts';
 import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
 import { blockPayloadMax } from '../ring/geometry.ts';
 import type { RingProducer } from '../ring/producer.ts';
@@ -19,7 +20,7 @@ export interface NamedStreamState extends WritableStreamState {
 export interface BatchAppend {
   readonly stream: NamedStreamState;
   /** Snapshots with bytes of their own: they may wait for room. */
-  readonly records: readonly RecordInput[];
+  readonly records: readonly RecordInput[] | RecordSpool;
   /** The offset that the first record must get. */
   readonly expectedOffset: number | undefined;
 }

@@ -3,10 +3,11 @@ import { Command } from 'commander';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { LINE_BYTES_DEFAULT } from '../limits/limits.ts';
 import { ByteCollector } from '../lines/byte-collector.ts';
+import { decoded } from '../lines/input-decoder.ts';
 import { examples } from './help.ts';
 import { refuseDirectory } from './ingest-input.ts';
 import { interruptible } from './interruption.ts';
-import { note, print, printJson } from './output.ts';
+import { note, print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { accessStore, storeArgument } from './store-location.ts';
 
@@ -49,7 +50,7 @@ async function readInput(): Promise<Buffer> {
   refuseDirectory('millrace batch ./data < transfer.json');
   if (process.stdin.isTTY) note('reading the batch from the terminal; Ctrl-D ends the input', false);
   const body = new ByteCollector();
-  for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
+  for await (const chunk of await decoded(process.stdin)) {
     if (body.length + chunk.length > LINE_BYTES_DEFAULT) {
       const message = `the input must be at most ${LINE_BYTES_DEFAULT} bytes: split it into several batches`;
       throw new MillraceError('ERR_MILLRACE_BATCH_TOO_LARGE', message);
@@ -62,7 +63,8 @@ async function readInput(): Promise<Buffer> {
 async function commit(location: string, body: Buffer, { objects, json }: BatchOptions): Promise<void> {
   const store = await accessStore(location, 'write', objects);
   try {
-    const { firstOffsets } = await store.commitBatch(body);
+    const { firstOffsets, warnings = [] } = await store.commitBatch(body);
+    for (const warning of warnings) warn(warning, json === true);
     const offsets = firstOffsets.length === 0 ? '' : `; first offsets: ${firstOffsets.join(', ')}`;
     // Before closing: the batch is durable even if the last flush fails.
     await (json === true ? printJson({ firstOffsets }) : print(`batch committed${offsets}\n`));

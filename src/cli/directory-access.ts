@@ -44,7 +44,7 @@ function accessOf(stream: Stream): StreamAccess {
     trim: (before) => stream.trim(before),
     configure: (options) => stream.configure(options),
     appendOrThrow: (records) => stream.appendOrThrow(records),
-    appendAt: (records, expectedOffset) => stream.appendMany(records, { expectedOffset }),
+    appendAt: (records, expectedOffset) => stream.appendSpool(records, expectedOffset),
     changeOffsets: (changes) => changeOffsets(stream, changes),
     read: (range) => stream.read(range),
     lines: (request) => lines(stream, request),

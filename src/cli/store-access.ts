@@ -1,9 +1,10 @@
 /** What the everyday commands need of a store, whether they reach it through its directory or its HTTP server. */
+import type { Committed } from '../lines/batch-body.ts';
 import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { ReadFrom } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
-import type { RecordInput } from '../record/record-input.ts';
+import type { RecordSpool } from '../record/record-spool.ts';
 import type { ListStreamsOptions } from '../store/stream-listing.ts';
 import type { OffsetChanges } from '../stream/offset-changes.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
@@ -18,7 +19,7 @@ export interface StoreAccess {
   /** Pages of streams, in the order of their names. */
   list(options: ListStreamsOptions): AsyncIterable<readonly StreamInfo[]>;
   /** `body` is that of `POST /v1/batch`. */
-  commitBatch(body: Buffer): Promise<{ readonly firstOffsets: readonly number[] }>;
+  commitBatch(body: Buffer): Promise<Committed>;
   /** Durable records that this access does not see, by stream. */
   unflushed(): Promise<ReadonlyMap<string, number>>;
   close(): Promise<void>;
@@ -29,7 +30,7 @@ export interface StreamAccess extends AppendTarget, Pick<Stream, 'config' | 'inf
   readonly kept?: Kept;
   read(...range: Parameters<ReadRecords>): ReturnType<ReadRecords>;
   /** Stores all records from that offset on, or none. */
-  appendAt(records: readonly RecordInput[], expectedOffset: number): Promise<unknown>;
+  appendAt(records: RecordSpool, expectedOffset: number): Promise<unknown>;
   changeOffsets(changes: OffsetChanges): Promise<void>;
   /** Records as `read` prints them. Each piece is to be used before the next is asked for. */
   lines(request: LinesRequest): AsyncIterable<Lines>;

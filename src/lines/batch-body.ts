@@ -6,6 +6,7 @@ import { isUtf8 } from 'node:buffer';
 import { required } from '../base/assert.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
+import { RecordSpool } from '../record/record-spool.ts';
 import type { Batch } from '../stream/batch.ts';
 import type { Stream } from '../stream/stream.ts';
 import { refuse } from './json-line.ts';
@@ -14,6 +15,7 @@ import { isString, scalarText, stringBytes } from './json-values.ts';
 import { checkLimits } from './line-reader.ts';
 import { ITEMS_MAX, tooMany } from './record-collector.ts';
 import { recordOf, unknownField } from './record-line.ts';
+import { secondsWarning } from './seconds-warning.ts';
 
 /** Appends and offsets together: each may name a stream that has to be loaded. */
 const PARTS_MAX = 10_000;
@@ -26,7 +28,7 @@ interface BatchStore {
 
 interface Append {
   readonly stream: string;
-  /** Not parsed yet: their objects take many times the memory of their text, and must not wait for streams. */
+  /** Not parsed yet: their limit is that of their stream. */
   readonly records: Buffer;
   readonly expectedOffset: number | undefined;
 }
@@ -37,12 +39,13 @@ interface Offset {
   readonly offset: number;
 }
 
+export interface Committed {
+  readonly firstOffsets: readonly number[];
+  readonly warnings?: readonly string[];
+}
+
 /** Resolves when all of it is durable. It creates no stream, which a refusal could not take back. */
-export async function commitBatchBody(
-  store: BatchStore,
-  body: Buffer,
-  signal?: AbortSignal,
-): Promise<{ firstOffsets: number[] }> {
+export async function commitBatchBody(store: BatchStore, body: Buffer): Promise<Committed> {
   const { appends, offsets } = partsOf(body);
   const streams = new Map<string, Stream>();
   for (const name of new Set([...appends, ...offsets].map(({ stream }) => stream))) {
@@ -55,31 +58,37 @@ export async function commitBatchBody(
   }
   const streamOf = (name: string): Stream => required(streams.get(name), 'the streams of a batch were found');
   const batch = store.batch();
-  addAppends(batch, appends, streamOf);
+  const warning = addAppends(batch, appends, streamOf);
   for (const { stream, consumer, offset } of offsets) batch.storeOffset(streamOf(stream), consumer, offset);
-  return { firstOffsets: await batch.commit(signal === undefined ? {} : { signal }) };
+  return { firstOffsets: await batch.commit(), ...(warning !== undefined && { warnings: [warning] }) };
 }
 
-function addAppends(batch: Batch, appends: readonly Append[], streamOf: (name: string) => Stream): void {
+/** Returns a warning about the first timestamp that looks like seconds. */
+function addAppends(batch: Batch, appends: readonly Append[], streamOf: (name: string) => Stream): string | undefined {
   let items = 0;
+  let warning: string | undefined;
   for (const [part, { stream: name, records, expectedOffset }] of appends.entries()) {
     const stream = streamOf(name);
-    const parsed = elementsOf(records, ITEMS_MAX + 1).map((json, index) => {
-      const where = `appends[${part}].records[${index}]`;
+    const spool = new RecordSpool();
+    for (const json of elementsOf(records, ITEMS_MAX + 1)) {
+      const where = `appends[${part}].records[${spool.length}]`;
       const record = recordOf(json, where, '');
       checkLimits(record, where, stream.maxRecordBytes);
       items += 1 + (record.headers?.length ?? 0);
       if (items > ITEMS_MAX) throw tooMany('records and headers', ITEMS_MAX);
-      return record;
-    });
-    batch.append(stream, parsed, { expectedOffset });
+      spool.push(record);
+      warning ??= secondsWarning(record.timestamp)?.replace(/^/, `${where}: `);
+    }
+    batch.appendSpool(stream, spool, expectedOffset);
   }
+  return warning;
 }
 
 function partsOf(body: Buffer): { appends: Append[]; offsets: Offset[] } {
   if (!isUtf8(body)) throw refuse(ROOT, 'invalid UTF-8');
-  const root = new Fields(body, ROOT, ['appends', 'offsets']);
-  const list = (name: string): Buffer[] => (root.has(name) ? elementsOf(root.array(name), PARTS_MAX + 1) : []);
+  const isMarked = body.toString('hex', 0, 3) === 'efbbbf';
+  const root = new Fields(isMarked ? body.subarray(3) : body, ROOT, ['appends', 'offsets']);
+  const list = (name: string): Buffer[] => (root.has(name) ? [...elementsOf(root.array(name), PARTS_MAX + 1)] : []);
   const [appends, offsets] = [list('appends'), list('offsets')];
   if (appends.length + offsets.length > PARTS_MAX) throw tooMany('appends and offsets', PARTS_MAX);
   return {

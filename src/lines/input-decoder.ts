@@ -23,12 +23,13 @@ const UNDECODED: readonly (readonly [signature: RegExp, form: string, remedy: st
 
 /**
  * Chunks that need no decoding stay where they lie. `bound` is applied to what gzip expands to. Throws for a form that
- * is recognised but not decoded.
+ * is recognised but not decoded. Without `names`, the input cannot be taken raw.
  */
-export async function decoded(input: Chunks, names: OptionNames, bound?: (chunks: Chunks) => Chunks): Promise<Chunks> {
+export async function decoded(input: Chunks, names?: OptionNames, bound?: (chunks: Chunks) => Chunks): Promise<Chunks> {
+  const orRaw = (purpose: string): string => (names === undefined ? '' : `, or use ${names.raw} ${purpose}`);
   let start = await startOf(input);
   if (isGzip(start.head)) {
-    const expanded = gunzipped(start.from(0), `, or use ${names.raw} if it is other binary data`);
+    const expanded = gunzipped(start.from(0), orRaw('if it is other binary data'));
     start = await startOf(bound?.(expanded) ?? expanded);
   }
   const hex = start.head.toString('hex');
@@ -36,7 +37,7 @@ export async function decoded(input: Chunks, names: OptionNames, bound?: (chunks
   if (undecoded !== undefined) {
     await start.close();
     const [, form, remedy] = undecoded;
-    throw invalid(`the input is ${form}: convert it with ${remedy}, or use ${names.raw} to store its bytes`);
+    throw invalid(`the input is ${form}: convert it with ${remedy}${orRaw('to store its bytes')}`);
   }
   if (hex.startsWith('fffe') || hex.startsWith('feff')) return fromUtf16(start.from(2), hex.startsWith('feff'));
   return start.from(hex.startsWith('efbbbf') ? 3 : 0);

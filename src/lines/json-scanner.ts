@@ -99,13 +99,13 @@ export function scanJson(
   throw new JsonProblem(`JSON must not have more than ${maxValues} values`);
 }
 
-/** Views of the elements of an array that was scanned, or of its first `countMax`. */
-export function elementsOf(array: Buffer, countMax: number = Infinity): Buffer[] {
-  const elements: Buffer[] = [];
+/** Views of the elements of an array that was scanned, or of its first `countMax`. Each is made when it is needed. */
+export function* elementsOf(array: Buffer, countMax: number = Infinity): Generator<Buffer, undefined> {
+  const places: number[] = [];
   scanJson(array, undefined, undefined, (start, end) => {
-    if (elements.length < countMax) elements.push(array.subarray(start, end));
+    if (places.length < 2 * countMax) places.push(start, end);
   });
-  return elements;
+  for (let at = 0; at < places.length; at += 2) yield array.subarray(places[at], places[at + 1]);
 }
 
 /** The first position from `start` on that is no whitespace. */

@@ -2,16 +2,15 @@
 import { MillraceError } from '../errors/millrace-error.ts';
 import { LINE_BYTES_DEFAULT } from '../limits/limits.ts';
 import { PackedValues } from '../record/packed-values.ts';
-import { exactValueRoom, isBareValue, type RecordInput } from '../record/record-input.ts';
+import { isBareValue, type RecordInput } from '../record/record-input.ts';
+import { RecordSpool } from '../record/record-spool.ts';
 import type { AppendTarget } from './bounded-appender.ts';
 
-/** Records and headers together. Their objects take memory that the size of an input says little about. */
+/** Records and headers together. They are placed without a pause, and an input's size says little about how many. */
 export const ITEMS_MAX = 500_000;
-/** About what the objects and views of one take. */
-const ITEM_BYTES = 256;
 
 export class RecordCollector implements AppendTarget {
-  readonly records: RecordInput[] = [];
+  readonly records: RecordSpool = new RecordSpool();
   readonly #maxBytes: number;
   #bytes = 0;
   #items = 0;
@@ -21,23 +20,14 @@ export class RecordCollector implements AppendTarget {
     this.#maxBytes = maxBytes;
   }
 
-  /** The memory that the records take beside their bytes. */
-  get objectBytes(): number {
-    return this.#items * ITEM_BYTES;
-  }
-
   /** Resolves with the index of the first. Throws `ERR_MILLRACE_BATCH_TOO_LARGE`. */
   appendOrThrow(records: readonly RecordInput[] | PackedValues): Promise<number> {
     const first = this.records.length;
-    for (const record of records instanceof PackedValues ? records.kept().values() : records) {
-      const { value, key = null, headers: given } = isBareValue(record) ? { value: record } : record;
-      const headers = given ?? [];
-      this.#bytes += exactValueRoom(value) + exactValueRoom(key);
-      for (const [name, content] of headers) this.#bytes += exactValueRoom(name) + exactValueRoom(content);
-      this.#items += 1 + headers.length;
+    for (const record of records instanceof PackedValues ? records.values() : records) {
+      this.#bytes += this.records.push(record);
+      this.#items += 1 + (isBareValue(record) ? 0 : (record.headers?.length ?? 0));
       if (this.#items > ITEMS_MAX) throw tooMany('records and headers', ITEMS_MAX);
       if (this.#bytes > this.#maxBytes) throw this.#tooLarge();
-      this.records.push(record);
     }
     return Promise.resolve(first);
   }

@@ -4,6 +4,7 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import type { AppendTarget } from '../lines/bounded-appender.ts';
 import { PackedValues } from '../record/packed-values.ts';
 import { isBareValue, type RecordInput } from '../record/record-input.ts';
+import type { RecordSpool } from '../record/record-spool.ts';
 import type { PublishedInput, Publisher } from '../tracking/publisher.ts';
 import type { Stream } from '../stream/stream.ts';
 
@@ -54,8 +55,8 @@ export class AppendTally implements AppendTarget {
   }
 
   /** All of them from this offset on, or none. */
-  async appendAt(expectedOffset: number, records: readonly RecordInput[]): Promise<void> {
-    await this.#stream.appendMany(records, { expectedOffset });
+  async appendAt(expectedOffset: number, records: RecordSpool): Promise<void> {
+    await this.#stream.appendSpool(records, expectedOffset);
     if (records.length > 0) this.#add(expectedOffset, records.length);
   }
 

@@ -1,10 +1,9 @@
 /** The lines of a request's body as records: appended as they arrive, or collected for one atomic append. */
-import { BoundedAppender } from '../lines/bounded-appender.ts';
-import type { Chunks } from '../lines/input-decoder.ts';
+import { type AppendTarget, BoundedAppender } from '../lines/bounded-appender.ts';
 import type { OptionNames } from '../lines/input-forms.ts';
 import { appendLines, type LineInputOptions } from '../lines/line-input.ts';
 import { RecordCollector } from '../lines/record-collector.ts';
-import type { RecordInput } from '../record/record-input.ts';
+import type { RecordSpool } from '../record/record-spool.ts';
 import { atomicBytesMax, boundedExpansion, chunksOf } from './body.ts';
 import type { Exchange } from './exchange.ts';
 
@@ -36,31 +35,30 @@ export async function appendChunks(
 /** Calls `append` once, when all lines have arrived and are good. Their memory is accounted for until it is done. */
 export async function appendWhole(
   exchange: Exchange,
-  append: (records: readonly RecordInput[]) => Promise<void>,
+  append: (records: RecordSpool) => Promise<void>,
   options: BodyLineOptions,
 ): Promise<void> {
   const { settings, bodyMemory, lineMemory } = exchange.context;
   const maxBytes = atomicBytesMax(exchange);
   const collector = new RecordCollector(settings.maxLineBytes);
-  // Records are views of the input, so any of it may be kept.
-  let inputBytes = 0;
-  async function* counted(chunks: Chunks): AsyncGenerator<Buffer> {
-    for await (const chunk of chunks) {
-      inputBytes += chunk.length;
-      yield chunk;
-    }
-  }
+  const { records } = collector;
   const room = bodyMemory.claim(exchange);
+  // Headers for every line can make one chunk thousands of times its size, so room is asked for within chunks too.
+  const appendOrThrow: AppendTarget['appendOrThrow'] = (lines) =>
+    collector.appendOrThrow(lines).then((first) => room.hold(records.memoryBytes).then(() => first));
+  const appender = new BoundedAppender({ appendOrThrow }, 0);
   try {
-    await appendLines(counted(chunksOf(exchange, maxBytes)), lineMemory, new BoundedAppender(collector), {
+    await appendLines(chunksOf(exchange, maxBytes), lineMemory, appender, {
       names: NAMES,
       maxLineBytes: settings.maxLineBytes,
-      bound: (chunks) => counted(boundedExpansion(chunks, maxBytes)),
-      pace: (taken) => exchange.patiently(taken.then(() => room.hold(inputBytes + collector.objectBytes))),
+      bound: (chunks) => boundedExpansion(chunks, maxBytes),
+      pace: (taken, heldBytes) => exchange.patiently(taken.then(() => room.hold(records.memoryBytes + heldBytes()))),
       ...options,
     });
-    await exchange.patiently(append(collector.records));
+    await exchange.patiently(append(records));
   } finally {
+    // A place that was granted after the release would be lost.
+    await exchange.patiently(appender.settled());
     room.release();
   }
 }

@@ -7,6 +7,7 @@ import { checkOffset } from '../errors/offset-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { RecordInput } from '../record/record-input.ts';
 import { copyRecords } from '../record/record-snapshot.ts';
+import type { RecordSpool } from '../record/record-spool.ts';
 import { checkReference } from '../tracking/reference.ts';
 import type { TrackedStream } from '../tracking/trackers.ts';
 import type { AppendControl } from './append-control.ts';
@@ -52,6 +53,11 @@ export class Batch {
       const copies = copyRecords(stream instanceof JsonStream ? jsonInputs(records) : records);
       this.#appends.push({ stream: this.#join(stream), records: copies, expectedOffset });
     });
+  }
+
+  /** @internal As `append`, without a copy: the spool must not change any more. */
+  appendSpool(stream: Stream, records: RecordSpool, expectedOffset: number | undefined): this {
+    return this.#add(() => this.#appends.push({ stream: this.#join(stream), records, expectedOffset }));
   }
 
   /** Adds a consumer's offset, as `Stream.storeOffset` takes it. It may be that of a record in the batch. */

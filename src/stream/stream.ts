@@ -12,6 +12,7 @@ import type { PackedValues } from '../record/packed-values.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import { copyRecords, snapshotKey, snapshotValue } from '../record/record-snapshot.ts';
+import type { RecordSpool } from '../record/record-spool.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { SharedLookups } from '../read/shared-lookups.ts';
 import { BatchIterator } from '../read/batch-iterator.ts';
@@ -149,6 +150,11 @@ export class Stream {
    */
   appendOrThrow(records: readonly RecordInput[] | PackedValues, splits?: GroupSplit[]): Promise<number> {
     return this.#lane().appendMany(this.#state, records, undefined, splits);
+  }
+
+  /** @internal A conditional `appendMany` without a copy: the spool must not change any more. */
+  async appendSpool(records: RecordSpool, expectedOffset: number): Promise<number> {
+    return appendManyAt(this.#context, this.#lane(), { stream: this.#state, records, expectedOffset }, false);
   }
 
   /** @internal `undefined` for the context of another store. */

@@ -50,6 +50,49 @@ test('stores records in several streams and offsets, and answers with the first 
   assert.deepEqual((await client.ask('POST', PATH, { json: {} })).json(), { firstOffsets: [] });
 });
 
+test('a diskless store commits a batch whole, or refuses it whole', async (t) => {
+  const client = await prepared(t, {}, { wal: false });
+  const late = { ...GOOD, appends: [APPEND, { stream: 'in', expectedOffset: 0, records: [] }] };
+  const lost = await client.ask('POST', PATH, { json: late });
+  assert.deepEqual([lost.status, lost.json().details], [409, { stream: 'in', expected: 0, actual: 1 }]);
+  await expectNothingStored(client);
+  const record = { timestamp: 5, key: 'k', value: 'v', headers: [['trace', null]] };
+  const appends = [
+    { stream: 'out', expectedOffset: 0, records: [record] },
+    { ...APPEND, stream: 'in' },
+  ];
+  assert.deepEqual((await client.ask('POST', PATH, { json: { ...GOOD, appends } })).json(), { firstOffsets: [0, 1] });
+  assert.deepEqual(await client.read('/v1/streams/out/records'), [{ offset: 0, ...record }]);
+  assert.equal(await (await client.store.stream('in')).queryOffset('billing'), 0);
+  const statuses = [1, 1, 1].map(async (offset) => {
+    const path = `/v1/streams/out/records?expectedOffset=${offset}`;
+    return (await client.ask('POST', path, { lines: [record, record] })).status;
+  });
+  assert.deepEqual((await Promise.all(statuses)).sort(), [200, 409, 409]);
+});
+
+test('records of every shape and size come back as they were sent', async (t) => {
+  const client = await prepared(t, {}, { wal: {} });
+  const contents = [null, '', 'é', { base64: '/w==' }];
+  const records = Array.from({ length: 20_000 }, (_, offset) => ({
+    offset,
+    timestamp: (offset % 1_000 === 0 ? 2 ** 40 : -5) + offset,
+    key: contents[offset % 4],
+    value: offset === 9_000 ? 'v'.repeat(300_000) : contents[(offset >> 2) % 4],
+    ...(offset % 3 === 0 && { headers: contents.slice((offset >> 4) % 4).map((value) => ['é', value]) }),
+  }));
+  assert.equal((await client.ask('POST', PATH, { json: { appends: [{ stream: 'out', records }] } })).status, 200);
+  assert.deepEqual(await client.read('/v1/streams/out/records?limit=30000'), records);
+});
+
+test('skips a byte order mark, and warns of a timestamp in seconds', async (t) => {
+  const client = await prepared(t);
+  const records = [{ value: 'a' }, { value: 'b', timestamp: 1_800_000_000 }];
+  const body = `\ufeff${JSON.stringify({ appends: [{ stream: 'out', records }] })}`;
+  const { warnings } = (await client.ask('POST', PATH, { headers: JSON_TYPE, body })).json();
+  assert.match(String(warnings), /^appends\[0\]\.records\[1\]: timestamp 1800000000 looks like seconds/);
+});
+
 test('a batch with one part that is refused stores nothing, and the error names the part', async (t) => {
   const client = await prepared(t, {}, { wal: { slots: 2, slotBytes: 65_536 }, maxRecordBytes: 10_000 });
   const appending = (part: unknown): object => ({ ...GOOD, appends: [APPEND, part] });
@@ -121,6 +164,8 @@ test('needs the token, the own origin, its media type and a store that may be wr
   for (const [headers, status] of [
     [{}, 401],
     [{ authorization, 'sec-fetch-site': 'cross-site' }, 403],
+    [{ authorization, origin: 'http://localhost:1' }, 403],
+    [{ authorization, host: '127.0.0.2' }, 421],
     [{ authorization, 'content-type': 'text/plain' }, 415],
   ] as const) {
     assert.equal((await client.ask('POST', PATH, { headers, json: GOOD })).status, status);

@@ -1,9 +1,11 @@
 /** A store behind its HTTP server. */
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import type { Committed } from '../../lines/batch-body.ts';
 import type { Kept } from '../../lines/bounded-appender.ts';
 import type { StreamInfo } from '../../read/stream-info.ts';
 import type { PackedValues } from '../../record/packed-values.ts';
 import type { RecordInput } from '../../record/record-input.ts';
+import type { RecordSpool } from '../../record/record-spool.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import type { ListStreamsOptions } from '../../store/stream-listing.ts';
 import type { OffsetChanges } from '../../stream/offset-changes.ts';
@@ -28,10 +30,6 @@ interface Listing {
 
 interface Configured {
   readonly config: StreamConfig;
-}
-
-interface Committed {
-  readonly firstOffsets: readonly number[];
 }
 
 const STREAMS = '/v1/streams';
@@ -114,8 +112,8 @@ class RemoteStream implements StreamAccess {
   }
 
   /** One request, which is never split. */
-  appendAt(records: readonly RecordInput[], expectedOffset: number): Promise<unknown> {
-    const { query, text: body } = encodeRecords(records);
+  appendAt(records: RecordSpool, expectedOffset: number): Promise<unknown> {
+    const { query, text: body } = encodeRecords([...records.parts()].flat());
     const call = { method: 'POST', path: `${this.#path}/records`, query: { ...query, expectedOffset }, body } as const;
     return change<{ records: number }>(this.#client, call, 'records');
   }
