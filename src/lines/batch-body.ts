@@ -3,6 +3,7 @@
  * `{"appends": [{"stream", "records", "expectedOffset"}], "offsets": [{"stream", "consumer", "offset"}]}`.
  */
 import { isUtf8 } from 'node:buffer';
+import { setImmediate } from 'node:timers/promises';
 import { required } from '../base/assert.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
@@ -19,6 +20,8 @@ import { secondsWarning } from './seconds-warning.ts';
 
 /** Appends and offsets together: each may name a stream that has to be loaded. */
 const PARTS_MAX = 10_000;
+/** Parsing the largest batch takes seconds, in which other requests must not time out. */
+const ITEMS_AT_ONCE = 4_096;
 const ROOT = 'batch';
 
 interface BatchStore {
@@ -58,14 +61,19 @@ export async function commitBatchBody(store: BatchStore, body: Buffer): Promise<
   }
   const streamOf = (name: string): Stream => required(streams.get(name), 'the streams of a batch were found');
   const batch = store.batch();
-  const warning = addAppends(batch, appends, streamOf);
+  const warning = await addAppends(batch, appends, streamOf);
   for (const { stream, consumer, offset } of offsets) batch.storeOffset(streamOf(stream), consumer, offset);
   return { firstOffsets: await batch.commit(), ...(warning !== undefined && { warnings: [warning] }) };
 }
 
 /** Returns a warning about the first timestamp that looks like seconds. */
-function addAppends(batch: Batch, appends: readonly Append[], streamOf: (name: string) => Stream): string | undefined {
+async function addAppends(
+  batch: Batch,
+  appends: readonly Append[],
+  streamOf: (name: string) => Stream,
+): Promise<string | undefined> {
   let items = 0;
+  let pauseAt = ITEMS_AT_ONCE;
   let warning: string | undefined;
   for (const [part, { stream: name, records, expectedOffset }] of appends.entries()) {
     const stream = streamOf(name);
@@ -78,6 +86,9 @@ function addAppends(batch: Batch, appends: readonly Append[], streamOf: (name: s
       if (items > ITEMS_MAX) throw tooMany('records and headers', ITEMS_MAX);
       spool.push(record);
       warning ??= secondsWarning(record.timestamp)?.replace(/^/, `${where}: `);
+      if (items < pauseAt) continue;
+      pauseAt = items + ITEMS_AT_ONCE;
+      await setImmediate();
     }
     batch.appendSpool(stream, spool, expectedOffset);
   }

@@ -101,11 +101,16 @@ export function scanJson(
 
 /** Views of the elements of an array that was scanned, or of its first `countMax`. Each is made when it is needed. */
 export function* elementsOf(array: Buffer, countMax: number = Infinity): Generator<Buffer, undefined> {
+  const places = placesOf(array, countMax);
+  for (let at = 0; at < places.length; at += 2) yield array.subarray(places[at], places[at + 1]);
+}
+
+function placesOf(array: Buffer, countMax: number): Uint32Array {
   const places: number[] = [];
   scanJson(array, undefined, undefined, (start, end) => {
     if (places.length < 2 * countMax) places.push(start, end);
   });
-  for (let at = 0; at < places.length; at += 2) yield array.subarray(places[at], places[at + 1]);
+  return Uint32Array.from(places);
 }
 
 /** The first position from `start` on that is no whitespace. */

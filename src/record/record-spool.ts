@@ -82,7 +82,7 @@ function recordsOf({ bytes, end }: Page): RecordInput[] {
     const valueAt = keyAt + (word < 0 ? 0 : keyFieldBytes(word));
     const hasHeaders = word >= 0 && headerCount(word) > 0;
     const key = hasHeaders ? slice(keyAt + KEY_PREFIX_BYTES, innerKeyBytes(view, keyAt)) : slice(keyAt, word);
-    const headers = hasHeaders ? readHeaders(view, keyAt, word) : undefined;
+    const headers = hasHeaders ? readHeaders(view, keyAt, word) : null;
     const value = slice(valueAt, valueBytes);
     records.push(Number.isNaN(time) ? { value, key, headers } : { value, key, headers, timestamp: time });
     at = valueAt + Math.max(0, valueBytes);

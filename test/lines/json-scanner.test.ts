@@ -59,7 +59,7 @@ test('finds the elements of an array, or the first of them', () => {
   fc.assert(
     fc.property(fc.array(valid), fc.constantFrom(',', ' ,\n '), fc.nat(12), (elements, comma, countMax) => {
       const array = Buffer.from(`[ ${elements.join(comma)}]`);
-      assert.deepEqual(elementsOf(array, countMax).map(String), elements.slice(0, countMax));
+      assert.deepEqual([...elementsOf(array, countMax)].map(String), elements.slice(0, countMax));
     }),
   );
 });

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
+import { commitBatchBody } from '../../src/lines/batch-body.ts';
 import { serve } from '../../src/server.ts';
 import { atEnd } from '../support/at-end.ts';
 import { texts } from '../support/test-store.ts';
@@ -83,6 +84,16 @@ test('records of every shape and size come back as they were sent', async (t) =>
   }));
   assert.equal((await client.ask('POST', PATH, { json: { appends: [{ stream: 'out', records }] } })).status, 200);
   assert.deepEqual(await client.read('/v1/streams/out/records?limit=30000'), records);
+});
+
+test('the event loop turns while a large batch is parsed', async (t) => {
+  const { store } = await prepared(t);
+  const records = [...Array<object>(10_000).fill({ value: '' }), {}];
+  let hasTurned = false;
+  setImmediate(() => (hasTurned = true));
+  const body = Buffer.from(JSON.stringify({ appends: [{ stream: 'out', records }] }));
+  await assert.rejects(commitBatchBody(store, body), /records\[10000\]: value is missing/);
+  assert.ok(hasTurned);
 });
 
 test('skips a byte order mark, and warns of a timestamp in seconds', async (t) => {
