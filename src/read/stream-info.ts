@@ -78,8 +78,18 @@ export async function streamInfo(
   stream: StreamDescription,
   assigned: StoredEnd,
 ): Promise<StreamInfo> {
-  const { streamId, name } = stream;
-  const config = await currentConfig(source.coordinator, stream);
+  const [config, counts] = await Promise.all([
+    currentConfig(source.coordinator, stream),
+    countStream(source, stream.streamId, assigned),
+  ]);
+  return { name: stream.name, config, metadata: structuredClone(config.metadata ?? {}), ...counts };
+}
+
+async function countStream(
+  source: InfoSource,
+  streamId: number,
+  assigned: StoredEnd,
+): Promise<Omit<StreamInfo, 'name' | 'config' | 'metadata'>> {
   for (;;) {
     const totals = await source.coordinator.streamTotals(streamId);
     // Taken together, before anything can be flushed in between.
@@ -89,9 +99,6 @@ export async function streamInfo(
     const excess = await excessOf(source, streamId, totals, Math.max(unflushed.voidFrom, totals.firstOffset));
     if (excess === undefined) continue;
     return {
-      name,
-      config,
-      metadata: structuredClone(config.metadata ?? {}),
       firstOffset: totals.firstOffset,
       nextOffset: Math.max(durableOffset, nextOffset),
       durableOffset,
