@@ -398,7 +398,7 @@ export class Stream {
   }
 
   /**
-   * A `Writable` of records: values, or objects with `value`, `key` and `timestamp`. Its backpressure is the ring's.
+   * A `Writable` of records: values, or objects with `value` and the `AppendOptions`. Its backpressure is the ring's.
    */
   writable(): Writable {
     return new RecordWritable((records) => this.appendMany(records));
