@@ -1,5 +1,5 @@
 /** What may be set per stream. */
-import { parseMetadata, type StreamMetadata } from './stream-metadata.ts';
+import { metadataText, parseMetadata, type StreamMetadata } from './stream-metadata.ts';
 
 /** Codec of chunks in segments. */
 export type Compression = 'lz4' | 'none';
@@ -24,7 +24,7 @@ export interface StreamConfig {
   readonly cleanup: Cleanup;
   /** Milliseconds from logical deletion until the bytes are gone from every file. Off when absent. */
   readonly deletionDeadline?: number;
-  /** What the user keeps with the stream, frozen. Absent when there is none. */
+  /** What the user keeps with the stream: frozen, and parsed at each access. Absent when there is none. */
   readonly metadata?: StreamMetadata;
 }
 
@@ -40,9 +40,35 @@ export interface StreamDescription {
 
 export const STREAM_CONFIG_DEFAULT: StreamConfig = { compression: 'lz4', retention: {}, cleanup: 'delete' };
 
-/** `settings` with the metadata of that JSON text. */
+const TEXT: unique symbol = Symbol('metadata text');
+
+const METADATA_FROM_TEXT: PropertyDescriptorMap = {
+  metadata: {
+    enumerable: true,
+    get(this: { [TEXT]: string }) {
+      return parseMetadata(this[TEXT]);
+    },
+  },
+  // Otherwise `console.log` shows `[Getter]`.
+  [Symbol.for('nodejs.util.inspect.custom')]: {
+    value(this: StreamConfig) {
+      return { ...this };
+    },
+  },
+};
+
+/**
+ * `settings` with the metadata of that JSON text. Handles and listings hold only the text, which the heap limit counts:
+ * parsed, it can take twenty times as much.
+ */
 export function withMetadata(settings: StreamConfig, text: string | undefined): StreamConfig {
-  return text === undefined ? settings : { ...settings, metadata: parseMetadata(text) };
+  if (text === undefined) return settings;
+  return Object.defineProperties(Object.defineProperty({ ...settings }, TEXT, { value: text }), METADATA_FROM_TEXT);
+}
+
+/** The config's metadata as checked JSON text. */
+export function metadataTextOf(config: StreamConfig & { readonly [TEXT]?: string }): string | undefined {
+  return Object.hasOwn(config, TEXT) ? config[TEXT] : metadataText(config.metadata);
 }
 
 /** Whether the engine treats both alike. It never looks at metadata. */

@@ -3,7 +3,13 @@ import type { Coordinator } from '../coordinator/coordinator.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
-import { STREAM_CONFIG_DEFAULT, type Retention, type StreamConfig, withMetadata } from '../record/stream-config.ts';
+import {
+  metadataTextOf,
+  STREAM_CONFIG_DEFAULT,
+  type Retention,
+  type StreamConfig,
+  withMetadata,
+} from '../record/stream-config.ts';
 import { metadataText } from '../record/stream-metadata.ts';
 
 /** Every option may be left out: a new stream takes the default, an existing one keeps what it has. */
@@ -32,7 +38,7 @@ export function configOf(options: StreamOptions, base: StreamConfig = STREAM_CON
   const deletionDeadline = limit('deletionDeadline', wanted ?? undefined);
   return withMetadata(
     { compression, cleanup, retention, ...(deletionDeadline === undefined ? {} : { deletionDeadline }) },
-    metadataText(options.metadata === undefined ? base.metadata : options.metadata),
+    options.metadata === undefined ? metadataTextOf(base) : metadataText(options.metadata),
   );
 }
 

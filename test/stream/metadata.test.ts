@@ -2,10 +2,13 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
+import { inspect } from 'node:util';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { attachProducer, restore, type Store, type StreamOptions } from '../../src/index.ts';
+import { intercepted } from '../../src/store/directory/intercepted.ts';
 import { filesBelow } from '../golden/fixtures.ts';
 import { until } from '../support/child-processes.ts';
+import { collectGarbage } from '../support/garbage.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { coded, openStore, StoreFolder } from '../support/test-store.ts';
 
@@ -43,6 +46,27 @@ suite('stream metadata', () => {
     ((await metadataOf(store)) as typeof metadata).schema.fields.pop();
     assert.throws(() => (orders.config.metadata as typeof metadata).schema.fields.pop(), TypeError);
     assert.deepEqual([await metadataOf(store), await metadataOf(store, 'new')], [metadata, metadata]);
+  });
+
+  test('takes only the memory of its text in handles and listings', async (t) => {
+    const store = await openStore(t);
+    // 16 KB of text, and 340 KB as objects.
+    const options = { metadata: { many: Array.from({ length: 5_400 }, () => ({})) } };
+    collectGarbage();
+    const before = process.memoryUsage().heapUsed;
+    const handles = await Promise.all(Array.from({ length: 40 }, (_, index) => store.stream(`s${index}`, options)));
+    const listed = await store.streams();
+    collectGarbage();
+    const grown = process.memoryUsage().heapUsed - before;
+    assert.ok(grown < 8_000_000, `${grown} bytes`);
+    assert.deepEqual([handles[0]?.config.metadata, listed[0]?.config.metadata], [options.metadata, options.metadata]);
+  });
+
+  test('is printed and copied with its config', async (t) => {
+    const { config } = await (await (await openStore(t)).stream('orders', { metadata })).info();
+    const plain = { compression: 'lz4', retention: {}, cleanup: 'delete', metadata };
+    assert.deepEqual([config, { ...config }, structuredClone(config)], [plain, plain, plain]);
+    assert.match(inspect(config), /metadata: { owner: 'billing'/);
   });
 
   test('has __proto__ as an ordinary key', async (t) => {
@@ -116,6 +140,22 @@ suite('stream metadata', () => {
     assert.deepEqual((await orders.info()).metadata, metadata);
     await orders.configure({ cleanup: 'compact' });
     assert.deepEqual(await metadataOf(there), metadata);
+  });
+
+  test('costs info() no round trip of its own', async (t) => {
+    const { options } = await sharedStores();
+    const steps: string[] = [];
+    const open: NonNullable<typeof options.coordinator>['open'] = async (...given) =>
+      intercepted(await options.coordinator!.open(...given), {
+        streams: (call) => call().finally(() => steps.push('config answered')),
+        streamTotals: (call) => (steps.push('totals asked'), call()),
+      });
+    const folder = new StoreFolder(t);
+    const store = await folder.open({ ...options, objects: join(folder.parent, 'objects'), coordinator: { open } });
+    const orders = await store.stream('orders');
+    steps.length = 0;
+    await orders.info();
+    assert.deepEqual([steps[0], steps.at(-1)], ['totals asked', 'config answered']);
   });
 
   test('is refused up front by a coordinator that does not say it stores it', async (t) => {

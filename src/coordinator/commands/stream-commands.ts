@@ -1,11 +1,11 @@
 import { MillraceError } from '../../errors/millrace-error.ts';
 import {
   haveSameSettings,
+  metadataTextOf,
   type StreamConfig,
   type StreamDescription,
   withMetadata,
 } from '../../record/stream-config.ts';
-import { metadataText } from '../../record/stream-metadata.ts';
 import type { Trimmed, Truncation } from '../coordinator.ts';
 import { describeStream } from '../queries/stream-queries.ts';
 import type { StateEvent, TrimsDropped } from '../state/event.ts';
@@ -27,7 +27,7 @@ export function createStream(
   const existing = state.streams.named(name);
   if (existing !== undefined) return decide({ stream: describeStream(existing), created: false });
   const stream = { streamId: state.nextStreamId, name: ownName, config: checkConfig(config) };
-  const metadata = metadataText(config.metadata);
+  const metadata = metadataTextOf(config);
   checkRoomToCreate(state, name, metadata);
   const events: StateEvent[] = [{ type: 'streamCreated', ...stream }];
   if (metadata !== undefined) events.push({ type: 'metadataSet', streamId: stream.streamId, metadata });
@@ -42,7 +42,7 @@ export function configureStream(
   const stream = findStreamRow(state, streamId);
   const wanted = change(describeStream(stream).config);
   const config = checkConfig(wanted);
-  const metadata = metadataText(wanted.metadata);
+  const metadata = metadataTextOf(wanted);
   checkRoomForMetadata(state, stream, metadata);
   const events: StateEvent[] = [];
   // Compaction forgets what it knows of all objects when any stream is configured.

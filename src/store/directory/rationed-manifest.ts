@@ -5,7 +5,7 @@
 import { type Coordinator, ONE_RUN } from '../../coordinator/coordinator.ts';
 import { isDiskFull, ROOM_REMEDY } from '../../errors/write-failure.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import { metadataText } from '../../record/stream-metadata.ts';
+import { metadataTextOf } from '../../record/stream-config.ts';
 import { intercepted, type Interceptors } from './intercepted.ts';
 import type { Reserve } from './reserve.ts';
 
@@ -88,15 +88,15 @@ function rationedConfigs(
   return {
     createStream: (call, _, config) =>
       admitting(async (admit) => {
-        admit(metadataText(config.metadata));
+        admit(metadataTextOf(config));
         return call();
       }),
     configureStream: (_, streamId, change) =>
       admitting((admit) =>
         inner.configureStream(streamId, (config) => {
           const changed = change(config);
-          const metadata = metadataText(changed.metadata);
-          if (metadata !== metadataText(config.metadata)) admit(metadata);
+          const metadata = metadataTextOf(changed);
+          if (metadata !== metadataTextOf(config)) admit(metadata);
           return changed;
         }),
       ),
