@@ -9,7 +9,7 @@ import { METADATA_BYTES_MAX, METADATA_DEPTH_MAX } from '../limits/limits.ts';
 export type StreamMetadata = Readonly<Record<string, unknown>>;
 
 /** `undefined` for no metadata, which an empty object is too. Reads each property once. */
-export function metadataText(metadata: StreamMetadata | null | undefined): string | undefined {
+export function metadataText(metadata: object | null | undefined): string | undefined {
   if (metadata === undefined || metadata === null) return undefined;
   if (!isPlainObject(metadata))
     throw invalid(`option metadata must be a plain object or null, not ${kindOf(metadata)}`);
