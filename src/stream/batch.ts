@@ -111,10 +111,12 @@ export class Batch {
 
   #join(given: Stream | JsonStream<unknown>): TrackedStream {
     const stream = given instanceof JsonStream ? given.target : given;
-    const state = stream instanceof Stream ? stream.stateIn(this.#context) : undefined;
-    if (state === undefined) throw invalid("a batch takes only streams of its own store's stream() or findStream()");
-    this.#streams.add(stream as Stream);
-    return state;
+    if (stream instanceof Stream) {
+      this.#streams.add(stream);
+      const state = stream.stateIn(this.#context);
+      if (state !== undefined) return state;
+    }
+    throw invalid("a batch takes only streams of its own store's stream() or findStream()");
   }
 
   #checkOpen(): void {

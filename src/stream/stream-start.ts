@@ -101,7 +101,7 @@ export async function backwardPlaceOf(
 ): Promise<CursorStart> {
   const { from = 'last' } = options;
   const forwards = (place: ReadFrom): Promise<CursorStart> =>
-    placeOf(context, stream, { ...options, from: place, onTrimmed: 'skip', skipped: undefined }, halt, {
+    placeOf(context, stream, { ...options, from: place, onTrimmed: 'skip', skipped: () => undefined }, halt, {
       begunAt: undefined,
       hasFailed: false,
     });
