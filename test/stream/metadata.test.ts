@@ -48,19 +48,24 @@ suite('stream metadata', () => {
     assert.deepEqual([await metadataOf(store), await metadataOf(store, 'new')], [metadata, metadata]);
   });
 
-  test('takes only the memory of its text in handles and listings', async (t) => {
-    const store = await openStore(t);
-    // 16 KB of text, and 340 KB as objects.
-    const options = { metadata: { many: Array.from({ length: 5_400 }, () => ({})) } };
-    collectGarbage();
-    const before = process.memoryUsage().heapUsed;
-    const handles = await Promise.all(Array.from({ length: 40 }, (_, index) => store.stream(`s${index}`, options)));
-    const listed = await store.streams();
-    collectGarbage();
-    const grown = process.memoryUsage().heapUsed - before;
-    assert.ok(grown < 8_000_000, `${grown} bytes`);
-    assert.deepEqual([handles[0]?.config.metadata, listed[0]?.config.metadata], [options.metadata, options.metadata]);
-  });
+  // Each is 16 KB as text. The first is 340 KB as objects.
+  for (const [what, streams, large] of [
+    ['is not kept parsed', 40, { many: Array.from({ length: 5_400 }, () => ({})) }],
+    ['is not kept twice', 600, { text: 'ж'.repeat(8_000) }],
+  ] as const) {
+    test(`${what} by handles and listings`, async (t) => {
+      const store = await openStore(t);
+      collectGarbage();
+      const before = process.memoryUsage().heapUsed;
+      const names = Array.from({ length: streams }, (_, index) => `s${index}`);
+      const handles = await Promise.all(names.map((name) => store.stream(name, { metadata: large })));
+      const listed = await store.streams();
+      collectGarbage();
+      const grown = process.memoryUsage().heapUsed - before;
+      assert.ok(grown < 16_000_000, `${grown} bytes`);
+      assert.deepEqual([handles[0]?.config.metadata, listed[0]?.config.metadata], [large, large]);
+    });
+  }
 
   test('is printed and copied with its config', async (t) => {
     const { config } = await (await (await openStore(t)).stream('orders', { metadata })).info();

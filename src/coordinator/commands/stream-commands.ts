@@ -42,7 +42,9 @@ export function configureStream(
   const stream = findStreamRow(state, streamId);
   const wanted = change(describeStream(stream).config);
   const config = checkConfig(wanted);
-  const metadata = metadataTextOf(wanted);
+  const text = metadataTextOf(wanted);
+  // The row's own string where it stays: the handle would otherwise hold a second copy.
+  const metadata = text === stream.metadata ? stream.metadata : text;
   checkRoomForMetadata(state, stream, metadata);
   const events: StateEvent[] = [];
   // Compaction forgets what it knows of all objects when any stream is configured.
