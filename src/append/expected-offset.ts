@@ -1,6 +1,6 @@
 /** The condition of an append: the offset that its first record must get. */
 import { invalid, shown } from '../errors/argument-checks.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { BatchAppend, BatchJudge } from './atomic-batch.ts';
 import type { WritableStreamState } from './frame-appender.ts';
 
@@ -50,7 +50,7 @@ export function conditionsJudge(appends: readonly BatchAppend[]): BatchJudge {
     trackingBytes: 0,
     refusal: () => {
       const ends = endsAfter(appends);
-      return ends instanceof Map ? undefined : ends;
+      return isMillraceError(ends) ? ends : undefined;
     },
     placed: () => undefined,
     outcome: (firstOffsets) => firstOffsets,

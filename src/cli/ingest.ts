@@ -131,7 +131,7 @@ async function appendAt(
     const settings = streamOptionsOf(options, stream.config);
     if (Object.keys(settings).length > 0) await stream.configure(settings);
   });
-  if (isMillraceError(failure, 'ERR_MILLRACE_OFFSET_CONFLICT')) next = Number(failure.details['actual']);
+  if (isMillraceError(failure, 'ERR_MILLRACE_OFFSET_CONFLICT')) next = failure.details.actual;
   return { kept, next, failure };
 }
 

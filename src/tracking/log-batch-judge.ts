@@ -1,7 +1,7 @@
 /** Decides a batch with a WAL, where its consumer offsets are tracking frames in the block of its records. */
 import type { BatchAppend, BatchJudge, WriteTracking } from '../append/atomic-batch.ts';
 import { endsAfter } from '../append/expected-offset.ts';
-import type { MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError, type MillraceError } from '../errors/millrace-error.ts';
 import { beyondLast } from '../errors/offset-checks.ts';
 import { TRACKING_ENTRY, trackingEntryBytes } from '../record/tracking-format.ts';
 import { frameContent, trackingFrameBytes } from '../record/tracking-frames.ts';
@@ -35,7 +35,7 @@ export class LogBatchJudge implements BatchJudge {
 
   refusal(): MillraceError | undefined {
     const ends = endsAfter(this.#appends);
-    if (!(ends instanceof Map)) return ends;
+    if (isMillraceError(ends)) return ends;
     for (const { stream, tracker, offsets } of this.#streams) {
       const end = ends.get(stream) ?? stream.nextOffset;
       for (const offset of offsets.values()) if (offset >= end) return beyondLast(stream.name, offset, end - 1);

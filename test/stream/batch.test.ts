@@ -141,7 +141,7 @@ for (const isFull of [false, true]) {
     const { folder, store, input } = await pipeline(t);
     const fill = await fillRing(store);
     const calls = [
-      isFull ? fill() : undefined,
+      isFull ? fill() : Promise.resolve(),
       input.storeOffset('batch last', 1),
       store.batch().storeOffset(input, 'batch last', 2).storeOffset(input, 'batch first', 2).commit(),
       input.storeOffset('batch first', 3, { durable: true }),
