@@ -50,6 +50,7 @@ const RECORD_FIELDS: ReadonlySet<string> = new Set([
 export const TEXT_BYTES_PER_UNIT = 3;
 /** Above this, an exact count is worth its pass. */
 const TEXT_EXACT_FROM = 4_096;
+const SHORT_KEY_LENGTH_MAX = 24;
 
 /** Room that a value needs: exact for bytes, an upper bound for short text. */
 export function valueRoom(value: RecordValue): number {
@@ -67,7 +68,7 @@ export function exactValueRoom(value: RecordValue): number {
 /** The key as bytes; throws `ERR_MILLRACE_INVALID_ARGUMENT` or `ERR_MILLRACE_RECORD_TOO_LARGE`. */
 export function keyBytes(key: string | Uint8Array | null | undefined): Uint8Array | null {
   if (key === null || key === undefined) return null;
-  const bytes = typeof key === 'string' ? Buffer.from(key) : key;
+  const bytes = typeof key === 'string' ? textBytes(key) : key;
   if (!isBytes(bytes)) throw invalid(`key must be a string, a Uint8Array or null, not ${describe(key)}`);
   if (bytes.length === 0) checkAttached(bytes);
   if (bytes.length > KEY_BYTES_MAX) {
@@ -75,6 +76,18 @@ export function keyBytes(key: string | Uint8Array | null | undefined): Uint8Arra
       'ERR_MILLRACE_RECORD_TOO_LARGE',
       `key of ${bytes.length} bytes exceeds the limit of ${KEY_BYTES_MAX}`,
     );
+  }
+  return bytes;
+}
+
+/** As `Buffer.from`, whose calls into the runtime cost more than a loop over a short ASCII key. */
+function textBytes(text: string): Uint8Array {
+  if (text.length > SHORT_KEY_LENGTH_MAX) return Buffer.from(text);
+  const bytes = Buffer.allocUnsafe(text.length);
+  for (let index = 0; index < text.length; index += 1) {
+    const unit = text.charCodeAt(index);
+    if (unit >= 0x80) return Buffer.from(text);
+    bytes[index] = unit;
   }
   return bytes;
 }

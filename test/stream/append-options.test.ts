@@ -42,3 +42,11 @@ test('a deletion deadline is switched off with null, and kept when it is left ou
   assert.equal(configOf({}, set).deletionDeadline, 5_000);
   assert.equal(configOf({ deletionDeadline: null }, set).deletionDeadline, undefined);
 });
+
+test('a text key is UTF-8 at every length', () => {
+  for (const unit of ['a', '\x7f', '\x80', 'é', '€', '\u{1f33e}', '\ud800']) {
+    for (const key of ['', unit, `key-${unit}`, 'k'.repeat(23) + unit, 'k'.repeat(24) + unit]) {
+      assert.deepEqual(keyBytes(key), Buffer.from(key));
+    }
+  }
+});
