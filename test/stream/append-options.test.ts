@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
-import { checkAppendOptions, checkRecord } from '../../src/record/record-input.ts';
+import { checkAppendOptions, checkRecord, keyBytes } from '../../src/record/record-input.ts';
 import { configOf } from '../../src/stream/stream-options.ts';
 
 const isInvalid = (message: RegExp) => (error: unknown) =>
