@@ -37,15 +37,15 @@ describe('appends without a WAL', () => {
     append(ORDERS, 9);
     await Promise.resolve();
     assert.deepEqual(answers, []);
-    const outcomes = new Map<number, RunOutcome>([
-      [ORDERS, { localOffset: 7, shift: 100 }],
-      [CLICKS, { localOffset: 0, shift: 40 }],
+    const outcomes = new Map<number, RunOutcome[]>([
+      [ORDERS, [{ localOffset: 7, shift: 100 }]],
+      [CLICKS, [{ localOffset: 0, shift: 40 }]],
     ]);
     durability.committed(slotOf(0), outcomes);
     await durable;
     assert.deepEqual(answers, [107, 40, 108, 'durable']);
     durability.sealed(1);
-    durability.committed(slotOf(1), new Map([[ORDERS, { localOffset: 9, shift: 250 }]]));
+    durability.committed(slotOf(1), new Map([[ORDERS, [{ localOffset: 9, shift: 250 }]]]));
     assert.deepEqual(answers.slice(4), [259]);
   });
 
@@ -55,7 +55,7 @@ describe('appends without a WAL', () => {
     append(GONE, 0);
     durability.sealed(0);
     const refused = new MillraceError('ERR_MILLRACE_CONFLICT', 'somebody else has published');
-    durability.committed(slotOf(0), new Map([[ORDERS, { localOffset: 0, refused }]]));
+    durability.committed(slotOf(0), new Map([[ORDERS, [{ localOffset: 0, refused }]]]));
     assert.deepEqual(answers, ['ERR_MILLRACE_CONFLICT', 'ERR_MILLRACE_STREAM_NOT_FOUND']);
   });
 });

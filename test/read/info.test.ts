@@ -127,7 +127,7 @@ test('what changes while it counts is in all of the answer or in none of it', as
     durableNextOffset: () => assigned.nextOffset,
     unflushedTotals: () => ({ records: 0, userBytes: 0, voidFrom: assigned.epoch > 0 ? 15 : Infinity }),
   };
-  const description = { streamId: 1, name: 'a' } as StreamDescription;
+  const description = { streamId: 1, name: 'a', config: {} } as StreamDescription;
   const { firstOffset, nextOffset, durableOffset, records, epoch } = await streamInfo(source, description, assigned);
   assert.deepEqual(
     { firstOffset, nextOffset, durableOffset, records, epoch },

@@ -47,7 +47,7 @@ async function world(found: (run: FoundRun, refreshes: number) => Omit<FoundRuns
     unflushedTotals: () => ({ records: 0, userBytes: 0, voidFrom: Infinity }),
     check: () => undefined,
   } as unknown as StreamContext;
-  const description = { streamId: STREAM_ID, name: 'a' } as StreamDescription;
+  const description = { streamId: STREAM_ID, name: 'a', config: {} } as StreamDescription;
   const state = { ...newStream(STREAM_ID), name: 'a', firstOffset: 0, tracker: undefined };
   return { stream: new Stream(description, state, context), refreshes: () => refreshes };
 }
