@@ -48,7 +48,7 @@ export class SharedReferences implements StreamReferences {
   #known = new Map<string, number>();
   readonly #held = new HeldOffsets();
   /** Calls of `store` whose offset is being checked. */
-  readonly #checking = new Set<Promise<void>>();
+  readonly #checking = new Set<Promise<unknown>>();
   #firstOffset = 0;
   #pendingSince = 0;
   readonly #writing = new Turns();
@@ -91,20 +91,18 @@ export class SharedReferences implements StreamReferences {
 
   async store(reference: string, offset: number | undefined, durable: boolean, check?: Promise<void>): Promise<void> {
     const { turn } = this.#held;
-    const take = (): void => {
+    // Watched in the step that takes it: `discard` tells only those who watch.
+    const take = (): (() => void) | undefined => {
       this.#tell(reference);
       if (!this.#held.keep(reference, offset, turn)) this.#gather(reference, offset);
       if (!durable) this.#arm();
       this.#host.changed?.();
+      return durable ? this.#watch(reference) : undefined;
     };
     const taken = check?.then(take);
-    if (taken === undefined) take();
-    else {
-      this.#checking.add(taken);
-      await taken.finally(() => this.#checking.delete(taken));
-    }
-    if (!durable) return;
-    const leave = this.#watch(reference);
+    if (taken !== undefined) this.#checking.add(taken);
+    const leave = taken === undefined ? take() : await taken.finally(() => this.#checking.delete(taken));
+    if (leave === undefined) return;
     try {
       const released = this.#held.released(reference);
       if (released !== undefined) await released;

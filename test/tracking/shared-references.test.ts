@@ -166,3 +166,17 @@ test('whoever waits for an offset behind a batch hears that it was forgotten', a
   await assert.rejects(storing, { code: 'ERR_MILLRACE_CLOSED' });
   assert.equal(stored.size, 0);
 });
+
+test('a checked offset is acknowledged only if it is stored, at whichever step the store stops', async () => {
+  const outcomes = new Set<boolean>();
+  for (let steps = 0; steps < 12; steps += 1) {
+    const { references, stored } = new Subject();
+    const storing = references.store('a', 1, true, Promise.resolve());
+    for (let step = 0; step < steps; step += 1) await Promise.resolve();
+    references.discard();
+    const [{ status }] = await Promise.allSettled([storing]);
+    assert.equal(status === 'fulfilled', stored.has('a'), `after ${steps} steps`);
+    outcomes.add(stored.has('a'));
+  }
+  assert.equal(outcomes.size, 2, 'some were forgotten, and some stored');
+});
