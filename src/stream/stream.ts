@@ -37,7 +37,8 @@ import { JsonStream } from './json-stream.ts';
 import { RecordIterator } from '../read/record-iterator.ts';
 import { lookUpRecord } from './record-lookup.ts';
 import { RecordWritable } from './record-writable.ts';
-import { Publisher } from '../tracking/publisher.ts';
+import type { Publisher } from '../tracking/publisher.ts';
+import { PublisherHandles } from '../tracking/publisher-handles.ts';
 import { checkReference } from '../tracking/reference.ts';
 import { streamInfo, type StreamInfo } from '../read/stream-info.ts';
 import { checkMetadataSupport, configOf, copyOptions, type StreamOptions } from './stream-options.ts';
@@ -59,7 +60,7 @@ export class Stream {
   #description: StreamDescription;
   readonly #state: TrackedStream;
   readonly #context: StreamContext;
-  #publishers: Map<string, Publisher> | undefined;
+  #publishers: PublisherHandles | undefined;
   /** Where the stream ended when it was last looked up or read: it ends there or later. */
   #committedEnd = 0;
   #deleted = false;
@@ -267,11 +268,11 @@ export class Stream {
     const { streamId } = this.#description;
     const { firstOffset } = await this.#context.coordinator.findRuns(streamId, 0, { maxRuns: 1, maxBytes: 1 });
     if (nextOffset < firstOffset) throw outOfRange(this.name, nextOffset, firstOffset);
-    const forget = [...(this.#publishers?.values() ?? [])].map((publisher) => publisher.claimsToForget());
+    const forgetClaims = this.#publishers?.claimsToForget();
     await this.#lane().truncate(this.#state, nextOffset, (epoch) => {
       this.#context.truncated(streamId, { nextOffset, epoch });
       this.#references?.cut(nextOffset, firstOffset);
-      for (const forgetClaims of forget) forgetClaims();
+      forgetClaims?.();
     });
     if (this.config.deletionDeadline !== undefined) await this.#context.startDeadline(this.#state);
   }
@@ -336,21 +337,18 @@ export class Stream {
   publisher(reference: string): Publisher {
     this.#check();
     checkReference(reference);
-    let publisher = this.#publishers?.get(reference);
-    if (publisher === undefined) {
-      publisher = new Publisher(reference, {
-        stream: this.#state,
-        timers: this.#context.timers,
-        lane: () => this.#lane(),
-        references: () => {
-          // Whoever was told by a producer in another thread may ask before this thread was woken.
-          this.#context.look(this.#state.streamId);
-          return this.#requireReferences();
-        },
-      });
-      (this.#publishers ??= new Map()).set(reference, publisher);
-    }
-    return publisher;
+    this.#publishers ??= new PublisherHandles({
+      stream: this.#state,
+      timers: this.#context.timers,
+      lane: () => this.#lane(),
+      references: () => {
+        // Whoever was told by a producer in another thread may ask before this thread was woken.
+        this.#context.look(this.#state.streamId);
+        return this.#requireReferences();
+      },
+      released: (released) => this.#state.tracker?.forget(released),
+    });
+    return this.#publishers.get(reference);
   }
 
   /** Changes the options given and keeps the others. `retention` and `metadata` are each replaced as a whole. */
