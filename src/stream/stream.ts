@@ -5,6 +5,7 @@ import { required } from '../base/assert.ts';
 import { READ_COST } from '../base/loop-share.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { flag } from '../errors/argument-checks.ts';
+import { takeNoOptions } from '../errors/ignored-options.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { KeyField } from '../record/header-format.ts';
@@ -66,6 +67,11 @@ export class Stream {
   #deleted = false;
   /** Each call of `configure` starts from what the one before has set. Absent while none runs. */
   #configuring: Turns | undefined;
+
+  static {
+    takeNoOptions('stream', this.prototype, ['get', 'trim', 'queryOffset', 'offsets', 'publisher', 'info']);
+    takeNoOptions('stream', this.prototype, ['writable', 'json']);
+  }
 
   /** @internal */
   constructor(description: StreamDescription, state: TrackedStream, context: StreamContext) {

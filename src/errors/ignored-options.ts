@@ -1,0 +1,32 @@
+/** Options that a call accepts without effect. Programs that pass them keep working, and get a process warning. */
+
+const warned = new Set<string>();
+
+/** Warns once for each `option`, which names it and who takes it. `advice` says why, or what to do instead. */
+export function warnIgnored(option: string, advice: string): void {
+  if (warned.has(option)) return;
+  warned.add(option);
+  process.emitWarning(`millrace ignores ${option}: ${advice}`, { code: 'MILLRACE_IGNORED_OPTION' });
+}
+
+/** Warns if `surplus`, an argument that `subject` does not take, is an options object. `map` passes other things. */
+export function warnOfSurplus(subject: string, surplus: unknown): void {
+  if (typeof surplus !== 'object' || surplus === null || Object.getPrototypeOf(surplus) !== Object.prototype) return;
+  for (const [name, value] of Object.entries(surplus)) {
+    if (value !== undefined) warnIgnored(`option ${name} of ${subject}()`, 'the call takes no options there');
+  }
+}
+
+/** Makes methods without optional parameters warn of an options object that follows their arguments. */
+export function takeNoOptions<T extends object>(subject: string, prototype: T, names: (keyof T & string)[]): void {
+  for (const name of names) {
+    const method = prototype[name] as (...given: unknown[]) => unknown;
+    const { length } = method;
+    const value = function (this: T, ...given: unknown[]): unknown {
+      if (given.length > length) warnOfSurplus(`${subject}.${name}`, given[length]);
+      return method.apply(this, given);
+    };
+    Object.defineProperties(value, { name: { value: name }, length: { value: length } });
+    Object.defineProperty(prototype, name, { value });
+  }
+}
