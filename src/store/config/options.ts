@@ -132,7 +132,7 @@ export interface Settings {
   readonly isGraceGiven: boolean;
 }
 
-const OPTION_NAMES = new Set([
+export const OPTION_NAMES: ReadonlySet<string> = new Set([
   'dir',
   'readOnly',
   'salvage',

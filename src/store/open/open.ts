@@ -11,7 +11,7 @@ import { SegmentAccess } from '../../read/segment-access.ts';
 import { backupSourceOf } from '../backup/backup.ts';
 import { closingOnFailure } from '../closing.ts';
 import { type JobPool, type StoreEnvironment, systemEnvironment } from '../config/environment.ts';
-import { type OpenOptions, type Settings, settingsOf } from '../config/options.ts';
+import type { OpenOptions, Settings } from '../config/options.ts';
 import { prepareDirectory } from '../directory/birth.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { Store } from '../store.ts';
@@ -27,6 +27,7 @@ import {
 import { openManifest } from './open-manifest.ts';
 import { admitWriter, openObjects } from './open-objects.ts';
 import { openWriter } from './open-writer.ts';
+import { openWithBoth } from './second-argument.ts';
 
 /** Without a WAL, appends wait for uploads: a thread runs several at once to hide a remote store's latency. */
 const UPLOADS_PER_THREAD = 4;
@@ -35,19 +36,38 @@ const RETRY_FIRST = 10;
 const RETRY_MAX = 500;
 
 /**
+ * As `open({ dir, ...options })`: `open('./data', { readOnly: true })`. An unknown name is ignored with a process
+ * warning. So are all options but `readOnly` if one is invalid, or if the store was created without it.
+ */
+export function open(dir: string, options: Omit<OpenOptions, 'dir'> | undefined): Promise<Store>;
+/**
  * Opens the store in a directory, or makes one there.
  * `ERR_MILLRACE_LOCKED`: another process writes to it. `ERR_MILLRACE_WAL_CORRUPT`, `ERR_MILLRACE_MANIFEST_CORRUPT`:
  * acknowledged data is damaged. `ERR_MILLRACE_DIRECTORY_UNUSABLE`, `ERR_MILLRACE_DISK_FULL`: the directory cannot hold
  * a store. `ERR_MILLRACE_FORMAT_TOO_NEW`: a newer millrace wrote it. `ERR_MILLRACE_UNAVAILABLE`: file descriptors were
- * short for 10 s. `ERR_MILLRACE_NOT_OWNER`: it is a copy of a store that owns the same objects.
+ * short for 10 s.
  */
-export function open(options: string | OpenOptions): Promise<Store> {
-  return openIn(systemEnvironment, options);
+export function open(options: string | OpenOptions): Promise<Store>;
+export function open(options: string | OpenOptions, more?: unknown): Promise<Store> {
+  return openBoth(systemEnvironment, options, more);
 }
 
+/** As `open(dir, options)`, on the system that the environment is. */
+export function openIn(
+  environment: StoreEnvironment,
+  dir: string,
+  options: Omit<OpenOptions, 'dir'> | undefined,
+): Promise<Store>;
 /** As `open`, on the system that the environment is: a simulated one, for tests. */
-export async function openIn(environment: StoreEnvironment, options: string | OpenOptions): Promise<Store> {
-  const store = await openPatiently(environment, settingsOf(options));
+export function openIn(environment: StoreEnvironment, options: string | OpenOptions): Promise<Store>;
+export function openIn(environment: StoreEnvironment, options: string | OpenOptions, more?: unknown): Promise<Store> {
+  return openBoth(environment, options, more);
+}
+
+async function openBoth(environment: StoreEnvironment, first: string | OpenOptions, second: unknown): Promise<Store> {
+  const store = await openWithBoth(environment.fileSystem, first, second, (settings) =>
+    openPatiently(environment, settings),
+  );
   return store.ready();
 }
 
