@@ -47,13 +47,17 @@ export class TrackingState {
     this.apply(entries);
   }
 
-  /** A publisher's record is in the log. With one publisher too many, the one that published least recently goes. */
-  published(reference: string, publishingId: number, offset: number): void {
+  /**
+   * A publisher's record is in the log. With one publisher too many, the one that published least recently goes, and is
+   * returned.
+   */
+  published(reference: string, publishingId: number, offset: number): string | undefined {
     this.#publishers.delete(reference);
     this.#publishers.set(reference, { publishingId, offset });
-    if (this.#publishers.size <= PUBLISHERS_MAX) return;
+    if (this.#publishers.size <= PUBLISHERS_MAX) return undefined;
     const [least] = this.#publishers.keys();
     this.#publishers.delete(least as string);
+    return least;
   }
 
   /**

@@ -22,7 +22,8 @@ import { FillingAge } from '../../append/filling-age.ts';
 import type { NamedStreamState } from '../../append/atomic-batch.ts';
 import { Lane, type TrackingSource } from '../../append/lane.ts';
 import { checkStreamName } from '../../stream/name.ts';
-import { Publisher } from '../../tracking/publisher.ts';
+import type { Publisher } from '../../tracking/publisher.ts';
+import { PublisherHandles } from '../../tracking/publisher-handles.ts';
 import { checkReference } from '../../tracking/reference.ts';
 import { refusalsOf } from '../../append/refused-ids.ts';
 import { copyOptions, type StreamOptions } from '../../stream/stream-options.ts';
@@ -159,6 +160,7 @@ export class Producer {
       this.#check();
       return this.#lane;
     },
+    hasFailed: () => this.#lane.failure !== undefined,
     release: (stream) => this.#release(stream),
     publisher: async (streamId, reference) =>
       (await this.#ask({ type: 'publisher', streamId, reference })) as KnownPublisher,
@@ -233,7 +235,7 @@ export class Producer {
     if (stream === undefined) throw new MillraceError('ERR_MILLRACE_CLOSED', `stream ${streamId} was released`);
     await this.#lane.appendTracking(stream.state, sourceOf(contents));
     // On its way back: the store waits for this answer, and flushes the fillings that have ended by then.
-    if (stream.isBarred || this.#closing !== undefined) this.#lane.seal();
+    if (stream.isBarred || this.#closing !== undefined) await this.#settle();
   }
 
   #fail(error: MillraceError): void {
@@ -253,6 +255,7 @@ const JUDGES: Judges = { assignsOffsets: true, judge: conditionsJudge };
 interface ProducerStreamHost {
   /** Throws a coded error when nothing can be appended. */
   lane(): Lane;
+  hasFailed(): boolean;
   release(stream: ProducerStream): Promise<void>;
   /** The latest record of a publisher, as the store knows it. */
   publisher(streamId: number, reference: string): Promise<KnownPublisher>;
@@ -266,7 +269,7 @@ export class ProducerStream {
   readonly state: NamedStreamState;
   readonly #host: ProducerStreamHost;
   #references: HeldPublishers | undefined;
-  #publishers: Map<string, Publisher> | undefined;
+  #publishers: PublisherHandles | undefined;
   #barred = false;
 
   /** @internal */
@@ -314,16 +317,13 @@ export class ProducerStream {
   /** As `Stream.publisher`. Its ids go on where they ended, and go on in the thread that has the stream next. */
   publisher(reference: string): Publisher {
     checkReference(reference);
-    let publisher = this.#publishers?.get(reference);
-    if (publisher === undefined) {
-      publisher = new Publisher(reference, {
-        stream: this.state,
-        lane: () => this.#lane(),
-        references: () => (this.#references ??= new HeldPublishers((named) => this.#markOf(named))),
-      });
-      (this.#publishers ??= new Map()).set(reference, publisher);
-    }
-    return publisher;
+    this.#publishers ??= new PublisherHandles({
+      stream: this.state,
+      lane: () => this.#lane(),
+      references: () => (this.#references ??= new HeldPublishers((named) => this.#markOf(named))),
+      released: (named) => this.#references?.released(named, this.#host.hasFailed()),
+    });
+    return this.#publishers.get(reference);
   }
 
   async #markOf(reference: string): Promise<KnownPublisher['mark']> {

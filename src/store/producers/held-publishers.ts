@@ -39,15 +39,30 @@ export class HeldPublishers implements PublisherReferences {
       this.gaps.set(reference, gaps);
       addGap(gaps, [next, publishingId - 1]);
     }
-    this.#state.published(reference, publishingId, offset);
+    this.#remember(reference, publishingId, offset);
   }
 
   forget(): void {
     // This thread alone publishes: what it knows is right.
   }
 
+  /** Nobody holds the publisher. After a failure of the lane its last id may not be durable, and must not be told. */
+  released(reference: string, hasFailed: boolean): void {
+    if (hasFailed || this.publisher(reference) === undefined) this.#known.delete(reference);
+  }
+
   async #load(reference: string): Promise<void> {
     const mark = await this.#ask(reference);
-    if (mark !== undefined) this.#state.published(reference, mark.publishingId, mark.offset);
+    // Records that waited for room while the store was asked are newer than its answer.
+    if (mark !== undefined && this.publisher(reference) === undefined) {
+      this.#remember(reference, mark.publishingId, mark.offset);
+    }
+  }
+
+  #remember(reference: string, publishingId: number, offset: number): void {
+    const evicted = this.#state.published(reference, publishingId, offset);
+    if (evicted === undefined) return;
+    this.#known.delete(evicted);
+    this.gaps.delete(evicted);
   }
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { PUBLISHERS_MAX } from '../../../src/limits/limits.ts';
 import type { PublisherMark } from '../../../src/record/tracking-state.ts';
 import { HeldPublishers } from '../../../src/store/producers/held-publishers.ts';
 
@@ -21,6 +22,19 @@ test('a publisher is asked for once, by all who wait for it, who go on in the or
     assert.deepEqual(order, ['first', 'second', 'third'], `after ${turns} turns`);
     assert.equal(answers.length, 1);
   }
+});
+
+test('nothing stays of an evicted publisher, or of a released one that never published', async () => {
+  const asked: string[] = [];
+  const held = new HeldPublishers(async (reference) => void asked.push(reference));
+  const askAll = () => Promise.all(['evicted', 'silent', 'kept'].map((reference) => held.ready(reference)));
+  await askAll();
+  held.published('evicted', 5, 0);
+  for (let index = 1; index < PUBLISHERS_MAX; index += 1) held.published(`p${index}`, 0, index);
+  held.published('kept', 5, PUBLISHERS_MAX);
+  for (const reference of ['silent', 'kept']) held.released(reference, false);
+  await askAll();
+  assert.deepEqual([asked.slice(3), [...held.gaps.keys()]], [['evicted', 'silent'], ['kept']]);
 });
 
 test('after an answer that failed, it is asked for again', async () => {
