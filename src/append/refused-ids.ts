@@ -6,8 +6,9 @@
 import { required } from '../base/assert.ts';
 import type { ErrorCode } from '../errors/codes.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { PUBLISHERS_MAX } from '../limits/limits.ts';
 
-/** Milliseconds for which a sender may offer only higher ids before it counts as having dropped the refused ones. */
+/** Milliseconds that a sender has for its retry before it counts as having dropped the refused ids. */
 const RETRY_WINDOW = 5_000;
 /** The same for a sender that is seen to retry: its backoff for the missing id may be long. */
 const BACKOFF_WINDOW = 120_000;
@@ -26,6 +27,8 @@ export interface RefusalState {
   awaited: number[];
   /** Why the latest of them was refused. */
   cause: { readonly code: ErrorCode; readonly message: string } | undefined;
+  /** When the store last answered the sender, by the monotonic clock, which all threads share. */
+  answeredAt: number;
   /** Covers the refused ids that higher ones may pass. */
   dropped: IdRange;
   /** Gaps between appended ids that hold a refused id, ascending. */
@@ -37,18 +40,21 @@ export interface RefusalOwner {
   refusals?: Map<string, RefusedIds> | undefined;
 }
 
+/** With one publisher too many, the one that was refused least recently is forgotten. */
 export function refusalsOf(stream: RefusalOwner, reference: string): RefusedIds {
   stream.refusals ??= new Map();
   const refusals = stream.refusals.get(reference) ?? new RefusedIds(reference);
+  stream.refusals.delete(reference);
   stream.refusals.set(reference, refusals);
+  if (stream.refusals.size > PUBLISHERS_MAX) stream.refusals.delete(stream.refusals.keys().next().value as string);
   return refusals;
 }
 
 /** In all methods, `ids` ascend and `last` is the publisher's last id, or -1. */
 export class RefusedIds {
-  readonly state: RefusalState = { awaited: [], cause: undefined, dropped: EMPTY, gaps: [] };
+  readonly state: RefusalState = { awaited: [], cause: undefined, answeredAt: -Infinity, dropped: EMPTY, gaps: [] };
   readonly #reference: string;
-  /** Since when only higher ids were offered. */
+  /** When the retry window began; `undefined` until an id that must wait is offered. */
   #blockedSince: number | undefined;
   /** The sender let the retry window pass and has not retried since: it sheds load, and is not held back again. */
   #isShedding = false;
@@ -71,14 +77,24 @@ export class RefusedIds {
   }
 
   /** Only a retryable error holds higher ids back. */
-  refused(ids: readonly number[], error: unknown): void {
-    if (isMillraceError(error) && error.retryable) {
-      this.state.cause = { code: error.code, message: error.message };
-      this.#blockedSince = undefined;
-      if (ids.some((id) => this.#latestRound.has(id))) this.#latestRound.clear();
-      this.#await(ids);
+  refused(ids: readonly number[], error: unknown, at: number): void {
+    if (!isMillraceError(error) || !error.retryable) {
+      this.#giveUp(ids);
       return;
     }
+    this.state.cause = { code: error.code, message: error.message };
+    this.answered(at);
+    if (ids.some((id) => this.#latestRound.has(id))) this.#latestRound.clear();
+    this.#await(ids);
+  }
+
+  /** The store has refused or acknowledged an append: the retry window begins anew. */
+  answered(at: number): void {
+    this.state.answeredAt = Math.max(this.state.answeredAt, at);
+    this.#blockedSince = undefined;
+  }
+
+  #giveUp(ids: readonly number[]): void {
     const { awaited } = this.state;
     const [from = Infinity, to = -Infinity] = [ids[0], ids.at(-1)];
     const first = countUpTo(awaited, from - 1);
@@ -94,7 +110,8 @@ export class RefusedIds {
     const { awaited } = this.state;
     let next = countUpTo(awaited, last);
     const upToFirst = countUpTo(awaited, ids[0] ?? -1);
-    if (upToFirst > next && awaited[upToFirst - 1] === ids[0]) {
+    const isResent = upToFirst > next && awaited[upToFirst - 1] === ids[0];
+    if (isResent) {
       this.#isRetrying ||= upToFirst < awaited.length;
       if (this.#isRetrying || upToFirst === next + 1) this.#isShedding = false;
     }
@@ -102,7 +119,11 @@ export class RefusedIds {
     const missing = awaited[next];
     if (missing === undefined || missing > (ids.at(-1) ?? last)) return undefined;
     const window = this.#isRetrying ? BACKOFF_WINDOW : RETRY_WINDOW;
-    this.#isShedding ||= now !== undefined && now - (this.#blockedSince ??= now) >= window;
+    if (now !== undefined) {
+      // A retry may follow a backoff of any length, and those of lower ids are then about to come too.
+      this.#blockedSince ??= isResent ? now : this.state.answeredAt;
+      this.#isShedding ||= now - this.#blockedSince >= window;
+    }
     if (!this.#isShedding) return missing;
     this.dropAll();
     return undefined;
@@ -161,7 +182,7 @@ export class RefusedIds {
 
   /** No retry is expected any more. */
   dropAll(): void {
-    this.refused(this.state.awaited, undefined);
+    this.#giveUp(this.state.awaited);
     this.#isRetrying = false;
     this.#latestRound.clear();
   }
@@ -174,10 +195,11 @@ export class RefusedIds {
   }
 
   /** Takes over the state of the thread that had the stream before. */
-  merge({ awaited, cause, dropped, gaps }: RefusalState): void {
+  merge({ awaited, cause, answeredAt, dropped, gaps }: RefusalState): void {
     this.#await(awaited);
     this.drop(dropped);
     this.state.cause ??= cause;
+    this.answered(answeredAt);
     if (gaps.length > 0) this.state.gaps = gaps;
   }
 

@@ -1,4 +1,5 @@
 /** A publisher: appends each record once, however often it is sent. */
+import { type Clock, systemClock } from '../base/clock.ts';
 import { setImmediate } from '../base/event-loop.ts';
 import type { Timers } from '../base/timers.ts';
 import { flag, invalid, shown } from '../errors/argument-checks.ts';
@@ -54,6 +55,8 @@ export interface PublisherHost {
   readonly stream: WritableStreamState;
   /** Default: the system's. */
   readonly timers?: Timers;
+  /** Default: the system's. */
+  readonly clock?: Clock;
   lane(): Lane;
   references(): PublisherReferences;
 }
@@ -76,7 +79,7 @@ interface Call {
 /**
  * A deduplicating producer, by `stream.publisher(reference)`: of a publishing id that is not above its last one nothing
  * is appended, also after a restart. After a retryable refusal, higher ids are refused too until the refused ones are
- * sent again, in order.
+ * sent again, in order, or 5 s have passed.
  */
 export class Publisher {
   /** The name that its ids are stored under. */
@@ -155,15 +158,19 @@ export class Publisher {
     this.#inTurn(() => this.#refusals?.dropAll()).catch(() => undefined);
   }
 
-  /** @internal Notes that the ids were not appended. */
-  refused(ids: readonly number[], error: unknown): void {
-    refusalsOf(this.#host.stream, this.reference).refused(ids.filter(risingAbove(-1)), error);
+  /** @internal Notes that the ids were not appended, `age` milliseconds ago. */
+  refused(ids: readonly number[], error: unknown, age: number = 0): void {
+    refusalsOf(this.#host.stream, this.reference).refused(ids.filter(risingAbove(-1)), error, this.#now() - age);
     this.#early?.resume();
   }
 
   /** @internal Notes that some ids of the range, not known one by one, were not appended. */
   dropped(range: IdRange): void {
     refusalsOf(this.#host.stream, this.reference).drop(range);
+  }
+
+  #now(): number {
+    return (this.#host.clock ?? systemClock).monotonic();
   }
 
   get #refusals(): RefusedIds | undefined {
@@ -259,13 +266,14 @@ export class Publisher {
   /** The refused id that `ids` must not pass. */
   #missing(ids: readonly number[]): number | undefined {
     const last = this.#lastId() ?? -1;
-    const now = this.#claim?.isDurable === false ? undefined : this.#host.lane().clock.monotonic();
+    const now = this.#claim?.isDurable === false ? undefined : this.#now();
     return this.#refusals?.missing(last, ids.filter(risingAbove(last)), now);
   }
 
   #waitEarly(firstId: number, ids: readonly number[], copies: RecordInput[]): Promise<Published[]> {
     const isEarly = (): boolean => {
       try {
+        this.#host.lane();
         return this.#refusals?.mayWait(firstId) === true && this.#missing(ids) !== undefined;
       } catch {
         // The stream takes no appends: resuming rejects the call with the reason.
@@ -330,6 +338,7 @@ export class Publisher {
     const offset = firstOffset.then(
       (first) => {
         claim.isDurable = true;
+        this.#refusals?.answered(this.#now());
         return offsetAt(ids.length - 1, first, splits);
       },
       (error: unknown) => {
