@@ -4,6 +4,7 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import { assert } from '../../base/assert.ts';
+import { systemTimers } from '../../base/timers.ts';
 import { isMillraceError, MillraceError, packError } from '../../errors/millrace-error.ts';
 import type { FlushLane, FlushScheduler } from '../../flush/scheduler.ts';
 import type { Followers } from '../../read/followers.ts';
@@ -46,10 +47,21 @@ export interface ProducerHostOptions {
   readonly grant: (request: StreamRequest, to: ProducerHost) => Promise<WritableStreamState>;
   /** The stream is the store's own again. */
   readonly ungrant: (streamId: number) => void;
+  /** Writes tracking into the store's own lane, in the turn of this call; resolves when it is durable. */
+  readonly rewrite: (stream: WritableStreamState, contents: readonly Uint8Array[]) => Promise<void>;
   readonly publishers: PublisherMarks;
   readonly followers: Followers;
   /** The lane is free. */
   readonly ended: () => void;
+}
+
+/** Tracking that was sent to the producer, and that it has not confirmed. */
+interface SentTracking {
+  readonly streamId: number;
+  readonly contents: readonly Uint8Array[];
+  readonly answer: Promise<unknown>;
+  /** Set once it has entered the store's own lane instead. */
+  rewritten?: Promise<void>;
 }
 
 export class ProducerHost {
@@ -57,8 +69,8 @@ export class ProducerHost {
   readonly #options: ProducerHostOptions;
   readonly #calls: PortCalls<StoreRequest, ProducerRequest>;
   readonly #held = new Map<number, WritableStreamState>();
-  /** Calls that write tracking and have no answer yet. */
-  readonly #tracking = new Set<Promise<unknown>>();
+  /** Oldest first. */
+  readonly #unconfirmed = new Set<SentTracking>();
   /** By stream id. */
   readonly #returning = new Map<number, Promise<void>>();
   #attached = false;
@@ -153,22 +165,26 @@ export class ProducerHost {
     return this.#returning.get(streamId);
   }
 
-  /** Writes tracking of a stream that the producer has; rejects with `ERR_MILLRACE_CLOSED` when it is gone. */
-  async track(streamId: number, source: TrackingSource): Promise<Uint8Array[] | undefined> {
+  /** Writes tracking of a stream that the producer has, or had when it died; resolves when it is durable. */
+  async track(streamId: number, source: TrackingSource): Promise<void> {
     const contents: Uint8Array[] = [];
     for (let content = source.next(); content !== undefined; content = source.next()) {
       contents.push(content);
       source.placed();
     }
-    const call = this.#calls.call({ type: 'track', streamId, contents });
-    this.#tracking.add(call);
+    const sent: SentTracking = { streamId, contents, answer: this.#calls.call({ type: 'track', streamId, contents }) };
+    this.#unconfirmed.add(sent);
     try {
-      await call.finally(() => this.#tracking.delete(call));
-      return undefined;
+      await sent.answer;
     } catch (error) {
       if (!isMillraceError(error, 'ERR_MILLRACE_CLOSED') || this.#failure !== undefined) throw error;
-      await this.#ending;
-      return contents;
+      // The lane is waited for in shared memory, which keeps no process alive.
+      const release = systemTimers.hold();
+      await Promise.resolve(this.#returning.get(streamId) ?? this.#ending).finally(release);
+      if (sent.rewritten === undefined) throw this.#failure ?? error;
+      await sent.rewritten;
+    } finally {
+      this.#unconfirmed.delete(sent);
     }
   }
 
@@ -221,14 +237,10 @@ export class ProducerHost {
         return undefined;
       }
       case 'release':
-        await this.#return([request.streamId], async () => {
-          this.look();
-          await this.#options.flush.drain();
-          this.#giveBack(request.streamId);
-        });
+        await this.#return([request.streamId], () => this.#release(request.streamId));
         return undefined;
       case 'close':
-        this.#ending ??= this.#return([...this.#held.keys()], () => this.#end());
+        this.#ending ??= this.#return([...this.#held.keys()], () => this.#takeBack());
         await this.#ending;
         return undefined;
     }
@@ -236,13 +248,21 @@ export class ProducerHost {
 
   /** Tracking that crossed the producer's request enters its lane before `flush` runs; later tracking waits. */
   async #return(streamIds: readonly number[], flush: () => Promise<void>): Promise<void> {
-    const returned = Promise.allSettled(this.#tracking).then(flush);
+    const returned = Promise.allSettled([...this.#unconfirmed].map(({ answer }) => answer)).then(flush);
     for (const streamId of streamIds) this.#returning.set(streamId, returned);
     try {
       await returned;
     } finally {
       for (const streamId of streamIds) this.#returning.delete(streamId);
     }
+  }
+
+  async #release(streamId: number): Promise<void> {
+    // A producer that died may have left tracking of the stream in a filling that has not ended.
+    if (this.#ending !== undefined) return this.#ending;
+    this.look();
+    await this.#options.flush.drain();
+    this.#giveBack(streamId);
   }
 
   /** All of the lane is durable and in fillings that have ended. */
@@ -258,7 +278,7 @@ export class ProducerHost {
     this.#options.ended();
   }
 
-  /** The producer is gone: what it closed becomes durable all the same; what it had not, nobody was told of. */
+  /** The producer writes no more: what it closed becomes durable all the same; what it had not, nobody was told of. */
   async #takeBack(): Promise<void> {
     // Looks first, asks then: behind the last closed block nothing more becomes durable, and a wait would never end.
     this.look();
@@ -272,9 +292,17 @@ export class ProducerHost {
     await this.#end();
   }
 
+  /** Unconfirmed tracking enters the store's own lane in the same step, so that nothing newer comes before it. */
   #giveBack(streamId: number): void {
+    const stream = this.#held.get(streamId);
+    if (stream === undefined) return;
     this.#held.delete(streamId);
     this.#options.ungrant(streamId);
+    for (const sent of this.#unconfirmed) {
+      if (sent.streamId !== streamId) continue;
+      sent.rewritten = this.#options.rewrite(stream, sent.contents);
+      sent.rewritten.catch(() => undefined);
+    }
   }
 
   /** Looks whenever the WAL worker has made more durable. */

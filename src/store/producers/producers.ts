@@ -123,7 +123,7 @@ export class Producers {
     // In the lane that the stream leaves, it could come behind the stream's last filling.
     const passing = holder.moving ?? holder.untold ?? holder.host.returning(stream.streamId);
     if (passing !== undefined) return passing.then(again, again);
-    return this.#trackThere(holder.host, stream, source);
+    return holder.host.track(stream.streamId, source);
   }
 
   /** A filling of a producer is in a segment. */
@@ -207,6 +207,7 @@ export class Producers {
       flush: this.#host.flush,
       grant: (request, to) => this.#grant(request, to),
       ungrant: (streamId) => this.#holders.delete(streamId),
+      rewrite: (stream, contents) => this.#host.own().appendTracking(stream, sourceOf(contents)),
       publishers: this.#host.publishers,
       followers: this.#host.followers,
       ended: () => {
@@ -280,12 +281,6 @@ export class Producers {
     await this.#host.own().drained();
     const { nextOffset, userBytes, trackingBytes, epoch } = stream;
     if (nextOffset + userBytes + trackingBytes + epoch > 0) await this.#host.flushOwn();
-  }
-
-  async #trackThere(host: ProducerHost, stream: WritableStreamState, source: TrackingSource): Promise<void> {
-    const left = await host.track(stream.streamId, source);
-    // The producer died: the stream is the store's own again.
-    if (left !== undefined) await this.#host.own().appendTracking(stream, sourceOf(left));
   }
 }
 

@@ -108,6 +108,7 @@ async function die({
       assert.equal(streamId, held);
       held = undefined;
     },
+    rewrite: () => assert.fail('no tracking was sent'),
     publishers: { published: () => undefined, publisher: () => undefined },
     followers: new Followers(),
     ended: () => {
