@@ -1,6 +1,7 @@
 /** Deleted means gone and disk use stays bounded, over random histories with the embedded coordinator. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { futureRecordTests } from './future-records.ts';
 import { checkHistories, playHistory } from './run.ts';
 
 test('with a WAL, any history erases what is overdue, keeps what is live, frees space and rests', async () => {
@@ -12,3 +13,8 @@ test('with a WAL, any history erases what is overdue, keeps what is live, frees 
 test('without a WAL, any history erases what is overdue, keeps what is live, frees space and rests', async () => {
   await checkHistories(12, (history) => playHistory(history, { hasWal: false }));
 });
+
+for (const hasWal of [true, false]) {
+  for (const [name, play] of futureRecordTests(hasWal))
+    test(`${hasWal ? 'with' : 'without'} a WAL, ${name}`, () => play());
+}

@@ -54,7 +54,9 @@ export class ModelStream {
    */
   deaths(now: number, lags = { expired: 0, replaced: 0 }): Map<ModelRecord, number> {
     const deaths = new Map(this.#removed);
-    const expiries = this.expiries(this.records, now);
+    // When a future record gives way depends on rewrites and downtime. `checkExpired` sees that it does in the end.
+    const future = this.records.findIndex(({ timestamp }) => timestamp > now + DAY);
+    const expiries = this.expiries(future < 0 ? this.records : this.records.slice(0, future), now);
     for (const record of this.records) {
       const expiredAt = Math.max(expiries.get(record) ?? Infinity, this.#changedAt.retention);
       deaths.set(record, Math.min(expiredAt + lags.expired, this.#replacedAt(record) + lags.replaced));
@@ -105,8 +107,8 @@ export class ModelStream {
   }
 
   /**
-   * Records expire in offset order. Those stamped more than a day ahead go with the next one that is not, unless key
-   * compaction drops that first. `earliest` assumes that it does not.
+   * Records expire in offset order. Those stamped more than a day ahead count from their append, and go with the next
+   * one that is not, unless key compaction drops that first. `earliest` assumes that it does not.
    */
   expiries(records: readonly ModelRecord[], clock: number, earliest = false): Map<ModelRecord, number> {
     const { maxAge = Infinity } = this.options.retention ?? {};
@@ -115,9 +117,9 @@ export class ModelStream {
     let expiry = 0;
     for (const record of records) {
       waiting.push(record);
-      if (record.timestamp > clock + DAY) continue;
-      expiry = Math.max(expiry, record.timestamp + maxAge, record.appendedAt);
-      if (record.mayBeCompacted === true && waiting.length > 1 && !earliest) continue;
+      const isFuture = record.timestamp > clock + DAY;
+      expiry = Math.max(expiry, (isFuture ? record.appendedAt : record.timestamp) + maxAge, record.appendedAt);
+      if (isFuture || (record.mayBeCompacted === true && waiting.length > 1 && !earliest)) continue;
       for (const expiring of waiting.splice(0)) expiries.set(expiring, expiry);
     }
     return expiries;

@@ -4,20 +4,20 @@ import { COORDINATOR_TIMES_DEFAULT } from '../../src/coordinator/coordinator.ts'
 import type { OpenedCoordinator } from '../../src/testing/index.ts';
 import { openForContract } from '../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
-import type { History } from './history.ts';
+import { futureRecordTests } from './future-records.ts';
 import type { Connect } from './machine.ts';
 import { checkHistories, playHistory } from './run.ts';
 
 const postgres = findPostgres();
 
-async function playOn(server: PostgresServer, history: History): Promise<void> {
+async function playOn(server: PostgresServer, play: (connect: Connect) => Promise<unknown>): Promise<void> {
   let opened: OpenedCoordinator | undefined;
   const connect: Connect = async (time, times) => {
     opened = await (opened?.reopen() ?? openForContract(server, time, { ...COORDINATOR_TIMES_DEFAULT, ...times }));
     return opened.coordinator;
   };
   try {
-    await playHistory(history, { hasWal: false, connect });
+    await play(connect);
   } finally {
     await opened?.dispose();
   }
@@ -30,5 +30,6 @@ test('on PostgreSQL, any history erases what is overdue, keeps what is live, fre
   }
   const server = await PostgresServer.start(postgres.bin);
   t.after(() => server.stop());
-  await checkHistories(8, (history) => playOn(server, history));
+  await checkHistories(8, (history) => playOn(server, (connect) => playHistory(history, { hasWal: false, connect })));
+  for (const [name, play] of futureRecordTests(false)) await t.test(name, () => playOn(server, play));
 });

@@ -49,7 +49,8 @@ export async function trackedOffsets(
   if (first === undefined) throw notFound(streamId);
   const offsets = new Map<string, number>();
   for (const row of rows) {
-    if (row.reference !== null && !isEvictionMarker(row.reference)) offsets.set(row.reference, row.stored_offset);
+    if (row.reference === null || (belowStart && isEvictionMarker(row.reference))) continue;
+    offsets.set(row.reference, row.stored_offset);
   }
   return { offsets, firstOffset: first.first_offset, nextOffset: first.next_offset };
 }

@@ -9,6 +9,7 @@ import { CLOCK_LEAD_MAX } from '../../coordinator/coordinator.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import { ClockTrust } from './clock-trust.ts';
 import { boundStreams, describeStreams, expiredPrefix, type RecordSource, type RetainedFrom } from './retained.ts';
+import { StorageDates } from './storage-dates.ts';
 import type { Trimming } from './trimming.ts';
 
 /** Streams that are looked at side by side, and whose trims share a sync. */
@@ -82,8 +83,11 @@ export class Expiry {
     const starts = new Map<number, RetainedFrom>();
     await Promise.allSettled(
       streams.map(async ({ streamId, config }) => {
-        const start = await expiredPrefix(this.#source, streamId, now - (config.retention.maxAge ?? Infinity), now);
+        const dates = new StorageDates(this.#source.coordinator, streamId);
+        const cutoff = now - (config.retention.maxAge ?? Infinity);
+        const start = await expiredPrefix(this.#source, streamId, cutoff, now, dates);
         if (start !== undefined) starts.set(streamId, start);
+        await dates.settle(this.#clock);
         done.add(streamId);
       }),
     );

@@ -3,9 +3,8 @@ import { type Coordinator, type FoundRun, ONE_RUN } from '../../coordinator/coor
 import { selectStreams } from '../../coordinator/select-streams.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
+import { FUTURE_MAX, StorageDates, type StoredPrefix } from './storage-dates.ts';
 
-/** A record stamped further ahead than this has no usable age. */
-const FUTURE_MAX = 24 * 3_600_000;
 const MORE_RUNS = { maxRuns: 64, maxBytes: Number.MAX_SAFE_INTEGER };
 const READ_BYTES = 128 * 1024;
 
@@ -41,36 +40,60 @@ export async function describeStreams(coordinator: Coordinator, streamIds: numbe
 }
 
 /**
- * The leading records that are stamped before `cutoff`; `undefined` without any. Those from the far future do not hold
- * up the others: they go with the first expired record behind them.
+ * The leading records that are older than `cutoff`; `undefined` without any. Those stamped in the far future count from
+ * when they were stored, and go only to make way for an expired record behind them.
  */
 export async function expiredPrefix(
-  { coordinator, segments }: RecordSource,
+  source: RecordSource,
   streamId: number,
   cutoff: number,
   now: number,
+  dates: StorageDates = new StorageDates(source.coordinator, streamId),
 ): Promise<RetainedFrom | undefined> {
-  const horizon = now + FUTURE_MAX;
   let found: RetainedFrom | undefined;
+  let future: StoredPrefix | undefined;
+  for await (const { isFuture, ...prefix } of leadingStretches(source, streamId, cutoff, now + FUTURE_MAX)) {
+    if (isFuture) {
+      future = prefix;
+      continue;
+    }
+    if (future !== undefined && !(await dates.isStoredBefore(future, cutoff))) break;
+    future = undefined;
+    found = { offset: prefix.endOffset, epoch: prefix.epoch, objectKey: found?.objectKey ?? prefix.objectKey };
+  }
+  return found;
+}
+
+/** Consecutive records that are all stamped before `cutoff` or all beyond `horizon`, up to the first that is neither. */
+async function* leadingStretches(
+  { coordinator, segments }: RecordSource,
+  streamId: number,
+  cutoff: number,
+  horizon: number,
+): AsyncGenerator<StoredPrefix & { readonly isFuture: boolean }> {
   for await (const { run, from, epoch } of runsOf(coordinator, streamId)) {
-    if (run.records === 0 || run.firstTimestamp > horizon) continue;
-    if (run.firstTimestamp >= cutoff) return found;
-    const expire = (offset: number): void => {
-      if (offset > from) found = { offset, epoch, objectKey: found?.objectKey ?? run.objectKey };
-    };
+    if (run.records === 0) continue;
+    const { objectKey } = run;
+    if (run.firstTimestamp > horizon) {
+      yield { endOffset: run.endOffset, epoch, objectKey, isFuture: true };
+      continue;
+    }
+    if (run.firstTimestamp >= cutoff) return;
     const younger = run.lastTimestamp < cutoff ? undefined : await segments.findTimestamp(run, cutoff);
     const start = Math.max(from, Math.min(younger ?? Infinity, run.endOffset));
-    expire(start);
+    if (start > from) yield { endOffset: start, epoch, objectKey, isFuture: false };
     if (start === run.endOffset) continue;
     for await (const batch of segments.scan(run, start, { readBytes: READ_BYTES })) {
       for (let index = 0; index < batch.length; index += 1) {
         const timestamp = batch.timestamp(index);
-        if (timestamp < cutoff) expire(batch.offset(index) + 1);
-        else if (timestamp <= horizon) return found;
+        const isFuture = timestamp > horizon;
+        if (!isFuture && timestamp >= cutoff) return;
+        const next = index + 1 < batch.length ? batch.timestamp(index + 1) : NaN;
+        if (isFuture ? next > horizon : next < cutoff) continue;
+        yield { endOffset: batch.offset(index) + 1, epoch, objectKey, isFuture };
       }
     }
   }
-  return found;
 }
 
 /** The end of the leading runs without which the stream still holds `maxBytes`; 0 without any. */

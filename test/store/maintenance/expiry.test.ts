@@ -29,7 +29,11 @@ test("records expire while the coordinator's time is ahead, as on a disk too ful
   const trimming = new Trimming({ coordinator, clock, hasTruncations: () => false, trimmed: () => Promise.resolve() });
   // Whole runs expire without a read.
   const segments = new SegmentAccess(new DirectoryObjectStore({ root: '/store/objects', fileSystem }), STORE_ID, 0);
-  await new Expiry({ coordinator, segments }, trimming, clock).round(false);
+  const expiry = new Expiry({ coordinator, segments }, trimming, clock);
+  await expiry.round(false);
+  assert.equal((await coordinator.streamTotals(streamId)).firstOffset, 0, 'nothing proves the age of the first run');
+  clock.advance(2 * HOUR);
+  await expiry.round(false);
   assert.equal((await coordinator.streamTotals(streamId)).firstOffset, 20);
   await coordinator.close();
 });
