@@ -16,6 +16,7 @@ import type { LaneStart, SealedSlot } from '../ring/producer.ts';
 import { FRAME_KIND } from '../record/frame-format.ts';
 import { type FrameHeader, walkFrames } from '../record/frame-reader.ts';
 import { expandInPlace, MALFORMED } from './expand.ts';
+import { copyLastWrite, type LastWrite } from './last-write.ts';
 import { type Damage, fillingsOf, type LogWalk, walkLog } from './log-walk.ts';
 import { decide, FILE_TABLE, type FileFacts } from './recovery-table.ts';
 import { type LostRange, type LostTruncation, Salvage, type SalvagedFrame } from './salvage.ts';
@@ -89,8 +90,11 @@ export interface RecoveredLane {
   readonly report: RecoveryReport;
 }
 
-/** Recovers a lane whose slot files exist. Throws a coded error that names file and position. */
-export async function recoverLane(input: RecoveryInput): Promise<RecoveredLane> {
+/**
+ * Recovers a lane whose slot files exist. Nothing may rest on the result before `repeatWrite` has stored `lastWrite`.
+ * Throws a coded error that names file and position.
+ */
+export async function recoverLane(input: RecoveryInput): Promise<RecoveredLane & { readonly lastWrite?: LastWrite }> {
   const { flushed, geometry, clean } = input;
   const slots = await loadSlots(input);
   const fillings = fillingsOf(
@@ -102,6 +106,7 @@ export async function recoverLane(input: RecoveryInput): Promise<RecoveredLane> 
   if (damage !== undefined && !input.salvage) {
     throw damageError(input, damage, wentRound(slots, flushed.slotSequence));
   }
+  const lastWrite = copyLastWrite(input.ring, geometry, walk.blocks);
   expandBlocks(input, walk);
   const { frames, covered, lost, lostTruncations } = collectFrames(input, walk);
   const sealed = sealedSlots(walk, covered);
@@ -113,6 +118,7 @@ export async function recoverLane(input: RecoveryInput): Promise<RecoveredLane> 
     fillings: sealed,
     frames,
     unusableFiles: slots.flatMap(({ usable }, index) => (usable ? [] : [index])),
+    ...(lastWrite !== undefined && slots[lastWrite.slotIndex]?.usable === true && { lastWrite }),
     report: {
       lane: input.lane,
       blocks: walk.blocks.length,

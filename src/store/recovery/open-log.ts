@@ -8,6 +8,7 @@ import type { Compression } from '../../record/stream-config.ts';
 import { takeCleanMark } from '../../wal/clean-mark.ts';
 import { mayCompress } from '../../wal/compression-state.ts';
 import { preallocate } from '../../wal/growing-file.ts';
+import { repeatWrite } from '../../wal/last-write.ts';
 import { recoverLane, type RecoveredLane, type RecoveryReport } from '../../wal/recovery.ts';
 import { createSlotFiles, existingGeometry, rebuildSlotFiles } from '../../wal/slot-files.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
@@ -77,7 +78,7 @@ export async function recoverLog(
   const stored = await coordinator.streamEnds();
   const flushed = (await coordinator.flushedSlots()).find((slot) => slot.lane === lane) ?? NOTHING_FLUSHED;
   const clean = takeCleanMark(place, flushed)?.start ?? (isNew ? NEW_LOG : undefined);
-  const recovered = await recoverLane({
+  const { lastWrite, ...recovered } = await recoverLane({
     ...place,
     geometry,
     ring,
@@ -86,6 +87,7 @@ export async function recoverLog(
     clean,
     salvage: settings.salvage,
   });
+  if (lastWrite !== undefined) await repeatWrite(place, lastWrite);
   await rebuildSlotFiles(fileSystem, paths.wal, lane, geometry, ring, recovered.unusableFiles);
   if (settings.wal.preallocate)
     preallocate(place, { ring, geometry }, recovered.fillings, environment.freeBytes?.(paths.wal));

@@ -117,6 +117,14 @@ export const WAL_BUGS: readonly PlantedBug[] = [
     caughtBy: test('wal/recovery-files', 'is made durable before anything read from it is served'),
   },
   {
+    name: 'last write trusted after its sync had failed',
+    file: 'src/wal/last-write.ts',
+    source: `await writeWhole(file, bytes, position);`,
+    replacement: 'void [writeWhole, bytes, position];',
+    breaks: 'a log that was reopened after a failed sync survives a power loss',
+    caughtBy: test('store/recovery/failed-sync', 'one block'),
+  },
+  {
     name: 'clean mark believed without its checksum',
     file: 'src/wal/clean-mark.ts',
     source: `    mark.sound &&
