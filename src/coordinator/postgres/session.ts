@@ -133,7 +133,8 @@ export class Session {
   }
 
   async #send(text: string): Promise<QueryResult[]> {
-    const query: TimedQuery = { text, ...this.#silence };
+    // Up to pg 8.13.0, the client's parsers apply only to the first result of a message, unless the query names them.
+    const query: TimedQuery = { text, types: this.#client, ...this.#silence };
     return [await this.#client.query(query)].flat();
   }
 }
