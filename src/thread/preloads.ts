@@ -2,7 +2,7 @@
  * Keeps the preloads in NODE_OPTIONS out of worker threads. Node runs them again in every worker: one that opens a
  * store or listens on a port fails there, and ends the thread.
  */
-import { Worker } from 'node:worker_threads';
+import { Worker, workerData } from 'node:worker_threads';
 import { messageOf } from '../base/any-error.ts';
 
 /** Spaces separate words, except within double quotes, where a backslash escapes the next character. */
@@ -11,6 +11,14 @@ const PRELOAD = /^(-r|--require|--import|--loader|--experimental[-_]loader)[= ]/
 /** Under Yarn Plug'n'Play no package can be loaded without these, millrace included. */
 const PACKAGE_RESOLVER = /[\\/]\.pnp\.(c?js|loader\.mjs)$/;
 const UNKNOWN_FLAG = '--millrace-probe';
+
+/** The `workerData` of pool threads. */
+export const POOL_THREAD = 'millrace-pool';
+
+/** A store that a preload opens in a pool thread hands none on, or each thread would start another. */
+export function hasPreloadsToHandOn(): boolean {
+  return workerData !== POOL_THREAD && splitOptions(process.env['NODE_OPTIONS'] ?? '').some(isPreload);
+}
 
 /** The `env` of a worker; `undefined` if it can inherit the environment as it is. */
 export function environmentWithoutPreloads(): NodeJS.ProcessEnv | undefined {

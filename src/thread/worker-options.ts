@@ -18,10 +18,10 @@ interface WorkerOptions {
   readonly resourceLimits: ResourceLimits;
 }
 
-/** `loadsUserCode`: the thread imports a module of the application, which may need its preloads, such as a loader. */
-export function workerOptions(loadsUserCode = false): WorkerOptions {
+/** `runsPreloads`: those in NODE_OPTIONS. */
+export function workerOptions(runsPreloads = false): WorkerOptions {
   checkRoomForThread();
-  const env = loadsUserCode ? undefined : environmentWithoutPreloads();
+  const env = runsPreloads ? undefined : environmentWithoutPreloads();
   return {
     // None of the process's own flags: `--input-type`, for one, is refused for a file and ends the worker.
     execArgv: [],

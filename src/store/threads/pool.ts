@@ -148,9 +148,10 @@ function logBytes({ slots }: FlushJob): number {
 
 async function answerOf<T>(pool: WorkerGroup, job: FlushJob | RewriteJob | CopyJob): Promise<JobAnswer<T>> {
   const stores = job.type === 'copy' ? [job.from, job.to] : [job.objects];
-  const loadsUserCode = stores.some(isUserCode);
+  // A preload may route S3 requests through a proxy, or be the loader of the application's own object store.
+  const needsPreloads = stores.some(({ module }) => module !== DIRECTORY_MODULE);
   try {
-    return (await pool.run(job, loadsUserCode)) as JobAnswer<T>;
+    return (await pool.run(job, needsPreloads)) as JobAnswer<T>;
   } catch (cause) {
     if (isMillraceError(cause)) throw jobFailure(cause);
     const message = `a pool worker exited during a ${job.type}: ${String(cause)}`;

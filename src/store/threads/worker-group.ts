@@ -1,8 +1,10 @@
 /** Threads of one kind, which start when there is work: jobs outlive the threads that end before they took one. */
 import { fileURLToPath } from 'node:url';
 import type { Piscina } from 'piscina';
+import { isShortage } from '../../base/descriptors.ts';
 import { setImmediate } from '../../base/event-loop.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
+import { hasPreloadsToHandOn, POOL_THREAD } from '../../thread/preloads.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { checkRoomForThread, threadsThatFit, workerOptions } from '../../thread/worker-options.ts';
 import { loadPiscina } from './thread-shortage.ts';
@@ -15,7 +17,7 @@ const STARTS_MAX = 3;
 /**
  * A pool forgets its queue when its last thread ends: those jobs would wait for a thread that nobody starts. So when
  * none is left, what was queued goes to a new pool, until threads have ended `STARTS_MAX` times in a row while they
- * loaded.
+ * loaded. If they ran preloads, they are then tried without.
  */
 export class WorkerGroup {
   readonly #threads: number;
@@ -31,6 +33,9 @@ export class WorkerGroup {
   /** Whether a thread has loaded its file since the last start that failed. */
   #loaded = false;
   #cause: unknown;
+  #runsPreloads = false;
+  /** What ended the threads that ran preloads, while they are left out. */
+  #preloadFailure: { readonly cause: unknown; isReported: boolean } | undefined;
   #checking = false;
   #closed = false;
 
@@ -47,14 +52,14 @@ export class WorkerGroup {
   }
 
   /**
-   * Rejects with what ended the thread that had the job, or with a coded error when no thread starts. `loadsUserCode`
-   * is that of `workerOptions`, and the same for all jobs of a group.
+   * Rejects with what ended the thread that had the job, or with a coded error when no thread starts. `needsPreloads`
+   * is the same for all jobs of a group.
    */
-  async run(job: object, loadsUserCode = false): Promise<unknown> {
+  async run(job: object, needsPreloads = false): Promise<unknown> {
     this.#unfinished += 1;
     try {
       for (;;) {
-        const pool = await this.#openPool(loadsUserCode);
+        const pool = await this.#openPool(needsPreloads);
         if (pool.threads.length === 0) checkRoomForThread();
         try {
           return await pool.run(job);
@@ -75,19 +80,21 @@ export class WorkerGroup {
   }
 
   /** Loaded for the first job: it took a fifth of the processor time of importing millrace. */
-  async #openPool(loadsUserCode: boolean): Promise<Piscina> {
+  async #openPool(needsPreloads: boolean): Promise<Piscina> {
     const loaded = await loadPiscina();
     if (this.#closed) throw new Error('the pool is closed');
-    return (this.#pool ??= this.#startPool(loaded.Piscina, loadsUserCode));
+    return (this.#pool ??= this.#startPool(loaded.Piscina, needsPreloads));
   }
 
-  #startPool(Pool: typeof Piscina, loadsUserCode: boolean): Piscina {
-    const options = workerOptions(loadsUserCode);
+  #startPool(Pool: typeof Piscina, needsPreloads: boolean): Piscina {
+    this.#runsPreloads = needsPreloads && this.#preloadFailure === undefined && hasPreloadsToHandOn();
+    const options = workerOptions(this.#runsPreloads);
     if (this.#youngMib !== undefined) options.resourceLimits.maxYoungGenerationSizeMb = this.#youngMib;
     const pool = new Pool({
       filename: this.#file,
       ...options,
       name: 'run',
+      workerData: POOL_THREAD,
       minThreads: 0,
       maxThreads: threadsThatFit(this.#threads),
       idleTimeout: IDLE_TIMEOUT,
@@ -100,6 +107,7 @@ export class WorkerGroup {
     pool.on('workerCreate', () => {
       this.#loaded = true;
       this.#cause = undefined;
+      this.#reportPreloads();
     });
     pool.on('workerDestroy', () => {
       this.#checkSoon(pool);
@@ -122,9 +130,25 @@ export class WorkerGroup {
     if (this.#closed || this.#unfinished === 0 || pool === undefined || pool.threads.length > 0) return;
     this.#failedStarts = this.#loaded ? 0 : this.#failedStarts + 1;
     this.#loaded = false;
+    if (this.#failedStarts >= STARTS_MAX) {
+      const suspectsPreloads = this.#runsPreloads && !isShortage(this.#cause);
+      this.#preloadFailure = suspectsPreloads ? { cause: this.#cause ?? 'it exited', isReported: false } : undefined;
+      if (suspectsPreloads) this.#failedStarts = 0;
+    }
     this.#abandoned.set(pool, this.#failedStarts >= STARTS_MAX ? this.#failure() : undefined);
     this.#pool = undefined;
     void pool.destroy();
+  }
+
+  /** A thread that starts without the preloads proves that they were the cause. */
+  #reportPreloads(): void {
+    if (this.#preloadFailure?.isReported !== false) return;
+    this.#preloadFailure.isReported = true;
+    process.emitWarning(
+      `a preload in NODE_OPTIONS failed in a millrace worker (${String(this.#preloadFailure.cause)}), so the workers ` +
+        'skip all preloads, and any proxy that they install: check isMainThread in the preload',
+      { code: 'MILLRACE_PRELOAD_SKIPPED' },
+    );
   }
 
   #failure(): MillraceError {
