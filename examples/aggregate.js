@@ -8,11 +8,11 @@ const SNAPSHOT_EVERY = 10;
 
 /** Reads back to the newest snapshot, so loading costs the same however long the history is. */
 async function load(account) {
+  // Asked before the read, so that an event which the state lacks always causes a conflict.
+  const { firstOffset, durableOffset } = await account.info();
   const events = [];
-  let state = { balance: 0 };
-  let nextOffset;
-  for await (const { offset, headers, value } of account.read({ reverse: true })) {
-    nextOffset ??= offset + 1;
+  let state = firstOffset === 0 ? { balance: 0 } : undefined;
+  for await (const { headers, value } of account.read({ reverse: true })) {
     const type = new Map(headers).get('type');
     if (type === 'Snapshot') {
       state = value;
@@ -20,7 +20,8 @@ async function load(account) {
     }
     events.push({ type, data: value });
   }
-  return { state: events.reduceRight(evolve, state), nextOffset: nextOffset ?? 0, replayed: events.length };
+  if (state === undefined) throw new Error('the balance is unknown: events were removed without a later snapshot');
+  return { state: events.reduceRight(evolve, state), nextOffset: durableOffset, replayed: events.length };
 }
 
 function evolve({ balance }, { type, data }) {

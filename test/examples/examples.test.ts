@@ -36,6 +36,23 @@ test('the aggregate never overdraws its account, and a second run goes on from t
   );
 });
 
+test('the aggregate goes on after a trim up to its snapshot, and reports a history that is gone', async (t) => {
+  const folder = new StoreFolder(t);
+  const program = (): Promise<string> => node('examples/aggregate.js', folder.dir);
+  const trim = async (beforeOffset: number): Promise<void> => {
+    const store = await folder.open();
+    await (await store.stream('account-1')).trim(beforeOffset);
+    await store.close();
+  };
+  await program();
+  await trim(10);
+  assert.equal(await program(), '13 of 20 withdrawals accepted, balance 0, 7 events replayed\n');
+  for (const beforeOffset of [22, 29]) {
+    await trim(beforeOffset);
+    await assert.rejects(program(), /the balance is unknown/);
+  }
+});
+
 test('the pino program stores every line', async (t) => {
   const folder = new StoreFolder(t);
   await node('examples/pino/app.js', folder.dir);
