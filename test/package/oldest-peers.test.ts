@@ -50,7 +50,10 @@ function call(name: string, entries: readonly string[], options?: object): strin
 
 test('the oldest pg serves a shared store', async (t) => {
   const postgres = findPostgres();
-  if ('missing' in postgres) return t.skip(postgres.missing);
+  if ('missing' in postgres) {
+    t.skip(postgres.missing);
+    return;
+  }
   const server = await PostgresServer.start(postgres.bin);
   t.after(() => server.stop());
   call('usePostgres', ['millrace', 'millrace/postgres'], server.options);

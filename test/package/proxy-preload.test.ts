@@ -22,7 +22,7 @@ const FILES = {
   'proxy.cjs': `
     const http = require('node:http');
     const { request } = http;
-    http.request = (options, ...rest) => request({ ...options, headers: { ...options.headers, via: 'proxy' } }, ...rest);
+    http.request = (given, ...rest) => request({ ...given, headers: { ...given.headers, via: 'proxy' } }, ...rest);
     require('node:module').syncBuiltinESMExports();`,
   'audit.mjs': `import { open } from ${LIBRARY}; globalThis.audit = await open({ dir: 'audit', wal: false });`,
   'listener.mjs': `

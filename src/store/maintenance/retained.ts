@@ -64,7 +64,7 @@ export async function expiredPrefix(
   return found;
 }
 
-/** Consecutive records that are all stamped before `cutoff` or all beyond `horizon`, up to the first that is neither. */
+/** Records in a row that are all stamped before `cutoff` or all beyond `horizon`, up to the first that is neither. */
 async function* leadingStretches(
   { coordinator, segments }: RecordSource,
   streamId: number,
