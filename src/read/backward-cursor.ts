@@ -4,6 +4,7 @@
  */
 import { READ_COST } from '../base/loop-share.ts';
 import { type FoundRuns, ONE_RUN } from '../coordinator/coordinator.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
 import { readFrameHeader } from '../record/frame-reader.ts';
 import { RecordBatch } from '../record/record-batch.ts';
 import { BatchMemory } from '../record/record-index.ts';
@@ -36,7 +37,9 @@ export function readBatchesBefore(
 class BackwardCursor {
   readonly #source: BatchSource;
   readonly #target: CursorTarget;
-  readonly #signal: AbortSignal | undefined;
+  readonly #options: BatchReadOptions;
+  /** The log start when the reading began. */
+  readonly #firstOffset: number;
   readonly #halt: Halt;
   readonly #memory: BatchMemory | undefined;
   readonly #scan: BackwardScan;
@@ -53,7 +56,8 @@ class BackwardCursor {
   constructor(source: BatchSource, target: CursorTarget, start: CursorStart, options: BatchReadOptions, halt: Halt) {
     this.#source = source;
     this.#target = target;
-    this.#signal = options.signal;
+    this.#options = options;
+    this.#firstOffset = start.firstOffset;
     this.#halt = halt;
     this.#memory = options.reuse === true ? new BatchMemory() : undefined;
     this.#scan = new BackwardScan(source.segments, this.#memory);
@@ -87,7 +91,7 @@ class BackwardCursor {
 
   /** Throws when the reading cannot go on. Returns whether this process has truncated since the last call. */
   #check(): boolean {
-    checkReadable(this.#source, this.#signal, this.#halt);
+    checkReadable(this.#source, this.#options.signal, this.#halt);
     const { count, lowest } = this.#source.unflushed.truncations(this.#target.streamId, this.#truncations);
     if (count === this.#truncations) return false;
     if (lowest < this.#deliveredEnd) throw truncated(this.#target, this.#deliveredEnd);
@@ -132,7 +136,7 @@ class BackwardCursor {
     const found = await this.#runs.find(this.#end);
     await this.#checkEpoch(found);
     let { firstOffset } = found;
-    if (found.runs.length === 0) this.#end = 0;
+    if (found.runs.length === 0) this.#finish(firstOffset, firstOffset);
     for (const run of found.runs) {
       const end = Math.min(this.#end, run.endOffset);
       for await (const batch of this.#scan.batches(run, found.firstOffset, end)) {
@@ -146,9 +150,21 @@ class BackwardCursor {
         if (batch.firstOffset < firstOffset) return;
         yield batch;
       }
-      this.#end = run.firstOffset <= firstOffset ? 0 : run.firstOffset;
-      if (this.#end === 0) return;
+      if (run.firstOffset <= firstOffset) {
+        this.#finish(Math.max(run.firstOffset, found.firstOffset), firstOffset);
+        return;
+      }
+      this.#end = run.firstOffset;
     }
+  }
+
+  /** Everything from `reached` on was read, and the log starts at `firstOffset` now. */
+  #finish(reached: number, firstOffset: number): void {
+    const [from, to] = [this.#firstOffset, Math.min(this.#end, reached)];
+    this.#end = 0;
+    if (to <= from) return;
+    if (this.#options.onTrimmed === 'error') throw overtaken(this.#target.name, from, to, firstOffset);
+    this.#options.skipped?.(from, to);
   }
 
   /** Only the epoch tells of a truncation by another process. */
@@ -160,4 +176,12 @@ class BackwardCursor {
     }
     this.#epoch = epoch;
   }
+}
+
+function overtaken(stream: string, from: number, to: number, firstOffset: number): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_OFFSET_OUT_OF_RANGE',
+    `${stream}: offsets ${from} to ${to - 1} were removed before the backward read reached them: read again`,
+    { details: { stream, offset: to - 1, firstOffset } },
+  );
 }

@@ -75,6 +75,8 @@ export interface CursorStart {
   readonly epoch: number;
   /** Whether it matters that this very offset may have been trimmed; otherwise the first one that is left will do. */
   readonly exact: boolean;
+  /** The log start when the offset was chosen. */
+  readonly firstOffset: number;
   /** Passes over the records in front of the first one with this timestamp or a later one. */
   readonly timestamp?: number;
 }
@@ -113,7 +115,6 @@ async function* cursor(
   locator: Locator,
 ): AsyncGenerator<RecordBatch> {
   let { offset, exact, timestamp } = start;
-  const { epoch } = start;
   const lostObjects = new LostObjects(source.coordinator);
   const patience = new Patience(source.outages, options.follow, halt);
   const cutWatch = new CutWatch(source.coordinator, source.segments, target.streamId, start);
@@ -132,7 +133,7 @@ async function* cursor(
     try {
       check();
       halt.follower.look();
-      for await (const batch of step(source, target, { offset, exact, epoch }, options, locator, cutWatch, memory)) {
+      for await (const batch of step(source, target, { offset, exact }, options, locator, cutWatch, memory)) {
         offset = batch.nextOffset;
         lostObjects.found();
         patience.succeeded();
@@ -173,7 +174,7 @@ export function readAborted(signal: AbortSignal | undefined): MillraceError {
 async function* step(
   source: BatchSource,
   target: CursorTarget,
-  { offset, exact }: CursorStart,
+  { offset, exact }: Pick<CursorStart, 'offset' | 'exact'>,
   options: BatchReadOptions,
   locator: Locator,
   cutWatch: CutWatch,

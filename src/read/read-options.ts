@@ -34,9 +34,10 @@ export interface ReadOptions {
    * - An offset: the newest record at or below it. Below the log start, and at -1, there is none.
    * - A timestamp: the record before the first one, in offset order, that is later than it.
    *
-   * The reading ends at the log start, wherever a trim has moved it by then. So `onTrimmed` and `skipped` have no
-   * effect. A truncation of records that were returned ends it with `ERR_MILLRACE_STREAM_TRUNCATED`. With `follow` or
-   * `from: { reference }` it is `ERR_MILLRACE_INVALID_ARGUMENT`.
+   * The reading ends at the log start. If a trim or retention has removed offsets that it was still to read, an
+   * explicit `onTrimmed: 'error'` makes it fail; otherwise it calls `skipped` and ends. A truncation of records that
+   * were returned ends it with `ERR_MILLRACE_STREAM_TRUNCATED`. With `follow` or `from: { reference }` it is
+   * `ERR_MILLRACE_INVALID_ARGUMENT`.
    */
   readonly reverse?: boolean;
   /** Stop after this many records. Default unlimited. */
@@ -50,7 +51,8 @@ export interface ReadOptions {
   readonly signal?: AbortSignal;
   /**
    * When retention or a trim has removed the next record: `error` (default) ends the reading with
-   * `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`; `skip` goes on at the oldest record that is left.
+   * `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`; `skip` goes on at the oldest record that is left. With `reverse` the default
+   * is `skip`, which ends the reading.
    */
   readonly onTrimmed?: 'error' | 'skip';
   /**

@@ -18,7 +18,7 @@ export async function lagToNewestRecord(
   const next = behind.offset + behind.lag + 1;
   try {
     const { firstOffset, epoch } = await context.coordinator.findRuns(target.streamId, 0, ONE_RUN);
-    const oldest = { offset: firstOffset, epoch, exact: false };
+    const oldest = { offset: firstOffset, firstOffset, epoch, exact: false };
     const newest = (await newestRecord(context, target, oldest, next, {}, new Halt())) ?? firstOffset - 1;
     return consumers.map((consumer) => ({ ...consumer, lag: Math.max(0, newest - consumer.offset) }));
   } catch (error) {

@@ -57,7 +57,7 @@ export async function placeOf(
   // Whoever truncates knows more of it than segments do.
   const epoch = assignsOffsets ? Math.max(found.epoch, assigned.epoch) : found.epoch;
   // Whoever named or stored an offset wants that one; others want to start where the stream does by now.
-  const oldest = { offset: found.firstOffset, epoch, exact: false };
+  const oldest = { offset: found.firstOffset, firstOffset: found.firstOffset, epoch, exact: false };
   const share = <Found>(key: string, look: () => Promise<Found>): Promise<Found> | undefined =>
     lookups?.share(`${streamId}:${oldest.offset}:${next}:${epoch}:${key}`, look);
   if (from === 'first') return oldest;
@@ -77,11 +77,11 @@ export async function placeOf(
     const end = assignsOffsets ? Math.max(next, assigned.nextOffset) : next;
     if (from > end) throw outOfRange(name, from, end);
     if (from < found.firstOffset && options.onTrimmed !== 'skip') throw outOfRange(name, from, found.firstOffset);
-    return { offset: from, epoch, exact: true };
+    return { ...oldest, offset: from, exact: true };
   }
   if ('reference' in from) {
     const stored = await storedOffset(from.reference, lookups);
-    return stored === undefined ? oldest : { offset: Math.min(next, stored + 1), epoch, exact: true };
+    return stored === undefined ? oldest : { ...oldest, offset: Math.min(next, stored + 1), exact: true };
   }
   const timestamp = timestampOf(from.timestamp);
   const inMemory = unflushed.firstOffset(streamId);

@@ -239,6 +239,50 @@ test('a trim ends an open read at the new log start, also inside a run that it h
   assert.deepEqual(rest, [4, 3]);
 });
 
+const OVERTAKEN: Record<string, (t: TestContext) => Promise<World>> = {
+  ...WORLDS,
+  'read-only': (t) => watchedStores(t, { readOnly: true }),
+};
+
+for (const [name, worldOf] of Object.entries(OVERTAKEN)) {
+  for (const isFlushed of name === 'local' ? [true, false] : [true]) {
+    test(`${name}, ${isFlushed ? 'in segments' : 'in memory'}: a read that a trim overtakes says so if asked`, async (t) => {
+      const { writer, reader } = await worldOf(t);
+      const written = await writer.stream('s');
+      for (const value of numbered(12)) {
+        await written.append(JSON.stringify(value.padEnd(10_000)));
+        if (isFlushed) await writer.flush();
+      }
+      await written.trim(2);
+      const stream = await reader.stream('s');
+      const gaps: number[][] = [];
+      const skipped = (from: number, to: number): void => void gaps.push([from, to]);
+      const strict = { reverse: true, onTrimmed: 'error', skipped } as const;
+      assert.equal((await collect(stream.read(strict))).length, 10);
+      assert.deepEqual(await collect(stream.read({ ...strict, from: 1 })), []);
+      const failing = [stream.read(strict), stream.json().read(strict), stream.readBatches(strict)];
+      const limited = stream.read({ ...strict, limit: 2 });
+      const [told, quiet] = [stream.read({ reverse: true, skipped }), stream.read({ reverse: true })];
+      for (const reading of [...failing, limited, told, quiet]) await reading.next();
+      await written.trim(5);
+      for (const reading of failing) {
+        await assert.rejects(collect<unknown>(reading), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE', 'offsets 2 to 4'));
+      }
+      assert.deepEqual([(await collect(limited)).length, (await collect(quiet)).length, gaps], [1, 6, []]);
+      assert.deepEqual([(await collect(told)).at(-1)?.offset, gaps], [5, [[2, 5]]]);
+    });
+  }
+}
+
+test('only the offsets that were not returned count as skipped', async (t) => {
+  const stream = await inRuns(await openStore(t));
+  const gaps: number[][] = [];
+  const batches = stream.readBatches({ reverse: true, skipped: (from, to) => gaps.push([from, to]) });
+  const lowest = [...(await batches.next()).value!].at(-1)?.offset;
+  await stream.trim((await stream.info()).nextOffset);
+  assert.deepEqual([await collect(batches), gaps], [[], [[0, lowest]]]);
+});
+
 test('it goes on in merged objects when those that it has looked up are gone', async (t) => {
   const store = await openStore(t, { compaction: { deleteGrace: 0 } });
   const batches = (await inRuns(store)).readBatches({ reverse: true });
