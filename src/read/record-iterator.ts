@@ -15,6 +15,7 @@ export class RecordIterator implements AsyncIterableIterator<StreamRecord> {
   readonly #signal: AbortSignal | undefined;
   #batch: RecordBatch | undefined;
   #index = 0;
+  #isEnded = false;
   /** The last call that waits for a batch; later ones queue up behind it. */
   #pending: Promise<Result> | undefined;
 
@@ -47,9 +48,19 @@ export class RecordIterator implements AsyncIterableIterator<StreamRecord> {
 
   /** Ends the reading, also while a call of `next` waits for records: that one is answered with the end. */
   async return(): Promise<Result> {
+    this.#isEnded = true;
     this.#batch = undefined;
     await this.#batches.return();
     return END;
+  }
+
+  async throw(error: unknown): Promise<Result> {
+    await this.return();
+    throw error;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.return();
   }
 
   #isAborted(): boolean {
@@ -61,7 +72,7 @@ export class RecordIterator implements AsyncIterableIterator<StreamRecord> {
     while (this.#batch === undefined || this.#index >= this.#batch.length || this.#isAborted()) {
       this.#batch = undefined;
       const { value, done } = await this.#batches.next();
-      if (done === true) return END;
+      if (done === true || this.#isEnded) return END;
       this.#batch = value;
       this.#index = 0;
     }

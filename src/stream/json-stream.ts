@@ -7,6 +7,7 @@ import type { StreamRecord } from '../record/record-batch.ts';
 import { type AppendOptions, checkRecordObject, type RecordInput } from '../record/record-input.ts';
 import { copyRecord, plainRecord, snapshotKey, snapshotRecords } from '../record/record-snapshot.ts';
 import type { AppendControl } from './append-control.ts';
+import { endable } from '../read/endable.ts';
 import type { ReadOptions } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
 
@@ -63,8 +64,10 @@ export class JsonStream<T> {
   }
 
   /** As `Stream.read`. */
-  async *read(options?: ReadOptions): AsyncGenerator<JsonRecord<T>, undefined> {
-    for await (const record of this.#stream.read(options)) yield parsed<T>(record);
+  read(options?: ReadOptions): AsyncGenerator<JsonRecord<T>, undefined> {
+    let records: AsyncIterableIterator<StreamRecord> | undefined;
+    const generator = parsedRecords<T>(() => (records = this.#stream.read(options)));
+    return options?.follow === true ? endable(generator, () => records?.return?.()) : generator;
   }
 
   /** As `Stream.get`. */
@@ -102,6 +105,10 @@ function textOf(value: unknown): string {
   }
   if (typeof text === 'string') return text;
   throw invalid(`value of type ${typeof value} cannot be serialized as JSON`);
+}
+
+async function* parsedRecords<T>(read: () => AsyncIterable<StreamRecord>): AsyncGenerator<JsonRecord<T>, undefined> {
+  for await (const record of read()) yield parsed<T>(record);
 }
 
 function parsed<T>(record: StreamRecord): JsonRecord<T> {
