@@ -1,10 +1,13 @@
 /** Options that a call accepts without effect. Programs that pass them keep working, and get a process warning. */
 
+/** Option names come from callers, and may be made of data. */
+const WARNINGS_MAX = 100;
+
 const warned = new Set<string>();
 
-/** Warns once for each `option`, which names it and who takes it. `advice` says why, or what to do instead. */
+/** Warns once in a thread for each `option`, which names it and who takes it. `advice` says why, or what to do instead. */
 export function warnIgnored(option: string, advice: string): void {
-  if (warned.has(option)) return;
+  if (warned.has(option) || warned.size >= WARNINGS_MAX) return;
   warned.add(option);
   process.emitWarning(`millrace ignores ${option}: ${advice}`, { code: 'MILLRACE_IGNORED_OPTION' });
 }

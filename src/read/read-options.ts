@@ -1,6 +1,7 @@
 /** How a stream is read. */
 import { isDate } from 'node:util/types';
 import { checkFunction, checkSignal, flag, invalid, shown } from '../errors/argument-checks.ts';
+import { warnIgnored } from '../errors/ignored-options.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 
 /** Where reading starts. */
@@ -102,6 +103,19 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
   checkSignal(signal);
   checkFunction('skipped', options.skipped);
   if (flag('reverse', options.reverse)) checkReverse(from, options.follow);
+  warnOfIdle(options, from);
+}
+
+function warnOfIdle({ skipped, onTrimmed, reverse }: ReadOptions, from: ReadFrom): void {
+  const isConsumer = typeof from === 'object' && 'reference' in from;
+  if (skipped !== undefined && onTrimmed === undefined && reverse !== true && !isConsumer) {
+    warnIgnored('option skipped of this read', "nothing is skipped without onTrimmed: 'skip'");
+  }
+  if (typeof from !== 'object') return;
+  const used = isConsumer ? 'reference' : 'timestamp';
+  for (const [name, value] of Object.entries(from)) {
+    if (name !== used && value !== undefined) warnIgnored(`from.${name} of a read`, `it starts by from.${used} alone`);
+  }
 }
 
 function checkReverse(from: ReadFrom, follow: boolean | undefined): void {

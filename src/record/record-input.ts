@@ -3,6 +3,7 @@ import { Buffer } from 'node:buffer';
 import { isDate, isUint8Array } from 'node:util/types';
 import { ADVICE } from '../errors/advice.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
+import { warnIgnored } from '../errors/ignored-options.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { KEY_BYTES_MAX } from '../limits/limits.ts';
@@ -152,9 +153,27 @@ export function checkRecordList(records: unknown): asserts records is readonly R
 }
 
 /** Checks that an input which is no bare value is an object with one. Its fields are those of records that are read. */
-export function checkRecordObject(input: unknown): void {
+export function checkRecordObject(input: unknown, isPublished: boolean = false): void {
   if (typeof input !== 'object') throw invalid('record must be a value, or an object with a value');
-  if (!hasUsualFields(input)) checkOptionNames(input, RECORD_FIELDS, 'a record');
+  if (!hasUsualFields(input)) checkOtherFields(input, isPublished);
+}
+
+function checkOtherFields(record: object | null, isPublished: boolean): void {
+  checkOptionNames(record, RECORD_FIELDS, 'a record');
+  const fields = record as Record<string, unknown>;
+  if (!isPublished && fields.publishingId !== undefined) {
+    warnIgnored(
+      'publishingId outside a publisher',
+      'nothing is deduplicated unless it goes through stream.publisher()',
+    );
+  }
+  // A record that was read has both.
+  if ((fields.offset === undefined) === (fields.epoch === undefined)) return;
+  const name = fields.offset === undefined ? 'epoch' : 'offset';
+  warnIgnored(
+    `the ${name} of an appended record`,
+    'the stream assigns it, and expectedOffset makes an append conditional',
+  );
 }
 
 /** Runs for each record, and saves a set lookup per field. */

@@ -52,13 +52,13 @@ export function plainRecord(value: RecordValue, field: KeyField, timestamp: numb
 }
 
 /** Bytes still belong to the caller, unless a getter made them: the next getter may fill the same buffer. */
-export function snapshotRecord(record: RecordInput): RecordInput {
-  return typeof record === 'string' || isPlainBytes(record) ? record : snapshotOther(record);
+export function snapshotRecord(record: RecordInput, isPublished: boolean = false): RecordInput {
+  return typeof record === 'string' || isPlainBytes(record) ? record : snapshotOther(record, isPublished);
 }
 
-function snapshotOther(record: RecordInput): RecordInput {
+function snapshotOther(record: RecordInput, isPublished: boolean): RecordInput {
   if (isValue(record)) return snapshotValue(record);
-  checkRecordObject(record);
+  checkRecordObject(record, isPublished);
   const key = snapshotKeyField(record);
   return plainRecord(snapshotField(record, 'value', record.value), key, record.timestamp);
 }

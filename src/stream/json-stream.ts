@@ -1,6 +1,7 @@
 /** A stream whose values are JSON: objects go in and come out, and the bytes between are those of the stream. */
 import type { AppendCondition } from '../append/expected-offset.ts';
 import { invalid } from '../errors/argument-checks.ts';
+import { takeNoOptions } from '../errors/ignored-options.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { NO_HEADERS } from '../record/header-format.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
@@ -42,6 +43,10 @@ export interface JsonTarget {
  */
 export class JsonStream<T> {
   readonly #stream: JsonTarget;
+
+  static {
+    takeNoOptions('stream', this.prototype, ['get', 'info']);
+  }
 
   /** @internal */
   constructor(stream: JsonTarget) {

@@ -1,5 +1,6 @@
 /** A stream as a `Writable` of records. */
 import { Writable } from 'node:stream';
+import { warnIgnored } from '../errors/ignored-options.ts';
 import { MIB } from '../limits/limits.ts';
 import type { RecordInput } from '../record/record-input.ts';
 import { copyRecord, snapshotBytes, snapshotRecord } from '../record/record-snapshot.ts';
@@ -7,6 +8,8 @@ import { copyRecord, snapshotBytes, snapshotRecord } from '../record/record-snap
 /** Values that it holds while a call of `appendMany` is under way, and their bytes: chunks of a file are large. */
 const VALUES_MAX = 4_096;
 const BYTES_MAX: number = 4 * MIB;
+
+const UTF8 = /^utf-?8$/i;
 
 type Done = (error?: Error | null) => void;
 
@@ -36,19 +39,22 @@ export class RecordWritable extends Writable {
 
   /** Node counts values alone, and asks for no pause before there are many: large ones would fill the memory. */
   override write(record: unknown, encoding?: unknown, done?: unknown): boolean {
-    const goesOn = super.write(this.#take(record), encoding as BufferEncoding, done as Done);
+    const goesOn = super.write(this.#take(record, encoding), encoding as BufferEncoding, done as Done);
     if (!goesOn || this.#waitingBytes < BYTES_MAX) return goesOn;
     this.#wantsDrain = true;
     return false;
   }
 
   override end(record?: unknown, encoding?: unknown, done?: unknown): this {
-    const last = record === undefined || typeof record === 'function' ? record : this.#take(record);
+    const last = record === undefined || typeof record === 'function' ? record : this.#take(record, encoding);
     return super.end(last, encoding as BufferEncoding, done as Done);
   }
 
   /** Copies a record, which may wait in Node's buffer while the caller reuses its bytes. */
-  #take(record: unknown): unknown {
+  #take(record: unknown, encoding: unknown): unknown {
+    if (typeof encoding === 'string' && typeof record === 'string' && !UTF8.test(encoding)) {
+      warnIgnored('the encoding of text written to writable()', 'text is stored as UTF-8, so pass a Buffer');
+    }
     if (record === null) return null;
     try {
       // A bare `null` would be an error of the `Writable`, not a tombstone.

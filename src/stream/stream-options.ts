@@ -1,6 +1,8 @@
 /** Options of a stream, checked against what the coordinator stores. */
+import { isDeepStrictEqual } from 'node:util';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
+import { warnIgnored } from '../errors/ignored-options.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import {
@@ -47,6 +49,14 @@ export function copyOptions(options: StreamOptions): StreamOptions {
   const config = configOf(options);
   const given = ([...NAMES] as (keyof StreamOptions)[]).filter((name) => options[name] !== undefined);
   return Object.fromEntries(given.map((name) => [name, options[name] === null ? null : (config[name] ?? null)]));
+}
+
+/** Warns of the `options` that differ from those `inForce`, for a caller that cannot apply them `where` it is. */
+export function warnOfUnapplied(options: StreamOptions, inForce: StreamOptions, where: string): void {
+  for (const name of NAMES as Set<keyof StreamOptions>) {
+    if (options[name] === undefined || isDeepStrictEqual(options[name], inForce[name] ?? null)) continue;
+    warnIgnored(`stream option ${name} ${where}`, "call configure() on the stream in the writing store's thread");
+  }
 }
 
 /** A coordinator that knows no metadata may drop it without a word. */

@@ -3,6 +3,7 @@ import { type Clock, systemClock } from '../base/clock.ts';
 import { setImmediate } from '../base/event-loop.ts';
 import type { Timers } from '../base/timers.ts';
 import { flag, invalid, shown } from '../errors/argument-checks.ts';
+import { takeNoOptions } from '../errors/ignored-options.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
@@ -98,6 +99,10 @@ export class Publisher {
   #waitingBytes = 0;
   #early: EarlyRetries | undefined;
 
+  static {
+    takeNoOptions('publisher', this.prototype, ['appendMany', 'skipRefused']);
+  }
+
   /** @internal */
   constructor(reference: string, host: PublisherHost) {
     this.reference = reference;
@@ -128,7 +133,7 @@ export class Publisher {
         const publishingId = (record as PublishedInput | undefined)?.publishingId;
         checkPublishingId(publishingId);
         ids.push(publishingId);
-        return snapshotRecord(record);
+        return snapshotRecord(record, true);
       }),
     );
   }

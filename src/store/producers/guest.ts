@@ -4,6 +4,7 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import { systemClock } from '../../base/clock.ts';
+import { takeNoOptions, warnIgnored, warnOfSurplus } from '../../errors/ignored-options.ts';
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import { type AppendOptions, checkAppendOptions } from '../../record/record-input.ts';
 import type { RecordInput, RecordValue } from '../../record/record-input.ts';
@@ -26,7 +27,7 @@ import type { Publisher } from '../../tracking/publisher.ts';
 import { PublisherHandles } from '../../tracking/publisher-handles.ts';
 import { checkReference } from '../../tracking/reference.ts';
 import { refusalsOf } from '../../append/refused-ids.ts';
-import { copyOptions, type StreamOptions } from '../../stream/stream-options.ts';
+import { copyOptions, type StreamOptions, warnOfUnapplied } from '../../stream/stream-options.ts';
 import { PortCalls } from '../../thread/port-calls.ts';
 import { HeldPublishers } from './held-publishers.ts';
 import type {
@@ -43,7 +44,10 @@ import type {
  * `workerData`, with its `transferList`. `ERR_MILLRACE_INVALID_ARGUMENT`: it is none, or was attached before.
  * `ERR_MILLRACE_CLOSED` on its streams when the store has closed meanwhile.
  */
-export async function attachProducer(handle: ProducerHandle): Promise<Producer> {
+export async function attachProducer(handle: ProducerHandle): Promise<Producer>;
+/** @internal */
+export async function attachProducer(handle: ProducerHandle, surplus?: unknown): Promise<Producer> {
+  warnOfSurplus('attachProducer', surplus);
   // Messages make plain objects of handles.
   const given = handle as { readonly port?: MessagePort; readonly lane?: LaneHandover } | null | undefined;
   const { port, lane } = given ?? {};
@@ -74,7 +78,13 @@ export class Producer {
   readonly #streams = new Map<number, ProducerStream>();
   readonly #named = new Map<string, ProducerStream>();
   readonly #opening = new Map<string, Promise<ProducerStream>>();
+  /** What each stream was opened with, by name. */
+  readonly #options = new Map<string, StreamOptions>();
   #closing: Promise<void> | undefined;
+
+  static {
+    takeNoOptions('producer', this.prototype, ['close']);
+  }
 
   /** @internal */
   constructor(port: MessagePort, { ring, geometry, identity, start, released, ...limits }: LaneHandover) {
@@ -127,10 +137,14 @@ export class Producer {
     checkStreamName(name);
     this.#check();
     const open = this.#named.get(name);
+    const inForce = this.#options.get(name);
+    if (inForce !== undefined) warnOfUnapplied({ ...options }, inForce, 'for a stream that the producer has open');
     if (open !== undefined) return open;
     let opening = this.#opening.get(name);
     if (opening === undefined) {
+      this.#options.set(name, { ...options });
       opening = this.#open(name, options).finally(() => this.#opening.delete(name));
+      opening.catch(() => this.#options.delete(name));
       this.#opening.set(name, opening);
     }
     return opening;
@@ -172,6 +186,7 @@ export class Producer {
     await this.#ask({ type: 'release', streamId });
     this.#streams.delete(streamId);
     this.#named.delete(name);
+    this.#options.delete(name);
   }
 
   #returnRefusals(streamId: number): void {
@@ -272,6 +287,10 @@ export class ProducerStream {
   #publishers: PublisherHandles | undefined;
   #barred = false;
 
+  static {
+    takeNoOptions('stream', this.prototype, ['publisher', 'release']);
+  }
+
   /** @internal */
   constructor({ streamId, name, nextOffset, epoch }: GrantedStream, host: ProducerStreamHost) {
     this.name = name;
@@ -284,6 +303,7 @@ export class ProducerStream {
     try {
       const bytes = snapshotValue(value);
       checkAppendOptions(options);
+      if (options !== undefined) warnOfSignal(options);
       const timestamp = options?.timestamp;
       const expectedOffset = options && expectedOffsetOf(options);
       const key = snapshotKey(options?.key, options?.headers);
@@ -300,6 +320,7 @@ export class ProducerStream {
       // Anything else is what `map` and its like pass.
       if (typeof options === 'object' && options !== null) {
         checkOptionNames(options, APPEND_MANY_OPTIONS, 'appendMany');
+        warnOfSignal(options);
         const expectedOffset = expectedOffsetOf(options);
         if (expectedOffset !== undefined) {
           const append = { stream: this.state, records: copyRecords(records), expectedOffset };
@@ -363,6 +384,10 @@ export class ProducerStream {
       `${this.name} was released: call producer.stream() for a new handle`,
     );
   }
+}
+
+function warnOfSignal({ signal }: AppendCondition & { readonly signal?: unknown }): void {
+  if (signal !== undefined) warnIgnored("option signal of a producer's appends", 'they cannot be aborted');
 }
 
 /** Contents that were gathered before. */
