@@ -145,6 +145,7 @@ export class Publisher {
   async lastPublishingId(options: LastIdOptions = {}): Promise<number | undefined> {
     checkOptionNames(options, LAST_ID_OPTIONS, 'lastPublishingId');
     if (!flag('durable', options.durable)) return this.#inTurn(() => this.#lastId());
+    if (this.#loaded !== undefined && this.#isIdle) await this.#catchUp();
     for (;;) {
       const [id, claim] = await this.#inTurn(() => [this.#lastId(), this.#claim] as const);
       await claim?.offset.catch(() => undefined);
@@ -176,6 +177,17 @@ export class Publisher {
 
   #now(): number {
     return (this.#host.clock ?? systemClock).monotonic();
+  }
+
+  get #isIdle(): boolean {
+    return this.#waiting.length === 0 && this.#claim?.isDurable !== false;
+  }
+
+  /** The sender may have gone on through another process since its last id was loaded. */
+  async #catchUp(): Promise<void> {
+    const references = this.#host.references();
+    const mark = await references.committed?.(this.reference);
+    if (this.#isIdle && (mark?.publishingId ?? -1) > (this.#lastId() ?? -1)) references.forget(this.reference);
   }
 
   get #refusals(): RefusedIds | undefined {
@@ -297,7 +309,7 @@ export class Publisher {
     const references = this.#host.references();
     await new Promise<void>((resolve) => setImmediate(resolve));
     // The missing ids may have been resent through another process.
-    if (this.#waiting.length === 0 && this.#claim?.isDurable !== false) references.forget(this.reference);
+    if (this.#isIdle) references.forget(this.reference);
     throw error;
   }
 

@@ -227,6 +227,10 @@ export class SharedReferences implements StreamReferences {
     return this.#publishers.get(reference);
   }
 
+  committed(reference: string): Promise<PublisherMark | undefined> {
+    return this.#host.coordinator.publisherMark(this.#streamId, reference).catch(() => undefined);
+  }
+
   published(reference: string, publishingId: number, offset: number): void {
     this.#host.claim(reference, this.#publishers.get(reference)?.publishingId, publishingId, offset);
     this.#publishers.set(reference, { publishingId, offset: NaN });

@@ -34,6 +34,8 @@ export interface PublisherReferences {
   ready(reference: string): Promise<void> | undefined;
   /** The publisher's latest record as far as it is known here. */
   publisher(reference: string): PublisherMark | undefined;
+  /** Where other processes may publish: the latest record that is committed now, if that can be found out. */
+  committed?(reference: string): Promise<PublisherMark | undefined>;
   /** A publisher's record entered the ring. */
   published(reference: string, publishingId: number, offset: number): void;
   /** What is known of a publisher may be wrong: `ready` is to look again. */

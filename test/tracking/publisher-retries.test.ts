@@ -123,6 +123,20 @@ test('refused ids that were resent through another process stop holding others b
   assert.deepEqual(await ours.append(4, 'e'), { offset: 4, duplicate: false });
 });
 
+test('a sender that comes back from another process is told its true last id, or in an outage the known one', async (t) => {
+  const { options, service } = await sharedStores();
+  const folder = new StoreFolder(t);
+  const ours = (await (await folder.open(options)).stream('s')).publisher('p');
+  const theirs = (await (await folder.open(options)).stream('s')).publisher('p');
+  await ours.append(0, 'a');
+  await theirs.append(1, 'b');
+  assert.equal(await ours.lastPublishingId({ durable: true }), 1);
+  assert.deepEqual(await ours.append(2, 'c'), { offset: 2, duplicate: false });
+  service.setRates({ unavailable: 1 });
+  assert.equal(await ours.lastPublishingId({ durable: true }), 2);
+  service.setRates({});
+});
+
 test('appends that wait for the last id to load are bounded', async (t) => {
   const { options, service } = await sharedStores(0);
   const publisher = (await (await openStore(t, options)).stream('s')).publisher('p');
