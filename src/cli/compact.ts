@@ -3,7 +3,7 @@ import { Command, Option } from 'commander';
 import type { CompactSummary } from '../compaction/agent.ts';
 import type { Store } from '../store/store.ts';
 import { parseStreamName } from './arguments.ts';
-import { judgeDeletion } from './deletion-note.ts';
+import { judgeDeletion, notingDeletions } from './deletion-note.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { print, printJson } from './output.ts';
@@ -56,7 +56,7 @@ export function compactCommand(): Command {
     .action((dir: string | undefined, options: CompactOptions) => {
       const place = placeOf(dir, options);
       if (options.pause === true || options.resume === true) return pause(place, options);
-      return compact(place, options);
+      return notingDeletions(options.json === true, () => compact(place, options), true);
     });
 }
 

@@ -2,7 +2,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { messageOf } from '../base/any-error.ts';
 import type { ErrorMessage } from '../base/channels.ts';
-import type { MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError, type MillraceError } from '../errors/millrace-error.ts';
 import { note } from './output.ts';
 import { forShell } from './shell-words.ts';
 
@@ -10,21 +10,33 @@ export function noteRemaining(what: string, error: unknown, json: boolean): void
   note(`${what} remain: ${forShell(messageOf(error))}`, json);
 }
 
-/** For a command that is there to delete: a refusal fails it, and a failure that may pass is left to its next run. */
+function isNotOwner(error: unknown): boolean {
+  return isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER');
+}
+
+/**
+ * For a command that is there to delete: a refusal fails it, and a failure that may pass is left to its next run. That
+ * the store is not the owner has been noted.
+ */
 export function judgeDeletion(what: string, error: MillraceError | undefined, json: boolean): void {
-  if (error === undefined) return;
+  if (error === undefined || isNotOwner(error)) return;
   if (!error.retryable) throw error;
   noteRemaining(what, error, json);
 }
 
-/** Notes the first failure during `work`: each round of housekeeping would repeat it. */
-export async function notingDeletions<T>(json: boolean, work: () => Promise<T>): Promise<T> {
-  let isNoted = false;
+/**
+ * Notes that the store is not the owner and, unless the command `judges` it itself, the first failure during `work`:
+ * each round of housekeeping would repeat them.
+ */
+export async function notingDeletions<T>(json: boolean, work: () => Promise<T>, judges: boolean = false): Promise<T> {
+  const noted = { ownership: false, failure: judges };
   const listen = (message: unknown): void => {
     const { where, error } = message as ErrorMessage;
-    if (where !== 'deletion' || isNoted) return;
-    isNoted = true;
-    noteRemaining('obsolete objects', error, json);
+    const kind = isNotOwner(error) ? 'ownership' : 'failure';
+    if (where !== 'deletion' || noted[kind]) return;
+    noted[kind] = true;
+    if (kind === 'ownership') note(forShell(messageOf(error)), json);
+    else noteRemaining('obsolete objects', error, json);
   };
   subscribe('millrace:error', listen);
   try {

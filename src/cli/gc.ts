@@ -43,7 +43,8 @@ async function collect(dir: string | undefined, options: GcOptions): Promise<voi
     const { deletionError, ...report } = await store.removeOrphans(request);
     if (options.json === true) await printJson({ dryRun, ...report });
     else await print(describe(report, dryRun));
-    if (report.unfinishedSkipped !== undefined) {
+    // That the store is not the owner has a note of its own.
+    if (report.unfinishedSkipped !== undefined && store.stats().ownership?.isOwner !== false) {
       note(`unfinished uploads were skipped: ${report.unfinishedSkipped}`, options.json === true);
     }
     judgeDeletion('orphans', deletionError, options.json === true);

@@ -14,9 +14,10 @@ export function takeOverCommand(): Command {
   return withPlace(new Command('take-over'))
     .summary('make a copy of a store the owner of its objects')
     .description(
-      'Completes a move of a directory or schema whose objects stay where they are. Stop the original first: it is ' +
-        'refused from now on, and what it wrote after the copy was made is lost. Requires exclusive access to a ' +
-        'store in a directory.',
+      'Completes a move, a restore or an upgrade from 0.1.0 of a directory or schema whose objects are elsewhere. ' +
+        'Until then the store deletes only objects that it has written itself. Afterwards it also deletes those that ' +
+        'other copies still need, so never run this on a trial copy. Stop the original first: what it wrote after ' +
+        'the copy was made is lost. Requires exclusive access to a store in a directory.',
     )
     .option('--salvage', 'take over although objects are missing or the write-ahead log is corrupt, and lose records')
     .option('--json', 'print a JSON object')

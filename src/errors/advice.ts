@@ -1,7 +1,7 @@
 /** Remedies in error messages that name the API. The CLI replaces each with one that a shell user can follow. */
 export const ADVICE = {
   locked: 'close it there, or open it with `readOnly: true`',
-  notOwner: 'give it its own copy of the objects or, if the store has moved here, open it once with `takeOver: true`',
+  notOwner: 'if no other copy of the store is still needed, open this one once with `takeOver: true`',
   copyOutdated: 'check option objects, copy the store again, or add `salvage: true` to take over without them',
   objectsElsewhere:
     'set option objects to their location, restore a backup, or open with `salvage: true` to continue without them',

@@ -77,7 +77,7 @@ export const ERROR_CODES = {
   ERR_MILLRACE_ABORTED: { kind: 'closed', retryable: false },
   /** Another process, or another `open` in this one, has the store open for writing. */
   ERR_MILLRACE_LOCKED: { kind: 'conflict', retryable: true },
-  /** Another copy of the store owns the object location. Open this one read-only, or once with `takeOver`. */
+  /** The store cannot prove that it owns its object location, so it deletes only its own objects until `takeOver`. */
   ERR_MILLRACE_NOT_OWNER: { kind: 'conflict', retryable: false },
   /** The coordinator rejected a change that conflicts with a concurrent one. */
   ERR_MILLRACE_CONFLICT: { kind: 'conflict', retryable: true },

@@ -38,7 +38,10 @@ export interface StoreEvents {
   followFailed: [error: unknown];
   /** An attempt of a compaction job failed, or to find one. It is repeated later; nothing is lost meanwhile. */
   compactionFailed: [error: unknown];
-  /** Objects that nothing needs any more could not be deleted. Every round of housekeeping tries them again. */
+  /**
+   * Objects that nothing needs any more could not be deleted. Every round of housekeeping tries them again. With
+   * `ERR_MILLRACE_NOT_OWNER`, also emitted right after `open`: the store deletes only what it has written itself.
+   */
   deletionFailed: [error: unknown];
   /** Closed, and everything it held is released. */
   close: [];

@@ -6,6 +6,7 @@ import { COMPRESSION_BUGS } from './bugs/compression.ts';
 import { COORDINATOR_BUGS } from './bugs/coordinator.ts';
 import { FLUSH_BUGS } from './bugs/flush.ts';
 import { OBJECT_BUGS } from './bugs/objects.ts';
+import { OWNERSHIP_BUGS } from './bugs/ownership.ts';
 import { POSTGRES_BUGS } from './bugs/postgres.ts';
 import { RING_BUGS } from './bugs/ring.ts';
 import { SEGMENT_BUGS } from './bugs/segment.ts';
@@ -22,6 +23,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...COMPACTION_BUGS,
   ...OBJECT_BUGS,
   ...STORE_BUGS,
+  ...OWNERSHIP_BUGS,
   ...BATCH_BUGS,
   ...POSTGRES_BUGS,
 ];

@@ -1,7 +1,7 @@
 /** Copies of a PostgreSQL schema that share the location of its objects. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { cpSync } from 'node:fs';
+import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { open, type OpenOptions, type Store } from '../../src/index.ts';
@@ -11,10 +11,10 @@ import { atEnd } from '../support/at-end.ts';
 import { newSchema } from '../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { coded, listing, numbered, texts } from '../support/test-store.ts';
+import { listing, numbered, texts } from '../support/test-store.ts';
+import { assertNotOwner, deleteAll, NOT_OWNER, owns } from './open/ownership-site.ts';
 
 const found = findPostgres();
-const NOT_OWNER = coded('ERR_MILLRACE_NOT_OWNER', 'takeOver');
 
 /** A store in a database of its own. */
 class Site {
@@ -58,9 +58,22 @@ class Site {
   async copyByDump(bin: string): Promise<PostgresOptions> {
     const database = `${this.name}_copy`;
     await this.#server.script(`CREATE DATABASE ${database}`);
-    const input = execFileSync(join(bin, 'pg_dump'), [urlOf(this.#server, this.name)]);
-    execFileSync(join(bin, 'psql'), ['-Xq', '-v', 'ON_ERROR_STOP=1', urlOf(this.#server, database)], { input });
+    this.restoreDump(bin, database);
     return { database };
+  }
+
+  restoreDump(bin: string, database: string = this.name): void {
+    const input = execFileSync(join(bin, 'pg_dump'), ['--clean', '--if-exists', urlOf(this.#server, this.name)]);
+    execFileSync(join(bin, 'psql'), ['-Xq', '-v', 'ON_ERROR_STOP=1', urlOf(this.#server, database)], { input });
+  }
+
+  segments(): string[] {
+    return readdirSync(join(this.objects, 'segments'));
+  }
+
+  /** Leaves the location as version 0.1.0 does. */
+  unclaim(): void {
+    rmSync(join(this.objects, 'owners'), { recursive: true });
   }
 }
 
@@ -84,19 +97,56 @@ suite("the owner of a shared store's objects", { skip: 'missing' in found && fou
   after(() => server.stop());
 
   for (const way of ['template', 'dump'] as const) {
-    test(`a copy by ${way} is refused, but may read, and may write to a copy of the objects`, async (t) => {
+    test(`a copy by ${way} deletes nothing of the original, and owns a copy of the objects`, async (t) => {
       const site = await new Site(t, server).fill();
       const copy = await (way === 'dump' ? site.copyByDump(bin) : site.copyByTemplate());
       const untouched = listing(site.objects);
-      await assert.rejects(site.open(copy), NOT_OWNER);
+      await assertNotOwner(site.open(copy));
       await assertWhole(site.open(copy, { readOnly: true }));
       assert.deepEqual(listing(site.objects), untouched);
       const objects = `${site.objects}-copy`;
       cpSync(site.objects, objects, { recursive: true, preserveTimestamps: true });
-      await assertWhole(site.open(copy, { objects }));
+      await deleteAll(site.open(copy));
+      assert.deepEqual([await owns(site.open(copy, { objects })), await owns(site.open())], [true, true]);
       await assertWhole(site.open());
     });
   }
+
+  test('a dump that is restored in place runs, and each process deletes what any has written since', async (t) => {
+    const site = await new Site(t, server).fill();
+    site.restoreDump(bin);
+    const inherited = site.segments();
+    for (let run = 0; run < 3; run += 1) {
+      const store = await site.open();
+      assert.equal(await (await store.stream('s')).append('x'), 3 + run);
+      await assertNotOwner(site.open());
+      await store.close();
+    }
+    await deleteAll(site.open());
+    assert.deepEqual(site.segments(), inherited);
+    const running = await site.open();
+    await (await site.open({}, { takeOver: true })).close();
+    assert.equal((await running.compact()).deletionError, undefined);
+    assert.deepEqual([site.segments(), running.stats().ownership?.isOwner], [[], true]);
+    assert.deepEqual(
+      readdirSync(join(site.objects, 'owners'), { recursive: true }).filter((name) => name.includes('written')),
+      [],
+    );
+  });
+
+  test('without claims, neither the original nor a copy is the owner, though the copy is blank', async (t) => {
+    const site = new Site(t, server);
+    await server.script(`CREATE DATABASE ${site.name}`);
+    assert.ok(await owns(site.open()));
+    const copy = await site.copyByTemplate();
+    const store = await site.open();
+    await (await store.stream('s')).appendMany(numbered(3));
+    await store.close();
+    site.unclaim();
+    const untouched = listing(site.objects);
+    for (const database of [copy, {}]) await assertNotOwner(site.open(database));
+    assert.deepEqual(listing(site.objects), untouched);
+  });
 
   test('any number of processes claim at once, by any host name', async (t) => {
     const site = new Site(t, server);
@@ -114,20 +164,22 @@ suite("the owner of a shared store's objects", { skip: 'missing' in found && fou
     const script = `CREATE ROLE ${role.user} LOGIN PASSWORD 'dummy' IN ROLE pg_read_all_data, pg_write_all_data;
       REVOKE EXECUTE ON FUNCTION pg_control_system() FROM PUBLIC`;
     execFileSync(join(bin, 'psql'), ['-Xq', '-c', script, urlOf(server, site.name)]);
-    await assert.rejects(site.open({ ...role, ...(await site.copyByTemplate()) }), NOT_OWNER);
-    await assertWhole(site.open(role));
+    await assertNotOwner(site.open({ ...role, ...(await site.copyByTemplate()) }));
+    assert.ok(await owns(site.open(role)));
   });
 
-  test("the command line refuses a copy until it takes over, which stops the former owner's deletions", async (t) => {
+  test("the command line notes a copy until it takes over, which stops the former owner's deletions", async (t) => {
     const site = await new Site(t, server).fill();
     const copy = await site.copyByTemplate();
     const former = await site.open();
     const place = ['--coordinator', urlOf(server, copy.database), '--objects', site.objects];
-    assert.match((await runCli(['compact', ...place, '--force'])).stderr, /ERR_MILLRACE_NOT_OWNER: .*take-over/);
+    const { code, stderr } = await runCli(['compact', ...place]);
+    assert.match(`${code} ${stderr}`, /^0 .*deletes only objects .*take-over/);
     await succeed(['take-over', ...place]);
-    await assert.rejects(former.compact({ force: true }), NOT_OWNER);
+    await (await former.stream('s')).trim(3);
+    assert.ok(NOT_OWNER((await former.compact({ force: true })).deletionError));
     await former.close();
-    await assert.rejects(site.open(), NOT_OWNER);
+    await assertNotOwner(site.open());
     await assertWhole(site.open(copy));
   });
 });

@@ -74,8 +74,9 @@ export interface OpenOptions {
   /** Open although acknowledged blocks of the WAL are damaged; what is lost is in `stats().recovery`. Default false. */
   readonly salvage?: boolean;
   /**
-   * Makes this copy of the directory or schema the owner of its objects, after a move. The former owner is refused from
-   * then on with `ERR_MILLRACE_NOT_OWNER`. Pass it once: a copy that is opened with it takes over too. Default false.
+   * Makes this copy of the directory or schema the owner of its objects, after a move, a restore or an upgrade from
+   * 0.1.0. Only the owner deletes objects that it has not written itself, whether or not other copies need them. Pass
+   * it once: a copy that is opened with it takes over too. Default false.
    */
   readonly takeOver?: boolean;
   /**

@@ -51,7 +51,7 @@ export function generationOf(key: string | undefined): number {
   return Number(CLAIM_KEY.exec(key ?? '')?.[1] ?? 0);
 }
 
-/** Whether the object is a claim or an anchor, of any store. */
+/** Whether the object is a claim, an anchor or a note, of any store. */
 export function isOwnershipKey(key: string): boolean {
   return OWNERSHIP_KEY.test(key);
 }

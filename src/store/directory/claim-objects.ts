@@ -1,5 +1,4 @@
 /** Lists, reads and writes the claims of one store at one location. */
-import { ADVICE } from '../../errors/advice.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectEntry, ObjectStore, ObjectWriter } from '../../object/object-store.ts';
 import { ANCHOR_NAME, type Claim, CLAIM_BYTES_MAX, decodeClaim, generationOf } from './claim-format.ts';
@@ -11,25 +10,27 @@ export interface Listing {
   /** In key order: the last one counts. */
   readonly claims: readonly ObjectEntry[];
   readonly anchor: ObjectEntry | undefined;
+  /** The other keys, which shared stores that own nothing have left. */
+  readonly notes: readonly string[];
 }
 
 export interface Survey extends Listing {
+  /** `undefined` without claims, and if the last one is corrupt. */
   readonly latest: Claim | undefined;
-}
-
-export function notOwner(reason: string, details: Readonly<Record<string, string>>): MillraceError {
-  return new MillraceError('ERR_MILLRACE_NOT_OWNER', `${reason}: ${ADVICE.notOwner}`, { details });
 }
 
 export async function listClaims(objects: ObjectStore, prefix: string): Promise<Listing> {
   const claims: ObjectEntry[] = [];
+  const notes: string[] = [];
   let anchor: ObjectEntry | undefined;
   // In an outage a custom store may return a rejection in place of a listing, which must not go unhandled.
   for await (const entry of await Promise.resolve(objects.list(prefix))) {
+    if (!entry.key.startsWith(prefix)) continue;
     if (entry.key === prefix + ANCHOR_NAME) anchor = entry;
-    else if (entry.key.startsWith(prefix) && generationOf(entry.key) > 0) claims.push(entry);
+    else if (generationOf(entry.key) > 0) claims.push(entry);
+    else notes.push(entry.key);
   }
-  return { claims: claims.sort((left, right) => (left.key < right.key ? -1 : 1)), anchor };
+  return { claims: claims.sort((left, right) => (left.key < right.key ? -1 : 1)), anchor, notes };
 }
 
 /** One request where the latest claim is `known`, otherwise two. */
@@ -47,10 +48,9 @@ export async function surveyClaims(objects: ObjectStore, prefix: string, known: 
   throw new MillraceError('ERR_MILLRACE_UNAVAILABLE', `the object store lists a claim in ${prefix} that it lacks`);
 }
 
-async function readClaim(objects: ObjectStore, { key, bytes }: ObjectEntry): Promise<Claim> {
+async function readClaim(objects: ObjectStore, { key, bytes }: ObjectEntry): Promise<Claim | undefined> {
   const claim = bytes > 0 && bytes <= CLAIM_BYTES_MAX ? decodeClaim(await objects.read(key, 0, bytes), key) : undefined;
-  if (claim?.key === key) return claim;
-  throw notOwner(`${key} is corrupt, so the owner of the objects is unknown`, { objectKey: key });
+  return claim?.key === key ? claim : undefined;
 }
 
 /** An object that exists is left as it is: another process, or an attempt whose answer was lost, has made it. */

@@ -1,4 +1,4 @@
-/** How owners and locations are compared. In doubt a location is the same one: a refusal loses nothing. */
+/** How owners and locations are compared. In doubt a location is the same one: what is not deleted is not lost. */
 import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
 import { agree, type Facts } from '../../base/facts.ts';
@@ -28,6 +28,13 @@ export function locationOf(
 export function isFromElsewhere({ location }: Claim, here: Location): boolean {
   if (!agree(location.facts, here.facts)) return true;
   return location.address !== here.address && (here.stamp === 0 || location.stamp !== here.stamp);
+}
+
+/** Whether it also shows that the location is not the claimed one in a new guise: restored in place, or by an alias. */
+export function isFromAnotherPlace({ location }: Claim, here: Location): boolean {
+  const isRenamed = location.address !== here.address;
+  if (!agree(location.facts, here.facts)) return isRenamed || 'bucket' in here.facts;
+  return isRenamed && here.stamp !== 0 && location.stamp !== 0 && location.stamp !== here.stamp;
 }
 
 /** A directory records a claim before it makes it, so only a snapshot or a clone can be behind. */

@@ -1,12 +1,14 @@
 /**
- * Lets one copy of a store's metadata write and delete at an object location. Copies share the store id and the keys
- * of their objects, and each would delete what the other still needs.
+ * Finds out whether this copy of a store's metadata owns an object location, and claims it. Copies share the store id
+ * and the keys of their objects, and each would delete what the other still needs.
  */
+import { createHash } from 'node:crypto';
 import { agree, type Facts } from '../../base/facts.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import type { Random } from '../../base/random.ts';
 import { tlsFailureOf } from '../../base/tls-failure.ts';
-import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
+import { ADVICE } from '../../errors/advice.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
 import {
   ANCHOR_NAME,
@@ -19,12 +21,14 @@ import {
   readOwnerFile,
   writeOwnerFile,
 } from './claim-format.ts';
-import { type Listing, listClaims, notOwner, putOnce, type Survey, surveyClaims } from './claim-objects.ts';
-import { isBehind, isComplete, isFromElsewhere } from './claim-rules.ts';
+import { type Listing, listClaims, putOnce, type Survey, surveyClaims } from './claim-objects.ts';
+import { isBehind, isComplete, isFromAnotherPlace, isFromElsewhere } from './claim-rules.ts';
+import type { OwnObjects } from './own-objects.ts';
 
-const NOTHING: Survey = { claims: [], anchor: undefined, latest: undefined };
+const NOTHING: Survey = { claims: [], anchor: undefined, notes: [], latest: undefined };
 /** A takeover skips a generation, so that it wins against a claim that the former owner renews at the same time. */
 const TAKEOVER_STEP = 2;
+const ERA_DIGITS = 32;
 
 export interface OwnershipParts {
   readonly fileSystem: FileSystem;
@@ -37,16 +41,24 @@ export interface OwnershipParts {
   readonly owner: () => Promise<Facts>;
   readonly location: (stamp: number) => Location;
   /** Identifies the copy of this store that has the location as its own `objects/`, and so needs no claim. */
-  readonly resident?: () => Facts | undefined;
+  readonly resident: () => Facts | undefined;
+  /** This process creates the directory. */
+  readonly isNew: boolean;
+  /** Whether nothing has been stored under the store's id. */
+  readonly isBlank: () => Promise<boolean>;
+  readonly own: OwnObjects;
 }
 
-/** `held`: the location has a complete claim of this owner. `free`: it may make one. `hidden`: it may not look. */
-export type Standing = 'held' | 'free' | 'hidden';
+/**
+ * `held`: the location has a complete claim of this owner. `free`: it may make one. `hidden`: it may not look, and has
+ * other proof. `unproven`: another copy may need the objects.
+ */
+export type Standing = 'held' | 'free' | 'hidden' | 'unproven';
 
-/** A verdict that no further attempt changes: on the owner, the format or the server's certificate. */
+/** A verdict that no further attempt changes: on the format or the server's certificate. */
 export function isFinal(error: unknown): boolean {
   if (isMillraceError(error, 'ERR_MILLRACE_REFUSED')) return tlsFailureOf({ code: error.details.reason }) !== undefined;
-  return isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER') || isMillraceError(error, 'ERR_MILLRACE_FORMAT_TOO_NEW');
+  return isMillraceError(error, 'ERR_MILLRACE_FORMAT_TOO_NEW');
 }
 
 /** Neither a verdict nor an outage: a read-only bucket, a full disk, or a custom store that takes only segments. */
@@ -61,37 +73,36 @@ export class Ownership {
   #recorded: Claim | undefined;
   /** The latest claim at the location, when it was last seen to be this owner's. */
   #held: Claim | undefined;
-  #lost: MillraceError | undefined;
+  /** The same of any owner's. */
+  #seen: Claim | undefined;
+  /** Whether this process found the store blank and the location unclaimed; `undefined` until that matters. */
+  #isFounder: boolean | undefined;
+  #doubt: MillraceError | undefined;
 
   constructor(parts: OwnershipParts) {
     this.#parts = parts;
     this.#prefix = claimPrefix(parts.storeId);
-    const { fileSystem, directory } = parts;
+    const { fileSystem, directory, isNew } = parts;
+    if (isNew) this.#isFounder = true;
     this.#recorded = directory === undefined ? undefined : readOwnerFile(fileSystem, directory, this.#prefix);
   }
 
-  /** Throws once a check has found another owner. */
-  throwIfLost(): void {
-    if (this.#lost !== undefined) throw this.#lost;
+  /** `ERR_MILLRACE_NOT_OWNER` with the reason, if the latest check found no proof. */
+  get doubt(): MillraceError | undefined {
+    return this.#doubt;
   }
 
-  /** Whether `OWNER` was written by another directory. */
-  async isCopy(): Promise<boolean> {
-    return this.#recorded !== undefined && !agree(this.#recorded.owner, await this.#parts.owner());
-  }
-
-  /** Changes nothing. Throws `ERR_MILLRACE_NOT_OWNER`, or what kept it from looking. */
+  /** Changes nothing. Throws what kept it from looking. */
   async check(): Promise<Standing> {
-    this.throwIfLost();
     const survey = await this.#survey().catch((error: unknown) => this.#unlessHidden(error));
-    const standing = this.#judge(survey ?? NOTHING, await this.#parts.owner());
-    return survey === undefined ? 'hidden' : standing;
+    const standing = await this.#judge(survey, await this.#parts.owner());
+    return survey === undefined && standing === 'free' ? 'hidden' : standing;
   }
 
-  /** Makes a new claim, unless another owner has one. A directory's snapshots and clones fall behind by it. */
+  /** Makes a new claim, if it has proof. A directory's snapshots and clones fall behind by it. */
   async claim(): Promise<void> {
     const [survey, owner] = [await this.#survey(), await this.#parts.owner()];
-    this.#judge(survey, owner);
+    if ((await this.#judge(survey, owner)) === 'unproven') return;
     // What this process cannot know of the owner still holds.
     await this.#publish(survey, { ...this.#held?.owner, ...owner }, 1);
   }
@@ -115,10 +126,10 @@ export class Ownership {
     this.#recordOnly(owner);
   }
 
-  /** Gives a directory without `OWNER` one, by which its copies are told until the location has a claim. */
+  /** Gives a founder's directory an `OWNER`, which is its proof until the location has a claim. */
   async record(): Promise<void> {
     const owner = await this.#parts.owner();
-    if (this.#recorded === undefined) this.#recordOnly(owner);
+    if (this.#isFounder === true && this.#recorded === undefined) this.#recordOnly(owner);
   }
 
   #recordOnly(owner: Facts): void {
@@ -136,31 +147,57 @@ export class Ownership {
   }
 
   #survey(): Promise<Survey> {
-    return surveyClaims(this.#parts.objects, this.#prefix, this.#held ?? this.#recorded);
+    return surveyClaims(this.#parts.objects, this.#prefix, this.#seen ?? this.#recorded);
   }
 
-  #judge({ latest, anchor }: Survey, owner: Facts): Standing {
-    const { directory, location, resident } = this.#parts;
-    const here = location(anchor?.modifiedAt ?? 0);
-    const claim = latest ?? this.#recorded;
-    // Where this process has seen its own claim, a later one was not copied in.
-    if (claim === undefined || (this.#held === undefined && isFromElsewhere(claim, here))) {
-      if (!agree(resident?.() ?? {}, owner)) this.#lose('they are in the directory of another copy of the store');
-      return 'free';
+  /** `found` is `undefined` where the location cannot be listed. */
+  async #judge(found: Survey | undefined, owner: Facts): Promise<Standing> {
+    const { directory, location, isBlank, own } = this.#parts;
+    let survey = found ?? NOTHING;
+    if (survey.claims.length === 0 && this.#recorded === undefined && this.#isFounder === undefined) {
+      const wasBlank = await isBlank();
+      // Another process of a shared store may have claimed the location and written meanwhile.
+      if (!wasBlank && found !== undefined) survey = await this.#survey();
+      this.#isFounder = wasBlank;
     }
-    if (!agree(claim.owner, owner)) this.#lose('another copy of the store has claimed them');
-    if (directory !== undefined && isBehind(this.#recorded, claim))
-      this.#lose('a newer state of the store has claimed them, and this is a snapshot or a clone');
-    if (latest === undefined) return 'free';
-    this.#held = latest;
-    return isComplete(latest, owner, here) ? 'held' : 'free';
+    const { claims, latest, anchor, notes } = survey;
+    const here = location(anchor?.modifiedAt ?? 0);
+    const reason = this.#reasonToDoubt(survey, owner, here);
+    this.#seen = latest;
+    if (reason === undefined) {
+      this.#doubt = undefined;
+      if (latest === undefined || this.#isVoid(latest, here)) return 'free';
+      this.#held = latest;
+      return isComplete(latest, owner, here) ? 'held' : 'free';
+    }
+    this.#isFounder = false;
+    const message = `${directory ?? 'this schema'} deletes only objects that it has written itself, as ${reason}`;
+    const details = directory === undefined ? {} : { directory };
+    this.#doubt = new MillraceError('ERR_MILLRACE_NOT_OWNER', `${message}: ${ADVICE.notOwner}`, { details });
+    const era = JSON.stringify([directory, owner, claims.at(-1)?.key]);
+    await own.enter(createHash('sha256').update(era).digest('hex').slice(0, ERA_DIGITS), notes);
+    return 'unproven';
   }
 
-  #lose(reason: string): never {
-    const { directory } = this.#parts;
-    const details = directory === undefined ? {} : { directory };
-    this.#lost = notOwner(`${directory ?? 'this schema'} does not own its objects, as ${reason}`, details);
-    throw this.#lost;
+  #reasonToDoubt({ claims, latest }: Survey, owner: Facts, here: Location): string | undefined {
+    const { directory, resident } = this.#parts;
+    if (latest === undefined && claims.length > 0) return 'the claim on their location is corrupt';
+    const claim = latest ?? this.#recorded;
+    if (claim === undefined || this.#isVoid(claim, here)) {
+      const host = resident();
+      if (host !== undefined) return agree(host, owner) ? undefined : 'the others are in the directory of another copy';
+      if (claim === undefined)
+        return this.#isFounder === true ? undefined : 'nothing shows that it owns their location';
+      if (agree(claim.owner, owner) || isFromAnotherPlace(claim, here)) return undefined;
+    }
+    if (!agree(claim.owner, owner)) return 'another copy of the store has claimed their location';
+    if (directory === undefined || !isBehind(this.#recorded, claim)) return undefined;
+    return 'a newer state of the store has claimed their location, and this is a snapshot or a clone';
+  }
+
+  /** Where this process has seen its own claim, a later one was not copied in. */
+  #isVoid(claim: Claim, here: Location): boolean {
+    return this.#held === undefined && isFromElsewhere(claim, here);
   }
 
   /** Whichever step is the last before a crash, the claim that counts is the old one or the one in `OWNER`. */
@@ -180,11 +217,14 @@ export class Ownership {
     };
     this.#record(claim);
     await putOnce(objects, claim.key, encodeClaim(claim));
-    this.#held = claim;
+    this.#held = this.#seen = claim;
     // Writes may be unconditional: of two copies that claim at once, the listing names the winner.
     const after = await this.#survey();
-    if (after.latest !== undefined && after.latest.key >= claim.key) this.#judge(after, owner);
+    const isListed = (after.claims.at(-1)?.key ?? '') >= claim.key;
+    if (isListed && (await this.#judge(after, owner)) === 'unproven') return;
     const replaced = after.claims.slice(0, -1).map(({ key }) => key);
+    // A new claim ends the era of every note.
+    replaced.push(...after.notes);
     if (replaced.length > 0) await objects.delete(replaced).catch(() => []);
   }
 

@@ -4,6 +4,7 @@ import { TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
 import { OWNER_FILE } from './claim-format.ts';
 import { LOCK_FILE, LOCK_GUARD, LOCK_SOCKET } from './lock.ts';
 import { STORE_FILE } from './identity.ts';
+import { WRITTEN_FILE } from './own-objects.ts';
 import { RESERVE_FILE } from './reserve.ts';
 
 export interface StorePaths {
@@ -41,6 +42,8 @@ export const STORE_NAMES: ReadonlySet<string> = new Set([
   RESERVE_FILE,
   OWNER_FILE,
   OWNER_FILE + TEMPORARY_SUFFIX,
+  WRITTEN_FILE,
+  WRITTEN_FILE + TEMPORARY_SUFFIX,
   'manifest',
   'wal',
   'objects',

@@ -1,7 +1,7 @@
 /** Deletes objects that nothing needs any more: after their grace, or earlier for space or a deletion deadline. */
 import { Turns } from '../../base/turns.ts';
 import { shortestDeadline } from '../../compaction/stream-configs.ts';
-import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { Coordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
 import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
 import { MIB } from '../../limits/limits.ts';
 import { checkedDelete } from '../../object/checked-delete.ts';
@@ -22,6 +22,27 @@ export interface CollectorCounters {
   unconfirmed: number;
 }
 
+/** What a store that does not own its object location may not delete. */
+export interface Restriction {
+  /** `undefined` for the owner. */
+  readonly doubt: MillraceError | undefined;
+  keeps(key: string): boolean;
+  /** Brings both up to date. */
+  review(): Promise<void>;
+}
+
+/** Whether a store may delete every object that it no longer needs, and what it keeps otherwise. */
+export interface OwnershipStats {
+  /** False while it cannot prove that it owns their location: it then deletes only what it has written itself. */
+  readonly isOwner: boolean;
+  /** Bytes of obsolete objects that stay for that reason, as of the latest round of housekeeping. */
+  readonly keptBytes: number;
+  /** Milliseconds past the most overdue deletion deadline among them; 0 without one. */
+  readonly deadlineOverdue: number;
+}
+
+const NOTHING_KEPT = { objects: 0, bytes: 0, overdue: 0 };
+
 export class Collector {
   readonly counters: CollectorCounters = { deleted: 0, unconfirmed: 0 };
   /** Called when `deadline` may have changed. The janitor sets it. */
@@ -31,6 +52,8 @@ export class Collector {
   readonly #coordinator: Coordinator;
   readonly #objects: ObjectStore;
   readonly #allowanceBytes: (() => number) | undefined;
+  readonly #restriction: Restriction | undefined;
+  #kept = NOTHING_KEPT;
   #deadline = Infinity;
   #undeleted: MillraceError | undefined;
   #isFailing = false;
@@ -47,10 +70,22 @@ export class Collector {
   #prompted: Promise<void> | undefined;
 
   /** `allowanceBytes`: garbage that may wait now. Without it, every object gets the coordinator's whole grace. */
-  constructor(coordinator: Coordinator, objects: ObjectStore, allowanceBytes?: () => number) {
+  constructor(
+    coordinator: Coordinator,
+    objects: ObjectStore,
+    allowanceBytes?: () => number,
+    restriction?: Restriction,
+  ) {
     this.#coordinator = coordinator;
     this.#objects = objects;
     this.#allowanceBytes = allowanceBytes;
+    this.#restriction = restriction;
+  }
+
+  get ownership(): OwnershipStats {
+    const isOwner = this.#restriction?.doubt === undefined;
+    const { bytes, overdue } = isOwner ? NOTHING_KEPT : this.#kept;
+    return { isOwner, keptBytes: bytes, deadlineOverdue: overdue };
   }
 
   /** The shortest deletion deadline of a stream or of waiting garbage, in milliseconds; `Infinity` without one. */
@@ -60,7 +95,7 @@ export class Collector {
 
   /** Why the latest deletion left objects that were due; `undefined` if it left none. */
   get undeleted(): MillraceError | undefined {
-    return this.#undeleted;
+    return this.#undeleted ?? this.#whyKept();
   }
 
   /** A stream has this configuration from now on. */
@@ -92,8 +127,12 @@ export class Collector {
   }
 
   /** Deletes what is due and returns how many objects went. `hurried`: garbage under a deadline gets no grace. */
-  collect(atOnce: number, hurried: boolean): Promise<number> {
-    return this.#deletions.take(() => this.#delete(atOnce, hurried));
+  async collect(atOnce: number, hurried: boolean): Promise<number> {
+    if (this.#restriction?.doubt !== undefined) await this.#restriction.review();
+    const deleted = await this.#deletions.take(() => this.#delete(atOnce, hurried));
+    const error = this.#whyKept();
+    if (error !== undefined) this.onFailure(error);
+    return deleted;
   }
 
   /** No process may come back to delete it: from now on, garbage with an allowance gets none. */
@@ -111,14 +150,19 @@ export class Collector {
     };
   }
 
+  #whyKept(): MillraceError | undefined {
+    return this.#kept.bytes > 0 ? this.#restriction?.doubt : undefined;
+  }
+
   async #hasExcess(allowanceBytes: number): Promise<boolean> {
-    return allowanceBytes < Infinity && (await this.#coordinator.stats()).deletingBytes > allowanceBytes;
+    if (allowanceBytes === Infinity) return false;
+    return (await this.#coordinator.stats()).deletingBytes - this.#kept.bytes > allowanceBytes;
   }
 
   async #delete(atOnce: number, hurried: boolean, isQuiet: boolean = false): Promise<number> {
     if (this.#holders > 0) return 0;
-    const due = await this.#due(atOnce);
-    const keys = [...new Set([...due, ...(await this.#early(hurried))])].slice(0, atOnce);
+    const early = await this.#early(hurried);
+    const keys = [...new Set([...(await this.#due(atOnce)), ...early])].slice(0, atOnce);
     if (keys.length === 0) {
       this.#undeleted = undefined;
       this.#isFailing = false;
@@ -142,23 +186,44 @@ export class Collector {
   /** Goes round all that are due, so that objects which never go hold back no newer ones. */
   async #due(atOnce: number): Promise<string[]> {
     const passed = this.#passed;
-    const due = await this.#coordinator.objectsToDelete(passed + atOnce);
+    const waiting = await this.#coordinator.objectsToDelete(this.#kept.objects + passed + atOnce);
+    const due = waiting.filter((key) => this.#restriction?.keeps(key) !== true).slice(0, passed + atOnce);
     this.#passed = due.length === passed + atOnce && passed < PASSED_MAX ? due.length : 0;
     return [...due.slice(passed), ...due.slice(0, passed)];
   }
 
-  /** Keys that go before their grace has passed. Updates `deadline` on the way. */
+  /** Keys that go before their grace has passed. Updates `deadline` and what is kept on the way. */
   async #early(hurried: boolean): Promise<string[]> {
-    if (this.#allowanceBytes === undefined) return [];
+    if (this.#allowanceBytes === undefined) {
+      if (this.#restriction?.doubt !== undefined) await this.#garbage();
+      return [];
+    }
     const heeded = this.#heeded;
     const deadline = await shortestDeadline(this.#coordinator);
-    const { now, objects } = await this.#coordinator.stats();
-    const garbage = objects.deleting === 0 ? [] : await this.#coordinator.listObjects({ state: 'deleting' });
+    const { now, garbage } = await this.#garbage();
     const shortest = garbage.reduce((least, object) => Math.min(least, timeLeft(object)), deadline);
     this.#setDeadline(heeded === this.#heeded ? shortest : Math.min(shortest, this.#deadline));
     const usual = this.#allowanceBytes();
     const allowanceBytes = this.#isClosing && usual < Infinity ? 0 : usual;
     return earlyGarbage(garbage, { now, allowanceBytes, deadline, hurried }).map(({ key }) => key);
+  }
+
+  /** What may be deleted. The rest is only counted, so that it neither hastens the rounds nor uses the allowance. */
+  async #garbage(): Promise<{ now: number; garbage: ObjectDescription[] }> {
+    const { now, objects } = await this.#coordinator.stats();
+    const all = objects.deleting === 0 ? [] : await this.#coordinator.listObjects({ state: 'deleting' });
+    const garbage: ObjectDescription[] = [];
+    const kept = { ...NOTHING_KEPT };
+    for (const object of all) {
+      if (this.#restriction?.keeps(object.key) !== true) garbage.push(object);
+      else {
+        kept.objects += 1;
+        kept.bytes += object.bytes;
+        kept.overdue = Math.max(kept.overdue, now - (object.rewriteBy ?? Infinity));
+      }
+    }
+    this.#kept = kept;
+    return { now, garbage };
   }
 
   #setDeadline(deadline: number): void {

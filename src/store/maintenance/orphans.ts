@@ -5,15 +5,13 @@
  */
 import type { SteadyTime } from '../../base/clock.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
-import { parseObjectKey } from '../../coordinator/object-key.ts';
 import { flag, shown } from '../../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { checkedDelete } from '../../object/checked-delete.ts';
 import type { ObjectEntry, ObjectStore } from '../../object/object-store.ts';
-import { SEGMENT_HEADER_BYTES } from '../../segment/format.ts';
-import { parseSegmentHeader } from '../../segment/header.ts';
 import { isOwnershipKey } from '../directory/claim-format.ts';
+import { isSegmentOf } from '../directory/segment-origin.ts';
 import { unfinishedBefore } from './janitor.ts';
 
 /** How orphans are looked for. */
@@ -58,6 +56,12 @@ const ORPHAN_AGE_MIN = 3_600_000;
 /** Keys of one question to the coordinator, and of one deletion. */
 const BATCH = 1_000;
 const NAMED_MAX = 1_000;
+/** S3 cannot limit the permission to list uploads to a prefix, not every server lists them, and a copy may not. */
+const SWEEP_REFUSALS: ReadonlySet<string> = new Set([
+  'ERR_MILLRACE_REFUSED',
+  'ERR_MILLRACE_UNSUPPORTED',
+  'ERR_MILLRACE_NOT_OWNER',
+]);
 
 export interface OrphanSearch {
   readonly coordinator: Coordinator;
@@ -92,10 +96,7 @@ export async function removeOrphans(search: OrphanSearch, options: OrphanOptions
   try {
     return found.report(await objects.removeUnfinished(unfinishedBefore(now, search.time), dryRun));
   } catch (error) {
-    // S3 cannot limit the permission to list uploads to a prefix, and not every server lists them.
-    if (!isMillraceError(error, 'ERR_MILLRACE_REFUSED') && !isMillraceError(error, 'ERR_MILLRACE_UNSUPPORTED')) {
-      throw error;
-    }
+    if (!isMillraceError(error) || !SWEEP_REFUSALS.has(error.code)) throw error;
     return { ...found.report(0), unfinishedSkipped: error.message };
   }
 }
@@ -120,7 +121,7 @@ class Findings {
   }
 
   async judge(entries: readonly ObjectEntry[]): Promise<void> {
-    const { coordinator, objects } = this.#search;
+    const { coordinator, objects, storeId } = this.#search;
     this.#objects += entries.length;
     // Asked after the listing: an object that was reserved meanwhile is known by now.
     const classes = await coordinator.classifyKeys(entries.map(({ key }) => key));
@@ -129,7 +130,7 @@ class Findings {
       const found = classes[index];
       if (found !== 'unknown' && found !== 'gone') continue;
       if (entry.modifiedAt >= this.#writtenBefore) this.#young += 1;
-      else if (await this.#isOurs(entry)) orphans.push(entry);
+      else if (await isSegmentOf(objects, storeId, entry)) orphans.push(entry);
       else if (this.#foreign.length < NAMED_MAX) this.#foreign.push(entry.key);
     }
     this.#orphans += orphans.length;
@@ -156,19 +157,5 @@ class Findings {
       unfinished,
       objects: this.#objects,
     };
-  }
-
-  /** A prefix may have been given to two stores by mistake: the other one's objects are not ours to delete. */
-  async #isOurs({ key, bytes }: ObjectEntry): Promise<boolean> {
-    if (parseObjectKey(key) === undefined || bytes < SEGMENT_HEADER_BYTES) return false;
-    const { objects, storeId } = this.#search;
-    try {
-      parseSegmentHeader(await objects.read(key, 0, SEGMENT_HEADER_BYTES), { objectKey: key, storeId });
-      return true;
-    } catch (error) {
-      // What cannot be read now is not judged.
-      if (!isMillraceError(error) || error.kind !== 'corrupt') throw error;
-      return false;
-    }
   }
 }

@@ -11,12 +11,14 @@ import { intercepted } from '../directory/intercepted.ts';
 import { JOB_OUTPUT_BYTES, type Reserve } from '../directory/reserve.ts';
 import { ALLOWANCE_BYTES, Collector } from '../maintenance/collector.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
+import type { OwnerGuard } from './owner-guard.ts';
 
 export interface GarbageWatchParts {
   readonly environment: StoreEnvironment;
   readonly settings: Settings;
   readonly coordinator: Coordinator;
   readonly objects: ObjectStore;
+  readonly guard: OwnerGuard | undefined;
   readonly descriptor: ObjectStoreDescriptor;
   readonly reserve: Reserve | undefined;
 }
@@ -30,7 +32,7 @@ export class GarbageWatch implements Room {
   constructor(parts: GarbageWatchParts) {
     this.#parts = parts;
     const allowanceBytes = parts.settings.isGraceGiven ? undefined : (): number => this.#allowanceBytes();
-    this.collector = new Collector(parts.coordinator, parts.objects, allowanceBytes);
+    this.collector = new Collector(parts.coordinator, parts.objects, allowanceBytes, parts.guard);
   }
 
   /** The coordinator through which the store makes its changes. */
@@ -67,7 +69,7 @@ export class GarbageWatch implements Room {
       commitBatches: committing,
       reserveObjects: async (call) => {
         if (this.#isTight()) await collector.prompt();
-        return call();
+        return this.#parts.guard?.reserve(call) ?? call();
       },
       createStream: async (call) => {
         const answer = await call();
@@ -95,7 +97,9 @@ export class GarbageWatch implements Room {
   }
 
   isFull(): boolean {
-    const { descriptor, reserve } = this.#parts;
+    const { descriptor, guard, reserve } = this.#parts;
+    // A rewrite whose input must stay would use up the reserve and free nothing.
+    if (guard?.doubt !== undefined) return false;
     if (descriptor.module !== DIRECTORY_MODULE || reserve === undefined) return false;
     return isDiskFull(this.#writer?.lane.failure) || reserve.isShortForJob();
   }

@@ -44,7 +44,7 @@ export async function openObjects(parts: GuardParts, paths: StorePaths | undefin
   return { objects, guard, directory, cache: undefined, descriptor, chunkCacheBytes: cacheBytes };
 }
 
-/** Refuses a writer at a location that is not its own, before anything there is changed. */
+/** Finds out whose the location is, and refuses one that lacks the objects, before anything there is changed. */
 export async function admitWriter(parts: GuardParts, opened: OpenedObjects): Promise<void> {
   const { objects, guard, directory, descriptor } = opened;
   const { environment, settings, coordinator } = parts;
@@ -54,5 +54,5 @@ export async function admitWriter(parts: GuardParts, opened: OpenedObjects): Pro
   if (paths !== undefined) await refuseMisplaced(environment.fileSystem, paths, settings, coordinator, objects);
   await guard?.establish();
   // What a crash left of objects in the making; only a lone writer may judge that.
-  if (paths !== undefined) await directory?.removeUnfinished(Infinity);
+  if (paths !== undefined && guard?.doubt === undefined) await directory?.removeUnfinished(Infinity);
 }

@@ -48,6 +48,7 @@ export function open(dir: string, options: Omit<OpenOptions, 'dir'> | undefined)
  * short for 10 s.
  */
 export function open(options: string | OpenOptions): Promise<Store>;
+/** The form with one argument comes last, so that `dirs.map(open)` has its type. */
 export function open(options: string | OpenOptions, more?: unknown): Promise<Store> {
   return openBoth(systemEnvironment, options, more);
 }
@@ -60,15 +61,13 @@ export function openIn(
 ): Promise<Store>;
 /** As `open`, on the system that the environment is: a simulated one, for tests. */
 export function openIn(environment: StoreEnvironment, options: string | OpenOptions): Promise<Store>;
+/** Both forms, as for `open`. */
 export function openIn(environment: StoreEnvironment, options: string | OpenOptions, more?: unknown): Promise<Store> {
   return openBoth(environment, options, more);
 }
 
-async function openBoth(environment: StoreEnvironment, first: string | OpenOptions, second: unknown): Promise<Store> {
-  const store = await openWithBoth(environment.fileSystem, first, second, (settings) =>
-    openPatiently(environment, settings),
-  );
-  return store.ready();
+function openBoth(environment: StoreEnvironment, first: string | OpenOptions, second: unknown): Promise<Store> {
+  return openWithBoth(environment.fileSystem, first, second, (settings) => openPatiently(environment, settings));
 }
 
 async function openPatiently(environment: StoreEnvironment, settings: Settings): Promise<Store> {
@@ -128,7 +127,7 @@ function assemble(
     const { objects, guard, cache, descriptor, chunkCacheBytes } = location;
     opened.push(() => objects.close());
     if (!settings.readOnly) await admitWriter(parts, location);
-    const garbage = new GarbageWatch({ ...parts, objects, descriptor, reserve: manifest?.reserve });
+    const garbage = new GarbageWatch({ ...parts, objects, guard, descriptor, reserve: manifest?.reserve });
     const local = manifest && { ...manifest, coordinator: garbage.watched(manifest.coordinator) };
     const coordinator = local?.coordinator ?? garbage.watched(unwatched);
     const workers = settings.readOnly ? undefined : makePool(environment, settings);
@@ -148,7 +147,7 @@ function assemble(
     if (writing.writer !== undefined) await garbage.follow(writing.writer);
     const log = local?.hasWal === true ? { fileSystem, directory: local.paths.wal } : undefined;
     const segments = new SegmentAccess(objects, storeId, chunkCacheBytes);
-    return new Store({
+    const store = new Store({
       ...writing,
       collector: garbage.collector,
       room: garbage,
@@ -168,6 +167,9 @@ function assemble(
       closePool,
       compaction: jobs && makeCompactionAgent(jobs, segments),
     });
+    await store.ready();
+    guard?.announceTo(announcer);
+    return store;
   });
 }
 

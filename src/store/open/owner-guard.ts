@@ -1,21 +1,28 @@
-/** When a writer checks and claims its ownership: at open, before its first job, and before deletions. */
+/**
+ * When a writer checks and claims its ownership: at open, before its first job, and before deletions. One without proof
+ * runs, but deletes only objects that it has written itself.
+ */
 import { basename, dirname, join } from 'node:path';
+import type { Announcer } from '../../base/channels.ts';
+import { setImmediate } from '../../base/event-loop.ts';
 import type { Facts } from '../../base/facts.ts';
 import { realPath } from '../../base/node-file-system.ts';
 import type { Timers } from '../../base/timers.ts';
 import { Turns } from '../../base/turns.ts';
-import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { Coordinator, Reservation } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import { MeteredObjectStore } from '../../object/metered-object-store.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
 import type { JobPool, StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
+import { hasSegmentsOf, isBlank } from '../directory/blank-store.ts';
 import { claimPrefix } from '../directory/claim-format.ts';
 import { locationOf } from '../directory/claim-rules.ts';
 import { hasIdentity, readIdentity, STORE_FILE } from '../directory/identity.ts';
+import { OwnObjects } from '../directory/own-objects.ts';
 import { isFinal, mayBeRefusal, Ownership, type Standing } from '../directory/ownership.ts';
 import type { StoreDirectory } from './open-directory.ts';
+import { OwnedObjectStore } from './owned-objects.ts';
 
 /** Milliseconds that opening and closing wait for the object store to say who owns it. */
 const PATIENCE = 5_000;
@@ -30,10 +37,11 @@ export interface GuardParts {
 
 /** `undefined` for a store that claims nothing: read-only, self-contained, or with metadata that has no identity. */
 export function ownerGuard(
-  { environment, settings, coordinator, directory }: GuardParts,
+  parts: GuardParts,
   objects: ObjectStore,
   descriptor: ObjectStoreDescriptor,
 ): OwnerGuard | undefined {
+  const { environment, settings, coordinator, directory } = parts;
   if (settings.readOnly) return undefined;
   const { fileSystem, random, identify } = environment;
   const { storeId } = directory ?? coordinator;
@@ -46,17 +54,22 @@ export function ownerGuard(
     owner = async () => ('inode' in facts ? facts : (facts = identify(join(directory.paths.root, STORE_FILE))));
   }
   if (owner === undefined) return undefined;
+  const place = { fileSystem, directory: directory?.paths.root, objects };
+  const own = new OwnObjects({ ...place, coordinator, prefix: claimPrefix(storeId) });
   const ownership = new Ownership({
-    fileSystem,
+    ...place,
     random,
     storeId,
-    directory: directory?.paths.root,
-    objects,
     owner,
+    own,
     location: (stamp) => locationOf(descriptor, identify ?? (() => ({})), stamp),
     resident: () => residentOf(environment, descriptor, storeId),
+    isNew: directory?.isNew === true,
+    isBlank: async () =>
+      (await isBlank(coordinator, directory !== undefined)) &&
+      !(await hasSegmentsOf(objects, storeId).catch(unlessRefusal)),
   });
-  return new OwnerGuard(ownership, environment.timers, settings.takeOver, directory);
+  return new OwnerGuard(ownership, own, parts);
 }
 
 function isSelfContained({ fileSystem }: StoreEnvironment, { paths, storeId }: StoreDirectory): boolean {
@@ -80,6 +93,8 @@ function residentOf(
 
 export class OwnerGuard {
   readonly #ownership: Ownership;
+  readonly #own: OwnObjects;
+  readonly #coordinator: Coordinator;
   readonly #timers: Timers;
   readonly #takesOver: boolean;
   readonly #directory: StoreDirectory | undefined;
@@ -90,30 +105,48 @@ export class OwnerGuard {
   #isOpen = false;
   /** The claim of this process: made, or under way. */
   #claiming: Promise<void> | undefined;
+  #announcer: Announcer | undefined;
+  #isTold = false;
 
-  constructor(ownership: Ownership, timers: Timers, takesOver: boolean, directory: StoreDirectory | undefined) {
+  constructor(ownership: Ownership, own: OwnObjects, { environment, settings, coordinator, directory }: GuardParts) {
     this.#ownership = ownership;
-    this.#timers = timers;
-    this.#takesOver = takesOver;
+    this.#own = own;
+    this.#coordinator = coordinator;
+    this.#timers = environment.timers;
+    this.#takesOver = settings.takeOver;
     this.#directory = directory;
   }
 
-  /** Refuses a copy. What an outage leaves open is settled before the first job or deletion. */
+  /** Why the store does not count as the owner; `undefined` if it does, or has not found out yet. */
+  get doubt(): MillraceError | undefined {
+    return this.#ownership.doubt;
+  }
+
+  /** Whether an object that the coordinator knows must stay, as far as the latest check tells. */
+  keeps(key: string): boolean {
+    return this.doubt !== undefined && !this.#own.has(key);
+  }
+
+  /** Another process of a shared store may have taken over for all. Never rejects. */
+  async review(): Promise<void> {
+    if (this.#directory === undefined) await this.#check().catch(() => undefined);
+  }
+
+  /** What an outage leaves open is settled before the first job or deletion. */
   async admit({ module, options }: ObjectStoreDescriptor): Promise<void> {
     // A new directory is nobody's copy. It only asks an endpoint whose certificate may be of a private authority.
     const hasCertificate = module === S3_MODULE && String(options['endpoint']).startsWith('https:');
     if (this.#takesOver || (this.#directory?.isNew === true && !hasCertificate)) return;
-    const checking = this.#turns.take(() => this.#ownership.check());
-    // A copy waits for the answer: it would acknowledge appends that it may never flush.
-    if (await this.#ownership.isCopy()) this.#atOpen = await checking;
-    else this.#atOpen = await this.#briefly(checking).catch(unlessFinal);
+    this.#atOpen = await this.#briefly(this.#check()).catch(unlessFinal);
   }
 
   /** After `admit`, and before opening changes anything at the location. */
   async establish(): Promise<void> {
     if (this.#directory?.isNew === true) return;
     if (this.#takesOver) {
-      await (this.#claiming = this.#ownership.takeOver());
+      const takeOver = (): Promise<void> => this.#ownership.takeOver();
+      // Only an owner can make room on a full disk.
+      await (this.#claiming = this.#directory?.reserve?.lend(takeOver) ?? takeOver());
       this.#atOpen = 'held';
     } else if (this.#atOpen === 'free') await this.#briefly(this.#claim()).catch(unlessFinal);
     // Only a directory renews a claim that is complete.
@@ -124,6 +157,24 @@ export class OwnerGuard {
   async opened(): Promise<void> {
     this.#isOpen = true;
     if (this.#directory !== undefined) await this.#ownership.record().catch(() => undefined);
+  }
+
+  /** Call it as `open` resolves: the program has a turn to add its listeners. */
+  announceTo(announcer: Announcer): void {
+    setImmediate(() => {
+      this.#announcer = announcer;
+      this.#tell();
+    });
+  }
+
+  /** Every key that the store writes under is reserved through this. */
+  async reserve(call: () => Promise<Reservation>): Promise<Reservation> {
+    if (this.doubt === undefined) return call();
+    const note = this.#own.reserving();
+    const reservation = await call();
+    // Without the note, the next process keeps more than it has to.
+    await this.#briefly(note(reservation.keys[0] ?? '')).catch(() => undefined);
+    return reservation;
   }
 
   guardPool(pool: JobPool): JobPool {
@@ -142,25 +193,50 @@ export class OwnerGuard {
   }
 
   guardObjects(objects: ObjectStore): ObjectStore {
-    return new OwnedObjectStore(objects, async (deletes) => {
-      if (!this.#isOpen) {
-        if (this.#atOpen === undefined) throw unanswered();
-        return;
-      }
-      const standing = await this.#turns.take(() => this.#ownership.check());
-      if (standing !== 'free' || !deletes) return;
-      // An earlier attempt may have failed. Without a claim, a copy could still make one and lock this store out.
-      this.#directory?.lock?.fence?.check();
-      this.#claiming = undefined;
-      // A location that is full takes no claim until something is deleted.
-      await this.#briefly(this.#claim()).catch(unlessFinal);
+    return new OwnedObjectStore(objects, {
+      check: async (deletes) => {
+        await this.#beforeRemoval(deletes);
+        return this.doubt;
+      },
+      ownOf: async (keys) => {
+        const classes = await this.#coordinator.classifyKeys(keys);
+        return keys.filter((key, index) => classes[index] !== 'unknown' && this.#own.has(key));
+      },
     });
   }
 
+  async #beforeRemoval(deletes: boolean): Promise<void> {
+    if (!this.#isOpen) {
+      if (this.#atOpen === undefined) throw unanswered();
+      return;
+    }
+    if ((await this.#check()) !== 'free' || !deletes) return;
+    // An earlier attempt may have failed, and a founder's next process has no other proof.
+    this.#directory?.lock?.fence?.check();
+    this.#claiming = undefined;
+    // A location that is full takes no claim until something is deleted.
+    await this.#briefly(this.#claim()).catch(unlessFinal);
+  }
+
+  #check(): Promise<Standing> {
+    return this.#turns.take(() => this.#ownership.check()).finally(() => this.#tell());
+  }
+
+  /** Once for each loss of ownership. A program that listens to nothing would otherwise fill its disk unawares. */
+  #tell(): void {
+    const { doubt: error } = this;
+    if (this.#announcer === undefined || this.#isTold === (error !== undefined)) return;
+    this.#isTold = error !== undefined;
+    if (error === undefined) return;
+    if (this.#announcer.isHeard('error')) this.#announcer.tell('error', () => ({ where: 'deletion' as const, error }));
+    else process.emitWarning(error.message, { code: error.code });
+  }
+
   async #claim(): Promise<void> {
-    this.#ownership.throwIfLost();
+    if (this.doubt !== undefined) return;
     this.#claiming ??= this.#turns
       .take(() => this.#ownership.claim())
+      .then(() => this.#tell())
       .catch((error: unknown) => {
         // Nobody else is the owner, and the job will speak for itself.
         if (mayBeRefusal(error)) return;
@@ -189,23 +265,7 @@ function unlessFinal(error: unknown): undefined {
   return undefined;
 }
 
-/** The one way to delete: the collector, the search for orphans and the sweep of unfinished uploads all take it. */
-class OwnedObjectStore extends MeteredObjectStore {
-  readonly #check: (deletes: boolean) => Promise<void>;
-
-  constructor(inner: ObjectStore, check: (deletes: boolean) => Promise<void>) {
-    super(inner);
-    this.#check = check;
-  }
-
-  override async delete(...which: Parameters<ObjectStore['delete']>): Promise<string[]> {
-    await this.#check(true);
-    return super.delete(...which);
-  }
-
-  override async removeUnfinished(...which: Parameters<ObjectStore['removeUnfinished']>): Promise<number> {
-    const [, dryRun] = which;
-    if (dryRun !== true) await this.#check(false);
-    return super.removeUnfinished(...which);
-  }
+function unlessRefusal(error: unknown): false {
+  if (!mayBeRefusal(error)) throw error;
+  return false;
 }

@@ -83,6 +83,18 @@ export const OBJECT_METRICS: readonly MetricRow[] = [
     value: ({ housekeeping }) => housekeeping?.failures,
   },
   {
+    name: 'millrace_owner',
+    type: 'gauge',
+    help: '1 if the store owns its object location; 0 while it deletes only objects that it has written itself.',
+    value: ({ ownership }) => ownership && Number(ownership.isOwner),
+  },
+  {
+    name: 'millrace_kept_bytes',
+    type: 'gauge',
+    help: 'Bytes of obsolete objects that stay because the store does not own their location.',
+    value: ({ ownership }) => ownership?.keptBytes,
+  },
+  {
     name: 'millrace_orphans',
     type: 'gauge',
     help: "Objects unknown to the coordinator found by this process's last orphan scan, deleted or not.",
@@ -176,11 +188,15 @@ export const COMPACTION_METRICS: readonly MetricRow[] = [
     'Objects containing bytes subject to a deletion deadline.',
     (survey) => survey.deadlines,
   ),
-  surveyed(
-    'millrace_deadline_overdue_seconds',
-    'Time past the most overdue deletion deadline; 0 while all deadlines are met.',
-    (survey) => survey.deadlineOverdue / SECOND,
-  ),
+  {
+    name: 'millrace_deadline_overdue_seconds',
+    type: 'gauge',
+    help: 'Time past the most overdue deletion deadline; 0 while all deadlines are met.',
+    value: ({ compaction, ownership }) => {
+      const [committed, kept] = [compaction?.survey?.deadlineOverdue, ownership?.deadlineOverdue ?? 0];
+      return committed === undefined && kept === 0 ? undefined : Math.max(committed ?? 0, kept) / SECOND;
+    },
+  },
   {
     name: 'millrace_write_amplification_ratio',
     type: 'gauge',

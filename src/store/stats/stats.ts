@@ -8,6 +8,7 @@ import type { CacheCounters } from '../../object/caching-object-store.ts';
 import type { RequestTally } from '../../object/request-tally.ts';
 import type { WalCompressionStats } from '../../wal/compression-state.ts';
 import type { RecoveryReport } from '../../wal/recovery.ts';
+import type { OwnershipStats } from '../maintenance/collector.ts';
 import type { JanitorCounters } from '../maintenance/janitor.ts';
 import type { OrphanReport } from '../maintenance/orphans.ts';
 import type { ProducerStats } from '../producers/producers.ts';
@@ -75,6 +76,8 @@ export interface StoreStats {
   readonly coordinator: CoordinatorTimings;
   /** Deletion of what nobody needs any more, and retention; `undefined` in a read-only store. */
   readonly housekeeping: Readonly<JanitorCounters> | undefined;
+  /** Whether the store owns the location of its objects; `undefined` in a read-only store. */
+  readonly ownership?: OwnershipStats | undefined;
   /** What the last search for objects unknown to the coordinator found; `undefined` before `removeOrphans`. */
   readonly orphans: Pick<OrphanReport, 'orphans' | 'orphanBytes' | 'deleted'> | undefined;
   /** What opening found in the WAL. */

@@ -1,13 +1,16 @@
 /** A store whose objects lie beside its directory, and copies of either. */
 import assert from 'node:assert/strict';
-import { cpSync } from 'node:fs';
+import { once } from 'node:events';
+import { cpSync, rmSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import type { OpenOptions, Store } from '../../../src/index.ts';
 import { filesBelow } from '../../golden/fixtures.ts';
-import { numbered, StoreFolder, texts } from '../../support/test-store.ts';
+import { coded, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 
 export type Options = Partial<OpenOptions>;
+
+export const NOT_OWNER = coded('ERR_MILLRACE_NOT_OWNER', 'takeOver');
 
 export class Site extends StoreFolder {
   readonly objects: string = this.beside('tier');
@@ -31,6 +34,24 @@ export class Site extends StoreFolder {
     return this.beside(name);
   }
 
+  /** Leaves the store as version 0.1.0 does. */
+  unclaim(): void {
+    for (const path of [this.path('OWNER'), join(this.objects, 'owners')]) rmSync(path, { recursive: true });
+  }
+
+  files(): string[] {
+    return filesBelow(this.objects);
+  }
+
+  segments(): string[] {
+    return this.files().filter((key) => key.startsWith('segments/'));
+  }
+
+  /** Makes everything at the location old enough to pass for an orphan. */
+  age(): void {
+    for (const key of this.segments()) utimesSync(join(this.objects, key), 1, 1);
+  }
+
   claims(): string[] {
     return filesBelow(this.objects).filter((key) => /^owners\/.*\/\d/.test(key));
   }
@@ -51,6 +72,39 @@ export async function assertWhole(opening: Promise<Store>, records: number = 10)
   const store = await opening;
   assert.deepEqual(await texts((await store.stream('s')).read()), numbered(records));
   assert.deepEqual((await store.verify()).problems, []);
+  await store.close();
+}
+
+/** Whether the store opens as the owner. Closes it without compacting. */
+export async function owns(opening: Promise<Store>): Promise<boolean> {
+  const store = await opening;
+  store.on('deletionFailed', () => undefined).pauseCompaction();
+  const isOwner = store.stats().ownership?.isOwner;
+  await store.close();
+  return isOwner ?? assert.fail('a writer knows whether it owns its objects');
+}
+
+/** The store opens, and says by event and metric that it is not the owner. */
+export async function assertNotOwner(opening: Promise<Store>, reason: string = 'takeOver'): Promise<void> {
+  const store = await opening;
+  assert.match(store.metrics(), /^millrace_owner 0$/m);
+  const [error] = (await once(store, 'deletionFailed')) as unknown[];
+  assert.ok(coded('ERR_MILLRACE_NOT_OWNER', reason)(error));
+  assert.equal(await owns(opening), false);
+}
+
+/** Appends, and then deletes in every way that a store can. Closes it. */
+export async function deleteAll(opening: Promise<Store>): Promise<void> {
+  const store = await opening;
+  store.on('deletionFailed', () => undefined);
+  const stream = await store.stream('s', { deletionDeadline: 60_000 });
+  await stream.append('trial');
+  await store.flush();
+  await store.compact({ force: true });
+  await stream.trim((await stream.info()).nextOffset);
+  await store.deleteStream('s');
+  await store.compact({ force: true });
+  await store.removeOrphans();
   await store.close();
 }
 

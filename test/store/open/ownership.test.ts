@@ -1,5 +1,6 @@
 /** Copies of a store's directory that share the location of its objects. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,10 +12,9 @@ import { systemEnvironment } from '../../../src/store/config/environment.ts';
 import { openIn } from '../../../src/store/open/open.ts';
 import { copyGolden, filesBelow } from '../../golden/fixtures.ts';
 import { type Steer, steered } from '../../support/steered-object-store.ts';
-import { coded, listing, numbered } from '../../support/test-store.ts';
-import { assertWhole, fill, filled, type Options, Site } from './ownership-site.ts';
+import { coded, numbered } from '../../support/test-store.ts';
+import { assertNotOwner, assertWhole, deleteAll, fill, filled, NOT_OWNER, owns, Site } from './ownership-site.ts';
 
-const NOT_OWNER = coded('ERR_MILLRACE_NOT_OWNER', 'takeOver');
 const OUTAGE = new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'HTTP 503');
 const DENIED = new MillraceError('ERR_MILLRACE_REFUSED', 'AccessDenied');
 
@@ -22,35 +22,16 @@ const down: Steer = () => {
   throw OUTAGE;
 };
 
-suite('a copy on the same location is refused, and changes nothing there', () => {
-  const kinds: Readonly<Record<string, (site: Site) => Options>> = {
-    'a directory': () => ({}),
-    'a store without a WAL': () => ({ wal: false }),
-    'a custom object store': (site) => ({ objects: steered(site.objects) }),
-  };
-  for (const [kind, optionsOf] of Object.entries(kinds)) {
-    test(kind, async (t) => {
-      const site = new Site(t);
-      const options = optionsOf(site);
-      await fill(site.open(options));
-      const [dir, before] = [site.copy(), listing(site.objects)];
-      await assert.rejects(site.open({ ...options, dir }), NOT_OWNER);
-      await assert.rejects(site.open({ ...options, dir, salvage: true }), NOT_OWNER);
-      await assertWhole(site.open({ ...options, dir, readOnly: true }));
-      assert.deepEqual(listing(site.objects), before);
-      await assertWhole(site.open(options));
-    });
-  }
-
+suite('a copy on the same location is not the owner', () => {
   test('`objects/` as a link, where an upload of the original is under way', async (t) => {
     const site = new Site(t);
     await fill(site.openPlain());
     renameSync(site.path('objects'), site.objects);
     symlinkSync(site.objects, site.path('objects'));
-    await assertWhole(site.openPlain());
+    await assertWhole(site.openPlain({ takeOver: true }));
     const upload = join(site.objects, 'segments', 'next.seg.00.tmp');
     writeFileSync(upload, '');
-    await assert.rejects(site.openPlain({ dir: site.copy() }), NOT_OWNER);
+    await assertNotOwner(site.openPlain({ dir: site.copy() }));
     assert.ok(existsSync(upload));
     await assertWhole(site.openPlain());
   });
@@ -59,8 +40,8 @@ suite('a copy on the same location is refused, and changes nothing there', () =>
     const site = await filled(t);
     const dir = site.copy();
     symlinkSync(site.parent, site.beside('link'));
-    await assert.rejects(site.open({ dir, objects: site.beside('link/tier') }), NOT_OWNER);
-    await assert.rejects(site.open({ dir, objects: steered(site.objects, undefined, { timeout: 5 }) }), NOT_OWNER);
+    await assertNotOwner(site.open({ dir, objects: site.beside('link/tier') }));
+    await assertNotOwner(site.open({ dir, objects: steered(site.objects, undefined, { timeout: 5 }) }));
   });
 
   test('in the place of the original, and without `OWNER`', async (t) => {
@@ -68,17 +49,17 @@ suite('a copy on the same location is refused, and changes nothing there', () =>
     renameSync(site.dir, site.beside('moved'));
     site.copy(site.beside('moved'), 'store');
     rmSync(site.path('OWNER'));
-    await assert.rejects(site.open(), NOT_OWNER);
+    await assertNotOwner(site.open());
     await assertWhole(site.open({ dir: site.beside('moved') }));
   });
 
-  test('pointed at the `objects/` of a self-contained original, which a takeover then refuses', async (t) => {
+  test('pointed at the `objects/` of a self-contained original, until it takes over', async (t) => {
     const site = new Site(t);
     await fill(site.openPlain());
     const copy = { dir: site.copy(), objects: site.path('objects') };
-    await assert.rejects(site.open(copy), NOT_OWNER);
+    await assertNotOwner(site.open(copy));
     await assertWhole(site.open({ ...copy, takeOver: true }));
-    await assert.rejects(site.openPlain(), NOT_OWNER);
+    await assertNotOwner(site.openPlain());
   });
 
   test('a snapshot with the same inodes, once the store has written since', async (t) => {
@@ -86,17 +67,26 @@ suite('a copy on the same location is refused, and changes nothing there', () =>
     const snapshot = readFileSync(site.path('OWNER'));
     await fill(site.open());
     writeFileSync(site.path('OWNER'), snapshot);
-    await assert.rejects(site.open(), coded('ERR_MILLRACE_NOT_OWNER', 'snapshot'));
+    await assertNotOwner(site.open(), 'snapshot');
     await assertWhole(site.open({ takeOver: true }), 20);
   });
 
-  test('of a store from before claims, once that has been opened', async (t) => {
+  test('of a store from before claims, and neither is the original', async (t) => {
     const site = new Site(t);
     copyGolden('clean', site.dir);
     renameSync(site.path('objects'), site.objects);
     const dir = site.copy();
-    await (await site.open({ compaction: false })).close();
-    await assert.rejects(site.open({ dir }), NOT_OWNER);
+    for (const options of [{}, { dir }, {}]) await assertNotOwner(site.open(options));
+    assert.deepEqual([site.claims(), existsSync(site.path('OWNER'))], [[], false]);
+  });
+
+  test('where the location was restored in place, which its owner then claims anew', async (t) => {
+    const site = await filled(t);
+    renameSync(site.objects, site.beside('lost'));
+    site.copy(site.beside('lost'), 'tier');
+    await deleteAll(site.open({ dir: site.copy() }));
+    assert.ok(await owns(site.open()));
+    await assertWhole(site.open());
   });
 
   test('of a claim of format version 5', async (t) => {
@@ -112,8 +102,7 @@ suite('a copy on the same location is refused, and changes nothing there', () =>
     inner.list = async function* stamped(prefix) {
       for await (const entry of list(prefix)) yield { ...entry, modifiedAt: location.stamp };
     };
-    const refused = coded('ERR_MILLRACE_NOT_OWNER', 'another copy');
-    await assert.rejects(site.open({ wal: false, objects: { ...objects, open: async () => inner } }), refused);
+    await assertNotOwner(site.open({ wal: false, objects: { ...objects, open: async () => inner } }), 'another copy');
   });
 });
 
@@ -124,8 +113,9 @@ suite('no takeover is needed', () => {
     renameSync(site.dir, moved.dir);
     renameSync(site.objects, moved.objects);
     chmodSync(join(moved.dir, 'STORE'), 0o600);
-    await assert.rejects(site.open({ ...moved, dir: site.copy(moved.dir) }), NOT_OWNER);
+    await assertNotOwner(site.open({ ...moved, dir: site.copy(moved.dir) }));
     await fill(site.open(moved));
+    assert.ok(await owns(site.open(moved)));
     await assertWhole(site.open(moved), 20);
   });
 
@@ -144,7 +134,8 @@ suite('no takeover is needed', () => {
     const site = await filled(t);
     const copy = { dir: site.copy(), objects: site.copy(site.objects, 'copied-tier') };
     await fill(site.open(copy));
-    await assert.rejects(site.open({ objects: copy.objects }), NOT_OWNER);
+    await assertNotOwner(site.open({ objects: copy.objects }));
+    assert.ok(await owns(site.open(copy)));
     await assertWhole(site.open(copy), 20);
     await assertWhole(site.open());
   });
@@ -154,7 +145,7 @@ suite('no takeover is needed', () => {
     await fill(site.open({ objects: steered(site.objects) }));
     const root = site.copy(site.objects, 'copied-tier');
     for (const key of filesBelow(root)) utimesSync(join(root, key), 1, 1);
-    await assertWhole(site.open({ dir: site.copy(), objects: steered(root) }));
+    assert.ok(await owns(site.open({ dir: site.copy(), objects: steered(root) })));
   });
 
   test('after the segments have moved, and moved back', async (t) => {
@@ -162,10 +153,11 @@ suite('no takeover is needed', () => {
     const objects = site.copy(site.objects, 'other-tier');
     await fill(site.open({ objects }));
     cpSync(objects, site.objects, { recursive: true });
+    assert.ok(await owns(site.open()));
     await assertWhole(site.open(), 20);
   });
 
-  test('for a restore with the same id, though a claim was left; a copy of it is refused', async (t) => {
+  test('for a restore with the same id, though a claim was left; its copy owns nothing', async (t) => {
     const site = await filled(t);
     const store = await site.open();
     await store.backup(site.beside('backup'));
@@ -173,9 +165,9 @@ suite('no takeover is needed', () => {
     rmSync(join(site.objects, 'segments'), { recursive: true });
     const dir = site.beside('restored');
     await restore(site.beside('backup'), { dir, objects: site.objects, sameStore: true });
-    await assert.rejects(site.open({ dir: site.copy(dir) }), NOT_OWNER);
+    await assertNotOwner(site.open({ dir: site.copy(dir) }));
     await assertWhole(site.open({ dir }));
-    await assert.rejects(site.open(), NOT_OWNER);
+    await assertNotOwner(site.open());
   });
 
   test('for several stores at one location, whose claims are no orphans', async (t) => {
@@ -192,6 +184,7 @@ suite('no takeover is needed', () => {
     const site = await filled(t);
     mkdirSync(site.path('OWNER.tmp'));
     await fill(site.open());
+    assert.ok(await owns(site.open()));
     await assertWhole(site.open(), 20);
   });
 });
@@ -222,9 +215,9 @@ suite('a location that keeps no claims', () => {
       await store.close();
       assert.equal(filesBelow(join(site.objects, 'segments')).length, 1);
       const dir = site.copy();
-      await assert.rejects(site.open({ objects, dir }), NOT_OWNER);
+      await assertNotOwner(site.open({ objects, dir }));
       await assertWhole(site.open({ objects, dir, takeOver: true }));
-      await assertWhole(site.open({ objects, dir }));
+      assert.ok(await owns(site.open({ objects, dir })));
     });
   }
 
@@ -247,6 +240,7 @@ suite('a location that keeps no claims', () => {
     });
     const restored = { dir: site.beside('restored'), objects };
     await restore(site.beside('backup'), restored);
+    assert.ok(await owns(site.open(restored)));
     await assertWhole(site.open(restored));
   });
 });
@@ -254,8 +248,7 @@ suite('a location that keeps no claims', () => {
 suite('claiming', () => {
   test('that failed at open is made up for before a deletion', async (t) => {
     const site = await filled(t);
-    for (const path of [site.path('OWNER'), join(site.objects, 'owners')]) rmSync(path, { recursive: true });
-    const dir = site.copy();
+    rmSync(join(site.objects, 'owners'), { recursive: true });
     let isFailing = true;
     const objects = steered(site.objects, (call) => {
       if (isFailing && call === 'create') throw new Error('reset');
@@ -264,7 +257,7 @@ suite('claiming', () => {
     isFailing = false;
     await original.compact({ force: true });
     await original.close();
-    await assert.rejects(site.open({ dir }), NOT_OWNER);
+    assert.equal(site.claims().length, 1);
     await assertWhole(site.open());
   });
 
@@ -296,19 +289,18 @@ suite('claiming', () => {
     mkdirSync(site.beside('volume'));
     symlinkSync(site.beside('volume'), site.objects);
     await fill(site.open());
-    await assert.rejects(site.open({ dir: site.copy(), objects: site.beside('volume') }), NOT_OWNER);
+    await assertNotOwner(site.open({ dir: site.copy(), objects: site.beside('volume') }));
     await assertWhole(site.open());
   });
 
-  test('a new store asks nothing of the location, and its copy is refused before any claim is there', async (t) => {
+  test('a new store asks nothing of the location, and its copy owns nothing before any claim is there', async (t) => {
     const site = new Site(t);
     const calls: string[] = [];
     const store = await site.open({ objects: steered(site.objects, (call) => void calls.push(call)) });
     assert.deepEqual(calls, []);
     await store.close();
     const dir = site.copy();
-    await assert.rejects(site.open({ dir, objects: steered(site.objects, down) }), OUTAGE);
-    await assert.rejects(site.open({ dir, objects: steered(site.objects) }), NOT_OWNER);
+    await assertNotOwner(site.open({ dir, objects: steered(site.objects) }));
     await fill(site.open());
   });
 
@@ -338,31 +330,32 @@ suite('claiming', () => {
     assert.deepEqual(seen, ['list']);
   });
 
-  test('a copy that an outage let in is refused before it writes or deletes', async (t) => {
+  test('a copy that was opened in an outage finds out before it claims or deletes', async (t) => {
     const site = new Site(t);
     await (await site.open()).close();
     const dir = site.copy();
     rmSync(join(dir, 'OWNER'));
     await fill(site.open());
-    const before = listing(site.objects);
+    site.age();
+    const before = site.files();
     let isDown = true;
     const copy = await site.open({
       dir,
       objects: steered(site.objects, (...call) => (isDown ? down(...call) : undefined)),
     });
     isDown = false;
-    await (await copy.stream('s')).append('lost');
-    await assert.rejects(copy.flush(), NOT_OWNER);
-    await copy.close().catch(() => undefined);
-    assert.deepEqual(listing(site.objects), before);
+    await deleteAll(Promise.resolve(copy));
+    assert.deepEqual(
+      site.files().filter((key) => before.includes(key) || key.startsWith('owners/')),
+      before,
+    );
   });
 
   for (const takeOver of [false, true]) {
     test(`an outage from any step of a ${takeOver ? 'takeover' : 'first claim'} on leaves one owner`, async (t) => {
       const site = await filled(t);
       for (let isComplete = false, failAt = 0; !isComplete; failAt += 1) {
-        if (!takeOver)
-          for (const path of [site.path('OWNER'), join(site.objects, 'owners')]) rmSync(path, { recursive: true });
+        if (!takeOver) rmSync(join(site.objects, 'owners'), { recursive: true });
         const dir = site.copy(site.dir, `copy-${failAt}`);
         let steps = 0;
         const objects = steered(site.objects, (_call, key) => {
@@ -372,11 +365,10 @@ suite('claiming', () => {
         const store = await (takeOver ? opening.catch((error: unknown) => assert.equal(error, OUTAGE)) : opening);
         isComplete = steps <= failAt;
         await store?.close();
-        const original = await site.open().catch(() => undefined);
-        await original?.close();
-        if (original !== undefined) await assert.rejects(site.open({ dir }), NOT_OWNER);
+        if (await owns(site.open())) await assertNotOwner(site.open({ dir }));
         else {
-          assert.ok(takeOver, `locked out after ${failAt} steps`);
+          assert.ok(takeOver, `lost after ${failAt} steps`);
+          assert.ok(await owns(site.open({ dir })));
           await assertWhole(site.open({ dir }));
           await assertWhole(site.open({ takeOver }));
         }
@@ -392,20 +384,21 @@ suite('claiming', () => {
     await assert.rejects(site.open(), coded('ERR_MILLRACE_FORMAT_TOO_NEW', 'upgrade'));
     for (const text of ['', 'null', '{"version":1,']) {
       writeFileSync(claim, text);
-      await assert.rejects(site.open(), coded('ERR_MILLRACE_NOT_OWNER', 'corrupt'));
+      await assertNotOwner(site.open(), 'corrupt');
     }
     await assertWhole(site.open({ takeOver: true }));
   });
 });
 
 suite('a takeover', () => {
-  test('is needed once, and refuses the former owner', async (t) => {
+  test('is needed once, and leaves one owner', async (t) => {
     const site = await filled(t);
     const dir = site.copy();
     await assert.rejects(site.open({ dir, takeOver: true, readOnly: true }), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
     await (await site.open({ dir, takeOver: true })).close();
-    await assert.rejects(site.open(), NOT_OWNER);
+    await assertNotOwner(site.open());
     await fill(site.open({ dir }));
+    assert.ok(await owns(site.open({ dir })));
     await assertWhole(site.open({ dir }), 20);
     assert.equal(site.claims().length, 1);
   });
@@ -419,10 +412,10 @@ suite('a takeover', () => {
     await assert.rejects(site.open({ dir, takeOver: true }), coded('ERR_MILLRACE_OBJECT_NOT_FOUND', 'copy the store'));
     await (await site.open()).close();
     await site.open({ dir, takeOver: true, salvage: true });
-    await assert.rejects(site.open(), NOT_OWNER);
+    await assertNotOwner(site.open());
   });
 
-  test('stops a former owner that still runs from deleting, and then from writing', async (t) => {
+  test('stops a former owner that still runs from deleting', async (t) => {
     const site = new Site(t);
     const former = await site.open({ compaction: false });
     const stream = await former.stream('s');
@@ -433,11 +426,10 @@ suite('a takeover', () => {
     const upload = join(site.objects, 'segments', 'next.seg.00.tmp');
     writeFileSync(upload, '');
     utimesSync(upload, 1, 1);
-    await assert.rejects(former.removeOrphans(), NOT_OWNER);
-    await stream.trim(10);
-    await stream.append('lost');
-    await assert.rejects(former.flush(), NOT_OWNER);
-    await former.close().catch(() => undefined);
+    const told = once(former, 'deletionFailed');
+    assert.match((await former.removeOrphans()).unfinishedSkipped ?? '', /takeOver/);
+    assert.ok(NOT_OWNER((await told)[0]));
+    await deleteAll(Promise.resolve(former));
     assert.ok(existsSync(upload));
     await assertWhole(site.open({ dir }));
   });
@@ -450,7 +442,7 @@ suite('a takeover', () => {
     await former.flush();
     const dir = site.copy();
     await (await site.open({ dir, takeOver: true, compaction: false })).close();
-    await assert.rejects(former.compact({ force: true }), NOT_OWNER);
+    assert.ok(NOT_OWNER((await former.compact({ force: true })).deletionError));
     await former.close();
     await assertWhole(site.open({ dir }), 15);
   });
@@ -461,7 +453,8 @@ suite('a takeover', () => {
     const objects = steered(site.objects, async (call) => {
       if (call === 'create') await (await site.open({ dir, takeOver: true, compaction: false })).close();
     });
-    await assert.rejects(fill(site.open({ objects })), NOT_OWNER);
+    await deleteAll(site.open({ objects }));
+    assert.ok(await owns(site.open({ dir })));
     await assertWhole(site.open({ dir }));
   });
 });
