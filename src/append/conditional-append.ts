@@ -21,17 +21,24 @@ export function appendAt(
   value: RecordValue,
   key: KeyField,
   timestamp: number | undefined,
+  signal?: AbortSignal,
 ): Promise<number> {
   // With nothing ahead of it, a record gets the stream's next offset even if it has to wait for room.
   if (judges.assignsOffsets && !lane.hasQueue && stream.nextOffset === expectedOffset) {
-    return lane.append(stream, value, key, timestamp);
+    return lane.append(stream, value, key, timestamp, signal);
   }
   const records = [copyRecord(plainRecord(value, key, timestamp))];
-  return appendManyAt(judges, lane, { stream, records, expectedOffset }, true);
+  return appendManyAt(judges, lane, { stream, records, expectedOffset }, true, signal);
 }
 
 /** A batch of one append. `bounded`: whether a full queue refuses it. */
-export function appendManyAt(judges: Judges, lane: Lane, append: BatchAppend, bounded: boolean): Promise<number> {
+export function appendManyAt(
+  judges: Judges,
+  lane: Lane,
+  append: BatchAppend,
+  bounded: boolean,
+  signal?: AbortSignal,
+): Promise<number> {
   const appends = [append];
-  return lane.appendBatch(appends, judges.judge(appends), bounded).then(([first]) => first as number);
+  return lane.appendBatch(appends, judges.judge(appends), bounded, signal).then(([first]) => first as number);
 }

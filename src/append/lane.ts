@@ -7,6 +7,7 @@ import { alignUp } from '../base/bytes.ts';
 import { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import { nextTick, queueMicrotask, setImmediate } from '../base/event-loop.ts';
+import { throwIfAborted } from '../errors/aborted.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
 import { HELD_STREAMS_MAX, MIB } from '../limits/limits.ts';
 import type { LatencyHistogram } from '../metrics/latency-histogram.ts';
@@ -24,29 +25,24 @@ import {
 import type { FrameHeader } from '../record/frame-reader.ts';
 import { type KeyField, keyRoom } from '../record/header-format.ts';
 import { checkRecord, checkTimestamp, type RecordValue, valueRoom } from '../record/record-input.ts';
+import { plainRecord } from '../record/record-snapshot.ts';
 import { publisherExtensionBytes } from '../record/tracking-format.ts';
 import { AppendLatency } from './append-latency.ts';
 import { AtomicBatch, type BatchAppend, type BatchJudge } from './atomic-batch.ts';
+import { placeTracking, placeTruncation, type TrackingSource } from './control-frames.ts';
 import { type Durability, type GroupSplit, WalDurability } from './durability.ts';
 import { FrameAppender, type WritableStreamState } from './frame-appender.ts';
+import { HeldFlushes } from './held-flushes.ts';
 import { type Settle, type Turn, TurnQueue, type Waiting, WaitingTurn } from './turn-queue.ts';
 import type { LaneObserver, LaneOptions } from './lane-options.ts';
-import { beyondEnd, queueFull } from './lane-errors.ts';
+import { queueFull } from './lane-errors.ts';
 import type { GroupInput, GroupRoom, PlaceableGroup, PublishedBatch, RecordGroup } from './record-group.ts';
 import { groupOf } from './record-group.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
 import { StagingArena } from './staging-arena.ts';
 import { UnflushedHolds } from './unflushed-holds.ts';
 
-/** Tracking frames that enter the log together, in one turn. */
-export interface TrackingSource {
-  /** The next frame's content; `undefined` when there is none left. Asked as its turn comes, not before. */
-  next(): Uint8Array | undefined;
-  /** The frame of the last `next` is in the log. */
-  placed(): void;
-}
-
-const NO_CONTENT = new Uint8Array(0);
+export type { TrackingSource };
 
 /** User bytes of waiting appends that are placed in one turn of the event loop: about a millisecond of copying. */
 const DRAIN_SLICE_BYTES: number = 2 * MIB;
@@ -64,13 +60,13 @@ export class Lane {
   readonly #queue = new TurnQueue();
   readonly #arena = new StagingArena();
   readonly #latency: AppendLatency;
-  /** Flushes that let a burst go first. */
-  readonly #heldBack = new Set<() => void>();
+  readonly #heldBack = new HeldFlushes();
   /** Log position one past the last closed block. */
   #closedEnd: number;
   /** User bytes that may still be placed in this turn of the event loop. */
   #slice = Infinity;
   #closeScheduled = false;
+  #awaitsDurability = false;
   #now = 0;
   #tick: Tick = { now: 0, start: 0 };
   #failure: MillraceError | undefined;
@@ -119,6 +115,7 @@ export class Lane {
         observer.durable();
       },
       waiting: (waits: boolean): void => {
+        this.#awaitsDurability = waits;
         observer.pending(waits || this.#queue.length > 0);
       },
     };
@@ -165,12 +162,16 @@ export class Lane {
     return this.#failure;
   }
 
-  /** Appends one record; resolves with its offset when it is durable. Throws, with nothing done, when it is refused. */
+  /**
+   * Appends one record; resolves with its offset when it is durable. Throws, with nothing done, when it is refused. As
+   * in the other appends, `signal` withdraws it as long as nothing of it is in the ring.
+   */
   append(
     stream: WritableStreamState,
     value: RecordValue,
     key: KeyField,
     timestamp: number | undefined,
+    signal?: AbortSignal,
   ): Promise<number> {
     if (this.#failure !== undefined) throw this.#failure;
     checkRecord(value, key === null ? 0 : key.length, this.maxRecordBytes);
@@ -186,6 +187,9 @@ export class Lane {
     }
     const bytes = FRAME_HEADER_BYTES + recordBytes(keyRoom(key), room);
     this.#refuseFull(bytes);
+    if (signal !== undefined) {
+      return this.appendMany(stream, [plainRecord(value, key, timestamp)], undefined, undefined, signal);
+    }
     const queued = new QueuedAppend(this.#queued, bytes, stream, this.#arena.tail, timestamp, this.#tick);
     this.#arena.stage(key, value);
     return this.#wait(queued);
@@ -201,8 +205,10 @@ export class Lane {
     records: GroupInput,
     published?: PublishedBatch,
     splits?: GroupSplit[],
+    signal?: AbortSignal,
   ): Promise<number> {
     if (this.#failure !== undefined) throw this.#failure;
+    throwIfAborted(signal);
     if (!this.#closeScheduled) this.#scheduleClose();
     const group = groupOf(records, published);
     const room = this.#measure(group, published);
@@ -210,10 +216,10 @@ export class Lane {
     if (group.length === 0) return Promise.resolve(firstOffset - (stream.unconfirmedRecords ?? 0));
     if (this.#queue.length > 0 || !this.#makeRoom(room)) {
       if (published?.bounded === true) this.#refuseFull(room.bytes);
-      return this.#enqueue(stream, group, room, 0, firstOffset, splits);
+      return this.#enqueue(stream, group, room, 0, firstOffset, splits, signal);
     }
     const index = this.#place(stream, group, 0);
-    if (index < group.length) return this.#enqueue(stream, group, room, index, firstOffset, splits);
+    if (index < group.length) return this.#enqueue(stream, group, room, index, firstOffset, splits, signal);
     this.#latency.placed(this.#tick);
     const promise = this.#durability.add(stream.streamId, firstOffset, splits);
     this.producer.offer(this.#elapsed);
@@ -221,8 +227,14 @@ export class Lane {
   }
 
   /** Resolves with the first offset of each append once all are durable. `bounded`: a full queue refuses it. */
-  appendBatch(appends: readonly BatchAppend[], judge: BatchJudge, bounded: boolean): Promise<number[]> {
+  appendBatch(
+    appends: readonly BatchAppend[],
+    judge: BatchJudge,
+    bounded: boolean,
+    signal?: AbortSignal,
+  ): Promise<number[]> {
     if (this.#failure !== undefined) throw this.#failure;
+    throwIfAborted(signal);
     this.#scheduleClose();
     const context = { maxRecordBytes: this.maxRecordBytes, now: this.#now, extensionBytes: 0 };
     const batch = new AtomicBatch(appends, judge, this.producer, context);
@@ -234,7 +246,7 @@ export class Lane {
       if (batch.isWritten) this.#latency.placed(tick);
       return true;
     };
-    return this.#takeTurn({ place, placed: this.#settleDurable }, batch.bytes).then(() => batch.outcome());
+    return this.#takeTurn({ place, placed: this.#settleDurable }, batch.bytes, signal).then(() => batch.outcome());
   }
 
   /**
@@ -242,14 +254,7 @@ export class Lane {
    * queue: they are small, and written at a bounded rate.
    */
   async appendTracking(stream: WritableStreamState, source: TrackingSource): Promise<void> {
-    const place = (): boolean => {
-      const { nextOffset, epoch } = stream;
-      for (let content = source.next(); content !== undefined; content = source.next()) {
-        if (!this.#appender.appendControl(stream, FRAME_KIND.tracking, nextOffset, epoch, content)) return false;
-        source.placed();
-      }
-      return true;
-    };
+    const place = (): boolean => placeTracking(this.#appender, stream, source);
     await this.#takeTurn({ place, placed: this.#settleDurable });
   }
 
@@ -259,15 +264,7 @@ export class Lane {
    * ends below `nextOffset` by then.
    */
   async truncate(stream: WritableStreamState, nextOffset: number, placed: (epoch: number) => void): Promise<void> {
-    const place = (): boolean => {
-      if (nextOffset > stream.nextOffset) throw beyondEnd(nextOffset, stream.nextOffset);
-      const epoch = stream.epoch + 1;
-      if (!this.#appender.appendControl(stream, FRAME_KIND.truncation, nextOffset, epoch, NO_CONTENT)) return false;
-      stream.nextOffset = nextOffset;
-      stream.epoch = epoch;
-      placed(epoch);
-      return true;
-    };
+    const place = (): boolean => placeTruncation(this.#appender, stream, nextOffset, placed);
     await this.#takeTurn({ place, placed: this.#settleDurable });
   }
 
@@ -307,15 +304,7 @@ export class Lane {
   async whenFlushable(logEnd: number): Promise<void> {
     await this.whenDurable(logEnd);
     if (this.#queue.length > 0 || this.durableEnd >= this.#closedEnd) return;
-    await new Promise<void>((resolve) => {
-      this.#heldBack.add(resolve);
-      // A failure behind these records takes nothing from them.
-      const ended = (): void => {
-        this.#heldBack.delete(resolve);
-        resolve();
-      };
-      this.whenDurable(this.#closedEnd).then(ended, ended);
-    });
+    await this.#heldBack.until(this.whenDurable(this.#closedEnd));
   }
 
   /** Resolves when everything appended so far is in the ring; rejects when the lane fails. */
@@ -385,9 +374,11 @@ export class Lane {
     index: number,
     firstOffset: number,
     splits: GroupSplit[] | undefined,
+    signal: AbortSignal | undefined,
   ): Promise<number> {
     let [next, first] = [index, firstOffset];
-    const waiting = group.held(this.#arena, index);
+    // The shared arena frees its chunks in order, so it would keep what is withdrawn.
+    const waiting = group.held(signal === undefined ? this.#arena : new StagingArena(room.bytes), index);
     const place = (): boolean => {
       if (this.#slice <= 0 || (next === 0 && !this.#makeRoom(room))) return false;
       if (next === 0) first = stream.nextOffset;
@@ -402,7 +393,7 @@ export class Lane {
     const placed = ({ resolve, reject }: Settle): void => {
       this.#durability.push(this.#latency.timed(resolve, since), reject, stream.streamId, first, splits);
     };
-    return this.#wait(new WaitingTurn({ place, placed }, room.bytes));
+    return this.#waitTurn({ place, placed, isBegun: () => next > 0 }, room.bytes, signal);
   }
 
   readonly #queued: QueuedAppendLane = {
@@ -421,12 +412,12 @@ export class Lane {
   };
 
   /** Does something in its turn: at once, or behind what waits for room already. `bytes` count as queued meanwhile. */
-  #takeTurn(turn: Turn, bytes: number = 0): Promise<number> {
+  #takeTurn(turn: Turn, bytes: number = 0, signal?: AbortSignal): Promise<number> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    if (this.#queue.length > 0) return this.#wait(new WaitingTurn(turn, bytes));
+    if (this.#queue.length > 0) return this.#waitTurn(turn, bytes, signal);
     this.#scheduleClose();
     try {
-      if (!turn.place()) return this.#wait(new WaitingTurn(turn, bytes));
+      if (!turn.place()) return this.#waitTurn(turn, bytes, signal);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -435,11 +426,23 @@ export class Lane {
     });
   }
 
+  #waitTurn(turn: Turn, bytes: number, signal: AbortSignal | undefined): Promise<number> {
+    const waiting = new WaitingTurn(turn, bytes);
+    if (signal !== undefined) this.#queue.withdrawOn(signal, waiting, this.#withdrawn);
+    return this.#wait(waiting);
+  }
+
+  /** What is next in line may need no room. Not now: the same signal may be about to withdraw it. */
+  readonly #withdrawn = (): void => {
+    if (this.#queue.length > 0) queueMicrotask(this.#drainQueue);
+    else this.#observer.pending(this.#awaitsDurability);
+  };
+
   #wait(waiting: Waiting): Promise<number> {
     // Told once, not for each of the thousands that wait.
     if (this.#queue.length === 0) {
       this.#observer.pending(true);
-      for (const resolve of this.#heldBack) resolve();
+      this.#heldBack.releaseAll();
     }
     return this.#queue.add(waiting);
   }

@@ -31,6 +31,12 @@ export class StagingArena {
   tail: StagingChunk = { memory: NO_MEMORY, end: 0, next: undefined };
   /** Held weakly: reused under sustained backpressure, collected after it. */
   readonly #spare: WeakRef<FrameMemory>[] = [];
+  readonly #chunkBytes: number;
+
+  /** `expectedBytes`: of all records, where the arena is for one call. */
+  constructor(expectedBytes: number = Infinity) {
+    this.#chunkBytes = Math.min(expectedBytes, CHUNK_BYTES);
+  }
 
   /** Returns the record's user bytes. */
   stage(key: KeyField, value: RecordValue): number {
@@ -82,7 +88,7 @@ export class StagingArena {
       const memory = spare.deref();
       if (memory !== undefined && memory.bytes.length >= bytes) return memory;
     }
-    return new FrameMemory(Buffer.allocUnsafeSlow(Math.max(bytes, CHUNK_BYTES)).buffer);
+    return new FrameMemory(Buffer.allocUnsafeSlow(Math.max(bytes, this.#chunkBytes)).buffer);
   }
 
   #free({ memory }: StagingChunk): void {

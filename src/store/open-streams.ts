@@ -100,7 +100,15 @@ export class OpenStreams {
 
   /** Returns false when there is none of that name. */
   delete(name: string): Promise<boolean> {
-    return this.#inTurn(name, () => this.#delete(name));
+    const open = this.#streams.use(name);
+    if (open === undefined) return this.#inTurn(name, () => this.#delete(name));
+    // It takes its place among the calls on the handle, and among the openings of the name, at once.
+    const { order } = this.#context;
+    const held = order.run([open], async () => order.hold(open));
+    return this.#inTurn(name, async () => {
+      const release = await held;
+      return this.#delete(name).finally(release);
+    });
   }
 
   /** Other processes configure streams that are open here, too. Where very many are, each call takes the next page. */

@@ -197,7 +197,11 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     this.#check();
     checkOptionNames(options, FLUSH_OPTIONS, 'flush');
     const writer = this.#writer();
-    await unlessAborted(options.signal, () => writer.flushAll());
+    const { order } = this.#context;
+    await unlessAborted(options.signal, async () => {
+      if (!order.isIdle) await order.settled();
+      await writer.flushAll();
+    });
     await this.#gauge.refresh();
   }
 
@@ -363,7 +367,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     const isSound = failure === undefined || isMillraceError(failure, 'ERR_MILLRACE_DISK_FULL');
     const closing = closeAll([
       // First: the others may be waiting for the flush.
-      async () => writer?.close(),
+      async () => writer && this.#closeWriter(writer),
       async () => this.#upkeep?.stopCompaction(writer?.lane.failure),
       async () => this.#janitor?.stop(isSound),
       closePool,
@@ -372,6 +376,16 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
       async () => lock?.release(),
     ]);
     await closing.finally(() => emitLater(this, 'close'));
+  }
+
+  async #closeWriter(writer: StoreWriter): Promise<void> {
+    const { order } = this.#context;
+    if (!order.isIdle) {
+      // They may wait for room in the ring, and with a WAL no outage holds up closing.
+      if (writer.assignsOffsets) writer.flush.hurry();
+      await order.settled();
+    }
+    await writer.close();
   }
 
   #exposition(): string {

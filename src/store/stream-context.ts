@@ -5,6 +5,7 @@ import { unlessGone } from '../coordinator/unless-gone.ts';
 import { Outages } from '../read/outages.ts';
 import type { Removals } from '../read/removals.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
+import { CallOrder } from '../stream/call-order.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Truncations } from '../read/truncations.ts';
 import { Watcher } from '../read/watcher.ts';
@@ -42,7 +43,9 @@ export function streamContext(
   const memory = (streamId: number): UnflushedMemory | undefined =>
     assignsOffsets ? writer?.memoryOf(streamId) : undefined;
   const truncations = truncationsIn(parts.recovered);
+  const order = new CallOrder();
   return {
+    order,
     coordinator,
     segments,
     removals,
@@ -57,7 +60,7 @@ export function streamContext(
     assignsOffsets,
     unflushed: unflushedOf(memory, truncations),
     check: () => {
-      guards.check();
+      if (!order.isResuming) guards.check();
     },
     writer: () => guards.writer().lane,
     laneFor: (streamId) => guards.writer().laneFor(streamId),

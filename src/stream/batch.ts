@@ -77,10 +77,10 @@ export class Batch {
    */
   async commit(options: AppendControl = {}): Promise<number[]> {
     checkOptionNames(options, COMMIT_OPTIONS, 'commit');
-    return unlessAborted(options.signal, () => this.#commit());
+    return unlessAborted(options.signal, () => this.#commit(options.signal));
   }
 
-  async #commit(): Promise<number[]> {
+  async #commit(signal: AbortSignal | undefined): Promise<number[]> {
     this.#checkOpen();
     this.#isCommitted = true;
     const appends = this.#appends;
@@ -88,11 +88,16 @@ export class Batch {
     if (this.#failed !== undefined) throw this.#failed.error;
     const context = this.#context;
     context.check();
-    const lane = context.writer();
+    context.writer();
+    const states = [...appends.map(({ stream }) => stream), ...this.#offsets.keys()];
+    return context.order.run(states, () => this.#append(appends, signal), { signal });
+  }
+
+  async #append(appends: readonly BatchAppend[], signal: AbortSignal | undefined): Promise<number[]> {
     for (const stream of this.#streams) stream.checkAppendable();
-    const judge = context.judge(appends, this.#offsets);
+    const judge = this.#context.judge(appends, this.#offsets);
     try {
-      return await lane.appendBatch(appends, judge, false);
+      return await this.#context.writer().appendBatch(appends, judge, false, signal);
     } finally {
       judge.ended?.();
     }

@@ -8,6 +8,7 @@ import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
 import type { InfoSource, StoredEnd } from '../read/stream-info.ts';
 import type { Trackers } from '../tracking/trackers.ts';
+import type { CallOrder } from './call-order.ts';
 
 export interface StreamContext extends BatchSource, InfoSource {
   readonly clock: Clock;
@@ -17,6 +18,7 @@ export interface StreamContext extends BatchSource, InfoSource {
   /** Other processes write to the store, and its coordinator keeps the consumers' offsets. */
   readonly shared: boolean;
   readonly announcer: Announcer;
+  readonly order: CallOrder;
   /** Absent in a read-only store. */
   readonly trackers: Pick<Trackers, 'of'> | undefined;
   /** The writing side; throws a coded error when the store takes no appends. */

@@ -6,13 +6,12 @@ import { READ_COST } from '../base/loop-share.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { flag } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { KeyField } from '../record/header-format.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
-import { copyRecords, snapshotKey, snapshotValue } from '../record/record-snapshot.ts';
+import { copyRecord, copyRecords, plainRecord, snapshotKey, snapshotValue } from '../record/record-snapshot.ts';
 import type { RecordSpool } from '../record/record-spool.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { SharedLookups } from '../read/shared-lookups.ts';
@@ -26,7 +25,7 @@ import { type AppendCondition, APPEND_MANY_OPTIONS, expectedOffsetOf } from '../
 import type { GroupSplit } from '../append/durability.ts';
 import type { Lane } from '../append/lane.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
-import { beyondLast, checkOffset, outOfRange } from '../errors/offset-checks.ts';
+import { beyondLast, checkOffset } from '../errors/offset-checks.ts';
 import {
   type BatchReadOptions,
   checkBatchReadOptions,
@@ -37,6 +36,7 @@ import type { AppendControl } from './append-control.ts';
 import { JsonStream } from './json-stream.ts';
 import { RecordIterator } from '../read/record-iterator.ts';
 import { lookUpRecord } from './record-lookup.ts';
+import { trimBelow, truncateAt, truncationEnd, wasDeleted } from './removal.ts';
 import { RecordWritable } from './record-writable.ts';
 import type { Publisher } from '../tracking/publisher.ts';
 import { PublisherHandles } from '../tracking/publisher-handles.ts';
@@ -50,7 +50,7 @@ import type { TrackedStream } from '../tracking/trackers.ts';
 import { Turns } from '../base/turns.ts';
 
 const STORE_OPTIONS: ReadonlySet<string> = new Set(['durable']);
-const TRUNCATE_OPTIONS: ReadonlySet<string> = new Set(['after']);
+const NO_OPTIONS: AppendOptions & AppendControl = {};
 
 /**
  * A stream of an open store, by `store.stream(name)`: one handle for all who ask. Methods that write reject with
@@ -102,26 +102,40 @@ export class Stream {
   append(value: RecordValue, options?: AppendOptions & AppendCondition & AppendControl): Promise<number> {
     try {
       const bytes = snapshotValue(value);
-      if (options === undefined) return this.#lane().append(this.#state, bytes, null, undefined);
+      if (options === undefined && this.#context.order.isIdle)
+        return this.#lane().append(this.#state, bytes, null, undefined);
       checkAppendOptions(options);
-      const { signal, timestamp } = options;
-      const expectedOffset = expectedOffsetOf(options);
-      const key = snapshotKey(options.key, options.headers);
+      const { signal, timestamp } = options ?? NO_OPTIONS;
+      const expectedOffset = options && expectedOffsetOf(options);
+      const key = snapshotKey(options?.key, options?.headers);
       if (signal === undefined) return this.#append(bytes, key, timestamp, expectedOffset);
-      return this.#appendUnlessAborted(signal, bytes, key, timestamp, expectedOffset);
+      return this.#appendUnlessAborted(signal, bytes, key, timestamp, expectedOffset, signal);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
-  #append(value: RecordValue, key: KeyField, timestamp?: number, expectedOffset?: number): Promise<number> {
+  #append(
+    value: RecordValue,
+    key: KeyField,
+    timestamp?: number,
+    expectedOffset?: number,
+    signal?: AbortSignal,
+  ): Promise<number> {
     const lane = this.#lane();
-    if (expectedOffset === undefined) return lane.append(this.#state, value, key, timestamp);
-    return appendAt(this.#context, lane, this.#state, expectedOffset, value, key, timestamp);
+    if (this.#context.order.isHeld(this.#state)) {
+      lane.checkBacklog(this.#context.order.bytes);
+      return this.#appendCopies([copyRecord(plainRecord(value, key, timestamp))], expectedOffset, signal);
+    }
+    if (expectedOffset === undefined) return lane.append(this.#state, value, key, timestamp, signal);
+    return appendAt(this.#context, lane, this.#state, expectedOffset, value, key, timestamp, signal);
   }
 
   /** A method of its own, so that other appends allocate no closure. */
-  #appendUnlessAborted(signal: AbortSignal, ...record: [RecordValue, KeyField, number?, number?]): Promise<number> {
+  #appendUnlessAborted(
+    signal: AbortSignal,
+    ...record: [RecordValue, KeyField, number?, number?, AbortSignal?]
+  ): Promise<number> {
     this.#lane();
     return unlessAborted(signal, () => this.#append(...record));
   }
@@ -134,34 +148,50 @@ export class Stream {
    */
   appendMany(records: readonly RecordInput[], options?: AppendCondition & AppendControl): Promise<number> {
     try {
-      if (options !== undefined) {
-        checkOptionNames(options, APPEND_MANY_OPTIONS, 'appendMany');
-        const expectedOffset = expectedOffsetOf(options);
-        return unlessAborted(options.signal, () => {
-          if (expectedOffset === undefined) return this.appendMany(records);
-          const append = { stream: this.#state, records: copyRecords(records), expectedOffset };
-          return appendManyAt(this.#context, this.#lane(), append, false);
-        });
-      }
-      return withCallerRecords(records, this.#lane().maxRecordBytes, (group) =>
-        this.#lane().appendMany(this.#state, group),
-      );
+      if (options === undefined) return this.#appendMany(records);
+      checkOptionNames(options, APPEND_MANY_OPTIONS, 'appendMany');
+      const { signal } = options;
+      const expectedOffset = expectedOffsetOf(options);
+      return unlessAborted(signal, () => this.#appendMany(records, expectedOffset, signal));
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  #appendMany(records: readonly RecordInput[], expectedOffset?: number, signal?: AbortSignal): Promise<number> {
+    const { maxRecordBytes } = this.#lane();
+    if (expectedOffset !== undefined || this.#context.order.isHeld(this.#state)) {
+      return this.#appendCopies(copyRecords(records), expectedOffset, signal);
+    }
+    return withCallerRecords(records, maxRecordBytes, (group) =>
+      this.#lane().appendMany(this.#state, group, undefined, undefined, signal),
+    );
+  }
+
+  #appendCopies(records: readonly RecordInput[], expectedOffset?: number, signal?: AbortSignal): Promise<number> {
+    const stream = this.#state;
+    const append = (): Promise<number> =>
+      expectedOffset === undefined
+        ? this.#lane().appendMany(stream, records, undefined, undefined, signal)
+        : appendManyAt(this.#context, this.#lane(), { stream, records, expectedOffset }, false, signal);
+    return this.#context.order.run([stream], append, { records, signal });
   }
 
   /**
    * @internal As `appendMany` for plain records, but throws when it is refused. The memory of packed values may be used
    * again when the call returns.
    */
-  appendOrThrow(records: readonly RecordInput[] | PackedValues, splits?: GroupSplit[]): Promise<number> {
-    return this.#lane().appendMany(this.#state, records, undefined, splits);
+  appendOrThrow(
+    records: readonly RecordInput[] | PackedValues,
+    splits?: GroupSplit[],
+    signal?: AbortSignal,
+  ): Promise<number> {
+    return this.#lane().appendMany(this.#state, records, undefined, splits, signal);
   }
 
   /** @internal A conditional `appendMany` without a copy: the spool must not change any more. */
-  async appendSpool(records: RecordSpool, expectedOffset: number): Promise<number> {
-    return appendManyAt(this.#context, this.#lane(), { stream: this.#state, records, expectedOffset }, false);
+  async appendSpool(records: RecordSpool, expectedOffset: number, signal?: AbortSignal): Promise<number> {
+    return appendManyAt(this.#context, this.#lane(), { stream: this.#state, records, expectedOffset }, false, signal);
   }
 
   /** @internal `undefined` for the context of another store. */
@@ -246,41 +276,23 @@ export class Stream {
   async trim(beforeOffset: number): Promise<void> {
     checkOffset(beforeOffset);
     this.#writer();
-    const end = await this.#endBeyond(beforeOffset - 1);
-    if (beforeOffset > end) throw outOfRange(this.name, beforeOffset, end);
-    await this.#context.trim(this.#state, beforeOffset, () => {
-      if (beforeOffset > this.#state.nextOffset) throw outOfRange(this.name, beforeOffset, this.#state.nextOffset);
+    const [context, stream] = [this.#context, this.#state];
+    await this.#naming(beforeOffset - 1, async () => {
+      const end = context.assignsOffsets ? stream.nextOffset : await this.#endBeyond(beforeOffset - 1);
+      await trimBelow(context, stream, beforeOffset, end);
     });
   }
 
   /**
    * Ends the stream behind `after` (-1 empties it): later appends take the offsets that follow, under a higher epoch
    * that their records carry. For those who keep a Raft log. Readers that have delivered cut records get
-   * `ERR_MILLRACE_STREAM_TRUNCATED`. Resolves when durable: appends that are to follow it wait for that.
+   * `ERR_MILLRACE_STREAM_TRUNCATED`. Resolves when durable. Later calls on the stream take effect after it.
    */
   async truncate(options: { readonly after: number }): Promise<void> {
     this.#writer();
-    checkOptionNames(options, TRUNCATE_OPTIONS, 'truncate');
-    if (!this.#context.assignsOffsets) throw cannotTruncate(this.name);
-    const { after } = options;
-    // Anything else would be taken for an offset by the addition.
-    if (!Number.isSafeInteger(after)) checkOffset(after);
-    const nextOffset = after + 1;
-    checkOffset(nextOffset);
-    await this.#context.whileUntrimmed(() => this.#truncate(nextOffset));
-  }
-
-  async #truncate(nextOffset: number): Promise<void> {
-    const { streamId } = this.#description;
-    const { firstOffset } = await this.#context.coordinator.findRuns(streamId, 0, { maxRuns: 1, maxBytes: 1 });
-    if (nextOffset < firstOffset) throw outOfRange(this.name, nextOffset, firstOffset);
-    const forgetClaims = this.#publishers?.claimsToForget();
-    await this.#lane().truncate(this.#state, nextOffset, (epoch) => {
-      this.#context.truncated(streamId, { nextOffset, epoch });
-      this.#references?.cut(nextOffset, firstOffset);
-      forgetClaims?.();
-    });
-    if (this.config.deletionDeadline !== undefined) await this.#context.startDeadline(this.#state);
+    const [context, stream] = [this.#context, this.#state];
+    const nextOffset = truncationEnd(context, this.name, options);
+    await context.order.run([stream], () => truncateAt(context, stream, nextOffset, this, this.#publishers));
   }
 
   /**
@@ -291,16 +303,19 @@ export class Stream {
   async storeOffset(reference: string, offset: number, options: { readonly durable?: boolean } = {}): Promise<void> {
     checkOptionNames(options, STORE_OPTIONS, 'storeOffset');
     const durable = flag('durable', options.durable);
-    const references = this.#requireReferences();
+    this.#requireReferences();
     checkReference(reference);
     checkOffset(offset);
     const admit = (end: number): void => {
       if (offset >= end) throw beyondLast(this.name, offset, end - 1);
       this.#context.offsetStored(this.#state.streamId, reference, offset);
     };
-    const check = this.#context.assignsOffsets ? undefined : this.#endBeyond(offset).then(admit);
-    if (check === undefined) admit(this.#assignedEnd(offset));
-    await references.store(reference, offset, durable, check);
+    await this.#naming(offset, () => {
+      const references = this.#requireReferences();
+      const check = this.#context.assignsOffsets ? undefined : this.#endBeyond(offset).then(admit);
+      if (check === undefined) admit(this.#state.nextOffset);
+      return references.store(reference, offset, durable, check);
+    });
   }
 
   /** The offset stored for a consumer; `undefined` when there is none, or the record behind it was removed. */
@@ -325,11 +340,14 @@ export class Stream {
     const durable = flag('durable', options.durable);
     const references = this.#requireReferences();
     checkReference(reference);
-    const position = await references.position(reference);
-    if (position.offset === undefined) return false;
-    this.#context.offsetStored(this.#state.streamId, reference, undefined);
-    await references.store(reference, undefined, durable);
-    return visibleOffset(position) !== undefined;
+    const { order } = this.#context;
+    const forget = async (position: ConsumerPosition): Promise<boolean> => {
+      if (position.offset === undefined) return false;
+      this.#context.offsetStored(this.#state.streamId, reference, undefined);
+      await references.store(reference, undefined, durable);
+      return visibleOffset(position) !== undefined;
+    };
+    return order.run([this.#state], () => order.after(this.#state, references.position(reference), forget));
   }
 
   /** All consumers but overtaken ones, with their offsets and how far they are behind, by reference. */
@@ -438,15 +456,20 @@ export class Stream {
     return required(this.#references, 'a writable stream has references');
   }
 
-  /** Whoever was told of a record by a producer in another thread may be here before this thread was woken. */
-  #assignedEnd(offset: number): number {
-    if (offset >= this.#state.nextOffset) this.#context.look(this.#state.streamId);
-    return this.#state.nextOffset;
+  /** Makes a call that names `offset` in its turn: after the appends that wait for room, if they may reach it. */
+  #naming(offset: number, call: () => Promise<void>): Promise<void> {
+    const [context, stream] = [this.#context, this.#state];
+    return context.order.run([stream], () => {
+      const lane = this.#writer();
+      // Whoever was told of a record by a producer in another thread may be here before this thread was woken.
+      if (offset >= stream.nextOffset) context.look(stream.streamId);
+      if (!context.assignsOffsets || offset < stream.nextOffset || !lane.hasQueue) return call();
+      return context.order.after(stream, lane.drained(), call);
+    });
   }
 
   /** Where the stream ends, asked anew unless that is known to be behind `offset`. */
   async #endBeyond(offset: number): Promise<number> {
-    if (this.#context.assignsOffsets) return this.#assignedEnd(offset);
     if (this.#committedEnd <= offset) {
       const { streamId } = this.#description;
       const found = await this.#context.coordinator.findRuns(streamId, 0, { maxRuns: 1, maxBytes: 1 });
@@ -467,21 +490,6 @@ export class Stream {
 
   #check(): void {
     this.#context.check();
-    if (!this.#deleted) return;
-    throw new MillraceError(
-      'ERR_MILLRACE_STREAM_NOT_FOUND',
-      `${this.name} was deleted: call store.stream() for a new handle`,
-      {
-        details: { stream: this.name },
-      },
-    );
+    if (this.#deleted) throw wasDeleted(this.name);
   }
-}
-
-function cannotTruncate(name: string): MillraceError {
-  return new MillraceError(
-    'ERR_MILLRACE_UNSUPPORTED',
-    `${name}: truncation is not supported in a store without a WAL: trim or delete the stream instead`,
-    { details: { stream: name } },
-  );
 }

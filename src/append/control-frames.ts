@@ -1,0 +1,39 @@
+/** Places the frames that are no records. Each function returns false when the ring is full. */
+import { FRAME_KIND } from '../record/frame-format.ts';
+import type { FrameAppender, WritableStreamState } from './frame-appender.ts';
+import { beyondEnd } from './lane-errors.ts';
+
+/** Tracking frames that enter the log together, in one turn. */
+export interface TrackingSource {
+  /** The next frame's content; `undefined` when there is none left. Asked as its turn comes, not before. */
+  next(): Uint8Array | undefined;
+  /** The frame of the last `next` is in the log. */
+  placed(): void;
+}
+
+const NO_CONTENT = new Uint8Array(0);
+
+export function placeTracking(appender: FrameAppender, stream: WritableStreamState, source: TrackingSource): boolean {
+  const { nextOffset, epoch } = stream;
+  for (let content = source.next(); content !== undefined; content = source.next()) {
+    if (!appender.appendControl(stream, FRAME_KIND.tracking, nextOffset, epoch, content)) return false;
+    source.placed();
+  }
+  return true;
+}
+
+/** Throws when the stream ends below `nextOffset`. */
+export function placeTruncation(
+  appender: FrameAppender,
+  stream: WritableStreamState,
+  nextOffset: number,
+  placed: (epoch: number) => void,
+): boolean {
+  if (nextOffset > stream.nextOffset) throw beyondEnd(nextOffset, stream.nextOffset);
+  const epoch = stream.epoch + 1;
+  if (!appender.appendControl(stream, FRAME_KIND.truncation, nextOffset, epoch, NO_CONTENT)) return false;
+  stream.nextOffset = nextOffset;
+  stream.epoch = epoch;
+  placed(epoch);
+  return true;
+}
