@@ -1,50 +1,91 @@
 /**
  * Text whose lines end with CR alone gets LF. Inside a line, as of a progress bar, a CR ends nothing: so it counts only
- * in text without an LF as far as the longest line reaches. Until that is known, the first line is not whole anyway.
+ * in text that has no LF and ends in CR, or that could not be stored as one line anyway. Until that is known, the first
+ * line is held back, which is not whole yet in any case.
  */
 import { ByteCollector } from './byte-collector.ts';
+import type { Warn } from './input-forms.ts';
+import { JsonProblem, scanJson } from './json-scanner.ts';
 
 const NEWLINE = 10;
 const CARRIAGE_RETURN = 13;
 
-export class CrLines {
-  #lineEnd: 'unknown' | 'lf' | 'cr' = 'unknown';
-  /** How many more bytes an LF may take to come. */
-  #undecidedBytes: number;
-  /** From the first CR on. */
-  readonly #held: ByteCollector = new ByteCollector();
-  #isBinary = false;
-  #lastByte = 0;
+export interface CrOptions {
+  readonly maxLineBytes: number;
+  /** Whether each line has to be JSON. */
+  readonly isParsed: boolean;
+  /** The sender has numbered the lines, and one more would take the number of the next: CR never ends one. */
+  readonly isNumbered: boolean;
+  /** Whether a CR at the end of a line is removed. */
+  readonly crlf: boolean;
+  readonly warn: Warn;
+}
 
-  constructor(maxLineBytes: number) {
-    this.#undecidedBytes = maxLineBytes + '\r\n'.length;
+export class CrLines {
+  readonly #options: CrOptions;
+  #lineEnd: 'unknown' | 'lf' | 'cr' = 'unknown';
+  readonly #held: ByteCollector = new ByteCollector();
+  #lastByte = 0;
+  #hasWarned = false;
+  #keepsReturns = false;
+
+  constructor(options: CrOptions) {
+    this.#options = options;
   }
 
   get heldBytes(): number {
     return this.#held.length;
   }
 
+  /** After `end`: whether the input had no LF, and is one line that keeps its CRs. */
+  get keepsReturns(): boolean {
+    return this.#keepsReturns;
+  }
+
   /** What can be cut at LF by now. */
-  push(chunk: Buffer): Buffer[] {
-    if (this.#lineEnd !== 'unknown') return [this.#translated(chunk)];
-    const part = chunk.subarray(0, this.#undecidedBytes);
-    if (part.includes(NEWLINE)) {
-      this.#lineEnd = 'lf';
-      return [this.#held.take(), chunk];
+  *push(chunk: Buffer): Generator<Buffer> {
+    const room = this.#options.maxLineBytes + '\r\n'.length - this.#held.length;
+    let rest = chunk;
+    if (this.#lineEnd === 'unknown') {
+      const hasNewline = chunk.subarray(0, room).includes(NEWLINE);
+      if (!hasNewline) {
+        this.#held.push(chunk.subarray(0, room));
+        if (chunk.length < room) return;
+        rest = chunk.subarray(room);
+      }
+      const text = this.#held.take();
+      this.#lineEnd = !hasNewline && this.#mayEndLines(text) ? 'cr' : 'lf';
+      yield this.#translated(text);
     }
-    this.#isBinary ||= part.includes(0);
-    this.#undecidedBytes -= part.length;
-    const firstReturn = this.#held.length > 0 ? 0 : part.indexOf(CARRIAGE_RETURN);
-    const plain = firstReturn < 0 ? part : part.subarray(0, firstReturn);
-    this.#held.push(part.subarray(plain.length));
-    if (this.#undecidedBytes > 0) return [plain];
-    return [plain, this.end(), this.#translated(chunk.subarray(part.length))];
+    const newline = this.#lineEnd === 'cr' ? rest.indexOf(NEWLINE) : -1;
+    if (newline >= 0) {
+      yield this.#translated(rest.subarray(0, newline));
+      this.#warnOfSplit();
+    }
+    yield this.#translated(rest.subarray(Math.max(0, newline)));
   }
 
   /** What was held back, now that no LF has come. */
   end(): Buffer {
-    if (this.#lineEnd === 'unknown') this.#lineEnd = this.#held.length > 0 && !this.#isBinary ? 'cr' : 'lf';
-    return this.#translated(this.#held.take());
+    let text = this.#held.take();
+    if (this.#lineEnd === 'unknown') {
+      this.#lineEnd = this.#mayEndLines(text) && !this.#isOneLine(text) ? 'cr' : 'lf';
+      const line = this.#options.crlf ? text.subarray(0, -1) : text;
+      this.#keepsReturns = this.#lineEnd === 'lf' && line.includes(CARRIAGE_RETURN);
+      text = this.#translated(text);
+    }
+    if (this.#lineEnd === 'cr' && this.#lastByte !== CARRIAGE_RETURN) this.#warnOfSplit();
+    return text;
+  }
+
+  #mayEndLines(text: Buffer): boolean {
+    return !this.#options.isNumbered && text.includes(CARRIAGE_RETURN) && !text.includes(0);
+  }
+
+  /** Of a whole input with CR and without LF. In JSON, a CR can also be white space. */
+  #isOneLine(text: Buffer): boolean {
+    if (this.#options.isParsed && text.indexOf(CARRIAGE_RETURN) < text.length - 1) return isJson(text);
+    return text.at(-1) !== CARRIAGE_RETURN && text.length <= this.#options.maxLineBytes;
   }
 
   #translated(chunk: Buffer): Buffer {
@@ -59,5 +100,21 @@ export class CrLines {
     }
     this.#lastByte = last;
     return text.subarray(0, length);
+  }
+
+  #warnOfSplit(): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    this.#options.warn('every CR is taken as a line end, because the first line could not be stored otherwise');
+  }
+}
+
+function isJson(text: Buffer): boolean {
+  try {
+    scanJson(text);
+    return true;
+  } catch (error) {
+    if (error instanceof JsonProblem) return false;
+    throw error;
   }
 }

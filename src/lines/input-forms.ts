@@ -13,7 +13,8 @@ export type Warn = (warning: string) => void;
 
 export const JSON_ARRAY = "the input looks like a JSON array: jq -c '.[]' puts each element on a line";
 const PRETTY_JSON = 'the input looks like pretty-printed JSON: jq -c . puts each object on a line';
-const CR_LINES = "the input has a line with CRs in it: if they end lines, convert it with tr '\\r' '\\n'";
+const CR_REMEDY = "if they end lines, convert it with tr '\\r' '\\n'";
+const CR_LINES = `the input has a line with CRs in it: ${CR_REMEDY}`;
 
 const HEAD_BYTES = 300;
 const CARRIAGE_RETURN = 13;
@@ -74,8 +75,10 @@ export class FormWatch {
     else this.#ofSoleLine = soleLineForm(line);
   }
 
-  end(): void {
-    if (this.#ofSoleLine !== undefined) this.#say(this.#ofSoleLine);
+  /** `keepsReturns`: the input had CRs and no LF, and was stored as one line. */
+  end(keepsReturns = false): void {
+    if (keepsReturns) this.#warn(`the input has no LF, and is kept as one line with CRs in it: ${CR_REMEDY}`);
+    else if (this.#ofSoleLine !== undefined) this.#say(this.#ofSoleLine);
   }
 
   #say(form: string): void {

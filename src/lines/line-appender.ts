@@ -53,7 +53,6 @@ export class LineAppender {
   /** Appends the last line, when no newline ended it. */
   async end(): Promise<void> {
     for (const lines of this.#cutter.end()) await this.#append(lines);
-    this.#watch?.end();
   }
 
   #append(lines: PackedValues): Promise<void> {

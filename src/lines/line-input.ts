@@ -13,6 +13,8 @@ export interface LineInputOptions extends ReaderOptions {
   readonly raw: boolean;
   /** Of `\r\n` at the end of a line neither is part of it. */
   readonly crlf: boolean;
+  /** Each line gets a publishing id, so only LF ends one. */
+  readonly isNumbered?: boolean;
   readonly maxLineBytes: number;
   /** Limits what gzip expands to. */
   readonly bound?: (chunks: Chunks) => Chunks;
@@ -33,17 +35,19 @@ export async function appendLines(
   appender: BoundedAppender,
   options: LineInputOptions,
 ): Promise<void> {
-  const { format, raw, names, warn, pace } = options;
+  const { format, raw, crlf, isNumbered = false, names, warn, pace } = options;
   const maxValueBytes = Math.min(options.maxLineBytes, options.maxRecordBytes);
   const maxLineBytes = format === 'lines' ? maxValueBytes : options.maxLineBytes;
+  const watch = raw || format === 'records' ? undefined : new FormWatch(names, warn);
   const lines = new LineAppender(memory, appender, {
     maxLineBytes,
     measuredBytes: Math.min(options.maxLineBytes, Math.max(LARGE_BODY_BYTES, maxLineBytes)),
-    trim: options.crlf,
+    trim: crlf,
     reader: lineReader(options),
-    watch: raw || format === 'records' ? undefined : new FormWatch(names, warn),
+    watch,
   });
-  const crLines = raw ? undefined : new CrLines(maxValueBytes);
+  const isParsed = format === 'records' || options.keyField !== undefined;
+  const crLines = raw ? undefined : new CrLines({ maxLineBytes: maxValueBytes, isParsed, isNumbered, crlf, warn });
   const heldBytes = (): number => lines.pendingBytes + (crLines?.heldBytes ?? 0);
   const push = async (chunk: Buffer): Promise<void> => {
     for (const part of crLines?.push(chunk) ?? [chunk]) if (part.length > 0) await lines.push(part);
@@ -51,6 +55,7 @@ export async function appendLines(
   const end = async (): Promise<void> => {
     if (crLines !== undefined) await lines.push(crLines.end());
     await lines.end();
+    watch?.end(crLines?.keepsReturns);
   };
   for await (const chunk of raw ? input : await decoded(input, names, options.bound))
     await pace(push(chunk), heldBytes);

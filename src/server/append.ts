@@ -163,7 +163,7 @@ async function appendMany(exchange: Exchange, query: LineQuery, stream: Stream, 
   const warned: { warnings?: string[] } = {};
   const warn = (warning: string): void => void (warned.warnings ??= []).push(warning);
   const { expectedOffset } = query;
-  const options = { ...query, maxRecordBytes: stream.maxRecordBytes, warn };
+  const options = { ...query, isNumbered: position !== undefined, maxRecordBytes: stream.maxRecordBytes, warn };
   try {
     if (expectedOffset === undefined) await appendChunks(exchange, appender, options);
     else await appendWhole(exchange, (records) => tally.appendAt(expectedOffset, records), options);

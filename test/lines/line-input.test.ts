@@ -112,10 +112,9 @@ suite('decoding', () => {
     );
   });
 
-  test('a CR stays in text that has an LF and in binary, and text may begin like a signature', async () => {
+  test('a CR stays in text that has an LF, and text may begin like a signature', async () => {
     for (const text of [
       '1%\r2%\r\ndone\r\n',
-      'a\rb\0',
       'BZh9 is text\n',
       'PK\n',
       '\x1f\x8b\n',
@@ -126,9 +125,35 @@ suite('decoding', () => {
     }
   });
 
-  test('text with CR line ends may be longer than the longest line', async () => {
-    const { values } = await read('ab\rcd\ref\rgh\r\nij\nk', { maxLineBytes: 4 });
-    assert.deepEqual(values, ['ab', 'cd', 'ef', 'gh', 'ij', 'k']);
+  test('without an LF, CR ends lines only in text that ends in CR and is not numbered; else a note says so', async () => {
+    assert.deepEqual(await read('a\rb\r'), { values: ['a', 'b'], warnings: [] });
+    for (const [text, options] of [
+      ['10%\r50%\r100%', {}],
+      ['a\rb\0\r', {}],
+      ['a\rb\r', { isNumbered: true }],
+      ['a\r', { isNumbered: true }],
+      ['{\r"id":1\r}\r', KEYED],
+    ] as const) {
+      const { values, warnings } = await read(text, options);
+      assert.deepEqual([values, warnings.length], [[text], 1]);
+      assert.match(warnings.join(), /no LF, and is kept as one line with CRs/);
+    }
+    assert.deepEqual(await read('a\r', { isNumbered: true, crlf: true }), { values: ['a'], warnings: [] });
+  });
+
+  test('text that cannot be one line is split at CR, with a note unless all its lines end so', async () => {
+    assert.deepEqual(await read('ab\rcd\ref\r', { maxLineBytes: 4 }), { values: ['ab', 'cd', 'ef'], warnings: [] });
+    for (const [text, options, expected] of [
+      ['ab\rcd\ref\rgh\r\nij\nk\r', { maxLineBytes: 4 }, ['ab', 'cd', 'ef', 'gh', 'ij', 'k']],
+      ['ab\rcd\ref', { maxLineBytes: 4 }, ['ab', 'cd', 'ef']],
+      ['ab\rcd', { maxLineBytes: 4 }, ['ab', 'cd']],
+      ['{"value":"a"}\r{"value":"b"}', RECORDS, ['a', 'b']],
+    ] as const) {
+      const { values, warnings } = await read(text, options);
+      assert.deepEqual([values, warnings.length], [expected, 1]);
+      assert.match(warnings.join(), /every CR is taken as a line end/);
+      await refused(text, [], /line 1/, { ...options, isNumbered: true });
+    }
   });
 
   test('a line at the limit is taken with CRLF too', async () => {

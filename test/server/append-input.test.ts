@@ -11,13 +11,13 @@ const GZIP = { ...BYTES, 'content-encoding': 'gzip' };
 
 test('a content encoding is undone, also for raw lines and one record, which is otherwise as it is', async (t) => {
   const client = await served(t);
-  const body = gzipSync('\ufeffa\rb');
+  const body = gzipSync('\ufeffa\rb\r');
   for (const query of ['&format=lines', '&format=lines&raw=true', '']) {
     await client.ask('POST', PATH + query, { headers: GZIP, body });
   }
   await client.ask('POST', PATH, { headers: BYTES, body });
   const stream = await client.store.stream('s');
-  assert.deepEqual(await texts(stream.read({ limit: 4 })), ['a', 'b', '\ufeffa\rb', '\ufeffa\rb']);
+  assert.deepEqual(await texts(stream.read({ limit: 4 })), ['a', 'b', '\ufeffa\rb\r', '\ufeffa\rb\r']);
   assert.deepEqual((await stream.get(4))?.value, body);
 });
 
@@ -67,4 +67,21 @@ test('the JSON body of another route has a limit of depth', async (t) => {
   const answer = await client.ask('PUT', '/v1/streams/s', { headers: { 'content-type': 'application/json' }, body });
   assert.equal(answer.code, 'ERR_MILLRACE_INVALID_ARGUMENT');
   assert.match(answer.text, /more than 65 levels/);
+});
+
+test('a line of a publisher has one id, whatever CRs it holds and however lines fall into requests', async (t) => {
+  const client = await served(t);
+  await client.store.stream('log');
+  const requests = [['start', 'fetching'], ['10%\r50%\r100%'], ['1\r2\r'], ['failed', 'done']];
+  let id = 0;
+  for (const lines of requests) {
+    const headers = { 'millrace-publisher': 'shipper', 'millrace-publishing-id': id };
+    await client.ask('POST', '/v1/streams/log/records?format=lines', { headers, body: lines.join('\n') });
+    id += lines.length;
+  }
+  const stored = await client.read('/v1/streams/log/records');
+  assert.deepEqual(
+    stored.map(({ value }) => value),
+    requests.flat(),
+  );
 });
