@@ -4,11 +4,17 @@ import type { StreamInfo } from '../read/stream-info.ts';
 import { parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
 import { note, print, printJson } from './output.ts';
+import { objectsOption } from './place.ts';
 import { existingStream } from './store-access.ts';
 import { accessStore, storeArgument } from './store-location.ts';
 import { describeConfig } from './stream-settings.ts';
 import { bytes, type Cell, count, counted, pairs, ratio, time } from './text.ts';
 import { noteOn } from './unflushed-note.ts';
+
+interface InfoOptions {
+  readonly objects?: string;
+  readonly json?: true;
+}
 
 export function infoCommand(): Command {
   return new Command('info')
@@ -19,24 +25,23 @@ export function infoCommand(): Command {
     )
     .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName)
+    .addOption(objectsOption())
     .option('--json', 'print a JSON object')
     .addHelpText(
       'after',
       examples('millrace info ./data orders', 'millrace info http://127.0.0.1:6455 orders --json | jq .nextOffset'),
     )
-    .action((store: string, stream: string, options: { readonly json?: true }) =>
-      info(store, stream, options.json === true),
-    );
+    .action((store: string, stream: string, options: InfoOptions) => info(store, stream, options));
 }
 
-async function info(location: string, name: string, json: boolean): Promise<void> {
-  const store = await accessStore(location, 'read');
+async function info(location: string, name: string, { objects, json }: InfoOptions): Promise<void> {
+  const store = await accessStore(location, 'read', objects);
   try {
     const stream = await existingStream(store, name);
     const found = await stream.info();
     const consumers = (await stream.offsets()).length;
     const unflushedRecords = (await store.unflushed()).get(name) ?? 0;
-    if (json) {
+    if (json === true) {
       await printJson({ ...found, consumers, unflushedRecords });
       return;
     }

@@ -7,6 +7,7 @@ import { parsePositive } from './arguments.ts';
 import { examples } from './help.ts';
 import { type LogInspection, unflushedTotal } from './log-inspection.ts';
 import { note, print } from './output.ts';
+import { objectsOption } from './place.ts';
 import { accessStore, storeArgument } from './store-location.ts';
 import { bytes, type Cell, ratio, table } from './text.ts';
 import { noteOn } from './unflushed-note.ts';
@@ -16,6 +17,7 @@ const HEADING = ['stream', 'records', 'first', 'next', 'bytes', 'stored', 'ratio
 const ALIGNED_ROWS = 10_000;
 
 interface LsOptions extends ListStreamsOptions {
+  readonly objects?: string;
   readonly json?: true;
 }
 
@@ -40,6 +42,7 @@ export function lsCommand(): Command {
     .option('--prefix <text>', 'only streams whose names start with this text')
     .option('--after <name>', 'only streams whose names sort after this one')
     .option('--limit <n>', 'maximum number of streams', parsePositive)
+    .addOption(objectsOption())
     .option('--json', 'print a JSON object')
     .addHelpText(
       'after',
@@ -53,7 +56,7 @@ export function lsCommand(): Command {
 }
 
 async function list(location: string, options: LsOptions): Promise<void> {
-  const store = await accessStore(location, 'read');
+  const store = await accessStore(location, 'read', options.objects);
   try {
     const log = { unflushed: await store.unflushed() };
     const printer = options.json === true ? jsonPrinter(location, log) : tablePrinter(location, log, options);

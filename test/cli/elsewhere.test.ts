@@ -67,3 +67,25 @@ test('every command that reads or writes records takes the place of the objects'
     fixture.remove();
   }
 });
+
+test('info and ls count consumers and compacted records whose objects are in another place', async () => {
+  const fixture = await storeWith({});
+  try {
+    const { store } = fixture;
+    const objects = join(fixture.path, 'place');
+    await withStore({ dir: store, objects }, async (opened) => {
+      const stream = await opened.stream('s', { cleanup: 'compact' });
+      await stream.appendMany(['a', 'b', 'c', 'b', 'd'].map((key) => ({ key, value: key })));
+      await stream.storeOffset('billing', 3, { durable: true });
+      await opened.flush();
+      await opened.compact({ force: true });
+      await stream.trim(2);
+    });
+    const elsewhere = ['--objects', objects, '--json'];
+    assert.match(await host.succeed(['info', store, 's', ...elsewhere]), /"records":3,.*"consumers":1,/);
+    assert.match(await host.succeed(['ls', store, ...elsewhere]), /"records":3,/);
+    assert.match((await host.run(['info', store, 's'])).stderr, /OBJECT_NOT_FOUND: .*--objects/);
+  } finally {
+    fixture.remove();
+  }
+});
