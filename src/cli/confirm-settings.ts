@@ -1,9 +1,8 @@
-/** On a terminal, asks before a setting deletes records that a stream holds. */
+/** On a terminal, asks before a limit that seems to lack its unit deletes records that a stream holds. */
 import { openSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { ReadStream } from 'node:tty';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { MIB } from '../limits/limits.ts';
 import type { ReadFrom } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
 import { DURATION_UNITS } from '../units/quantities.ts';
@@ -14,11 +13,9 @@ import { bytes, count, counted, duration, size, time } from './text.ts';
 interface SeenRecord {
   readonly offset: number;
   readonly timestamp: number;
-  readonly key: Buffer | null;
-  readonly value: Buffer | null;
 }
 
-/** Reads the stream, wherever it is. Its totals know neither keys nor the timestamps of unflushed records. */
+/** Reads the stream, wherever it is. Its totals do not know the timestamps of unflushed records. */
 export type ReadRecords = (options: { readonly from: ReadFrom; readonly limit: number }) => AsyncIterable<SeenRecord>;
 
 export interface Terminal {
@@ -28,7 +25,6 @@ export interface Terminal {
 
 /** How much is read to find out what a setting deletes. */
 const SEARCH_RECORDS_MAX = 100_000;
-const SEARCH_BYTES_MAX: number = 64 * MIB;
 
 /**
  * Call before the settings are applied; `info` is `undefined` for a new stream. Rejects with `ERR_MILLRACE_ABORTED`
@@ -42,7 +38,11 @@ export async function confirmSettings(
 ): Promise<void> {
   if (settings.yes === true || info === undefined || info.records === 0) return;
   if (terminal.input.isTTY !== true || terminal.output.isTTY !== true) return;
-  const found = [await ageLoss(settings, info, read), sizeLoss(settings, info), await keyLoss(settings, info, read)];
+  const { unitless = [] } = settings;
+  const found = [
+    unitless.includes('max-age') ? await ageLoss(settings, info, read) : undefined,
+    unitless.includes('max-bytes') ? sizeLoss(settings, info) : undefined,
+  ];
   const losses = found.filter((loss) => loss !== undefined);
   if (losses.length === 0) return;
   const holds = `${info.name} holds ${counted(info.records, 'record')} (${bytes(info.userBytes)}).`;
@@ -120,27 +120,6 @@ function sizeLoss({ maxBytes }: StreamSettings, { config, userBytes }: StreamInf
   }
   const excess = bytes(userBytes - maxBytes);
   return `--max-bytes ${size(maxBytes)} deletes the oldest ${excess}, in whole runs: now, or as new records arrive.`;
-}
-
-async function keyLoss({ cleanup }: StreamSettings, info: StreamInfo, read: ReadRecords): Promise<string | undefined> {
-  if (cleanup !== 'compact' || info.config.cleanup === 'compact') return undefined;
-  const loss = '--cleanup compact deletes tombstones and all but the latest record of each key';
-  const offsets = new Map<string, number>();
-  let records = 0;
-  let searchedBytes = 0;
-  for await (const { offset, key, value } of read({ from: 'first', limit: SEARCH_RECORDS_MAX })) {
-    if (key !== null) {
-      const name = key.toString('latin1');
-      const lost = offsets.get(name) ?? (value === null ? offset : undefined);
-      if (lost !== undefined) return `${loss}, such as offset ${lost}.`;
-      offsets.set(name, offset);
-    }
-    records += 1;
-    searchedBytes += (key?.length ?? 0) + (value?.length ?? 0);
-    if (searchedBytes > SEARCH_BYTES_MAX) break;
-  }
-  if (records >= info.records) return undefined;
-  return `${loss}: none of the first ${count(records)}, but the rest were not checked.`;
 }
 
 /** The terminal keeps its own line editing, so Ctrl-C arrives as a signal and Ctrl-D as the end of the input. */

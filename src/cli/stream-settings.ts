@@ -21,6 +21,8 @@ export interface StreamSettings {
   readonly metadata?: StreamMetadata;
   /** No setting itself: the others may delete records without a question. */
   readonly yes?: true;
+  /** Nor is this: the long names of those that seem to lack their unit. */
+  readonly unitless?: readonly string[];
 }
 
 export function withStreamSettings(command: Command): Command {
@@ -44,7 +46,7 @@ export function withStreamSettings(command: Command): Command {
       parseAge,
     )
     .option('--metadata <json>', 'a JSON object of at most 16 KiB that replaces the metadata, or none', parseMetadata)
-    .option('-y, --yes', 'do not ask on a terminal before a setting deletes existing records');
+    .option('-y, --yes', 'do not ask on a terminal before a limit without a unit deletes records');
 }
 
 /** What the settings change in a stream that has `config`: a retention limit that is not named stays. */

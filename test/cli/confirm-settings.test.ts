@@ -18,11 +18,12 @@ function aged(...days: number[]): RecordInput[] {
   return days.map((age) => ({ value: '0123456789', timestamp: Date.now() - age * DAY }));
 }
 
-/** What the user is asked, who has typed `typed`. */
+/** What the user is asked, who has typed `typed`. By default, no limit has a unit. */
 async function asked(stream: Stream, settings: StreamSettings, typed = 'y\n', ttys = [true, true]): Promise<string> {
   const input = Object.assign(new PassThrough().end(typed), { isTTY: ttys[0] === true });
   const output = Object.assign(new PassThrough(), { isTTY: ttys[1] === true });
-  await confirmSettings(settings, await stream.info(), (options) => stream.read(options), { input, output });
+  const given = { unitless: ['max-age', 'max-bytes'], ...settings };
+  await confirmSettings(given, await stream.info(), (options) => stream.read(options), { input, output });
   return String(output.read() ?? '');
 }
 
@@ -51,12 +52,11 @@ suite('the question before a setting deletes records', () => {
     assert.equal(await asked(stream, { maxBytes: 10 }), '');
   });
 
-  test('is asked for key compaction only if a key is replaced or deleted', async (t) => {
-    const stream = await streamWith(t, [...aged(0, 0), { key: 'a', value: '1' }, { key: 'b', value: '1' }]);
-    assert.equal(await asked(stream, { cleanup: 'compact' }), '');
-    await stream.append('2', { key: 'b' });
-    assert.match(await asked(stream, { cleanup: 'compact' }), /latest record of each key, such as offset 3/);
-    assert.match(await asked(await streamWith(t, [{ key: 'a', value: null }]), { cleanup: 'compact' }), /offset 0/);
+  test('is asked only about the limits that seem to lack a unit', async (t) => {
+    const stream = await streamWith(t, [...aged(9, 8), { key: 'a', value: null }]);
+    const settings = { maxAge: 30, maxBytes: 10, cleanup: 'compact' } as const;
+    assert.equal(await asked(stream, { ...settings, unitless: [] }), '');
+    assert.doesNotMatch(await asked(stream, { ...settings, unitless: ['max-bytes'] }), /max-age|cleanup/);
   });
 
   test('takes anything but yes for no', async (t) => {

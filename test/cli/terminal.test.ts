@@ -68,17 +68,26 @@ suite('output', () => {
   });
 });
 
-test('on a terminal a setting that deletes records waits for a yes', { skip: noTerminal }, async () => {
+test('on a terminal a limit without a unit waits for a yes', { skip: noTerminal }, async () => {
   for (const command of ['configure', 'ingest', `ingest < '${MAIN}'`]) {
-    const shown = await onTerminal(`${MILLRACE} ${command} ${fixture.store} orders --max-age 1ms; echo "exit $?"`, {});
+    const shown = await onTerminal(`${MILLRACE} ${command} ${fixture.store} orders --max-age 1; echo "exit $?"`, {});
     assert.match(shown, /orders holds 40,000 records.*deletes all.*\[y\/N\].*ERR_MILLRACE_ABORTED.*exit 1/s);
   }
   assert.match((await shell(`${MILLRACE} info ${fixture.store} orders`)).stdout, /retention +unlimited/);
 });
 
+test('a script on a terminal is not asked about limits that say what they mean', { skip: noTerminal }, async () => {
+  for (const limit of ['--max-age 1ms', '--max-bytes 1B']) {
+    const own = await storeWith({ s: ['old'] });
+    const shown = await onTerminal(`${MILLRACE} configure ${own.store} s ${limit}; echo "exit $?"`, {});
+    own.remove();
+    assert.match(shown, /^stream .*exit 0/s);
+  }
+});
+
 test('ingest takes the answer from the terminal, and all lines from its pipe', { skip: noTerminal }, async () => {
   const own = await storeWith({ s: ['old'] });
-  const command = `printf 'n\\nn\\n' | ${MILLRACE} ingest ${own.store} s --max-age 1ms`;
+  const command = `printf 'n\\nn\\n' | ${MILLRACE} ingest ${own.store} s --max-age 1`;
   const { stdout } = await shell('echo y | script --quiet --return --command "$COMMAND" /dev/null', {
     COMMAND: command,
   });

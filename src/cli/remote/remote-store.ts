@@ -18,7 +18,7 @@ import { readOnlyServer, RequestFailure, UnknownOutcome } from './failures.ts';
 import { RemoteAppender } from './remote-appender.ts';
 import { RemoteReader } from './remote-reader.ts';
 import { encodeRecords } from './request-lines.ts';
-import { decoded, linesOf, type WireRecord } from './wire-records.ts';
+import { linesOf, type WireRecord } from './wire-records.ts';
 
 /** Older servers have no metadata. */
 type Described = Omit<StreamInfo, 'metadata'> & Partial<StreamInfo> & { readonly consumers: unknown };
@@ -127,7 +127,7 @@ class RemoteStream implements StreamAccess {
   }
 
   async *read(range: Parameters<ReadRecords>[0]): ReturnType<ReadRecords> {
-    for await (const page of this.#pages({ ...range, json: false })) yield* page.map(decoded);
+    for await (const page of this.#pages({ ...range, json: false })) yield* page.map(({ fields }) => fields);
   }
 
   async *#pages(request: LinesRequest): AsyncGenerator<WireRecord[]> {
