@@ -9,8 +9,7 @@ import type { Compression } from '../record/stream-config.ts';
 import { metadataText, type StreamMetadata } from '../record/stream-metadata.ts';
 import { checkStreamName } from '../stream/name.ts';
 import { checkReference } from '../tracking/reference.ts';
-import type { ReadFrom } from '../read/read-options.ts';
-import { readPlace } from '../units/place.ts';
+import { type Place, readPlace } from '../units/place.ts';
 import { DURATION_UNITS, readDuration, readSize } from '../units/quantities.ts';
 import { usageError } from './failure.ts';
 
@@ -122,10 +121,10 @@ export function parseBytes(text: string): number {
 }
 
 /** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. */
-export function parseFrom(text: string): ReadFrom {
-  const { from, doubt } = checked(() => readPlace(text));
-  if (doubt !== undefined) throw new InvalidArgumentError(`It would be ${doubt}.`);
-  return from;
+export function parseFrom(text: string): Place {
+  const place = checked(() => readPlace(text));
+  if (place.doubt !== undefined) throw new InvalidArgumentError(`It would be ${place.doubt}.`);
+  return place;
 }
 
 export function parseLimit(text: string): number {

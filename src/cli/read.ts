@@ -1,24 +1,27 @@
 /** `millrace read`: records on standard output. */
 import { Command, Option } from 'commander';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import type { ReadFrom } from '../read/read-options.ts';
+import type { Place } from '../units/place.ts';
 import { parseFrom, parseLimit, parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
-import { note, print } from './output.ts';
+import { note, print, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingStream } from './store-access.ts';
 import { accessStore, storeArgument } from './store-location.ts';
 import { noteOn } from './unflushed-note.ts';
 
 interface ReadCommandOptions {
-  readonly from?: ReadFrom;
+  readonly from?: Place;
   readonly reverse?: true;
   readonly limit?: number;
   readonly follow?: true;
   readonly objects?: string;
   readonly json?: true;
 }
+
+/** A follower has nothing to finish but its output, whose reader may have stalled. In milliseconds. */
+const FOLLOW_GRACE = 5_000;
 
 export function readCommand(): Command {
   return new Command('read')
@@ -61,14 +64,16 @@ export function readCommand(): Command {
     )
     .action((store: string, stream: string, options: ReadCommandOptions) =>
       options.follow === true
-        ? interruptible((signal) => read(store, stream, options, signal))
+        ? interruptible((signal) => read(store, stream, options, signal), FOLLOW_GRACE)
         : read(store, stream, options),
     );
 }
 
 async function read(location: string, name: string, options: ReadCommandOptions, until?: AbortSignal): Promise<void> {
-  const { reverse = false, from = reverse ? 'last' : 'first', limit } = options;
+  const { reverse = false, limit } = options;
+  const { from, reading }: Place = options.from ?? { from: reverse ? 'last' : 'first' };
   const json = options.json === true;
+  if (reading !== undefined) warn(`--from is read as ${reading}`, json);
   const store = await accessStore(location, 'read', options.objects);
   const noteUnflushed = async (): Promise<void> => {
     const text = noteOn(location, name, (await store.unflushed()).get(name) ?? 0);

@@ -87,6 +87,11 @@ export class Exchange {
     throw badRequest(400, `query parameter ${name} must be ${choices.join(' or ')}, got ${text}`);
   }
 
+  /** Before the answer begins: a remark in ASCII on what was hardly meant. */
+  warn(text: string): void {
+    this.response.appendHeader('millrace-warning', text);
+  }
+
   /** Answers with an object. */
   json(value: object, status = 200, mediaType: string = JSON_MEDIA_TYPE): void {
     this.send(status, mediaType, `${JSON.stringify(value)}\n`);

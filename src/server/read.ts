@@ -89,9 +89,9 @@ export function readOptionsOf(exchange: Exchange, fallback: ReadFrom): ReadOptio
 
 /** A time that looks like seconds is answered all the same, since programs may mean it. */
 function placeOf(exchange: Exchange, text: string): ReadFrom {
-  const { from, doubt } = placeInQuery(text);
-  if (doubt !== undefined)
-    exchange.response.setHeader('millrace-warning', `from looks like seconds, but means ${doubt}`);
+  const { from, doubt, reading } = placeInQuery(text);
+  if (doubt !== undefined) exchange.warn(`from looks like seconds, but means ${doubt}`);
+  if (reading !== undefined) exchange.warn(`from is read as ${reading}`);
   return from;
 }
 

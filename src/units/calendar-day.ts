@@ -1,4 +1,4 @@
-/** The year, month and day of a date in lower case, in any order that has only one reading. */
+/** The year, month and day of a date in lower case. */
 import { invalid } from '../errors/argument-checks.ts';
 
 export interface CalendarDay {
@@ -6,22 +6,24 @@ export interface CalendarDay {
   /** From 1. */
   readonly month: number;
   readonly day: number;
+  /** Whether the text has other readings: by the order of its numbers, by its century, or by a word passed over. */
+  readonly isAssumed?: boolean;
 }
 
 /** Any beginning of three letters counts. The other languages are those that `Date.parse` happens to get right. */
 const MONTHS = [
   'january januari janvier janeiro',
-  'february februari febrero febbraio',
-  'march mars marts marzo março',
-  'aprile',
-  'mayo',
+  'february februarie febrero febbraio',
+  'march mars marts marzo março martie marzec marca',
+  'april aprile aprilie',
+  'may mayo',
   'june juni junio junho',
   'july juli julio julho',
-  'augustus augusti',
-  'september septembre septiembre',
-  'october octobre octubre',
+  'august augustus augusti',
+  'september septembre septiembre septembrie',
+  'october octobre octubre octombrie',
   'november novembre noviembre novembro',
-  'december decembre',
+  'december decembre decembrie',
 ].map((names) => names.split(' '));
 
 /** Four digits up to 1400 behind a time are an offset that has lost its sign. */
@@ -30,7 +32,8 @@ const YEAR = String.raw`(?<year>\d{4}|[+-]\d{6})`;
 const NAME = String.raw`(?<name>\p{L}{3,})`;
 const MONTH = String.raw`(?<month>\d\d?)`;
 const DAY = String.raw`(?<day>\d\d?)`;
-const SHORT_YEAR_FORM = formOf(String.raw`${DAY}_${NAME}_(?<shortYear>\d\d)`);
+const SHORT_YEAR = String.raw`'?(?<shortYear>\d\d)`;
+const EITHER = String.raw`(?<one>\d\d?)_(?<other>\d\d?)`;
 const FORMS = [
   `${YEAR}(?:_${MONTH}(?:_${DAY})?)?`,
   String.raw`(?<year>\d{4})(?<month>\d\d)(?<day>\d\d)`,
@@ -40,13 +43,17 @@ const FORMS = [
   `${DAY}_${NAME}_${LATE_YEAR}`,
   `${DAY}_${LATE_YEAR}_${NAME}`,
   `${YEAR}_${DAY}_${NAME}`,
-  String.raw`(?<one>\d\d?)_(?<other>\d\d?)_${LATE_YEAR}`,
+  `${EITHER}_${LATE_YEAR}`,
+  String.raw`(?<shortYear>3[2-9]|[4-9]\d)_${MONTH}_${DAY}`,
+  `${DAY}_${NAME}_${SHORT_YEAR}`,
+  `${NAME}_${DAY}_${SHORT_YEAR}`,
+  // Behind a first number that is no month, the last could be the day as well as the year.
+  String.raw`(?=(?:0?\d|1[0-2])\D)${EITHER}_${SHORT_YEAR}`,
 ].map(formOf);
 const YEARLESS = [`${NAME}_${DAY}`, `${DAY}_${NAME}`, `${DAY}_${MONTH}`].map(formOf);
-const SHORT_YEAR = [
-  SHORT_YEAR_FORM,
-  ...[String.raw`${NAME}_${DAY}_\d\d`, String.raw`${DAY}_${MONTH}_\d\d?`].map(formOf),
-];
+const UNCLEAR_YEAR = formOf(String.raw`${DAY}_${MONTH}_\d\d?`);
+/** In front of a date that names its month, as `date` prints the weekday in other languages. */
+const LEADING_WORD = /^ *\p{L}+[ ,.:]+(?=.*\p{L}{3})/u;
 /** As RFC 2822 reads two digits. */
 const SHORT_YEAR_PIVOT = 50;
 
@@ -62,20 +69,29 @@ export function notADate(reason?: string): Error {
   return invalid(reason === undefined ? help : `${reason}: ${help}`);
 }
 
-/** `isMailDate`: a weekday, a time and a zone go with it, as in the obsolete mail and HTTP dates with short years. */
-export function readCalendarDay(text: string, isMailDate: boolean): CalendarDay {
-  const forms = isMailDate ? [...FORMS, SHORT_YEAR_FORM] : FORMS;
-  const parts = forms.map((form) => form.exec(text)?.groups).find((groups) => groups !== undefined);
-  if (parts === undefined) throw notADate(whyNot(text));
-  const { year, shortYear, name, month = '1', day = '1', one, other } = parts;
+/**
+ * `isMailDate`: a weekday, a time and a zone go with it, as in the obsolete mail and HTTP dates with short years.
+ * `skipsWord`: whether an unknown word in front is passed over.
+ */
+export function readCalendarDay(text: string, isMailDate: boolean, skipsWord: boolean): CalendarDay {
+  const day = dayOf(text, isMailDate);
+  if (day !== undefined) return day;
+  const behindWord = skipsWord ? dayOf(text.replace(LEADING_WORD, ''), isMailDate) : undefined;
+  if (behindWord === undefined) throw notADate(whyNot(text));
+  return { ...behindWord, isAssumed: true };
+}
+
+function dayOf(text: string, isMailDate: boolean): CalendarDay | undefined {
+  const parts = FORMS.map((form) => form.exec(text)?.groups).find((groups) => groups !== undefined);
   // The calendar has no year minus zero.
-  if (year === '-000000') throw notADate();
+  if (parts === undefined || parts['year'] === '-000000') return undefined;
+  const { year, shortYear, name, month = '1', day = '1', one, other } = parts;
   const century = Number(shortYear) < SHORT_YEAR_PIVOT ? 2_000 : 1_900;
   const fullYear = year === undefined ? century + Number(shortYear) : Number(year);
-  if (one !== undefined) return eitherOrder(fullYear, Number(one), Number(other));
+  const isAssumed = year === undefined && !isMailDate;
+  if (one !== undefined) return { isAssumed: year === undefined, ...eitherOrder(fullYear, Number(one), Number(other), text) };
   const number = name === undefined ? Number(month) : monthOf(name);
-  if (name !== undefined && number === 0) throw notADate();
-  return { year: fullYear, month: number, day: Number(day) };
+  return name !== undefined && number === 0 ? undefined : { year: fullYear, month: number, day: Number(day), isAssumed };
 }
 
 /** 0 for no month. */
@@ -87,16 +103,24 @@ function whyNot(text: string): string | undefined {
   const word = /\p{L}+/u.exec(text)?.[0];
   if (word !== undefined && monthOf(word) === 0) return undefined;
   if (YEARLESS.some((form) => form.test(text))) return 'the date has no year';
-  return SHORT_YEAR.some((form) => form.test(text)) ? 'the year must have four digits' : undefined;
+  return UNCLEAR_YEAR.test(text) ? 'the year must have four digits' : undefined;
 }
 
-function eitherOrder(year: number, one: number, other: number): CalendarDay {
+/** The month comes first, as for `Date.parse`. Who writes dots mostly means the day first, so those are refused. */
+function eitherOrder(year: number, one: number, other: number, text: string): CalendarDay {
   const [month, day] = [Math.min(one, other), Math.max(one, other)];
   if (day > MONTHS.length || month === day || month === 0) return { year, month, day };
+  if (!/\d\. ?\d/.test(text)) return { year, month: one, day: other, isAssumed: true };
   const reading = (...parts: number[]): string => `@${year}-${parts.map(twoDigits).join('-')}`;
   throw invalid(`the order of day and month is ambiguous: use ${reading(other, one)} or ${reading(one, other)}`);
 }
 
 export function twoDigits(value: number): string {
   return String(value).padStart(2, '0');
+}
+
+/** Such as `1 December 2026`. */
+export function inWords({ year, month, day }: CalendarDay): string {
+  const name = MONTHS[month - 1]?.[0] ?? '';
+  return `${day} ${name.charAt(0).toUpperCase()}${name.slice(1)} ${year}`;
 }

@@ -2,7 +2,7 @@
  * Dates as people and programs write them. `Date.parse` guesses at what is ambiguous, carries over what is impossible
  * and skips words that it does not know, so it only gets the checked parts, in the one format that ECMAScript defines.
  */
-import { type CalendarDay, notADate, readCalendarDay, twoDigits } from './calendar-day.ts';
+import { type CalendarDay, inWords, notADate, readCalendarDay, twoDigits } from './calendar-day.ts';
 
 /** Bounds the backtracking of the patterns. */
 export const DATE_LENGTH_MAX = 200;
@@ -11,6 +11,9 @@ const ISO_DATE_ONLY = /^(\d{4}|[+-]\d{6})(-\d\d){0,2}$/;
 /** In any other form, a number on its own need not be a year. */
 const ISO_YEAR = /^(\d{4}(t\d|z$| utc$| gmt$)|[+-]\d{6}(t\d|z?$))/;
 const ISO_BASIC = /^(\d{8}t\d\d)(\d\d)(\d\d)?(?!\d)/;
+
+/** Such a word may be a time zone, which must not be passed over. */
+const CAPITALS_FIRST = /^\s*[A-Z]{2}/;
 
 const WEEKDAYS = ['sunday', 'monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday'];
 const WEEKDAY = /(?<!\p{L})(su|mo|tue?s?|we|weds|th|thu|thurs?|fr|sa|sun|mon|wed|fri|sat|\p{L}{3,6}day)(?!\p{L})\.?/u;
@@ -27,7 +30,7 @@ const MARK = '\0';
 const OFFSET = /(?:(?<![a-z])(z|utc?|gmt) ?|(?<=\0|\0.* |\0 \d{4}(?=\+)))([+-])(\d\d?)(?::?(\d\d))?(?![\d:])/;
 const CLOCK = new RegExp(
   // Behind an ISO date, a minus before hours and minutes alone would begin an offset.
-  String.raw`(?:^|[ ,]|(?<=\d) ?t ?|(?<=\d{4}|\d{4}-\d\d-\d\d):|(?<=/\w+/\d+)-|(?<=\d\W\w+\W\d+)-(?=\d+:\d+:))` +
+  String.raw`(?:^|[ ,]|@ ?|(?<=\d) ?t ?|(?<=\d{4}|\d{4}-\d\d-\d\d):|(?<=/\w+/\d+)-|(?<=\d\W\w+\W\d+)-(?=\d+:\d+:))` +
     String.raw`(\d\d?):(\d\d?)(?::(\d\d?)(?:[.,](\d+)|:(\d{3}))?)?(?![\d:])(?: ?([ap])\.?m(?!\p{L})\.?)?`,
   'u',
 );
@@ -48,8 +51,11 @@ class Remainder {
   }
 }
 
-/** Milliseconds since the epoch. Throws `ERR_MILLRACE_INVALID_ARGUMENT` with the reason and the accepted form. */
-export function readDate(text: string): number {
+/**
+ * Milliseconds since the epoch. Throws `ERR_MILLRACE_INVALID_ARGUMENT` with the reason and the accepted form. If the
+ * day has several readings, `assumed` is called with the chosen one and the fix.
+ */
+export function readDate(text: string, assumed?: (reading: string) => void): number {
   if (text.length > DATE_LENGTH_MAX || text.includes(MARK)) throw notADate();
   const plain = text.toLowerCase().replaceAll(/\s+/g, ' ').trim();
   const rest = new Remainder(plain.replace(ISO_BASIC, (_all, ...[a, b, c = '00']: string[]) => `${a}:${b}:${c}`));
@@ -65,9 +71,11 @@ export function readDate(text: string): number {
   const isMailDate = weekday !== undefined && clock !== undefined && zone !== undefined;
   const date = dateOf(rest.text);
   if (/^\W*\d{4,6}\W*$/.test(date) && !ISO_YEAR.test(plain)) throw notADate();
-  const day = isoDay(readCalendarDay(date, isMailDate), weekday);
+  const calendarDay = readCalendarDay(date, isMailDate, !CAPITALS_FIRST.test(text));
+  const day = isoDay(calendarDay, weekday);
   const timestamp = Date.parse(`${day}T${clock ?? '00:00'}${zone ?? (ISO_DATE_ONLY.test(text) ? 'Z' : '')}`);
   if (Number.isNaN(timestamp)) throw notADate('it is out of range');
+  if (calendarDay.isAssumed === true) assumed?.(`${inWords(calendarDay)}: write the day as ${day} to be sure`);
   return timestamp;
 }
 

@@ -6,6 +6,8 @@ export interface Place {
   readonly from: 'first' | 'last' | 'next' | number | { readonly timestamp: number };
   /** Of a time in digits that were hardly meant as milliseconds: what is wrong, and the fix. */
   readonly doubt?: string;
+  /** Of a date with several readings: the chosen one, and the fix. */
+  readonly reading?: string | undefined;
 }
 
 const HELP = 'use first, last, next, an offset such as 42, or @ and a time such as @2026-01-31T12:00:00Z';
@@ -18,12 +20,18 @@ export function readPlace(text: string): Place {
   if (text === 'first' || text === 'last' || text === 'next') return { from: text };
   if (!text.startsWith('@')) return { from: wholeNumber(text) };
   const time = text.slice(1);
-  if (!WHOLE.test(time)) return { from: { timestamp: readDate(time) } };
+  if (!WHOLE.test(time)) return datePlace(time);
   // Up to 16 digits need not be exact: such a time only has to be later than every record.
   const timestamp = time.length > 16 ? wholeNumber(time) : Number(time);
   if (timestamp === 0 || timestamp >= SECONDS_BELOW) return { from: { timestamp } };
   const means = `${new Date(timestamp).toISOString()}: use milliseconds, or a date such as @2026-01-31`;
   return { from: { timestamp }, doubt: means };
+}
+
+function datePlace(text: string): Place {
+  let reading: string | undefined;
+  const timestamp = readDate(text, (assumed) => (reading = assumed));
+  return { from: { timestamp }, reading };
 }
 
 function wholeNumber(text: string): number {

@@ -75,3 +75,14 @@ suite('settings in a body', () => {
     assert.deepEqual((await client.store.stream('s')).config, config);
   });
 });
+
+test('a date with the month first is read so, and the answer names the reading', async (t) => {
+  const client = await served(t);
+  const days = [1, 2].map((day) => ({ value: `Dec ${day}`, timestamp: Date.UTC(2026, 11, day, 12) }));
+  await (await client.store.stream('days')).appendMany(days);
+  for (const route of ['records', 'follow']) {
+    const { text, headers } = await client.get(`/v1/streams/days/${route}?limit=1&from=@12/02/2026+UTC`);
+    assert.match(text, /"value":"Dec 2"/);
+    assert.match(String(headers['millrace-warning']), /^from is read as 2 December 2026/);
+  }
+});

@@ -75,10 +75,31 @@ suite('dates', () => {
     });
   });
 
+  test('a day with several readings means what it means to Date.parse, and the reading is named', () => {
+    const readings = (text: string): string[] => {
+      const named: string[] = [];
+      assert.equal(
+        readDate(text, (reading) => named.push(reading)),
+        Date.parse(text),
+        text,
+      );
+      return named;
+    };
+    inZone('America/New_York', () => {
+      const days = '12/01/2026|12-1-2026|12 01 2026|Tue 12/1/26|1 Dec 26|01-Dec-26|Dec 1, 26|mar 1 dec 2026';
+      for (const text of days.split('|').flatMap((day) => [day, `${day} 10:00:05 PM`, `${day} 10:00 GMT`])) {
+        assert.deepEqual(readings(text), ['1 December 2026: write the day as 2026-12-01 to be sure'], text);
+      }
+      assert.match(readings('99/05/04').join(), /^4 May 1999/);
+      assert.match(readings('12/31/26').join(), /^31 December 2026/);
+      for (const text of UNAMBIGUOUS.trim().split(/ \| |\n +/)) assert.deepEqual(readings(text), [], text);
+    });
+  });
+
   for (const [reason, ...texts] of [
-    ['use @2026-12-01 or @2026-01-12', '01.12.2026', '1/12/2026 10:00'],
+    ['use @2026-12-01 or @2026-01-12', '01.12.2026', '1. 12. 2026 10:00', '01.12.26'],
     ['no year', 'Dec 1 10:00', '1 December', '12/31'],
-    ['four digits', '12/31/26', '1 Dec 26', 'Dec 1 26 10:00 GMT', '26-12-01'],
+    ['four digits', '31/12/26', '26-12-01'],
     ['no such date', '2026-02-30', '2026-02-29T10:00Z', 'Apr 31 2026', '2026-13-01', '13/13/2026', '2026-12-00'],
     ['no such time', '2026-12-01 25:00', '2026-12-01T24:01', '2026-12-01T10:60', 'Dec 1 2026 13:00 PM'],
     ['2026-12-01 is a Tuesday', 'Mon, 01 Dec 2026 10:00:00 GMT', 'Friday Dec 1 2026'],
