@@ -1,9 +1,11 @@
 #!/usr/bin/env node
 /** The command `millrace`. */
 import { reportFailure } from './failure.ts';
+import { endOnSignals } from './interruption.ts';
 import { watchOutput } from './output.ts';
 import { commandOf, run } from './program.ts';
 
+endOnSignals();
 watchOutput();
 const args: readonly string[] = process.argv.slice(2);
 try {

@@ -1,11 +1,12 @@
 /** Ctrl-C and SIGTERM in the middle of long commands: they end in order, say so, and leave nothing broken. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { LoadResult } from '../../src/cli/load/result.ts';
-import { type CliResult, finished, MAIN, runCli, succeed } from './cli-process.ts';
+import { type CliResult, finished, MAIN, runCli, startCli, succeed } from './cli-process.ts';
 import { type StoreFixture, storeWith, withStore } from './store-fixture.ts';
 
 /** When the process believes that it got the signal, as modules that see to it. `EMIT` stands for the signal. */
@@ -161,5 +162,31 @@ test('read --follow ends as it should: that is how one ends it', async () => {
   const args = ['read', fixture.store, 'orders', '--follow'];
   const { code, stderr } = await runInterrupted(hook('SIGTERM', 'listening'), ...args);
   assert.deepEqual({ code, stderr }, { code: 0, stderr: '' });
+  fixture.remove();
+});
+
+test('a follower ends although nobody reads its output', async () => {
+  const fixture = await storeWith({ orders: Array.from({ length: 40 }, () => 'x'.repeat(100_000)) });
+  const child = startCli('read', fixture.store, 'orders', '--follow');
+  await once(child.stdout, 'readable');
+  child.kill('SIGTERM');
+  assert.deepEqual(await once(child, 'exit'), [143, null]);
+  child.stdout.destroy();
+  fixture.remove();
+});
+
+test('as the first process of a container, a command with nothing to finish ends at once', async () => {
+  const fixture = await storeWith({ orders: ['a'] });
+  // An emitted signal is like one to such a process: without a listener, nothing happens.
+  const asFirst = (signal: NodeJS.Signals, when: string): string =>
+    `data:text/javascript,${encodeURIComponent(`
+      Object.defineProperty(process, 'pid', { value: 1 });
+      ${when} process.nextTick(() => process.emit('${signal}', '${signal}')));`)}`;
+  const reading = "process.stdin.on('newListener', (name) => name === 'readable' &&";
+  assert.equal((await runInterrupted(asFirst('SIGTERM', reading), 'batch', fixture.store)).code, 143);
+  assert.equal((await runInterrupted(asFirst('SIGINT', reading), 'batch', fixture.store)).code, 130);
+  const { code, stderr } = await runInterrupted(asFirst('SIGTERM', reading), 'ingest', fixture.store, 'orders');
+  assert.equal(code, 1);
+  assert.match(stderr, ABORTED);
   fixture.remove();
 });
