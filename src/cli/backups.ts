@@ -6,6 +6,7 @@ import { parsePositive } from './arguments.ts';
 import { isBucket, parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { EXIT } from './failure.ts';
 import { examples } from './help.ts';
+import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { print, printJson } from './output.ts';
 import { withProgress } from './progress.ts';
@@ -34,9 +35,11 @@ export function backupsCommand(): Command {
       'after',
       examples('millrace backups /mnt/backups/data', 'millrace backups /mnt/backups/data --verify && echo intact'),
     )
-    .action((target: string, options: BackupsOptions) =>
-      options.verify === true ? verify(target, options) : list(target, options.json === true),
-    );
+    .action((target: string, options: BackupsOptions) => {
+      if (options.verify === true) return verify(target, options);
+      if (options.backup !== undefined) warnIgnored('--backup', 'without --verify', options.json);
+      return list(target, options.json === true);
+    });
 }
 
 async function list(target: string, json: boolean): Promise<void> {

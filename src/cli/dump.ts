@@ -16,6 +16,7 @@ import { slotDumper } from './dump/slot-dump.ts';
 import { openInput, type InputFile } from './dump/input-file.ts';
 import { EXIT } from './failure.ts';
 import { examples } from './help.ts';
+import { warnIgnored } from './ignored-options.ts';
 import { print, printJson } from './output.ts';
 import { pairs, table } from './text.ts';
 
@@ -41,14 +42,18 @@ export function dumpCommand(): Command {
     )
     .action(async (files: readonly string[], options: { readonly frames?: true; readonly json?: true }) => {
       const json = options.json === true;
+      const dumpers = new Set<Dumper>();
       for (const [index, file] of files.entries()) {
         if (index > 0 && !json) await print('\n');
-        await dump(file, { frames: options.frames === true }, json);
+        dumpers.add(await dump(file, { frames: options.frames === true }, json));
+      }
+      if (options.frames === true && !dumpers.has(slotDumper)) {
+        warnIgnored('--frames', 'without a write-ahead log file', options.json);
       }
     });
 }
 
-async function dump(path: string, options: DumpOptions, json: boolean): Promise<void> {
+async function dump(path: string, options: DumpOptions, json: boolean): Promise<Dumper> {
   await loadChecksum();
   const input = openInput(new NodeFileSystem(), followed(resolve(path)), path);
   try {
@@ -57,6 +62,7 @@ async function dump(path: string, options: DumpOptions, json: boolean): Promise<
     if (found.problems.length > 0) process.exitCode = EXIT.failed;
     if (json) await printJson({ file: path, kind: dumper.kind, ...found.json, problems: found.problems });
     else await printText(path, dumper.kind, found);
+    return dumper;
   } finally {
     input.close();
   }

@@ -11,6 +11,7 @@ import {
   parseSeconds,
 } from './arguments.ts';
 import { examples } from './help.ts';
+import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { type LoadSettings, PROFILES, type ProfileName, STAMP_BYTES } from './load/settings.ts';
 import { note, print, printJson } from './output.ts';
@@ -102,7 +103,10 @@ export function loadCommand(): Command {
         'millrace load ./data-load --keys 10000 --eager-compaction --seconds 60 --remove',
       ),
     )
-    .action((dir: string, options: LoadOptions) => load(dir, options));
+    .action((dir: string, options: LoadOptions, command: Command) => {
+      warnOfIgnored(dir, options, command.getOptionValueSource('period') === 'cli');
+      return load(dir, options);
+    });
 }
 
 async function load(dir: string, options: LoadOptions): Promise<void> {
@@ -143,6 +147,12 @@ async function measure(settings: LoadSettings, { report, json }: LoadOptions): P
   const { loadPage } = await import('./load/page.ts');
   writeFileSync(report, loadPage(result));
   note(`the report is ${resolve(report)}`, json === true);
+}
+
+function warnOfIgnored(dir: string, { profile, lowRate, remove, json }: LoadOptions, hasPeriod: boolean): void {
+  if (lowRate !== undefined && profile === 'steady') warnIgnored('--low-rate', 'without --profile ramp or burst', json);
+  if (hasPeriod && profile !== 'burst') warnIgnored('--period', 'without --profile burst', json);
+  if (remove === true && existsSync(dir)) warnIgnored('--remove', 'because the directory exists already', json);
 }
 
 /** What no single option can tell. */

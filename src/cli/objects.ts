@@ -3,6 +3,7 @@ import { Command, Option } from 'commander';
 import type { ObjectDescription, ObjectState } from '../coordinator/coordinator.ts';
 import type { DescribedObject } from '../store/maintenance/describe-object.ts';
 import { examples } from './help.ts';
+import { warnIgnored } from './ignored-options.ts';
 import { print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, placeOf, type PlaceOptions, withPlace } from './place.ts';
 import { bytes, pairs, table, time } from './text.ts';
@@ -39,6 +40,7 @@ export function objectsCommand(): Command {
 
 async function list(dir: string | undefined, options: ObjectsOptions): Promise<void> {
   const { state, key, json } = options;
+  if (key !== undefined && state !== undefined) warnIgnored('--state', 'with --key', json);
   const store = await openPlace(placeOf(dir, options), true);
   try {
     if (key !== undefined) {

@@ -3,6 +3,7 @@ import { Command } from 'commander';
 import { PACKAGE_VERSION } from '../base/package-version.ts';
 import { warnOfAddress } from './bare-address.ts';
 import { notingDeletions } from './deletion-note.ts';
+import { warnOfRepeats } from './ignored-options.ts';
 
 const DETAILS = `
 Exit codes: 0 success, 1 failure or corruption found, 2 usage error,
@@ -67,7 +68,7 @@ async function buildProgram(names: readonly string[]): Promise<Command> {
     .addHelpText('after', DETAILS);
   for (const name of names) {
     const command = await COMMANDS[name]?.(program);
-    if (command !== undefined) program.addCommand(command.copyInheritedSettings(program));
+    if (command !== undefined) program.addCommand(warnOfRepeats(command).copyInheritedSettings(program));
   }
   return program;
 }

@@ -9,6 +9,7 @@ import type { Store } from '../store/store.ts';
 import { parseBytes, parseDirectory, parseLimit, parsePort } from './arguments.ts';
 import { asUsage } from './failure.ts';
 import { examples } from './help.ts';
+import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { openOrMake } from './open-existing.ts';
 import { note, print, printJson } from './output.ts';
@@ -64,6 +65,8 @@ export function serveCommand(): Command {
 
 async function serveDirectory(dir: string, options: ServeCommandOptions, signal: AbortSignal): Promise<void> {
   const json = options.json === true;
+  if (options.readOnly === true && options.maxBody !== undefined)
+    warnIgnored('--max-body', 'with --read-only', options.json);
   const store = await openFor(dir, options);
   store.on('failed', (error) => {
     const reason = error instanceof Error ? error.message : String(error);

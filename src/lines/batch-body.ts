@@ -61,26 +61,27 @@ export async function commitBatchBody(store: BatchStore, body: Buffer): Promise<
   }
   const streamOf = (name: string): Stream => required(streams.get(name), 'the streams of a batch were found');
   const batch = store.batch();
-  const warning = await addAppends(batch, appends, streamOf);
+  const warnings = await addAppends(batch, appends, streamOf);
   for (const { stream, consumer, offset } of offsets) batch.storeOffset(streamOf(stream), consumer, offset);
-  return { firstOffsets: await batch.commit(), ...(warning !== undefined && { warnings: [warning] }) };
+  return { firstOffsets: await batch.commit(), ...(warnings.length > 0 && { warnings }) };
 }
 
-/** Returns a warning about the first timestamp that looks like seconds. */
+/** Returns warnings about the first timestamp that looks like seconds, and the first field that is ignored. */
 async function addAppends(
   batch: Batch,
   appends: readonly Append[],
   streamOf: (name: string) => Stream,
-): Promise<string | undefined> {
+): Promise<string[]> {
   let items = 0;
   let pauseAt = ITEMS_AT_ONCE;
   let warning: string | undefined;
+  let ignored: string | undefined;
   for (const [part, { stream: name, records, expectedOffset }] of appends.entries()) {
     const stream = streamOf(name);
     const spool = new RecordSpool();
     for (const json of elementsOf(records, ITEMS_MAX + 1)) {
       const where = `appends[${part}].records[${spool.length}]`;
-      const record = recordOf(json, where, '');
+      const record = recordOf(json, where, '', (what) => (ignored ??= `${where}: ${what}`));
       checkLimits(record, where, stream.maxRecordBytes);
       items += 1 + (record.headers?.length ?? 0);
       if (items > ITEMS_MAX) throw tooMany('records and headers', ITEMS_MAX);
@@ -92,7 +93,7 @@ async function addAppends(
     }
     batch.appendSpool(stream, spool, expectedOffset);
   }
-  return warning;
+  return [warning, ignored].filter((text) => text !== undefined);
 }
 
 function partsOf(body: Buffer): { appends: Append[]; offsets: Offset[] } {

@@ -56,12 +56,20 @@ function parser(options: ReaderOptions): LineReader {
   const field = Buffer.from(options.keyField ?? '');
   const advice = `; ${names.lines} stores lines unparsed`;
   let warning: string | undefined;
+  let current = 0;
+  let hasIgnored = false;
+  const ignored = (what: string): void => {
+    if (!hasIgnored) warn(`line ${current}: ${what}`);
+    hasIgnored = true;
+  };
   return (given, line) => {
+    current = line;
     // Of files that were concatenated, each may begin with a byte order mark.
     const isMarked = given[0] === 0xef && given[1] === 0xbb && given[2] === 0xbf && raw !== true;
     const bytes = isMarked ? given.subarray(3) : given;
     if (afterSpace(bytes, 0) === bytes.length) return undefined;
-    const record: LineRecord = format === 'records' ? recordOf(bytes, line, advice) : keyedRecord(bytes, field, line);
+    const record: LineRecord =
+      format === 'records' ? recordOf(bytes, line, advice, ignored) : keyedRecord(bytes, field, line);
     if (warning === undefined) {
       warning = secondsWarning(record.timestamp);
       if (warning !== undefined) warn(`line ${line}: ${warning}`);

@@ -1,7 +1,7 @@
 /** A line that is a record as reads give it, so that what was read can be appended again. */
 import { quote } from '../errors/quote.ts';
 import { HEADERS_MAX } from '../limits/limits.ts';
-import { contentOrProblem, headersOrProblem, type LineHeaders } from './json-content.ts';
+import { contentOrProblem, headersOrProblem, type Ignored, type LineHeaders } from './json-content.ts';
 import { refuse, scanLine, type Where } from './json-line.ts';
 import { JsonProblem, scanJson } from './json-scanner.ts';
 import { isString, scalarText } from './json-values.ts';
@@ -13,14 +13,16 @@ export interface LineRecord {
   readonly headers?: LineHeaders;
 }
 
-const [VALUE, KEY, TIMESTAMP, HEADERS] = [0, 1, 2, 4];
+type FieldReader<T> = (json: Buffer, start: number, end: number, ignored?: Ignored) => T | string;
+
+const [VALUE, KEY, TIMESTAMP, OFFSET, HEADERS] = [0, 1, 2, 3, 4];
 const NAMES: readonly Buffer[] = ['value', 'key', 'timestamp', 'offset', 'headers'].map((name) => Buffer.from(name));
 /** A record has at most four values per header and eight others, yet may be long enough for seconds of scanning. */
 const LIMITS = { maxValues: 5 * HEADERS_MAX };
 const NAME_BYTES_SHOWN = 400;
 
 /** `line` is where it is, and `advice` says how to store it unparsed: both for errors. */
-export function recordOf(json: Buffer, line: Where, advice: string): LineRecord {
+export function recordOf(json: Buffer, line: Where, advice: string, ignored?: Ignored): LineRecord {
   /** By twice the index of a name: where its value starts, and where it ends. */
   const places = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
   const visit = (nameStart: number, nameEnd: number, valueStart: number, valueEnd: number): void => {
@@ -28,19 +30,22 @@ export function recordOf(json: Buffer, line: Where, advice: string): LineRecord 
     if (index < 0) {
       throw refuse(line, `${unknownField(json, nameStart, nameEnd)}: use value, key, timestamp and headers${advice}`);
     }
+    if (places[2 * index] !== 0) ignored?.(`${String(NAMES[index])} is repeated: only the last one counts`);
     places[2 * index] = valueStart;
     places[2 * index + 1] = valueEnd;
   };
   scanLine(json, line, visit, advice, LIMITS);
-  const field = <T>(index: number, read: (json: Buffer, start: number, end: number) => T | string): T | undefined => {
+  const field = <T>(index: number, read: FieldReader<T>): T | undefined => {
     const start = places[2 * index] as number;
-    const found = start === 0 ? undefined : read(json, start, places[2 * index + 1] as number);
+    const found = start === 0 ? undefined : read(json, start, places[2 * index + 1] as number, ignored);
     if (typeof found !== 'string') return found;
     throw refuse(line, `${String(NAMES[index])} ${found}${index === TIMESTAMP ? '' : advice}`);
   };
   const value = field<Buffer | null>(VALUE, contentOrProblem);
   if (value === undefined) throw refuse(line, 'value is missing: use null for a tombstone');
   const timestamp = field<number>(TIMESTAMP, timestampOrProblem);
+  // With a timestamp it is the output of a read, which is meant to be appended as it is.
+  if (places[2 * OFFSET] !== 0 && timestamp === undefined) ignored?.('offset is ignored: the stream assigns offsets');
   const key = field<Buffer | null>(KEY, contentOrProblem) ?? null;
   const record = timestamp === undefined ? { value, key } : { value, key, timestamp };
   const headers = field<LineHeaders>(HEADERS, headersOrProblem);

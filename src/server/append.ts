@@ -14,6 +14,7 @@ import { appendChunks, appendWhole, type BodyLineOptions } from './body-lines.ts
 import { bytesOf, mediaTypeOf } from './body.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
+import { conditionally, passes } from './preconditions.ts';
 import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
 import type { PublisherTurn } from './publisher-order.ts';
 import { decoded } from './router.ts';
@@ -26,6 +27,7 @@ const WHOLE = /^\d{1,16}$/;
 
 const PUBLISHER_HEADER = 'millrace-publisher';
 const PUBLISHING_ID_HEADER = 'millrace-publishing-id';
+export const PUBLISHER_HEADERS: readonly string[] = [PUBLISHER_HEADER, PUBLISHING_ID_HEADER];
 
 /** A request of a publisher whose turn has come. */
 interface Publishing extends PublisherPosition {
@@ -84,11 +86,18 @@ function appenderOf(exchange: Exchange): AppendBody {
 async function targetOf(exchange: Exchange): Promise<Stream> {
   const { store } = exchange.context;
   const name = exchange.parameter('stream');
-  if (!exchange.queryFlag('create')) return streamOf(store, name);
+  if (!exchange.queryFlag('create')) {
+    const stream = await streamOf(store, name);
+    passes(exchange);
+    return stream;
+  }
   const { expectedOffset = 0 } = conditionOf(exchange);
-  // A new stream could only lose, and would be left behind.
-  if (expectedOffset > 0 && (await store.findStream(name)) === undefined) throw offsetConflict(name, expectedOffset, 0);
-  return store.stream(name);
+  const exists = async (): Promise<boolean> => (await store.findStream(name)) !== undefined;
+  return conditionally(exchange, exists, async () => {
+    // A new stream could only lose, and would be left behind.
+    if (expectedOffset > 0 && !(await exists())) throw offsetConflict(name, expectedOffset, 0);
+    return store.stream(name);
+  });
 }
 
 function conditionOf(exchange: Exchange): AppendCondition {
@@ -129,8 +138,9 @@ async function appendOne(
 
 function optionsOf(exchange: Exchange): AppendOptions & AppendCondition {
   if (exchange.queryFlag('crlf')) throw badRequest(400, 'query parameter crlf is only allowed when appending lines');
-  // Only checked: a single record is always raw.
-  exchange.queryFlag('raw');
+  if (exchange.queryChoice('raw', 'true', ['true', 'false']) === 'false') {
+    exchange.warn('query parameter raw=false is ignored: a single record is never decoded');
+  }
   const key = exchange.query('key');
   const timestamp = exchange.query('timestamp');
   return {

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { Exchange } from './exchange.ts';
+import { passes } from './preconditions.ts';
 import { badRequest } from './problem.ts';
 
 interface Asset {
@@ -39,9 +40,8 @@ function contentOf(path: string): Buffer {
 }
 
 function sendAsset(exchange: Exchange, { mediaType, body, entityTag }: Asset, headers: Record<string, string>): void {
-  const caching = { 'cache-control': 'no-cache', etag: entityTag };
-  const isKnown = exchange.request.headers['if-none-match'] === entityTag;
-  exchange.send(isKnown ? 304 : 200, mediaType, isKnown ? '' : body, { ...caching, ...headers });
+  const all = { 'cache-control': 'no-cache', etag: entityTag, ...headers };
+  if (passes(exchange, all)) exchange.send(200, mediaType, body, all);
 }
 
 export function getOpenApi(exchange: Exchange): void {

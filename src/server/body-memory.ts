@@ -4,6 +4,7 @@
  * with them. Whoever has the room of a huge one never needs more: so all of them come to an end.
  */
 import { KIB, LARGE_BODY_BYTES, MIB } from '../limits/limits.ts';
+import { Places } from './places.ts';
 
 /** What any request may keep: many times a usual record. */
 const FREE_BYTES: number = 64 * KIB;
@@ -23,8 +24,8 @@ export class BodyMemory {
 
   constructor(maxLineBytes: number) {
     this.#sizes = [
-      { freeBytes: FREE_BYTES, places: new Places(Math.min(maxLineBytes, LARGE_BODY_BYTES)) },
-      { freeBytes: LARGE_BODY_BYTES, places: new Places(maxLineBytes) },
+      { freeBytes: FREE_BYTES, places: placesFor(Math.min(maxLineBytes, LARGE_BODY_BYTES)) },
+      { freeBytes: LARGE_BODY_BYTES, places: placesFor(maxLineBytes) },
     ];
   }
 
@@ -50,39 +51,6 @@ export class BodyMemory {
   }
 }
 
-class Places {
-  #places: number;
-  /** Those who wait for a place, in order. */
-  readonly #queue: (() => void)[] = [];
-
-  constructor(placeBytes: number) {
-    this.#places = Math.max(1, Math.floor(TOGETHER_BYTES / placeBytes));
-  }
-
-  enter(gone: AbortSignal): Promise<void> {
-    gone.throwIfAborted();
-    if (this.#places > 0) {
-      this.#places -= 1;
-      return Promise.resolve();
-    }
-    return new Promise((resolve, reject) => {
-      const enter = (): void => {
-        gone.removeEventListener('abort', give);
-        resolve();
-      };
-      const give = (): void => {
-        this.#queue.splice(this.#queue.indexOf(enter), 1);
-        reject(gone.reason as Error);
-      };
-      this.#queue.push(enter);
-      gone.addEventListener('abort', give, { once: true });
-    });
-  }
-
-  /** The place goes to the one who has waited longest. */
-  leave(): void {
-    const next = this.#queue.shift();
-    if (next === undefined) this.#places += 1;
-    else next();
-  }
+function placesFor(placeBytes: number): Places {
+  return new Places(Math.max(1, Math.floor(TOGETHER_BYTES / placeBytes)));
 }

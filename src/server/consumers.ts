@@ -4,6 +4,7 @@ import { changeOffsets } from '../stream/offset-changes.ts';
 import { objectOf } from './body.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
+import { conditionally, isConditional, passes } from './preconditions.ts';
 import { HttpError } from './problem.ts';
 
 export async function listConsumers(exchange: Exchange): Promise<void> {
@@ -36,7 +37,7 @@ export async function getConsumer(exchange: Exchange): Promise<void> {
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
   const offset = await stream.queryOffset(reference);
   if (offset === undefined) throw noConsumer(stream.name, reference);
-  exchange.json({ reference, offset });
+  if (passes(exchange)) exchange.json({ reference, offset });
 }
 
 /** `{"offset": n}`: the last record that the consumer is done with. */
@@ -48,7 +49,8 @@ export async function putConsumer(exchange: Exchange): Promise<void> {
   const durable = exchange.queryFlag('durable');
   const reference = exchange.parameter('consumer');
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
-  await exchange.patiently(stream.storeOffset(reference, offset, { durable }));
+  const exists = async (): Promise<boolean> => (await stream.queryOffset(reference)) !== undefined;
+  await conditionally(exchange, exists, () => exchange.patiently(stream.storeOffset(reference, offset, { durable })));
   exchange.json({ reference, offset });
 }
 
@@ -57,7 +59,8 @@ export async function deleteConsumer(exchange: Exchange): Promise<void> {
   const reference = exchange.parameter('consumer');
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
   const known = await exchange.patiently(stream.hasOffset(reference));
-  await exchange.patiently(stream.deleteOffset(reference, { durable }));
+  if (known) passes(exchange);
+  if (known || !isConditional(exchange)) await exchange.patiently(stream.deleteOffset(reference, { durable }));
   if (!known) throw noConsumer(stream.name, reference);
   exchange.noContent();
 }

@@ -7,6 +7,7 @@ import type { RequestMetrics } from './request-metrics.ts';
 import { HttpError } from './problem.ts';
 import type { ServerSettings } from './options.ts';
 import type { Layout } from './layout.ts';
+import type { Places } from './places.ts';
 import type { PublisherOrder } from './publisher-order.ts';
 import type { Sampler } from './sampler.ts';
 
@@ -18,6 +19,8 @@ export interface ServerContext {
   readonly layout: Layout;
   readonly bodyMemory: BodyMemory;
   readonly publisherOrder: PublisherOrder;
+  /** The turn of a write that must be the one to create its target. */
+  readonly creations: Places;
   /** Where all of them cut lines, by turns: nobody keeps anything there while it waits. */
   readonly lineMemory: LineMemory;
   /** Aborted when the server is about to close. */

@@ -27,6 +27,7 @@ export class Exchange {
   readonly parameters: Readonly<Record<string, string>>;
   readonly #query: URLSearchParams;
   #gone: AbortController | undefined;
+  #warnings: string[] | undefined;
 
   constructor(
     request: IncomingMessage,
@@ -90,11 +91,13 @@ export class Exchange {
   /** Before the answer begins: a remark in ASCII on what was hardly meant. */
   warn(text: string): void {
     this.response.appendHeader('millrace-warning', text);
+    (this.#warnings ??= []).push(text);
   }
 
-  /** Answers with an object. */
+  /** Answers with an object. What `warn` was told is added to its `warnings`. */
   json(value: object, status = 200, mediaType: string = JSON_MEDIA_TYPE): void {
-    this.send(status, mediaType, `${JSON.stringify(value)}\n`);
+    const warnings = this.#warnings?.concat((value as { warnings?: string[] }).warnings ?? []);
+    this.send(status, mediaType, `${JSON.stringify(warnings === undefined ? value : { ...value, warnings })}\n`);
   }
 
   send(status: number, mediaType: string, body: string | Buffer, headers: Readonly<Record<string, string>> = {}): void {
@@ -107,8 +110,8 @@ export class Exchange {
     this.response.end(body);
   }
 
-  noContent(): void {
-    this.response.writeHead(204, SAFE_HEADERS);
+  noContent(status = 204, headers: Readonly<Record<string, string>> = {}): void {
+    this.response.writeHead(status, { ...SAFE_HEADERS, ...headers });
     this.response.end();
   }
 

@@ -11,6 +11,7 @@ import { DATE_LENGTH_MAX } from '../units/dates.ts';
 import { type Place, readPlace } from '../units/place.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
+import { passes } from './preconditions.ts';
 import { previewLinesOf } from './preview-lines.ts';
 import { badRequest, HttpError } from './problem.ts';
 
@@ -66,6 +67,9 @@ function rangeOptionsOf(exchange: Exchange): ReadOptions {
   if (!reverse || exchange.query('from') !== undefined || exchange.query('consumer') !== undefined) {
     throw badRequest(400, 'query parameter before requires reverse=true, and must not be used with from or consumer');
   }
+  if (exchange.query('onTrimmed') !== undefined) {
+    exchange.warn('query parameter onTrimmed is ignored with before: paging ends at the oldest record');
+  }
   const before = exchange.queryNumber('before', 0, 0, Number.MAX_SAFE_INTEGER);
   return { reverse, from: before - 1 };
 }
@@ -83,8 +87,10 @@ export function readOptionsOf(exchange: Exchange, fallback: ReadFrom): ReadOptio
     throw badRequest(400, 'query parameters from and consumer must not be used together');
   }
   const onTrimmed = exchange.queryChoice('onTrimmed', 'error', ['error', 'skip']);
-  if (consumer !== undefined) return { from: { reference: consumer }, onTrimmed };
-  return { from: from === undefined ? fallback : placeOf(exchange, from), onTrimmed };
+  // The default of a backward read is neither: it ends quietly at the oldest record.
+  const chosen = exchange.query('onTrimmed') !== undefined && { onTrimmed };
+  if (consumer !== undefined) return { from: { reference: consumer }, ...chosen };
+  return { from: from === undefined ? fallback : placeOf(exchange, from), ...chosen };
 }
 
 /** A time that looks like seconds is answered all the same, since programs may mean it. */
@@ -121,6 +127,7 @@ export async function readOne(exchange: Exchange): Promise<void> {
   if (record === undefined) {
     throw new HttpError(404, 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE', `${stream.name} has no record at offset ${text}`);
   }
+  if (!passes(exchange)) return;
   const headers = {
     'millrace-offset': String(record.offset),
     'millrace-timestamp': String(record.timestamp),

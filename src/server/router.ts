@@ -10,6 +10,10 @@ export interface Route {
   readonly operation: string;
   /** Names of query parameters that it takes. */
   readonly query: readonly string[];
+  /** Names of the `Millrace-` headers that it takes, in lower case. */
+  readonly headers?: readonly string[];
+  /** Whether the handler evaluates `If-Match` and `If-None-Match` itself. */
+  readonly checksPreconditions?: true;
   /** Answered without a token, and to pages of other origins: it holds nothing of the store. */
   readonly isOpen?: true;
   readonly handle: (exchange: Exchange) => Promise<void> | void;

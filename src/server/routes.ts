@@ -1,5 +1,5 @@
 /** Every operation of the HTTP interface. `openapi.json` describes them; a test holds the two against each other. */
-import { append } from './append.ts';
+import { append, PUBLISHER_HEADERS } from './append.ts';
 import { getOpenApi, getPage, getPageFile } from './assets.ts';
 import { commitBatch } from './batch.ts';
 import { deleteConsumer, getConsumer, getPublisher, listConsumers, patchConsumers, putConsumer } from './consumers.ts';
@@ -13,6 +13,7 @@ import { deleteStream, getStream, listStreams, patchStream, putStream, trimStrea
 const STREAM = '/v1/streams/{stream}';
 const CONSUMER = `${STREAM}/consumers/{consumer}`;
 const PLACE = ['from', 'consumer', 'onTrimmed', 'limit'];
+const APPEND = ['create', 'format', 'keyField', 'raw', 'crlf', 'key', 'timestamp', 'headers', 'expectedOffset'];
 
 const open = (operation: string, path: string, handle: Route['handle']): Route => ({
   method: 'GET',
@@ -31,40 +32,33 @@ const guarded = (
   query: readonly string[] = [],
 ): Route => ({ method, path, operation, query, handle });
 
+const checking = (route: Route): Route => ({ ...route, checksPreconditions: true });
+const taking = (headers: readonly string[], route: Route): Route => ({ ...route, headers });
+
 export const ROUTES: readonly Route[] = [
   open('getHealth', '/healthz', getHealth),
   open('getReadiness', '/readyz', getReadiness),
-  open('getOpenApi', '/openapi.json', getOpenApi),
-  open('getPage', '/', getPage),
-  open('getPageFile', '/assets/{file}', getPageFile),
+  checking(open('getOpenApi', '/openapi.json', getOpenApi)),
+  checking(open('getPage', '/', getPage)),
+  checking(open('getPageFile', '/assets/{file}', getPageFile)),
   guarded('getMetrics', 'GET', '/metrics', getMetrics),
   guarded('getStats', 'GET', '/v1/stats', getStats),
   guarded('getOverview', 'GET', '/v1/overview', getOverview, ['since']),
   guarded('listStreams', 'GET', '/v1/streams', listStreams, ['prefix', 'after', 'contains', 'details', 'limit']),
   guarded('getStream', 'GET', STREAM, getStream),
-  guarded('putStream', 'PUT', STREAM, putStream),
+  checking(guarded('putStream', 'PUT', STREAM, putStream)),
   guarded('patchStream', 'PATCH', STREAM, patchStream),
   guarded('deleteStream', 'DELETE', STREAM, deleteStream),
   guarded('trimStream', 'POST', `${STREAM}/trim`, trimStream),
-  guarded('appendRecords', 'POST', `${STREAM}/records`, append, [
-    'create',
-    'format',
-    'keyField',
-    'raw',
-    'crlf',
-    'key',
-    'timestamp',
-    'headers',
-    'expectedOffset',
-  ]),
+  checking(taking(PUBLISHER_HEADERS, guarded('appendRecords', 'POST', `${STREAM}/records`, append, APPEND))),
   guarded('commitBatch', 'POST', '/v1/batch', commitBatch),
   guarded('readRecords', 'GET', `${STREAM}/records`, readRange, [...PLACE, 'reverse', 'before', 'preview']),
-  guarded('readRecord', 'GET', `${STREAM}/records/{offset}`, readOne),
+  checking(guarded('readRecord', 'GET', `${STREAM}/records/{offset}`, readOne)),
   guarded('followStream', 'GET', `${STREAM}/follow`, follow, PLACE),
   guarded('listConsumers', 'GET', `${STREAM}/consumers`, listConsumers),
   guarded('patchConsumers', 'PATCH', `${STREAM}/consumers`, patchConsumers),
-  guarded('getConsumer', 'GET', CONSUMER, getConsumer),
-  guarded('putConsumer', 'PUT', CONSUMER, putConsumer, ['durable']),
-  guarded('deleteConsumer', 'DELETE', CONSUMER, deleteConsumer, ['durable']),
+  checking(guarded('getConsumer', 'GET', CONSUMER, getConsumer)),
+  checking(guarded('putConsumer', 'PUT', CONSUMER, putConsumer, ['durable'])),
+  checking(guarded('deleteConsumer', 'DELETE', CONSUMER, deleteConsumer, ['durable'])),
   guarded('getPublisher', 'GET', `${STREAM}/publishers/{publisher}`, getPublisher),
 ];

@@ -16,6 +16,8 @@ import type { ServerContext } from './context.ts';
 import { Layout } from './layout.ts';
 import { ClientGone, Exchange, SAFE_HEADERS } from './exchange.ts';
 import { type ServeOptions, serverSettings, type ServerSettings } from './options.ts';
+import { Places } from './places.ts';
+import { routePasses } from './preconditions.ts';
 import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
 import { PublisherOrder } from './publisher-order.ts';
 import { RequestMetrics } from './request-metrics.ts';
@@ -30,6 +32,7 @@ const LINGER = 2_000;
 /** What one read of a socket gives. */
 const CHUNK_BYTES: number = 64 * KIB;
 const HEADER_BYTES_MAX: number = 16 * 1024;
+const NAME_LENGTH_SHOWN = 100;
 
 /** A server that listens. */
 export class StoreServer implements AsyncDisposable {
@@ -105,6 +108,7 @@ export async function serve(store: Store, options: ServeOptions = {}): Promise<S
     layout: new Layout(store, monotonic),
     bodyMemory: new BodyMemory(settings.maxLineBytes),
     publisherOrder: new PublisherOrder(),
+    creations: new Places(1),
     lineMemory: lineMemory(1, CHUNK_BYTES),
     stopping: stopping.signal,
   };
@@ -206,7 +210,9 @@ class Handler {
       this.#admit(request, match);
       const given = new URLSearchParams(query);
       checkQuery(given, match.route.query);
-      await match.route.handle(new Exchange(request, response, this.#context, match.parameters, given));
+      const exchange = new Exchange(request, response, this.#context, match.parameters, given);
+      warnOfHeaders(exchange, match.route.headers ?? []);
+      if (match.route.checksPreconditions === true || (await routePasses(exchange))) await match.route.handle(exchange);
     } catch (error) {
       this.#fail(request, response, error);
     } finally {
@@ -263,6 +269,14 @@ function checkQuery(given: URLSearchParams, known: readonly string[]): void {
     const hint = known.length === 0 ? 'this route accepts none' : `this route accepts ${known.join(', ')}`;
     throw badRequest(400, `unknown query parameter ${JSON.stringify(name)}: ${hint}`);
   }
+}
+
+/** Only the first is named, so that the answer stays within what clients accept. */
+function warnOfHeaders(exchange: Exchange, known: readonly string[]): void {
+  const name = Object.keys(exchange.request.headers).find((key) => key.startsWith('millrace-') && !known.includes(key));
+  if (name === undefined) return;
+  const hint = known.length === 0 ? 'no Millrace- header' : `only ${known.join(' and ')}`;
+  exchange.warn(`header ${name.slice(0, NAME_LENGTH_SHOWN)} is ignored: this route takes ${hint}`);
 }
 
 function split(url: string): [string, string] {

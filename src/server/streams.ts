@@ -7,6 +7,7 @@ import type { Stream } from '../stream/stream.ts';
 import { objectOf } from './body.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
+import { conditionally } from './preconditions.ts';
 import { HttpError } from './problem.ts';
 import { settingsOf } from './stream-settings.ts';
 
@@ -63,10 +64,17 @@ export async function getStream(exchange: Exchange): Promise<void> {
 export async function putStream(exchange: Exchange): Promise<void> {
   const { store } = exchange.context;
   const name = exchange.parameter('stream');
-  const { options, warnings } = settingsOf(await objectOf(exchange));
-  const known = await store.findStream(name);
-  const stream = await store.stream(name, options);
-  answerConfig(exchange, stream, warnings, known === undefined ? 201 : 200);
+  const body = await objectOf(exchange);
+  const { options, warnings } = settingsOf(body);
+  const exists = async (): Promise<boolean> => (await store.findStream(name)) !== undefined;
+  await conditionally(exchange, exists, async () => {
+    const status = (await exists()) ? 200 : 201;
+    const stream = await store.stream(name, options);
+    if (Object.keys(body).length > 0 && store.stats().appends === undefined) {
+      exchange.warn('the settings are ignored: the store is served read-only');
+    }
+    answerConfig(exchange, stream, warnings, status);
+  });
 }
 
 export async function patchStream(exchange: Exchange): Promise<void> {

@@ -1,0 +1,67 @@
+/**
+ * `If-Match` and `If-None-Match` (RFC 9110, section 13). Only the server's own files have entity tags, so elsewhere no
+ * tag matches. `*` matches if what the path names exists: the consumer, the record, the stream, or else the store.
+ */
+import { streamOf } from './context.ts';
+import type { Exchange } from './exchange.ts';
+import { badRequest } from './problem.ts';
+
+const ANY = '*';
+const NO_TAGS = 'records and streams have no entity tags; to append at a known offset, use expectedOffset';
+
+/** For a route that neither creates what its path names nor looks it up. A missing stream stays a 404. */
+export async function routePasses(exchange: Exchange): Promise<boolean> {
+  const { stream } = exchange.parameters;
+  if (stream !== undefined && isConditional(exchange)) await streamOf(exchange.context.store, stream);
+  return passes(exchange);
+}
+
+/**
+ * For a target that exists, with the `headers` that a 304 repeats. Throws 412. False when the request has been answered
+ * with 304, which only a read can be.
+ */
+export function passes(exchange: Exchange, headers: Readonly<Record<string, string>> = {}): boolean {
+  const { method, headers: given } = exchange.request;
+  const matches = (tag: string): boolean => tag === ANY || tag === headers['etag'];
+  if (given['if-match'] !== undefined && !tagsIn(given['if-match']).some(matches)) {
+    throw failed('If-Match', headers['etag'] === undefined ? NO_TAGS : 'the file has changed');
+  }
+  if (!tagsIn(given['if-none-match']).some((tag) => matches(tag.replace(/^W\//, '')))) return true;
+  if (method !== 'GET' && method !== 'HEAD') throw failed('If-None-Match', 'the target exists');
+  exchange.noContent(304, headers);
+  return false;
+}
+
+/** Runs a write that creates its target if need be. Those that must be the first take turns, so that only one is. */
+export async function conditionally<T>(
+  exchange: Exchange,
+  exists: () => Promise<boolean>,
+  write: () => Promise<T>,
+): Promise<T> {
+  if (!isConditional(exchange)) return write();
+  const turns = mustBeNew(exchange) ? exchange.context.creations : undefined;
+  if (turns !== undefined) await exchange.patiently(turns.enter(exchange.gone));
+  try {
+    if (await exists()) passes(exchange);
+    else if (exchange.request.headers['if-match'] !== undefined) throw failed('If-Match', 'the target does not exist');
+    return await write();
+  } finally {
+    turns?.leave();
+  }
+}
+
+export function isConditional(exchange: Exchange): boolean {
+  return exchange.request.headers['if-match'] !== undefined || mustBeNew(exchange);
+}
+
+function mustBeNew({ request }: Exchange): boolean {
+  return tagsIn(request.headers['if-none-match']).includes(ANY);
+}
+
+function tagsIn(field: string | undefined): string[] {
+  return field?.match(/(?:"[^"]*"|[^\s,])+/g) ?? [];
+}
+
+function failed(field: string, reason: string): Error {
+  return badRequest(412, `${field} does not hold, and nothing was changed: ${reason}`);
+}
