@@ -13,6 +13,8 @@ import { bytes, count, counted, duration, size, time } from './text.ts';
 interface SeenRecord {
   readonly offset: number;
   readonly timestamp: number;
+  readonly key: Buffer | null;
+  readonly value: Buffer | null;
 }
 
 /** Reads the stream, wherever it is. Its totals do not know the timestamps of unflushed records. */

@@ -3,6 +3,7 @@ import { systemClock } from '../base/clock.ts';
 import { quote } from '../errors/quote.ts';
 import type { CursorStart } from '../read/batch-cursor.ts';
 import type { ReadFrom } from '../read/read-options.ts';
+import { type History, NO_HISTORY } from './history.ts';
 import { badRequest } from './problem.ts';
 
 /** The milliseconds that a client waits before it connects again. */
@@ -10,8 +11,9 @@ const RETRY = 'retry: 2000\n';
 /**
  * The offset before the next record, or the time at which a follower first asked for `next` or `last`. A sign marks a
  * start that the server chose: it still parses as a number, but the client is not held to it as to a record's id.
+ * A client that asks for it gets a history token behind the offset.
  */
-const ID = /^(?:(?<offset>-1|\+?\d{1,16})|@(?<time>\d{1,16}))$/;
+const ID = /^(?:(?<offset>-1|\+?\d{1,16})(?::(?<token>.+))?|@(?<time>\d{1,16}))$/;
 
 export class FollowPosition {
   /** Where the request starts: behind the last id that the client has seen, wherever it began. */
@@ -20,6 +22,10 @@ export class FollowPosition {
   readonly begunAt: number | undefined;
   /** Whether the client comes back with a start that the server chose, and has had no record. */
   readonly resumesStart: boolean;
+  /** The history token that the client has brought; `undefined` if it takes no part in that. */
+  readonly token: string | undefined;
+  /** Known once the token is checked. */
+  history: History | undefined;
   #isChosen: boolean;
   #next: number | undefined;
   /** Whether the client has yet to be sent `#next`. */
@@ -28,13 +34,14 @@ export class FollowPosition {
   #untoldEvents = '';
   readonly #since: number | undefined;
 
-  /** `takesTime`: whether the client may be given an id that is no number. */
-  constructor(asked: ReadFrom, lastId: string, takesTime: boolean) {
+  /** `takesTime`: whether the client may be given a time as an id. `given` counts if `lastId` has no token. */
+  constructor(asked: ReadFrom, lastId: string, takesTime: boolean, given: string | undefined) {
     const id = ID.exec(lastId)?.groups;
     if (id === undefined && lastId !== '') {
       throw badRequest(400, `Last-Event-ID must be a record offset or an id sent by this route, got ${quote(lastId)}`);
     }
-    const { offset, time } = id ?? {};
+    const { offset, time, token = given } = id ?? {};
+    this.token = token;
     this.#isChosen = typeof asked !== 'number' && !/^\d/.test(lastId);
     // `first` is found again, wherever it is by now.
     const resumes = offset !== undefined && !(this.#isChosen && asked === 'first');
@@ -93,7 +100,14 @@ export class FollowPosition {
    */
   #block(): string {
     if (this.#next !== undefined)
-      return `${RETRY}id: ${this.#isChosen && this.#next > 0 ? '+' : ''}${this.#next - 1}\n\n`;
+      return `${RETRY}id: ${this.#isChosen && this.#next > 0 ? '+' : ''}${this.#next - 1}${this.#suffix()}\n\n`;
     return this.#since === undefined ? `${RETRY}\n` : `${RETRY}id: @${this.#since}\n\n`;
+  }
+
+  /** The client's own token knows its last record too, and is all there is while the stream cannot be looked at. */
+  #suffix(): string {
+    const own = this.token === NO_HISTORY ? undefined : this.token;
+    const token = this.#next === this.from ? (own ?? this.history?.token) : this.history?.token;
+    return token === undefined ? '' : `:${token}`;
   }
 }

@@ -8,6 +8,7 @@ import type { Stream } from '../stream/stream.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { FollowPosition } from './follow-position.ts';
+import { checkedHistory, type History, NO_HISTORY, tokenOf } from './history.ts';
 import { HttpError, problemOf } from './problem.ts';
 import { partsOf, readOptionsOf } from './read.ts';
 
@@ -17,6 +18,7 @@ const HEARTBEAT = ': heartbeat\n\n';
 const START_WAIT = 1_000;
 /** How long a failure to read the first records may then take to get a status of its own. */
 const READ_WAIT = 20;
+const CHANGES: ReadonlySet<string> = new Set(['ERR_MILLRACE_STREAM_TRUNCATED', 'ERR_MILLRACE_STREAM_NOT_FOUND']);
 
 export async function follow(exchange: Exchange): Promise<void> {
   const { headers } = exchange.request;
@@ -31,7 +33,9 @@ export async function follow(exchange: Exchange): Promise<void> {
   }
   const asked = readOptionsOf(exchange, 'next');
   const limit = exchange.queryNumber('limit', Number.MAX_SAFE_INTEGER, 0, Number.MAX_SAFE_INTEGER);
-  const position = new FollowPosition(asked.from ?? 'next', String(headers['last-event-id'] ?? ''), isEventSource);
+  const token = tokenOf(exchange) ?? (exchange.queryFlag('history') ? NO_HISTORY : undefined);
+  const lastId = String(headers['last-event-id'] ?? '');
+  const position = new FollowPosition(asked.from ?? 'next', lastId, isEventSource, token);
   try {
     if (stopping.aborted) {
       if (isEventSource) await findStart(exchange, position);
@@ -40,8 +44,11 @@ export async function follow(exchange: Exchange): Promise<void> {
     await admit(exchange, { ...asked, limit }, position);
   } catch (error) {
     // An `EventSource` gives up for good at any status but 200: it is told by an event what passes, and comes again.
+    // It cannot see a status either, so a change of history is an event too.
     const { problem } = problemOf(error);
-    if (!isEventSource || exchange.response.headersSent || !(problem.retryable || problem.status === 503)) throw error;
+    const isChange = position.token !== undefined && CHANGES.has(problem.code);
+    const isEvent = isEventSource && (problem.retryable || problem.status === 503 || isChange);
+    if (!isEvent || exchange.response.headersSent) throw error;
     exchange.send(200, EVENTS_MEDIA_TYPE, position.tell() + event('problem', problem));
     // The headers are sent: only the request metrics see this, and they count the refusal.
     exchange.response.statusCode = problem.status;
@@ -51,7 +58,7 @@ export async function follow(exchange: Exchange): Promise<void> {
 /** Before a refusal: the client takes a 200 for being subscribed, and must get what is appended meanwhile. */
 async function findStart(exchange: Exchange, position: FollowPosition): Promise<void> {
   if (position.next !== undefined) return;
-  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  const stream = await followedStream(exchange, position);
   const { batches, first, started } = startReading(stream, { from: position.from, follow: true }, position);
   try {
     await within(START_WAIT, first, started);
@@ -60,11 +67,18 @@ async function findStart(exchange: Exchange, position: FollowPosition): Promise<
   }
 }
 
+async function followedStream(exchange: Exchange, position: FollowPosition): Promise<Stream> {
+  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  const { token, next } = position;
+  if (token !== undefined) position.history = await checkedHistory(exchange, stream, token, next);
+  return stream;
+}
+
 async function admit(exchange: Exchange, asked: ReadOptions, position: FollowPosition): Promise<void> {
-  const { metrics, store } = exchange.context;
+  const { metrics } = exchange.context;
   metrics.followers += 1;
   try {
-    const stream = await streamOf(store, exchange.parameter('stream'));
+    const stream = await followedStream(exchange, position);
     const options = { ...asked, follow: true, signal: exchange.leaving };
     // These two cannot be found again: what was removed behind them is skipped, and the client hears of it.
     const skips = position.resumesStart && (asked.from === 'next' || asked.from === 'last');
@@ -116,7 +130,7 @@ async function send(
     await exchange.write(position.tell());
     for (let next = await first; next.done !== true; next = await batches.next()) {
       position.delivered();
-      for (const part of partsOf(next.value)) await exchange.write(eventsOf(part));
+      for (const part of partsOf(next.value)) await exchange.write(eventsOf(part, position.history));
     }
     await exchange.write(event('end', {}));
   } catch (error) {
@@ -146,6 +160,7 @@ function startReading(stream: Stream, options: ReadOptions, position: FollowPosi
   const batches = stream.readWatched(options, {
     begunAt: position.begunAt,
     started: (start) => {
+      position.history?.checkStart(start);
       position.start(start);
       onStart?.();
       resolve();
@@ -167,10 +182,11 @@ async function within(milliseconds: number, ...awaited: Promise<unknown>[]): Pro
   }
 }
 
-function eventsOf(batch: RecordBatch): string {
+function eventsOf(batch: RecordBatch, history: History | undefined): string {
   let events = '';
   for (let index = 0; index < batch.length; index += 1) {
-    events += `id: ${batch.offset(index)}\ndata: ${jsonRecordOf(batch, index)}\n\n`;
+    const token = history === undefined ? '' : `:${history.tokenBehind(batch, index)}`;
+    events += `id: ${batch.offset(index)}${token}\ndata: ${jsonRecordOf(batch, index)}\n\n`;
   }
   return events;
 }

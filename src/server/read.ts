@@ -11,6 +11,7 @@ import { DATE_LENGTH_MAX } from '../units/dates.ts';
 import { type Place, readPlace } from '../units/place.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
+import { checkedHistory, tokenOf } from './history.ts';
 import { passes } from './preconditions.ts';
 import { previewLinesOf } from './preview-lines.ts';
 import { badRequest, HttpError } from './problem.ts';
@@ -43,7 +44,9 @@ export async function readRange(exchange: Exchange): Promise<void> {
   const skipped = (from: number, to: number): void => {
     gap = [gap?.[0] ?? from, to];
   };
-  const batches = stream.readBatches({ ...options, skipped });
+  const token = tokenOf(exchange);
+  const history = token === undefined ? undefined : await checkedHistory(exchange, stream, token, boundaryOf(options));
+  const batches = stream.readWatched({ ...options, skipped }, { started: (start) => history?.checkStart(start) });
   const preview = exchange.queryNumber('preview', 0, 0, PREVIEW_BYTES_MAX);
   const linesOf = preview === 0 ? jsonLinesOf : (batch: RecordBatch) => previewLinesOf(batch, preview);
   let next = await batches.next();
@@ -57,6 +60,11 @@ export async function readRange(exchange: Exchange): Promise<void> {
     await batches.return(undefined);
   }
   exchange.response.end();
+}
+
+/** The records below this offset lie behind a reader that goes on, or ahead of one that goes back. */
+function boundaryOf({ from, reverse }: ReadOptions): number | undefined {
+  return typeof from === 'number' ? from + (reverse === true ? 1 : 0) : undefined;
 }
 
 /** `before` pages backwards: unlike a `from` one less, it is valid also for the offset of the oldest record. */

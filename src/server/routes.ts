@@ -4,6 +4,7 @@ import { getOpenApi, getPage, getPageFile } from './assets.ts';
 import { commitBatch } from './batch.ts';
 import { deleteConsumer, getConsumer, getPublisher, listConsumers, patchConsumers, putConsumer } from './consumers.ts';
 import { follow } from './follow.ts';
+import { HISTORY_HEADER } from './history.ts';
 import { getOverview } from './overview.ts';
 import { readOne, readRange } from './read.ts';
 import type { Route } from './router.ts';
@@ -13,6 +14,8 @@ import { deleteStream, getStream, listStreams, patchStream, putStream, trimStrea
 const STREAM = '/v1/streams/{stream}';
 const CONSUMER = `${STREAM}/consumers/{consumer}`;
 const PLACE = ['from', 'consumer', 'onTrimmed', 'limit'];
+const RANGE = [...PLACE, 'reverse', 'before', 'preview'];
+const HISTORY = [HISTORY_HEADER];
 const APPEND = ['create', 'format', 'keyField', 'raw', 'crlf', 'key', 'timestamp', 'headers', 'expectedOffset'];
 
 const open = (operation: string, path: string, handle: Route['handle']): Route => ({
@@ -45,16 +48,16 @@ export const ROUTES: readonly Route[] = [
   guarded('getStats', 'GET', '/v1/stats', getStats),
   guarded('getOverview', 'GET', '/v1/overview', getOverview, ['since']),
   guarded('listStreams', 'GET', '/v1/streams', listStreams, ['prefix', 'after', 'contains', 'details', 'limit']),
-  guarded('getStream', 'GET', STREAM, getStream),
+  taking(HISTORY, guarded('getStream', 'GET', STREAM, getStream)),
   checking(guarded('putStream', 'PUT', STREAM, putStream)),
   guarded('patchStream', 'PATCH', STREAM, patchStream),
   guarded('deleteStream', 'DELETE', STREAM, deleteStream),
   guarded('trimStream', 'POST', `${STREAM}/trim`, trimStream),
   checking(taking(PUBLISHER_HEADERS, guarded('appendRecords', 'POST', `${STREAM}/records`, append, APPEND))),
   guarded('commitBatch', 'POST', '/v1/batch', commitBatch),
-  guarded('readRecords', 'GET', `${STREAM}/records`, readRange, [...PLACE, 'reverse', 'before', 'preview']),
+  taking(HISTORY, guarded('readRecords', 'GET', `${STREAM}/records`, readRange, RANGE)),
   checking(guarded('readRecord', 'GET', `${STREAM}/records/{offset}`, readOne)),
-  guarded('followStream', 'GET', `${STREAM}/follow`, follow, PLACE),
+  taking(HISTORY, guarded('followStream', 'GET', `${STREAM}/follow`, follow, [...PLACE, 'history'])),
   guarded('listConsumers', 'GET', `${STREAM}/consumers`, listConsumers),
   guarded('patchConsumers', 'PATCH', `${STREAM}/consumers`, patchConsumers),
   checking(guarded('getConsumer', 'GET', CONSUMER, getConsumer)),

@@ -7,6 +7,7 @@ import type { Stream } from '../stream/stream.ts';
 import { objectOf } from './body.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
+import { checkedHistory, tokenOf } from './history.ts';
 import { conditionally } from './preconditions.ts';
 import { HttpError } from './problem.ts';
 import { settingsOf } from './stream-settings.ts';
@@ -57,6 +58,8 @@ async function detailsOf(exchange: Exchange, name: string): Promise<object | und
 
 export async function getStream(exchange: Exchange): Promise<void> {
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  const token = tokenOf(exchange);
+  if (token !== undefined) await checkedHistory(exchange, stream, token);
   exchange.json({ ...(await stream.info()), consumers: await stream.offsets() });
 }
 

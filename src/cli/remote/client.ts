@@ -7,8 +7,14 @@ import { Agent as TlsAgent } from 'node:https';
 import { systemClock } from '../../base/clock.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import { MIB } from '../../limits/limits.ts';
+import { HISTORY_HEADER, NO_HISTORY } from '../../server/history.ts';
 import { usageError } from '../failure.ts';
 import { answerFailure, ConnectionLost, connectionFailure, notMillrace, type Stage } from './failures.ts';
+
+/** The value of `Millrace-History`; `undefined` before an answer, and after one of a server that has none. */
+export interface HistoryToken {
+  token: string | undefined;
+}
 
 export interface Call {
   readonly method?: 'POST' | 'PUT' | 'PATCH';
@@ -20,6 +26,8 @@ export interface Call {
   /** Of the body. Default: lines for bytes, otherwise JSON. */
   readonly mediaType?: string;
   readonly signal?: AbortSignal | undefined;
+  /** Sent with the request, and replaced from a successful answer. */
+  readonly history?: HistoryToken;
 }
 
 /** Milliseconds without a byte after which a request fails: twice the default interval of a follower's heartbeats. */
@@ -88,8 +96,11 @@ export class Client {
   async #send(call: Call): Promise<IncomingMessage> {
     const response = await this.#respond(call);
     const { statusCode = 0 } = response;
-    if (statusCode < 300) return response;
-    throw answerFailure(this.url, response, await this.#objectOf(response, call));
+    if (statusCode >= 300) throw answerFailure(this.url, response, await this.#objectOf(response, call));
+    const token = response.headers[HISTORY_HEADER]?.toString();
+    // A token that goes on from the answer's says more, and still holds.
+    if (call.history && call.history.token?.startsWith(`${token}.`) !== true) call.history.token = token;
+    return response;
   }
 
   #respond(call: Call): Promise<IncomingMessage> {
@@ -109,7 +120,7 @@ export class Client {
     });
   }
 
-  #start({ method, path, query = {}, body, mediaType, signal }: Call): ClientRequest {
+  #start({ method, path, query = {}, body, mediaType, signal, history }: Call): ClientRequest {
     const given = Object.entries(query).filter(([, value]) => value !== undefined);
     const search = new URLSearchParams(given.map(([name, value]): [string, string] => [name, String(value)]));
     const areBytes = Buffer.isBuffer(body);
@@ -118,7 +129,7 @@ export class Client {
     const request = httpRequest(this.#base, {
       method,
       path: `${this.url.slice(this.#base.origin.length)}${path}${given.length > 0 ? '?' : ''}${search.toString()}`,
-      headers: { ...this.#authorization, ...type },
+      headers: { ...this.#authorization, ...type, ...(history && { [HISTORY_HEADER]: history.token ?? NO_HISTORY }) },
       agent: this.#agent,
       timeout,
       signal,

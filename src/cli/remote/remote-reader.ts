@@ -1,6 +1,7 @@
 /**
  * Reads or follows a stream over HTTP. It resumes behind its last record when an answer breaks off: the server drops a
- * reader that pauses (`| less`), and can name an error only at the start of an answer.
+ * reader that pauses (`| less`), and can name an error only at the start of an answer. Its history token lets the
+ * server refuse to resume in records that have replaced the ones it has read.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert } from '../../base/assert.ts';
@@ -12,7 +13,7 @@ import { type ReadFrom, timestampOf } from '../../read/read-options.ts';
 import type { StreamInfo } from '../../read/stream-info.ts';
 import { note } from '../output.ts';
 import type { LinesRequest } from '../store-access.ts';
-import { type Call, type Client, objectIn } from './client.ts';
+import { type Call, type Client, type HistoryToken, objectIn } from './client.ts';
 import { ConnectionLost, notMillrace, problemFailure } from './failures.ts';
 import type { WireRecord } from './wire-records.ts';
 
@@ -31,6 +32,7 @@ export class RemoteReader {
   readonly #client: Client;
   readonly #path: string;
   readonly #request: LinesRequest;
+  readonly #history: HistoryToken;
   #from: ReadFrom;
   #left: number;
   /** Records from this offset on are not printed. */
@@ -39,10 +41,11 @@ export class RemoteReader {
   #before: number | undefined;
 
   /** `path` is that of the stream. */
-  constructor(client: Client, path: string, request: LinesRequest) {
+  constructor(client: Client, path: string, request: LinesRequest, history: HistoryToken) {
     this.#client = client;
     this.#path = path;
     this.#request = request;
+    this.#history = history;
     this.#from = request.from;
     this.#left = request.limit ?? Number.MAX_SAFE_INTEGER;
   }
@@ -84,7 +87,7 @@ export class RemoteReader {
     let hasConnected = false;
     for (let failures = 0; ;) {
       try {
-        const events = new RecordEvents();
+        const events = new RecordEvents(this.#history);
         const call = this.#call('follow', this.#left);
         for await (const lines of this.#client.lines({ ...call, signal }, 'text/event-stream')) {
           hasConnected = true;
@@ -110,10 +113,15 @@ export class RemoteReader {
     return this.#left === 0 || (typeof this.#from === 'number' && this.#from >= this.#end);
   }
 
+  /** A token has two parts, and then the timestamp of the record before the reader's offset. */
+  #hasRead({ fields }: WireRecord): void {
+    this.#history.token &&= [...this.#history.token.split('.', 2), fields.timestamp].join('.');
+  }
+
   #call(route: string, limit: number): Call {
     const place = this.#before === undefined ? { from: textOf(this.#from) } : { before: this.#before };
     const direction = this.#request.reverse === true && { reverse: 'true' };
-    return { path: `${this.#path}/${route}`, query: { ...direction, ...place, limit } };
+    return { path: `${this.#path}/${route}`, query: { ...direction, ...place, limit }, history: this.#history };
   }
 
   /** Yields the records of the lines, if there are any, and moves on behind them. */
@@ -127,6 +135,8 @@ export class RemoteReader {
       if (fields.offset < this.#end) records.push({ line, fields });
     }
     this.#left -= records.length;
+    const last = records.at(-1);
+    if (last !== undefined && this.#request.reverse !== true) this.#hasRead(last);
     if (records.length > 0) yield records;
   }
 }
@@ -135,11 +145,20 @@ export class RemoteReader {
 class RecordEvents {
   /** The data of the event that ends the answer with an error. */
   problem: string | undefined;
+  readonly #history: HistoryToken;
   #event = '';
+  /** Of the event that is arriving: it counts only together with its record. */
+  #token: string | undefined;
+
+  constructor(history: HistoryToken) {
+    this.#history = history;
+  }
 
   recordsIn(lines: readonly string[]): string[] {
     const records: string[] = [];
     for (const line of lines) {
+      if (line.startsWith('id: ')) this.#token = line.split(':')[2];
+      else if (this.#token !== undefined) this.#history.token = this.#token;
       if (line === '' || line.startsWith('event: ')) this.#event = line;
       else if (!line.startsWith(DATA)) continue;
       else if (this.#event === '') records.push(line.slice(DATA.length));

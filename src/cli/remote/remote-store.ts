@@ -13,12 +13,12 @@ import type { StreamOptions } from '../../stream/stream-options.ts';
 import type { ConsumerOffset } from '../../tracking/consumers.ts';
 import type { ReadRecords } from '../confirm-settings.ts';
 import type { Lines, LinesRequest, StoreAccess, StreamAccess } from '../store-access.ts';
-import { type Call, Client } from './client.ts';
+import { type Call, Client, type HistoryToken } from './client.ts';
 import { readOnlyServer, RequestFailure, UnknownOutcome } from './failures.ts';
 import { RemoteAppender } from './remote-appender.ts';
 import { RemoteReader } from './remote-reader.ts';
 import { encodeRecords } from './request-lines.ts';
-import { linesOf, type WireRecord } from './wire-records.ts';
+import { decoded, linesOf, type WireRecord } from './wire-records.ts';
 
 /** Older servers have no metadata. */
 type Described = Omit<StreamInfo, 'metadata'> & Partial<StreamInfo> & { readonly consumers: unknown };
@@ -118,8 +118,8 @@ class RemoteStream implements StreamAccess {
     return change<{ records: number }>(this.#client, call, 'records');
   }
 
-  async info(signal?: AbortSignal): Promise<StreamInfo> {
-    return infoOf(await this.#client.json<Described>({ path: this.#path, signal }, 'durableOffset'));
+  async info(reading: Pick<Call, 'signal' | 'history'> = {}): Promise<StreamInfo> {
+    return infoOf(await this.#client.json<Described>({ path: this.#path, ...reading }, 'durableOffset'));
   }
 
   async *lines(request: LinesRequest): AsyncGenerator<Lines> {
@@ -127,11 +127,13 @@ class RemoteStream implements StreamAccess {
   }
 
   async *read(range: Parameters<ReadRecords>[0]): ReturnType<ReadRecords> {
-    for await (const page of this.#pages({ ...range, json: false })) yield* page.map(({ fields }) => fields);
+    for await (const page of this.#pages({ ...range, json: false })) yield* page.map(decoded);
   }
 
   async *#pages(request: LinesRequest): AsyncGenerator<WireRecord[]> {
-    yield* new RemoteReader(this.#client, this.#path, request).pages(await this.info(request.followUntil));
+    const history: HistoryToken = { token: undefined };
+    const info = await this.info({ signal: request.followUntil, history });
+    yield* new RemoteReader(this.#client, this.#path, request, history).pages(info);
   }
 
   async offsets(): Promise<ConsumerOffset[]> {

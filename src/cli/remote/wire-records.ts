@@ -1,4 +1,5 @@
 /** Records as the server sends them, and what commands make of them. */
+import type { StreamRecord } from '../../record/record-batch.ts';
 
 type Content = string | { readonly base64: string } | null;
 
@@ -20,6 +21,11 @@ export function linesOf(records: readonly WireRecord[], json: boolean): string |
   const lines = records.map(({ line, fields }) => (json ? line : (fields.value ?? '')));
   if (lines.every((line) => typeof line === 'string')) return `${lines.join('\n')}\n`;
   return Buffer.concat(lines.flatMap((line) => [bytesOf(line), NEWLINE]));
+}
+
+export function decoded({ fields }: WireRecord): Omit<StreamRecord, 'epoch' | 'headers'> {
+  const { key, value } = fields;
+  return { ...fields, key: key === null ? null : bytesOf(key), value: value === null ? null : bytesOf(value) };
 }
 
 function bytesOf(content: NonNullable<Content>): Buffer {

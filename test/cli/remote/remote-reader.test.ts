@@ -133,3 +133,40 @@ test('a follower ends when its stream is deleted', async (t) => {
   await site.store.deleteStream('s');
   await ended;
 });
+
+test('a follower reports a truncation of what it has printed that happened while the server was away', async (t) => {
+  const site = await served(t);
+  const local = await site.store.stream('s');
+  await local.appendMany(['old0', 'old1']);
+  const port = Number(new URL(site.server.url).port);
+  const child = startCommand(t, 'read', site.server.url, 's', '--follow');
+  const whileAway = async (after: number, ...values: string[]): Promise<void> => {
+    await site.server.close();
+    await local.truncate({ after });
+    await local.appendMany(values);
+    site.server = await serve(site.store, { port });
+  };
+  assert.deepEqual(await nextLines(child, 2), ['old0', 'old1']);
+  await whileAway(1, 'old2');
+  assert.deepEqual(await nextLines(child, 1), ['old2']);
+  await whileAway(0, 'new1', 'new2', 'new3');
+  const { code, stdout, stderr } = await finished(child);
+  assert.deepEqual([code, stdout], [1, '']);
+  assert.match(stderr, /ERR_MILLRACE_STREAM_TRUNCATED/);
+});
+
+for (const reverse of [false, true]) {
+  test(`a read does not resume in records that have replaced its own: reverse ${reverse}`, async (t) => {
+    const { proxy, local, remote } = await proxiedStream(t);
+    await local.appendMany(VALUES);
+    proxy.plan((request) => (isRead(request) ? { kind: 'cut', at: 2_000 } : undefined));
+    const reading = async (): Promise<void> => {
+      for await (const { text } of remote.lines({ from: reverse ? 'last' : 'first', reverse, json: false })) {
+        assert.doesNotMatch(text.toString(), /new/);
+        await local.truncate({ after: -1 });
+        await local.appendMany(VALUES.map(() => 'new'));
+      }
+    };
+    await assert.rejects(reading(), { code: 'ERR_MILLRACE_STREAM_TRUNCATED' });
+  });
+}

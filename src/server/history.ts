@@ -1,0 +1,129 @@
+/**
+ * Tells a reader that comes back whether the records before its offset are still those that it has read. It brings a
+ * token: `<store>-<stream id>.<epoch>`, and `.<timestamp>` of the record before its offset if it has read that one.
+ */
+import { inspect } from 'node:util';
+import { required } from '../base/assert.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
+import { quote } from '../errors/quote.ts';
+import type { CursorStart } from '../read/batch-cursor.ts';
+import type { RecordBatch } from '../record/record-batch.ts';
+import type { Store } from '../store/store.ts';
+import type { Stream } from '../stream/stream.ts';
+import type { Exchange } from './exchange.ts';
+import { badRequest } from './problem.ts';
+
+export const HISTORY_HEADER = 'millrace-history';
+/** In place of a token, from a reader that wants one. */
+export const NO_HISTORY = 'new';
+
+const TOKEN = /^(?<identity>[\da-f]+-\d+)\.(?<epoch>\d{1,16})(?:\.(?<timestamp>-?\d{1,16}))?$/;
+
+/** A handle belongs to one stream id for good. */
+const identities = new WeakMap<Stream, string>();
+
+/** A stream as it was when a request looked. */
+export class History {
+  readonly #identity: string;
+  readonly #epoch: number;
+
+  constructor(identity: string, epoch: number) {
+    this.#identity = identity;
+    this.#epoch = epoch;
+  }
+
+  get token(): string {
+    return `${this.#identity}.${this.#epoch}`;
+  }
+
+  /** Of a reader that has had this record. It may have gone on past truncations that cut nothing which it had read. */
+  tokenBehind(batch: RecordBatch, index: number): string {
+    return `${this.#identity}.${Math.max(this.#epoch, batch.epoch(index))}.${batch.timestamp(index)}`;
+  }
+
+  /** A reading notices truncations from its start on, so none may lie between the look and that. */
+  checkStart({ epoch }: CursorStart): void {
+    if (epoch <= this.#epoch) return;
+    throw new MillraceError('ERR_MILLRACE_ABORTED', 'the stream was truncated as the read began: ask again');
+  }
+}
+
+/** The token in the request's header, if the client takes part. */
+export function tokenOf({ request }: Exchange): string | undefined {
+  return request.headers[HISTORY_HEADER]?.toString();
+}
+
+/**
+ * Puts the stream's token into the answer's header. Throws `ERR_MILLRACE_STREAM_NOT_FOUND` if `token` is of another
+ * stream, and `ERR_MILLRACE_STREAM_TRUNCATED` if the records below `offset` may have changed since.
+ */
+export async function checkedHistory(
+  exchange: Exchange,
+  stream: Stream,
+  token: string,
+  offset: number = 0,
+): Promise<History> {
+  const seen = TOKEN.exec(token)?.groups;
+  if (seen === undefined && token !== NO_HISTORY) {
+    throw badRequest(400, `a history token must be ${NO_HISTORY} or one that the server sent, got ${quote(token)}`);
+  }
+  const identity = await identityOf(exchange.context.store, stream);
+  const { epoch, nextOffset } = await stream.info();
+  if (seen !== undefined && seen['identity'] !== identity) throw replaced(stream.name);
+  if (seen !== undefined && offset > 0) {
+    const place = { offset, epoch: Number(seen['epoch']), timestamp: seen['timestamp'] };
+    const isIntact = offset > nextOffset ? epoch === place.epoch : await isUnchanged(stream, epoch, place);
+    if (!isIntact) throw truncated(stream.name, offset);
+  }
+  const history = new History(identity, epoch);
+  exchange.response.setHeader(HISTORY_HEADER, history.token);
+  return history;
+}
+
+/**
+ * A record of the reader's epoch or an earlier one proves that no later truncation has reached it, or any before it. Its
+ * timestamp gives away a history that was rolled back without one, as by a restore.
+ */
+async function isUnchanged(
+  stream: Stream,
+  epoch: number,
+  seen: { readonly offset: number; readonly epoch: number; readonly timestamp: string | undefined },
+): Promise<boolean> {
+  if (epoch === seen.epoch && seen.timestamp === undefined) return true;
+  const last = seen.offset - 1;
+  for await (const record of stream.read({ from: last, onTrimmed: 'skip', limit: 1 })) {
+    if (record.offset === last && seen.timestamp !== undefined && record.timestamp !== Number(seen.timestamp)) {
+      return false;
+    }
+    if (record.epoch <= seen.epoch) return true;
+  }
+  return epoch === seen.epoch;
+}
+
+async function identityOf(store: Store, stream: Stream): Promise<string> {
+  let identity = identities.get(stream);
+  if (identity === undefined) {
+    const [found] = await store.streams({ prefix: stream.name, limit: 1 });
+    if (found?.name !== stream.name) throw replaced(stream.name);
+    const storeId = required(/ id ([\da-f]+)/.exec(inspect(store))?.[1], 'a store shows its id');
+    identity = `${storeId}-${found.streamId}`;
+    identities.set(stream, identity);
+  }
+  return identity;
+}
+
+function replaced(name: string): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_STREAM_NOT_FOUND',
+    `${name} is not the stream that was read: it was deleted and created again, or the server has another store now`,
+    { details: { stream: name } },
+  );
+}
+
+function truncated(name: string, offset: number): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_STREAM_TRUNCATED',
+    `${name} was truncated or rolled back since it was read: records below ${offset} may have changed, read them again`,
+    { details: { stream: name, offset } },
+  );
+}

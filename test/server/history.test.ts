@@ -1,0 +1,104 @@
+/** Followers that come back to a stream which has changed meanwhile. */
+import assert from 'node:assert/strict';
+import { cpSync, rmSync } from 'node:fs';
+import { test, type TestContext } from 'node:test';
+import type { Stream } from '../../src/index.ts';
+import { FOLLOW } from './follower.ts';
+import { type Answer, served, type ServedStore } from './server-fixture.ts';
+
+const TRUNCATED = [409, 'ERR_MILLRACE_STREAM_TRUNCATED'];
+const REPLACED = [404, 'ERR_MILLRACE_STREAM_NOT_FOUND'];
+const FINE = [200, undefined];
+
+/** All with one timestamp, which must not be what tells them apart. */
+function append(stream: Stream, ...values: string[]): Promise<number> {
+  return stream.appendMany(values.map((value) => ({ value, timestamp: 1 })));
+}
+
+function lastIdOf({ text }: Answer): string {
+  return [...text.matchAll(/^id: (.*)$/gm)].at(-1)?.[1] ?? '';
+}
+
+function resume(client: ServedStore, id: string, headers: object = {}): Promise<Answer> {
+  return client.get(`${FOLLOW}?history=true&limit=1`, { 'last-event-id': id, ...headers });
+}
+
+/** A follower has read the first three of five records. */
+async function followed(t: TestContext): Promise<{ client: ServedStore; orders: Stream; id: string }> {
+  const client = await served(t);
+  const orders = await client.store.stream('orders');
+  await append(orders, 'a', 'b', 'c', 'd', 'e');
+  return { client, orders, id: lastIdOf(await client.get(`${FOLLOW}?history=true&from=0&limit=3`)) };
+}
+
+for (const [what, after, appended, trim, expected] of [
+  ['its last record was replaced', 1, ['C', 'D'], 0, TRUNCATED],
+  ['the stream ends before its offset', 0, [], 0, TRUNCATED],
+  ['its last record was replaced and trimmed', 1, ['C', 'D'], 3, TRUNCATED],
+  ['only records that it had not read were replaced', 2, ['D'], 0, FINE],
+  ['its last record was trimmed, and the next one survived a truncation', 3, ['E'], 3, FINE],
+] as const) {
+  test(`after a restart, a follower gets ${expected[0]} if ${what}`, async (t) => {
+    const { client, orders, id } = await followed(t);
+    await orders.truncate({ after });
+    if (appended.length > 0) await append(orders, ...appended);
+    await orders.trim(trim);
+    await client.reopen();
+    const { status, code } = await resume(client, id);
+    assert.deepEqual([status, code], expected);
+  });
+}
+
+test('a follower that went on past a truncation of unread records can come back', async (t) => {
+  const { client, orders } = await followed(t);
+  const { body } = await fetch(`${client.server.url}${FOLLOW}?history=true&from=5&limit=1`);
+  await orders.truncate({ after: 4 });
+  await append(orders, 'f', 'g');
+  const [, id = ''] = /^id: (5:.*)$/m.exec(await new Response(body).text()) ?? [];
+  assert.match((await resume(client, id)).text, /"value":"g"/);
+});
+
+test('a follower is refused by a stream of the same name, in this store or another', async (t) => {
+  const { client, id } = await followed(t);
+  await client.store.deleteStream('orders');
+  await append(await client.store.stream('orders'), 'a', 'b', 'c', 'd');
+  for (const site of [client, (await followed(t)).client]) {
+    const { status, code } = await resume(site, id);
+    assert.deepEqual([status, code], REPLACED);
+  }
+});
+
+test('a follower is refused by an older copy of its store that has grown again', async (t) => {
+  const { client } = await followed(t);
+  const { dir } = client.folder;
+  await client.store.close();
+  cpSync(dir, `${dir}-copy`, { recursive: true });
+  await client.reopen();
+  await (await client.store.stream('orders')).append('f', { timestamp: 2 });
+  const id = lastIdOf(await client.get(`${FOLLOW}?history=true&from=5&limit=1`));
+  await client.store.close();
+  rmSync(dir, { recursive: true });
+  cpSync(`${dir}-copy`, dir, { recursive: true });
+  rmSync(`${dir}-copy`, { recursive: true });
+  await client.reopen();
+  await append(await client.store.stream('orders'), 'F', 'G');
+  const { status, code } = await resume(client, id);
+  assert.deepEqual([status, code], TRUNCATED);
+});
+
+test('an EventSource is told by an event, and keeps its id, also through an outage', async (t) => {
+  const { client, orders, id } = await followed(t);
+  await orders.truncate({ after: 0 });
+  await append(orders, 'B', 'C', 'D');
+  for (const code of ['STREAM_TRUNCATED', 'CLOSED']) {
+    const answer = await resume(client, id, { accept: 'text/event-stream' });
+    assert.match(answer.text, new RegExp(`event: problem\ndata: .*"ERR_MILLRACE_${code}"`));
+    assert.equal(lastIdOf(answer), id);
+    await client.store.close();
+  }
+});
+
+test('a token that the server did not send is a 400', async (t) => {
+  const { client } = await followed(t);
+  assert.equal((await resume(client, '2:nonsense')).status, 400);
+});
