@@ -81,8 +81,8 @@ export async function checkedHistory(
 }
 
 /**
- * A record of the reader's epoch or an earlier one proves that no later truncation has reached it, or any before it. Its
- * timestamp gives away a history that was rolled back without one, as by a restore.
+ * A record of the reader's epoch or an earlier one proves that no later truncation has reached it, or any before it.
+ * Its timestamp gives away a history that was rolled back without one, as by a restore.
  */
 async function isUnchanged(
   stream: Stream,

@@ -89,9 +89,12 @@ function dayOf(text: string, isMailDate: boolean): CalendarDay | undefined {
   const century = Number(shortYear) < SHORT_YEAR_PIVOT ? 2_000 : 1_900;
   const fullYear = year === undefined ? century + Number(shortYear) : Number(year);
   const isAssumed = year === undefined && !isMailDate;
-  if (one !== undefined) return { isAssumed: year === undefined, ...eitherOrder(fullYear, Number(one), Number(other), text) };
+  if (one !== undefined)
+    return { isAssumed: year === undefined, ...eitherOrder(fullYear, Number(one), Number(other), text) };
   const number = name === undefined ? Number(month) : monthOf(name);
-  return name !== undefined && number === 0 ? undefined : { year: fullYear, month: number, day: Number(day), isAssumed };
+  return name !== undefined && number === 0
+    ? undefined
+    : { year: fullYear, month: number, day: Number(day), isAssumed };
 }
 
 /** 0 for no month. */

@@ -113,14 +113,7 @@ suite('decoding', () => {
   });
 
   test('a CR stays in text that has an LF, and text may begin like a signature', async () => {
-    for (const text of [
-      '1%\r2%\r\ndone\r\n',
-      'BZh9 is text\n',
-      'PK\n',
-      '\x1f\x8b\n',
-      '\xef\xbb',
-      '[1]\n[2]\n',
-    ]) {
+    for (const text of ['1%\r2%\r\ndone\r\n', 'BZh9 is text\n', 'PK\n', '\x1f\x8b\n', '\xef\xbb', '[1]\n[2]\n']) {
       assert.deepEqual(await read(text), { values: text.replace(/\n$/, '').split('\n'), warnings: [] });
     }
   });
