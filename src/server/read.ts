@@ -70,16 +70,16 @@ function boundaryOf({ from, reverse }: ReadOptions): number | undefined {
 /** `before` pages backwards: unlike a `from` one less, it is valid also for the offset of the oldest record. */
 function rangeOptionsOf(exchange: Exchange): ReadOptions {
   const reverse = exchange.queryFlag('reverse');
-  const options = { ...readOptionsOf(exchange, reverse ? 'last' : 'first'), reverse };
+  // A backward read that a trim overtakes fails only on request.
+  const isLenient = reverse && exchange.query('onTrimmed') === undefined;
+  const trimmed: ReadOptions = isLenient ? { onTrimmed: 'skip' } : {};
+  const options = { ...readOptionsOf(exchange, reverse ? 'last' : 'first'), ...trimmed, reverse };
   if (exchange.query('before') === undefined) return options;
   if (!reverse || exchange.query('from') !== undefined || exchange.query('consumer') !== undefined) {
     throw badRequest(400, 'query parameter before requires reverse=true, and must not be used with from or consumer');
   }
-  if (exchange.query('onTrimmed') !== undefined) {
-    exchange.warn('query parameter onTrimmed is ignored with before: paging ends at the oldest record');
-  }
   const before = exchange.queryNumber('before', 0, 0, Number.MAX_SAFE_INTEGER);
-  return { reverse, from: before - 1 };
+  return { ...options, from: before - 1 };
 }
 
 /** Batches that are not too large to be turned into text at once. */
@@ -95,10 +95,8 @@ export function readOptionsOf(exchange: Exchange, fallback: ReadFrom): ReadOptio
     throw badRequest(400, 'query parameters from and consumer must not be used together');
   }
   const onTrimmed = exchange.queryChoice('onTrimmed', 'error', ['error', 'skip']);
-  // The default of a backward read is neither: it ends quietly at the oldest record.
-  const chosen = exchange.query('onTrimmed') !== undefined && { onTrimmed };
-  if (consumer !== undefined) return { from: { reference: consumer }, ...chosen };
-  return { from: from === undefined ? fallback : placeOf(exchange, from), ...chosen };
+  if (consumer !== undefined) return { from: { reference: consumer }, onTrimmed };
+  return { from: from === undefined ? fallback : placeOf(exchange, from), onTrimmed };
 }
 
 /** A time that looks like seconds is answered all the same, since programs may mean it. */

@@ -24,8 +24,6 @@ test('a Millrace header or a query parameter that has no effect is named', async
     assert.deepEqual(answer.json()['warnings'], [answer.headers['millrace-warning']]);
   }
   assert.deepEqual(await texts(stream.read()), ['a', 'a', 'a']);
-  const paged = await client.get(`${RECORDS}?reverse=true&before=1&onTrimmed=error`);
-  assert.match(String(paged.headers['millrace-warning']), /onTrimmed is ignored/);
   const published = await client.ask('POST', RECORDS, { headers: { ...text, ...publisher }, body: 'a' });
   assert.equal(published.headers['millrace-warning'], undefined);
 });

@@ -48,3 +48,19 @@ test('refuse what has no meaning backwards', async (t) => {
   }
   assert.equal((await client.get('/v1/streams/orders/follow?reverse=true')).status, 400);
 });
+
+test('a backward read passes on an explicit onTrimmed, and is lenient without one', async (t) => {
+  const client = await served(t);
+  const stream = await client.store.stream('trimmed');
+  await stream.appendMany(['a', 'b', 'c']);
+  await stream.trim(1);
+  const reads = t.mock.method(stream, 'readWatched');
+  for (const query of ['', '&onTrimmed=error', '&before=3&onTrimmed=error']) {
+    assert.equal((await client.read(`/v1/streams/trimmed/records?reverse=true${query}`)).length, 2);
+  }
+  assert.deepEqual(
+    reads.mock.calls.map((call) => call.arguments[0].onTrimmed),
+    ['skip', 'error', 'error'],
+  );
+  assert.deepEqual(await client.read('/v1/streams/trimmed/records?reverse=true&before=1&onTrimmed=error'), []);
+});
