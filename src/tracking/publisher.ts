@@ -1,10 +1,11 @@
 /** A publisher: appends each record once, however often it is sent. */
+import { onAbort } from '../base/abort-listeners.ts';
 import { type Clock, systemClock } from '../base/clock.ts';
 import { setImmediate } from '../base/event-loop.ts';
 import type { Timers } from '../base/timers.ts';
 import { flag, invalid, shown } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
-import type { MillraceError } from '../errors/millrace-error.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import {
@@ -66,7 +67,11 @@ export interface PublisherHost {
 interface Claim {
   readonly publishingId: number;
   readonly offset: Promise<number>;
+  /** Counts the publisher's claims. */
+  readonly serial: number;
   isDurable: boolean;
+  /** Takes its records out of the lane's queue if their caller has given up. Absent once they must stay. */
+  withdraw?: (() => boolean) | undefined;
 }
 
 /** One call, read once. */
@@ -75,6 +80,8 @@ interface Call {
   readonly records: readonly RecordInput[];
   /** Whether a full queue refuses it. */
   readonly bounded: boolean;
+  /** Fires when the caller has given up. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -88,6 +95,9 @@ export class Publisher {
   readonly #host: PublisherHost;
   readonly #tag: PublisherTag;
   #claim: Claim | undefined;
+  #claims = 0;
+  /** Claims up to this serial came before a truncation. */
+  #forgottenUpTo = 0;
   /** A commit failed, and the claims made after it are still in flight. */
   #isInDoubt = false;
   /** The lane failed with records in flight: the last id known here may not be stored. */
@@ -114,10 +124,23 @@ export class Publisher {
    * Appends a record under an id that grows from call to call. An id at or below the publisher's last one is a
    * duplicate: it is answered once the original is durable, and nothing is appended.
    */
-  async append(publishingId: number, value: RecordValue, options: AppendOptions = {}): Promise<Published> {
+  append(publishingId: number, value: RecordValue, options: AppendOptions = {}): Promise<Published> {
+    return this.appendUntil(undefined, publishingId, value, options);
+  }
+
+  /**
+   * @internal As `append`. When the signal fires, a record that waits for room is withdrawn, as soon as no later call
+   * of the publisher rests on it. Its id then counts as refused, and the call rejects with `ERR_MILLRACE_ABORTED`.
+   */
+  async appendUntil(
+    signal: AbortSignal | undefined,
+    publishingId: number,
+    value: RecordValue,
+    options: AppendOptions,
+  ): Promise<Published> {
     checkPublishingId(publishingId);
     const ids = [publishingId];
-    const [published] = await this.#submit(ids, true, () => {
+    const [published] = await this.#submit({ ids, bounded: true, signal }, () => {
       checkAppendOptions(options);
       checkOptionNames(options, APPEND_OPTIONS, 'append');
       return [plainRecord(snapshotValue(value), snapshotKey(options.key, options.headers), options.timestamp)];
@@ -126,9 +149,14 @@ export class Publisher {
   }
 
   /** Appends many; ids that do not grow, also within the call, are duplicates. One answer a record, in order. */
-  async appendMany(records: readonly PublishedInput[]): Promise<Published[]> {
+  appendMany(records: readonly PublishedInput[]): Promise<Published[]> {
+    return this.appendManyUntil(undefined, records);
+  }
+
+  /** @internal As `appendUntil`, for `appendMany`. */
+  async appendManyUntil(signal: AbortSignal | undefined, records: readonly PublishedInput[]): Promise<Published[]> {
     const ids: number[] = [];
-    return this.#submit(ids, false, () =>
+    return this.#submit({ ids, bounded: false, signal }, () =>
       snapshotRecords(records, (record) => {
         const publishingId = (record as PublishedInput | undefined)?.publishingId;
         checkPublishingId(publishingId);
@@ -195,14 +223,14 @@ export class Publisher {
   }
 
   /** `read` runs user code and may fill `ids`; no state is looked at before it returns. */
-  #submit(ids: readonly number[], bounded: boolean, read: () => RecordInput[]): Promise<Published[]> {
+  #submit({ ids, bounded, signal }: Omit<Call, 'records'>, read: () => readonly RecordInput[]): Promise<Published[]> {
     try {
       const records = read();
-      if (this.#isReady()) return this.#append({ ids, records, bounded });
+      if (this.#isReady()) return this.#append({ ids, records, bounded, signal });
       if (bounded) this.#host.lane().checkBacklog(this.#waitingBytes);
       this.#waitingBytes += bytesOf(records);
       const copies = records.map(copyRecord);
-      return this.#whenReady(ids, () => this.#append({ ids, records: copies, bounded }));
+      return this.#whenReady(ids, () => this.#append({ ids, records: copies, bounded, signal }));
     } catch (error) {
       this.refused(ids, error);
       throw error;
@@ -250,7 +278,7 @@ export class Publisher {
   }
 
   /** Throws, with nothing appended, when the call is refused. */
-  #append({ ids, records, bounded }: Call): Promise<Published[]> {
+  #append({ ids, records, bounded, signal }: Call): Promise<Published[]> {
     const lane = this.#host.lane();
     if (lane.failure !== undefined) throw lane.failure;
     const last = this.#lastId() ?? -1;
@@ -264,11 +292,13 @@ export class Publisher {
         this.#early ??= new EarlyRetries(this.#host.timers);
         const firstId = freshIds[0] as number;
         if (this.#early.hasRoom && refusals.mayWait(firstId))
-          return this.#waitEarly(firstId, ids, records.map(copyRecord));
+          return this.#waitEarly(firstId, { ids, records: records.map(copyRecord), bounded, signal });
         return this.#refuseLater(refusals.block(missing, freshIds));
       }
     }
-    const fresh = { ids: freshIds, records: records.filter((_, index) => isFresh[index]), bounded };
+    const fresh = { ids: freshIds, records: records.filter((_, index) => isFresh[index]), bounded, signal };
+    // A duplicate is answered by its original.
+    if (freshIds.length < ids.length && this.#claim !== undefined) this.#claim.withdraw = undefined;
     const splits: GroupSplit[] = [];
     // An original that is still in flight may yet be refused, and its duplicate with it.
     const durable =
@@ -287,7 +317,7 @@ export class Publisher {
     return this.#refusals?.missing(last, ids.filter(risingAbove(last)), now);
   }
 
-  #waitEarly(firstId: number, ids: readonly number[], copies: RecordInput[]): Promise<Published[]> {
+  #waitEarly(firstId: number, { ids, records: copies, signal }: Call): Promise<Published[]> {
     const isEarly = (): boolean => {
       try {
         this.#host.lane();
@@ -298,7 +328,7 @@ export class Publisher {
       }
     };
     // Not bounded: the copies are in memory already.
-    const submit = async (): Promise<Published[]> => this.#submit(ids, false, () => copies);
+    const submit = async (): Promise<Published[]> => this.#submit({ ids, bounded: false, signal }, () => copies);
     return new Promise((resolve) => {
       this.#early?.add({ firstId, bytes: CALL_BYTES + bytesOf(copies), isEarly, resume: () => resolve(submit()) });
     });
@@ -332,25 +362,38 @@ export class Publisher {
 
   /** @internal The stream is to be truncated: returns what forgets the ids claimed before, for they may be cut. */
   claimsToForget(): () => void {
-    const claim = this.#claim;
+    const claims = this.#claims;
     return () => {
-      if (this.#claim === claim) this.#claim = undefined;
+      this.#forgottenUpTo = claims;
+      this.#restore(this.#claim);
     };
   }
 
+  #restore(claim: Claim | undefined): void {
+    this.#claim = claim !== undefined && claim.serial > this.#forgottenUpTo ? claim : undefined;
+  }
+
   /** Resolves with the first offset. */
-  #appendFresh(lane: Lane, { ids, records, bounded }: Call, last: number, splits: GroupSplit[]): Promise<number> {
+  #appendFresh(
+    lane: Lane,
+    { ids, records, bounded, signal }: Call,
+    last: number,
+    splits: GroupSplit[],
+  ): Promise<number> {
     const references = this.#host.references();
+    const withdrawal = signal && new AbortController();
+    let isPlaced = false;
     const batch: PublishedBatch = {
       tag: this.#tag,
       publishingIds: ids,
       bounded,
       placed: (publishingId, offset) => {
+        isPlaced = true;
         references.published(this.reference, publishingId, offset);
       },
     };
     // Throws before anything is claimed: a refused record can be sent again under its id.
-    const firstOffset = lane.appendMany(this.#host.stream, records, batch, splits);
+    const firstOffset = lane.appendMany(this.#host.stream, records, batch, splits, withdrawal?.signal);
     this.#refusals?.accepted(last, ids);
     const offset = firstOffset.then(
       (first) => {
@@ -359,6 +402,7 @@ export class Publisher {
         return offsetAt(ids.length - 1, first, splits);
       },
       (error: unknown) => {
+        if (withdrawal?.signal.aborted === true) throw error;
         this.refused(ids, error);
         this.#failure = lane.failure;
         this.#refusals?.rewind(last);
@@ -371,9 +415,36 @@ export class Publisher {
       },
     );
     offset.catch(() => undefined);
-    const claim: Claim = { publishingId: ids.at(-1) as number, offset, isDurable: false };
+    const claim: Claim = { publishingId: ids.at(-1) as number, offset, serial: (this.#claims += 1), isDurable: false };
+    const previous = signal && this.#claim;
     this.#claim = claim;
+    if (signal === undefined || (isPlaced as boolean)) return firstOffset;
+    this.#withdrawOn(signal, claim, () => {
+      if (isPlaced || !signal.aborted) return false;
+      withdrawal?.abort(signal.reason);
+      this.#restore(previous);
+      this.#refusals?.rewind(last);
+      this.refused(ids, new MillraceError('ERR_MILLRACE_QUEUE_FULL', 'its sender gave up while the ring was full'));
+      return true;
+    });
     return firstOffset;
+  }
+
+  #withdrawOn(signal: AbortSignal, claim: Claim, withdraw: () => boolean): void {
+    claim.withdraw = withdraw;
+    const forget = onAbort(signal, () => this.#withdrawAbandoned());
+    const settled = (): void => {
+      claim.withdraw = undefined;
+      forget();
+    };
+    claim.offset.then(settled, settled);
+    if (signal.aborted) this.#withdrawAbandoned();
+  }
+
+  /** Newest first, so that no id overtakes a withdrawn one. */
+  #withdrawAbandoned(): void {
+    let goesOn = true;
+    while (goesOn) goesOn = !this.#isInDoubt && this.#claim?.withdraw?.() === true;
   }
 
   async #offsetOf(publishingId: number, claim: Claim | undefined): Promise<number | undefined> {
