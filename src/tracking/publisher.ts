@@ -3,7 +3,7 @@ import { onAbort } from '../base/abort-listeners.ts';
 import { type Clock, systemClock } from '../base/clock.ts';
 import { setImmediate } from '../base/event-loop.ts';
 import type { Timers } from '../base/timers.ts';
-import { flag, invalid, shown } from '../errors/argument-checks.ts';
+import { flag } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
@@ -11,13 +11,13 @@ import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordVa
 import {
   copyRecord,
   plainRecord,
-  snapshotBytes,
   snapshotKey,
   snapshotRecord,
   snapshotRecords,
   snapshotValue,
 } from '../record/record-snapshot.ts';
 import { EarlyRetries } from './early-retries.ts';
+import { bytesOf, type Call, checkPublishingId, type Claim, offsetAt, type StreamOrder } from './publisher-call.ts';
 import type { GroupSplit } from '../append/durability.ts';
 import type { PublisherTag, WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
@@ -59,29 +59,10 @@ export interface PublisherHost {
   readonly timers?: Timers;
   /** Default: the system's. */
   readonly clock?: Clock;
+  /** Absent where no call ever holds the stream. */
+  readonly order?: StreamOrder;
   lane(): Lane;
   references(): PublisherReferences;
-}
-
-/** The highest id handed to the lane, and where its record goes. */
-interface Claim {
-  readonly publishingId: number;
-  readonly offset: Promise<number>;
-  /** Counts the publisher's claims. */
-  readonly serial: number;
-  isDurable: boolean;
-  /** Takes its records out of the lane's queue if their caller has given up. Absent once they must stay. */
-  withdraw?: (() => boolean) | undefined;
-}
-
-/** One call, read once. */
-interface Call {
-  readonly ids: readonly number[];
-  readonly records: readonly RecordInput[];
-  /** Whether a full queue refuses it. */
-  readonly bounded: boolean;
-  /** Fires when the caller has given up. */
-  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -226,6 +207,8 @@ export class Publisher {
   #submit({ ids, bounded, signal }: Omit<Call, 'records'>, read: () => readonly RecordInput[]): Promise<Published[]> {
     try {
       const records = read();
+      const { order, stream } = this.#host;
+      if (order?.isHeld(stream) === true) return this.#postpone(order, { ids, records, bounded, signal });
       if (this.#isReady()) return this.#append({ ids, records, bounded, signal });
       if (bounded) this.#host.lane().checkBacklog(this.#waitingBytes);
       this.#waitingBytes += bytesOf(records);
@@ -237,8 +220,19 @@ export class Publisher {
     }
   }
 
+  /** Whether an id is a duplicate depends on the calls before it, such as a truncation. */
+  #postpone(order: StreamOrder, call: Call): Promise<Published[]> {
+    const lane = this.#host.lane();
+    if (call.bounded) lane.checkBacklog(order.bytes);
+    const records = call.records.map(copyRecord);
+    return order.run([this.#host.stream], () => this.#submit(call, () => records), { records });
+  }
+
   async #inTurn<T>(work: () => T): Promise<T> {
-    return this.#isReady() ? work() : this.#whenReady([], work);
+    const isReady = this.#isReady();
+    const { order, stream } = this.#host;
+    if (order?.isHeld(stream) === true) return order.run([stream], () => this.#inTurn(work));
+    return isReady ? work() : this.#whenReady([], work);
   }
 
   #isReady(): boolean {
@@ -461,15 +455,6 @@ export class Publisher {
   }
 }
 
-function offsetAt(index: number, firstOffset: number, splits: readonly GroupSplit[]): number {
-  const split = splits.findLast((each) => each.index <= index);
-  return split === undefined ? firstOffset + index : split.offset + index - split.index;
-}
-
-function bytesOf(records: readonly RecordInput[]): number {
-  return records.reduce<number>((sum, record) => sum + snapshotBytes(record), 0);
-}
-
 /** A predicate for ids in call order: true of each that is above `highest` and above all before it. */
 function risingAbove(highest: number): (id: number) => boolean {
   return (id) => {
@@ -477,9 +462,4 @@ function risingAbove(highest: number): (id: number) => boolean {
     highest = id;
     return true;
   };
-}
-
-function checkPublishingId(publishingId: unknown): asserts publishingId is number {
-  if (Number.isSafeInteger(publishingId) && (publishingId as number) >= 0) return;
-  throw invalid(`publishingId must be an integer from 0 to ${Number.MAX_SAFE_INTEGER}, not ${shown(publishingId)}`);
 }
