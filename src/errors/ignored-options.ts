@@ -5,7 +5,7 @@ const WARNINGS_MAX = 100;
 
 const warned = new Set<string>();
 
-/** Warns once in a thread for each `option`, which names it and who takes it. `advice` says why, or what to do instead. */
+/** Warns once in a thread for each `option`, which also says whose it is. `advice` says why, or what to do. */
 export function warnIgnored(option: string, advice: string): void {
   if (warned.has(option) || warned.size >= WARNINGS_MAX) return;
   warned.add(option);

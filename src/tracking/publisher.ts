@@ -412,7 +412,7 @@ export class Publisher {
     const claim: Claim = { publishingId: ids.at(-1) as number, offset, serial: (this.#claims += 1), isDurable: false };
     const previous = signal && this.#claim;
     this.#claim = claim;
-    if (signal === undefined || (isPlaced as boolean)) return firstOffset;
+    if (signal === undefined || isPlaced) return firstOffset;
     this.#withdrawOn(signal, claim, () => {
       if (isPlaced || !signal.aborted) return false;
       withdrawal?.abort(signal.reason);

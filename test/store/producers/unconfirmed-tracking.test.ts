@@ -4,7 +4,8 @@ import { once } from 'node:events';
 import { test, type TestContext } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { MessageChannel } from 'node:worker_threads';
-import { attachProducer, type ProducerHandle } from '../../../src/index.ts';
+import { attachProducer } from '../../../src/index.ts';
+import { ProducerHandle } from '../../../src/store/producers/handle.ts';
 import { SMALL_WAL, StoreFolder } from '../../support/test-store.ts';
 
 const LANE = { slots: 2, slotBytes: SMALL_WAL.slotBytes };
@@ -32,7 +33,7 @@ function relay(handle: ProducerHandle, count: number, heard: (type: string | und
     await closed;
     handle.port.close();
   };
-  return { handle: { port: port2, lane: handle.lane } as ProducerHandle, silent, die };
+  return { handle: new ProducerHandle(port2, handle.lane), silent, die };
 }
 
 /** Returns whether the producer came to its end. */
