@@ -25,6 +25,7 @@ export interface PublisherPosition {
 
 export class AppendTally implements AppendTarget {
   readonly #stream: Stream;
+  readonly #gone: AbortSignal;
   readonly #publisher: Publisher | undefined;
   #nextPublishingId: number;
   /** Id behind the last record that is durable. */
@@ -34,8 +35,10 @@ export class AppendTally implements AppendTarget {
   #records = 0;
   #duplicates = 0;
 
-  constructor(stream: Stream, position?: PublisherPosition) {
+  /** `gone` withdraws the records that still wait for room. */
+  constructor(stream: Stream, gone: AbortSignal, position?: PublisherPosition) {
     this.#stream = stream;
+    this.#gone = gone;
     this.#publisher = position?.publisher;
     this.#nextPublishingId = position?.firstPublishingId ?? 0;
     this.#settledPublishingId = this.#nextPublishingId;
@@ -46,7 +49,7 @@ export class AppendTally implements AppendTarget {
     if (this.#publisher !== undefined) return this.#publish(this.#publisher, records);
     const { length } = records;
     const splits: GroupSplit[] = [];
-    return this.#stream.appendOrThrow(records, splits).then((firstOffset) => {
+    return this.#stream.appendOrThrow(records, splits, this.#gone).then((firstOffset) => {
       for (const [part, { index, offset }] of [{ index: 0, offset: firstOffset }, ...splits].entries()) {
         this.#add(offset, (splits[part]?.index ?? length) - index);
       }
@@ -56,13 +59,16 @@ export class AppendTally implements AppendTarget {
 
   /** All of them from this offset on, or none. */
   async appendAt(expectedOffset: number, records: RecordSpool): Promise<void> {
-    await this.#stream.appendSpool(records, expectedOffset);
+    await this.#stream.appendSpool(records, expectedOffset, this.#gone);
     if (records.length > 0) this.#add(expectedOffset, records.length);
   }
 
   async #publish(publisher: Publisher, records: readonly RecordInput[] | PackedValues): Promise<number> {
     const list = records instanceof PackedValues ? records.values() : records;
-    const published = await publisher.appendMany(list.map((record) => this.#withId(record)));
+    const published = await publisher.appendManyUntil(
+      this.#gone,
+      list.map((record) => this.#withId(record)),
+    );
     for (const { offset, duplicate } of published) {
       if (duplicate) this.#duplicates += 1;
       else this.#add(offset ?? 0, 1);

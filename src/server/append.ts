@@ -51,7 +51,7 @@ export async function append(exchange: Exchange): Promise<void> {
     const appendBody = appenderOf(exchange);
     const stream = await targetOf(exchange);
     const publisher = stream.publisher(reference);
-    await exchange.patiently(turn.wait(publisher));
+    await exchange.patiently(turn.wait(publisher, exchange.gone));
     await appendBody(stream, { publisher, firstPublishingId, turn });
   } catch (error) {
     turn.failed(error);
@@ -84,7 +84,8 @@ function appenderOf(exchange: Exchange): AppendBody {
 }
 
 async function targetOf(exchange: Exchange): Promise<Stream> {
-  const { store } = exchange.context;
+  const { store, connections } = exchange.context;
+  connections.checkBacklog();
   const name = exchange.parameter('stream');
   if (!exchange.queryFlag('create')) {
     const stream = await streamOf(store, name);
@@ -126,10 +127,13 @@ async function appendOne(
   const { maxBodyBytes, maxLineBytes } = exchange.context.settings;
   // The store says what it takes; lines that carry a record take more bytes than it has.
   const maxBytes = Math.min(maxBodyBytes, maxLineBytes, Math.max(LARGE_BODY_BYTES, stream.maxRecordBytes));
-  const value = await bytesOf(exchange, maxBytes);
-  const answer =
-    position?.publisher.append(position.firstPublishingId, value, options) ??
-    stream.append(value, options).then((offset) => ({ offset, duplicate: false }));
+  const signal = exchange.gone;
+  // Wrapped, so that the value is not kept here while the answer is awaited.
+  const { answer } = await bytesOf(exchange, maxBytes).then((value) => ({
+    answer:
+      position?.publisher.appendUntil(signal, position.firstPublishingId, value, options) ??
+      stream.append(value, { ...options, signal }).then((offset) => ({ offset, duplicate: false })),
+  }));
   // The publisher's next request may share this one's commit.
   position?.turn.end();
   const warning = secondsWarning(options.timestamp);
@@ -166,7 +170,7 @@ function lineQueryOf(exchange: Exchange): LineQuery {
 }
 
 async function appendMany(exchange: Exchange, query: LineQuery, stream: Stream, position?: Publishing): Promise<void> {
-  const tally = new AppendTally(stream, position);
+  const tally = new AppendTally(stream, exchange.gone, position);
   // Were later ids taken while earlier ones are refused, sending those again would find them below the last one.
   const inFlightBytes = position === undefined ? IN_FLIGHT_BYTES_MAX : 0;
   const appender = new BoundedAppender(tally, inFlightBytes);

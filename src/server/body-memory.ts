@@ -29,7 +29,6 @@ export class BodyMemory {
     ];
   }
 
-  /** `client.gone` is read only for a large body: a signal and its reason cost a tenth of a small request. */
   claim(client: { readonly gone: AbortSignal }): BodyRoom {
     const taken = new Set<Places>();
     return {

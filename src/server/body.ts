@@ -8,7 +8,8 @@ import { ByteCollector } from '../lines/byte-collector.ts';
 import { gunzipped, isGzip } from '../lines/gunzip.ts';
 import { type Chunks, startOf } from '../lines/input-decoder.ts';
 import { JsonProblem, scanJson } from '../lines/json-scanner.ts';
-import { ClientGone, type Exchange } from './exchange.ts';
+import { ClientGone } from './connections.ts';
+import type { Exchange } from './exchange.ts';
 import { badRequest, type HttpError } from './problem.ts';
 
 /** The largest metadata fits with every character escaped. This bounds the number of values too. */

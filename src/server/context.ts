@@ -3,6 +3,7 @@ import type { LineMemory } from '../codec/line-memory.ts';
 import type { Store } from '../store/store.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { BodyMemory } from './body-memory.ts';
+import type { Connections } from './connections.ts';
 import type { RequestMetrics } from './request-metrics.ts';
 import { HttpError } from './problem.ts';
 import type { ServerSettings } from './options.ts';
@@ -17,6 +18,7 @@ export interface ServerContext {
   readonly metrics: RequestMetrics;
   readonly sampler: Sampler;
   readonly layout: Layout;
+  readonly connections: Connections;
   readonly bodyMemory: BodyMemory;
   readonly publisherOrder: PublisherOrder;
   /** The turn of a write that must be the one to create its target. */

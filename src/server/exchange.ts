@@ -1,15 +1,11 @@
 /** One request and its answer, as handlers see them. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { ClientGone } from './connections.ts';
 import type { ServerContext } from './context.ts';
 import { badRequest } from './problem.ts';
 
 const JSON_MEDIA_TYPE = 'application/json';
 const WHOLE = /^\d{1,16}$/;
-
-/** The client has gone: nothing is left to answer. */
-export class ClientGone extends Error {
-  override readonly name = 'ClientGone';
-}
 
 /** Sent with every answer: what a store holds is nobody's page, script or frame. */
 export const SAFE_HEADERS: Readonly<Record<string, string>> = {
@@ -25,8 +21,9 @@ export class Exchange {
   readonly response: ServerResponse;
   readonly context: ServerContext;
   readonly parameters: Readonly<Record<string, string>>;
+  /** Aborted when the client goes. */
+  readonly gone: AbortSignal;
   readonly #query: URLSearchParams;
-  #gone: AbortController | undefined;
   #warnings: string[] | undefined;
 
   constructor(
@@ -40,19 +37,8 @@ export class Exchange {
     this.response = response;
     this.context = context;
     this.parameters = parameters;
+    this.gone = context.connections.of(request.socket).gone;
     this.#query = query;
-  }
-
-  /** Aborted when the client goes. */
-  get gone(): AbortSignal {
-    if (this.#gone === undefined) {
-      const gone = new AbortController();
-      this.#gone = gone;
-      const abort = (): void => gone.abort(new ClientGone());
-      if (this.response.destroyed) abort();
-      else this.response.once('close', abort);
-    }
-    return this.#gone.signal;
   }
 
   /** Aborted when the client goes, or the server stops. */

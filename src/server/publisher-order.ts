@@ -2,6 +2,8 @@
  * Keeps overlapping requests of one publisher in order. A body arrives chunk by chunk: without this, a later request
  * could pass ids that are still on their way or were refused, and those would be answered as duplicates.
  */
+import { onAbort } from '../base/abort-listeners.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
 import type { Publisher } from '../tracking/publisher.ts';
 
 /** Bounds the memory of an outage; the oldest are forgotten first. */
@@ -11,14 +13,15 @@ interface ActiveRequest {
   readonly firstId: number;
   /** An upper bound: the body may not have arrived. */
   readonly lastId: number;
-  readonly ended: Promise<void>;
+  /** Wakes the requests that wait for its end. */
+  readonly waiting: Set<() => void>;
   end(): void;
 }
 
 /** One request's place among those of its publisher. */
 export interface PublisherTurn {
-  /** Resolves when the request's ids cannot pass those of another active request. */
-  wait(publisher: Publisher): Promise<void>;
+  /** Resolves when the request's ids cannot pass those of another active request. Rejects once `gone`. */
+  wait(publisher: Publisher, gone: AbortSignal): Promise<void>;
   failed(error: unknown): void;
   /** The request sends no more ids. */
   end(): void;
@@ -37,19 +40,20 @@ export class PublisherOrder {
     const key = JSON.stringify([stream, reference]);
     const active = this.#active.get(key) ?? new Set();
     let found: Publisher | undefined;
-    let wake: () => void;
     const end = (): void => {
       if (active.delete(request) && active.size === 0) this.#active.delete(key);
-      wake();
+      for (const wake of request.waiting) wake();
     };
     const lastId = firstId + records - 1;
-    const request = { firstId, lastId, end, ended: new Promise<void>((resolve) => (wake = resolve)) };
+    const request = { firstId, lastId, end, waiting: new Set<() => void>() };
     this.#active.set(key, active.add(request));
     return {
-      wait: async (publisher) => {
+      wait: async (publisher, gone) => {
         for (let before = preceding(active, firstId); before !== undefined; before = preceding(active, firstId)) {
           if (firstId <= ((await publisher.lastPublishingId()) ?? -1) + 1) break;
-          await before.ended;
+          if (active.has(before) && !gone.aborted) await endOf(before, gone);
+          // Retryable, so that the requests behind it do not pass its ids.
+          if (gone.aborted) throw new MillraceError('ERR_MILLRACE_QUEUE_FULL', 'its sender gave up while it waited');
         }
         // A retry replaces the requests before it, which may have stalled: later ones wait for the retry instead.
         for (const other of active) {
@@ -87,6 +91,19 @@ export class PublisherOrder {
     this.#unreportedCount -= reports.length;
     return reports;
   }
+}
+
+/** Resolves also when the client goes. */
+function endOf({ waiting }: ActiveRequest, gone: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const wake = (): void => {
+      waiting.delete(wake);
+      forget();
+      resolve();
+    };
+    const forget = onAbort(gone, wake);
+    waiting.add(wake);
+  });
 }
 
 function reportOf({ firstId, lastId }: ActiveRequest, error: unknown): Report {

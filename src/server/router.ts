@@ -14,6 +14,8 @@ export interface Route {
   readonly headers?: readonly string[];
   /** Whether the handler evaluates `If-Match` and `If-None-Match` itself. */
   readonly checksPreconditions?: true;
+  /** Whether the handler calls `checkBacklog` itself, because a publisher has to know of the refusal. */
+  readonly checksBacklog?: true;
   /** Answered without a token, and to pages of other origins: it holds nothing of the store. */
   readonly isOpen?: true;
   readonly handle: (exchange: Exchange) => Promise<void> | void;

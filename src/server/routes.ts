@@ -53,7 +53,10 @@ export const ROUTES: readonly Route[] = [
   guarded('patchStream', 'PATCH', STREAM, patchStream),
   guarded('deleteStream', 'DELETE', STREAM, deleteStream),
   guarded('trimStream', 'POST', `${STREAM}/trim`, trimStream),
-  checking(taking(PUBLISHER_HEADERS, guarded('appendRecords', 'POST', `${STREAM}/records`, append, APPEND))),
+  {
+    ...checking(taking(PUBLISHER_HEADERS, guarded('appendRecords', 'POST', `${STREAM}/records`, append, APPEND))),
+    checksBacklog: true,
+  },
   guarded('commitBatch', 'POST', '/v1/batch', commitBatch),
   taking(HISTORY, guarded('readRecords', 'GET', `${STREAM}/records`, readRange, RANGE)),
   checking(guarded('readRecord', 'GET', `${STREAM}/records/{offset}`, readOne)),

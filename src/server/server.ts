@@ -12,16 +12,17 @@ import { KIB } from '../limits/limits.ts';
 import type { Store } from '../store/store.ts';
 import { Access, isLoopback } from './access.ts';
 import { BodyMemory } from './body-memory.ts';
+import { ClientGone, Connections } from './connections.ts';
 import type { ServerContext } from './context.ts';
 import { Layout } from './layout.ts';
-import { ClientGone, Exchange, SAFE_HEADERS } from './exchange.ts';
+import { Exchange, SAFE_HEADERS } from './exchange.ts';
 import { type ServeOptions, serverSettings, type ServerSettings } from './options.ts';
 import { Places } from './places.ts';
 import { routePasses } from './preconditions.ts';
 import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
 import { PublisherOrder } from './publisher-order.ts';
 import { RequestMetrics } from './request-metrics.ts';
-import { type Match, Router } from './router.ts';
+import { type Match, type Route, Router } from './router.ts';
 import { ROUTES } from './routes.ts';
 import { Sampler } from './sampler.ts';
 
@@ -106,6 +107,7 @@ export async function serve(store: Store, options: ServeOptions = {}): Promise<S
     metrics: new RequestMetrics(),
     sampler: new Sampler(store, monotonic),
     layout: new Layout(store, monotonic),
+    connections: new Connections(),
     bodyMemory: new BodyMemory(settings.maxLineBytes),
     publisherOrder: new PublisherOrder(),
     creations: new Places(1),
@@ -114,6 +116,7 @@ export async function serve(store: Store, options: ServeOptions = {}): Promise<S
   };
   const access = new Access({ ...settings, loopback });
   const server = makeServer(settings, new Handler(context, access, new Router(ROUTES)));
+  server.on('connection', (socket: Socket) => context.connections.add(socket));
   await listen(server, settings.port, address);
   context.sampler.start();
   const { port } = server.address() as AddressInfo;
@@ -212,7 +215,8 @@ class Handler {
       checkQuery(given, match.route.query);
       const exchange = new Exchange(request, response, this.#context, match.parameters, given);
       warnOfHeaders(exchange, match.route.headers ?? []);
-      if (match.route.checksPreconditions === true || (await routePasses(exchange))) await match.route.handle(exchange);
+      if (match.route.method === 'GET') await carryOut(exchange, match.route);
+      else await this.#context.connections.writing(request.socket, () => carryOut(exchange, match.route));
     } catch (error) {
       this.#fail(request, response, error);
     } finally {
@@ -243,6 +247,11 @@ class Handler {
     response.writeHead(problem.status, { ...SAFE_HEADERS, ...headers, 'content-type': PROBLEM_MEDIA_TYPE });
     response.end(`${JSON.stringify(problem)}\n`);
   }
+}
+
+async function carryOut(exchange: Exchange, route: Route): Promise<void> {
+  if (route.method !== 'GET' && route.checksBacklog !== true) exchange.context.connections.checkBacklog();
+  if (route.checksPreconditions === true || (await routePasses(exchange))) await route.handle(exchange);
 }
 
 /** Lets a client that was answered before it had sent everything read the answer. */

@@ -57,11 +57,6 @@ suite('bodies in memory', () => {
     await memory.claim(STAYING).hold(33 * MIB);
   });
 
-  test('a small one needs no signal for its client', async () => {
-    const gone = (): never => assert.fail('the signal was made');
-    await new BodyMemory(MIB).claim(Object.defineProperty({ ...STAYING }, 'gone', { get: gone })).hold(1_000);
-  });
-
   test('eight large ones grow at once, however large the largest may be', async () => {
     const memory = new BodyMemory(128 * MIB);
     const rooms = Array.from({ length: 8 }, () => memory.claim(STAYING));

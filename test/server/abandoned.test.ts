@@ -1,0 +1,131 @@
+/** Requests whose clients go away while the ring is full. */
+import assert from 'node:assert/strict';
+import { type ClientRequest, request as httpRequest } from 'node:http';
+import { connect } from 'node:net';
+import { test, type TestContext } from 'node:test';
+import { serve } from '../../src/server.ts';
+import { ABANDONED_MAX } from '../../src/server/connections.ts';
+import { atEnd } from '../support/at-end.ts';
+import { until } from '../support/child-processes.ts';
+import { storeBehindOutages } from '../support/full-ring.ts';
+import { texts } from '../support/test-store.ts';
+import { answerOf } from './server-fixture.ts';
+
+const RECORDS = '/v1/streams/s/records';
+const LINES = `${RECORDS}?format=lines`;
+const publishing = (id: number) => ({ 'millrace-publisher': 'p', 'millrace-publishing-id': id });
+
+async function inOutage(t: TestContext, diskless = false) {
+  const { store, fill, recover, queuedBytes } = await storeBehindOutages(t, diskless);
+  const stream = await store.stream('s');
+  await stream.append('first');
+  await stream.publisher('p').lastPublishingId();
+  const server = await serve(store, { port: 0, shutdownGrace: 0 });
+  atEnd(t, () => server.close());
+  fill();
+  const start = (path: string, headers: object = {}): ClientRequest =>
+    httpRequest(server.url + path, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', ...headers },
+      agent: false,
+    }).on('error', () => undefined);
+  /** Not counting the request that asks. */
+  const active = (count: number): Promise<void> =>
+    until(`${count} active requests`, async () =>
+      (await (await fetch(`${server.url}/metrics`)).text()).includes(`millrace_http_active ${count + 1}\n`),
+    );
+  const queued = async (path: string, body: string, headers?: object): Promise<ClientRequest> => {
+    const before = queuedBytes();
+    const request = start(path, headers).end(body);
+    await until('the records to be queued', async () => queuedBytes() > before);
+    return request;
+  };
+  const stored = async (): Promise<unknown[]> => {
+    recover();
+    await stream.append('last');
+    return texts(stream.read());
+  };
+  const pipeline = (requests: string) => {
+    const socket = connect(Number(new URL(server.url).port), '127.0.0.1');
+    socket.write(requests);
+    return socket;
+  };
+  return { start, active, queued, stored, pipeline, recover, queuedBytes };
+}
+
+function raw(method: string, path: string, body: string): string {
+  const headers = `Host: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`;
+  return `${method} ${path} HTTP/1.1\r\n${headers}\r\n\r\n${body}`;
+}
+
+for (const diskless of [false, true]) {
+  test(`no appending route leaves anything behind${diskless ? ', without a WAL' : ''}`, async (t) => {
+    const { active, queued, stored, queuedBytes } = await inOutage(t, diskless);
+    const before = queuedBytes();
+    for (const [path, body, headers] of [
+      [RECORDS, 'one'],
+      [`${RECORDS}?expectedOffset=1`, 'one'],
+      [LINES, 'a\nb\n'],
+      [`${LINES}&expectedOffset=1`, 'a\nb\n'],
+      ['/v1/batch', '{"appends":[{"stream":"s","records":[{"value":"a"}]}]}'],
+      [RECORDS, 'one', publishing(0)],
+      [LINES, 'a\nb\n', publishing(0)],
+    ] as const) {
+      (await queued(path, body, headers)).destroy();
+      await active(0);
+      assert.equal(queuedBytes(), before, path);
+    }
+    assert.deepEqual(await stored(), ['first', 'last']);
+  });
+}
+
+test('pipelined requests are all withdrawn', async (t) => {
+  const { pipeline, active, stored } = await inOutage(t);
+  const socket = pipeline(raw('POST', RECORDS, 'one').repeat(20));
+  await active(20);
+  socket.destroy();
+  await active(0);
+  assert.deepEqual(await stored(), ['first', 'last']);
+});
+
+test('a reset is noticed although the rest of the body is not being read', async (t) => {
+  const { active, queued, stored } = await inOutage(t);
+  const request = await queued(LINES, `${'x'.repeat(999)}\n`.repeat(2_000), publishing(0));
+  await active(1);
+  request.socket?.resetAndDestroy();
+  await active(0);
+  assert.deepEqual(await stored(), ['first', 'last']);
+});
+
+test('the ids of a publisher that gave up are not passed, and are no duplicates when they are resent', async (t) => {
+  const { start, active, queued, stored, recover } = await inOutage(t);
+  const inQueue = await queued(LINES, 'a\n', publishing(0));
+  const inLine = start(LINES, publishing(2)).end('c\n');
+  await active(2);
+  inLine.destroy();
+  await active(1);
+  inQueue.destroy();
+  await active(0);
+  recover();
+  const post = async (id: number, body: string) => (await answerOf(start(LINES, publishing(id)).end(body))).json();
+  assert.deepEqual((await post(3, 'd\n'))['details'], { reference: 'p', refusedPublishingId: 0 });
+  assert.equal((await post(0, 'a\nb\n'))['records'], 2);
+  assert.deepEqual((await post(3, 'd\n'))['details'], { reference: 'p', refusedPublishingId: 2 });
+  assert.equal((await post(2, 'c\nd\n'))['records'], 2);
+  assert.deepEqual(await stored(), ['first', 'a', 'b', 'c', 'd', 'last']);
+});
+
+test('writes that cannot be withdrawn are bounded, and the server takes more once they have ended', async (t) => {
+  const { start, pipeline, active, recover } = await inOutage(t);
+  const socket = pipeline(raw('PUT', '/v1/streams/s/consumers/c?durable=true', '{"offset":0}').repeat(ABANDONED_MAX));
+  await active(ABANDONED_MAX);
+  socket.destroy();
+  const batch = () => answerOf(start('/v1/batch').end('no JSON'));
+  await until('a refusal', async () => (await batch()).code === 'ERR_MILLRACE_QUEUE_FULL');
+  assert.equal((await answerOf(start(RECORDS, publishing(0)).end('a'))).status, 503);
+  recover();
+  await active(0);
+  const early = await answerOf(start(RECORDS, publishing(1)).end('b'));
+  assert.deepEqual(early.json()['details'], { reference: 'p', refusedPublishingId: 0 });
+  assert.equal((await answerOf(start(RECORDS, publishing(0)).end('a'))).status, 200);
+});
