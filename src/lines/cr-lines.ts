@@ -4,8 +4,7 @@
  * line is held back, which is not whole yet in any case.
  */
 import { ByteCollector } from './byte-collector.ts';
-import type { Warn } from './input-forms.ts';
-import { JsonProblem, scanJson } from './json-scanner.ts';
+import { isJson, type Warn } from './input-forms.ts';
 
 const NEWLINE = 10;
 const CARRIAGE_RETURN = 13;
@@ -106,15 +105,5 @@ export class CrLines {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     this.#options.warn('every CR is taken as a line end, because the first line could not be stored otherwise');
-  }
-}
-
-function isJson(text: Buffer): boolean {
-  try {
-    scanJson(text);
-    return true;
-  } catch (error) {
-    if (error instanceof JsonProblem) return false;
-    throw error;
   }
 }

@@ -17,6 +17,7 @@ const CR_REMEDY = "if they end lines, convert it with tr '\\r' '\\n'";
 const CR_LINES = `the input has a line with CRs in it: ${CR_REMEDY}`;
 
 const HEAD_BYTES = 300;
+const NEWLINE = 10;
 const CARRIAGE_RETURN = 13;
 const CLOSE_BRACE = 0x7d;
 const ARRAY_START = /^\s*\[\s*(?:[[{"]|[-\d.]+\s*,)/;
@@ -43,6 +44,22 @@ export function formOf(line: Buffer): string | undefined {
 /** Needs only the beginning of a line, however long it is. */
 export function beginsLikeArray(line: Buffer): boolean {
   return ARRAY_START.test(headOf(line));
+}
+
+/** Whether the first line is a whole JSON value, and more follows. */
+export function isJsonLines(text: Buffer): boolean {
+  const end = text.indexOf(NEWLINE);
+  return end > 0 && afterSpace(text, end) < text.length && isJson(text.subarray(0, end));
+}
+
+export function isJson(text: Buffer): boolean {
+  try {
+    scanJson(text);
+    return true;
+  } catch (error) {
+    if (error instanceof JsonProblem) return false;
+    throw error;
+  }
 }
 
 /** Watches lines that are stored as values for a sign that they were meant otherwise. */

@@ -4,6 +4,7 @@ import { MillraceError, isMillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import { LARGE_BODY_BYTES, MIB } from '../limits/limits.ts';
 import { BoundedAppender } from '../lines/bounded-appender.ts';
+import { isJsonLines } from '../lines/input-forms.ts';
 import { checkLimits, LINE_FORMATS } from '../lines/line-reader.ts';
 import { headersOfText, type LineRecord } from '../lines/record-line.ts';
 import { secondsWarning } from '../lines/seconds-warning.ts';
@@ -129,11 +130,16 @@ async function appendOne(
   const maxBytes = Math.min(maxBodyBytes, maxLineBytes, Math.max(LARGE_BODY_BYTES, stream.maxRecordBytes));
   const signal = exchange.gone;
   // Wrapped, so that the value is not kept here while the answer is awaited.
-  const { answer } = await bytesOf(exchange, maxBytes).then((value) => ({
-    answer:
-      position?.publisher.appendUntil(signal, position.firstPublishingId, value, options) ??
-      stream.append(value, { ...options, signal }).then((offset) => ({ offset, duplicate: false })),
-  }));
+  const { answer } = await bytesOf(exchange, maxBytes).then((value) => {
+    if (mediaTypeOf(exchange) === 'application/json' && isJsonLines(value)) {
+      exchange.warn('the body looks like JSON lines, but is stored as one record: format=lines stores one per line');
+    }
+    return {
+      answer:
+        position?.publisher.appendUntil(signal, position.firstPublishingId, value, options) ??
+        stream.append(value, { ...options, signal }).then((offset) => ({ offset, duplicate: false })),
+    };
+  });
   // The publisher's next request may share this one's commit.
   position?.turn.end();
   const warning = secondsWarning(options.timestamp);

@@ -85,3 +85,11 @@ test('a line of a publisher has one id, whatever CRs it holds and however lines 
     requests.flat(),
   );
 });
+
+test('JSON lines that are sent as one JSON document get a warning, and a pretty-printed document none', async (t) => {
+  const client = await served(t);
+  const headers = { 'content-type': 'application/json' };
+  const warnings = async (body: string) => (await client.ask('POST', PATH, { headers, body })).json()['warnings'];
+  assert.match(String(await warnings('{"n":1}\r\n{"n":2}\r\n')), /looks like JSON lines.*format=lines/);
+  for (const body of ['{\n"n": 1\n}\n', '{"n":1}\n\n']) assert.equal(await warnings(body), undefined);
+});
