@@ -30,7 +30,7 @@ export interface KeySelectionOptions {
   readonly completeUpTo: number;
   /** Tombstones with an earlier timestamp go, where the job is complete. */
   readonly tombstonesBefore: number;
-  /** A tombstone with a later timestamp has no usable age: it goes once a record behind it is old. Default none. */
+  /** A tombstone with a later timestamp has no usable age: it goes only with `dropsFuture`. Default none. */
   readonly futureAfter?: number;
   /** Those tombstones have had their time, and go now. Default false. */
   readonly dropsFuture?: boolean | undefined;
@@ -42,16 +42,14 @@ export interface KeySelectionOptions {
 
 export async function selectLatest(pass: KeyedPass, options: KeySelectionOptions): Promise<KeptRecords> {
   const kept = new KeptRecords(options.records);
-  const { tombstones, unplaced, lastOld } = await dropReplaced(pass, kept, options).finally(() =>
-    options.spill?.close(),
-  );
+  const { tombstones, unplaced } = await dropReplaced(pass, kept, options).finally(() => options.spill?.close());
   const { futureAfter = Infinity, dropsFuture = false } = options;
   // Without its older records a tombstone hides nothing; those of an unplaced key are still there.
   if (!tombstones || unplaced) return kept;
   await pass((record) => {
     if (!record.isTombstone || !kept.isKept(record.ordinal)) return;
     const isFuture = record.timestamp > futureAfter;
-    const isOld = isFuture ? dropsFuture || record.ordinal < lastOld : record.timestamp < options.tombstonesBefore;
+    const isOld = isFuture ? dropsFuture : record.timestamp < options.tombstonesBefore;
     if (isOld && record.ordinal < options.completeUpTo) kept.drop(record.ordinal);
     else options.onTombstoneKept?.();
   });
@@ -61,21 +59,19 @@ export async function selectLatest(pass: KeyedPass, options: KeySelectionOptions
 async function dropReplaced(
   pass: KeyedPass,
   kept: KeptRecords,
-  { index, spill, checkCancelled, tombstonesBefore }: KeySelectionOptions,
-): Promise<{ readonly tombstones: boolean; readonly unplaced: boolean; readonly lastOld: number }> {
+  { index, spill, checkCancelled }: KeySelectionOptions,
+): Promise<{ readonly tombstones: boolean; readonly unplaced: boolean }> {
   let tombstones = false;
   let unplaced = false;
-  let lastOld = -1;
   const replace = (before: number | undefined, ordinal: number): void => {
     // A key for which there is no room keeps all its records: more than needed, and never wrong.
     if (before === undefined) unplaced = true;
     else if (before >= 0) kept.drop(before);
     assert(before === undefined || before < ordinal, 'records come in the order of offsets');
   };
-  const putRecord = ({ key, ordinal, isTombstone, timestamp }: KeyedRecord): void => {
+  const putRecord = ({ key, ordinal, isTombstone }: KeyedRecord): void => {
     replace(index.put(key, ordinal), ordinal);
     tombstones ||= isTombstone;
-    if (timestamp < tombstonesBefore) lastOld = ordinal;
   };
   const putSpilled = (hash: number, held: Uint8Array, keyBytes: number, ordinal: number): void => {
     replace(index.putHeld(hash, held, keyBytes, ordinal), ordinal);
@@ -89,5 +85,5 @@ async function dropReplaced(
     index.begin(from, HASHES_END);
     await pass(putRecord);
   }
-  return { tombstones, unplaced, lastOld };
+  return { tombstones, unplaced };
 }

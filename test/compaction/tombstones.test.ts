@@ -93,13 +93,14 @@ suite('a tombstone in an idle stream', () => {
     assert.deepEqual(await tombstones(world, streamId), []);
   });
 
-  test('with a timestamp far ahead goes once a record behind it is old', async () => {
+  test('with a timestamp far ahead does not take the age of a backdated record behind it', async () => {
     const world = await World.open();
     const streamId = await world.stream('table', COMPACT);
     const late = (key: string) => ({ key, value: null, timestamp: START + 15 * DAY });
-    await world.append({ streamId, records: [late('early'), { key: 'k', value: 'v' }, late('last')] });
-    assert.equal(await jobsAfter(world, DAY + 1), 1);
-    assert.deepEqual(await tombstones(world, streamId), ['last']);
+    const backdated = { key: 'k', value: 'v', timestamp: START - 40 * DAY };
+    await world.append({ streamId, records: [late('early'), backdated, late('last')] });
+    assert.equal(await jobsAfter(world, HOUR), 1);
+    assert.deepEqual(await tombstones(world, streamId), ['early', 'last']);
   });
 
   test('stays, and causes no jobs, once its stream no longer compacts keys', async () => {

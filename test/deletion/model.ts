@@ -73,7 +73,8 @@ export class ModelStream {
   allowRemovals(clock: number): void {
     const { maxBytes = Infinity } = this.options.retention ?? {};
     for (const record of this.records) {
-      const aged = { ...record, timestamp: this.#oldestEvidence(record) };
+      // A record stamped more than a day ahead counts from its append.
+      const aged = record.timestamp > record.appendedAt + DAY ? { ...record, timestamp: record.appendedAt } : record;
       if (this.#replacedAt(record) < Infinity || this.isExpiredTombstone(aged, clock)) {
         record.mayBeGone = record.mayBeCompacted = true;
       }
@@ -91,15 +92,6 @@ export class ModelStream {
   isExpiredTombstone({ marker, key, timestamp }: ModelRecord, clock: number): boolean {
     const isTombstone = marker === undefined && key !== undefined && this.options.cleanup === 'compact';
     return isTombstone && timestamp + TOMBSTONE_RETENTION <= clock;
-  }
-
-  /** A record stamped more than a day ahead counts from its append, or is as old as any record behind it. */
-  #oldestEvidence({ offset, timestamp, appendedAt }: ModelRecord): number {
-    if (timestamp <= appendedAt + DAY) return timestamp;
-    return Math.min(
-      appendedAt,
-      ...this.records.filter((later) => later.offset > offset).map((later) => later.timestamp),
-    );
   }
 
   #hasExpired({ timestamp }: ModelRecord, clock: number): boolean {
