@@ -4,7 +4,8 @@
  */
 import { join } from 'node:path';
 import { writeWhole } from '../base/whole-file.ts';
-import { writeFailure } from '../errors/write-failure.ts';
+import type { MillraceError } from '../errors/millrace-error.ts';
+import { isDiskFull, writeFailure } from '../errors/write-failure.ts';
 import { blockBytes } from '../ring/block-format.ts';
 import { type RingGeometry, slotBase, slotIndexOf } from '../ring/geometry.ts';
 import type { FoundBlock } from './scan.ts';
@@ -31,18 +32,27 @@ export function copyLastWrite(
   return { slotIndex: slotIndexOf(geometry, slotSequence), position: writeStart, bytes };
 }
 
-/** The bytes stay the same, so a power loss in between changes nothing. Throws a coded error. */
-export async function repeatWrite(place: LanePlace, { slotIndex, position, bytes }: LastWrite): Promise<void> {
+/**
+ * The bytes stay the same, so a power loss in between changes nothing. Returns the error if the write finds no room, as
+ * on a copy-on-write file system: the store must then open for trims. Throws any other as a coded error.
+ */
+export async function repeatWrite(place: LanePlace, write: LastWrite): Promise<MillraceError | undefined> {
+  const { slotIndex, position, bytes } = write;
   const path = join(place.directory, slotFileName(place.lane, slotIndex));
+  let isWritten = false;
   try {
     const file = await place.fileSystem.open(path, { access: 'write' });
     try {
       await writeWhole(file, bytes, position);
+      isWritten = true;
       await file.sync();
     } finally {
       await file.close();
     }
+    return undefined;
   } catch (error) {
-    throw writeFailure(path, error);
+    const failure = writeFailure(path, error);
+    if (!isWritten && isDiskFull(failure)) return failure;
+    throw failure;
   }
 }

@@ -89,7 +89,8 @@ async function openLocalWriter(
   });
   // A store whose WAL worker never starts could only be closed again.
   if (isShort) await writer.whenStarted();
-  if (stranded !== undefined) writer.fail(stranded.failure);
+  const failure = stranded?.failure ?? log.failure;
+  if (failure !== undefined) writer.fail(failure);
   return { writer, compression, recovery: withLanes(report, lanes.reports), recovered: streams };
 }
 

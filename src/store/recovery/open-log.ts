@@ -2,6 +2,7 @@
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { selectStreams } from '../../coordinator/select-streams.ts';
+import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart } from '../../ring/producer.ts';
 import type { Compression } from '../../record/stream-config.ts';
@@ -40,6 +41,8 @@ export interface OpenedLog {
   readonly replaced: boolean;
   /** The lane had a shutdown marker. */
   readonly wasClean: boolean;
+  /** Its last write may not be durable, so it takes no appends until it is flushed. */
+  readonly failure: MillraceError | undefined;
 }
 
 /**
@@ -87,12 +90,12 @@ export async function recoverLog(
     clean,
     salvage: settings.salvage,
   });
-  if (lastWrite !== undefined) await repeatWrite(place, lastWrite);
+  const failure = lastWrite && (await repeatWrite(place, lastWrite));
   await rebuildSlotFiles(fileSystem, paths.wal, lane, geometry, ring, recovered.unusableFiles);
   if (settings.wal.preallocate)
     preallocate(place, { ring, geometry }, recovered.fillings, environment.freeBytes?.(paths.wal));
   const wasClean = clean !== undefined;
-  return { geometry, ring, recovered, report: recovered.report, replaced: false, wasClean };
+  return { geometry, ring, recovered, report: recovered.report, replaced: false, wasClean, failure };
 }
 
 /** Moves everything that was recovered into segments, before the store takes its first append. */

@@ -66,3 +66,17 @@ for (const compression of ['never', 'always'] as const) {
 }
 
 test('the manifest opens after a failed sync', () => check('never', '.log', (store) => store.stream('in doubt')));
+
+test('without room to repeat the last write, the store opens for reads and trims but takes no append', async () => {
+  const first = new SimulatedDisk({ direct: false });
+  await (await (await openUnflushed(first, 'never')).stream('s')).appendMany(['a', 'b']);
+  const second = first.copy();
+  first.disconnect();
+  second.onCall = ({ operation, path }) =>
+    operation === 'write' && !path.includes('/manifest/') ? { error: 'ENOSPC' } : undefined;
+  const store = await openIn(new SimulatedEnvironment({ fileSystem: second }), { dir: '/store' });
+  const stream = await store.stream('s');
+  await assert.rejects(stream.append('c'), { code: 'ERR_MILLRACE_DISK_FULL' });
+  await stream.trim(1);
+  assert.deepEqual(await texts(stream.read()), ['b']);
+});
