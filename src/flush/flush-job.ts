@@ -40,6 +40,8 @@ export interface FlushJob {
   readonly snapshots: ReadonlyMap<number, TrackingSnapshot>;
   /** Of its streams that still exist, by id: what is dead need not be written. Default: everything is. */
   readonly logStarts?: ReadonlyMap<number, number> | undefined;
+  /** Deleted streams whose records must not be written. Default none. */
+  readonly omitted?: ReadonlySet<number>;
   /** The coordinator assigns offsets: those in the frames are counted by this process. */
   readonly relative: boolean;
   /** Where offsets are relative: by stream, the ascending local offsets at which a new run starts. Default none. */
@@ -81,7 +83,7 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
   try {
     for (const { streamId, positions } of groups) {
       const logStart = job.logStarts === undefined ? 0 : job.logStarts.get(streamId);
-      if (logStart === undefined) continue;
+      if (logStart === undefined || job.omitted?.has(streamId) === true) continue;
       const snapshot = job.snapshots.get(streamId);
       const settled = positions.length === 0 ? nothingAt(snapshot) : settleFrames(view, positions);
       if (settled.truncation !== undefined) truncations.push({ streamId, ...settled.truncation });

@@ -100,6 +100,8 @@ const NOTHING_FLUSHED: Readonly<FlushCounters> = {
 
 export class FlushScheduler {
   readonly counters: FlushCounters = { ...NOTHING_FLUSHED };
+  /** Deleted streams whose records the jobs to come leave out. */
+  readonly omitted: Set<number> = new Set();
   readonly #options: FlushOptions;
   readonly #keys: string[] = [];
   /** By both clocks: the monotonic one misses a suspended machine, and a jump that ends reservations. */
@@ -243,6 +245,7 @@ export class FlushScheduler {
       compression,
       snapshots,
       logStarts: this.#logStarts.get(slots),
+      omitted: new Set(this.omitted),
       relative,
       cuts: cutsOf(slots.flatMap((slot) => this.#options.batches?.(slot) ?? [])),
       gentle: !this.#hurried && this.#options.isPressed?.(lane.lane) === false,

@@ -18,7 +18,7 @@ import { checkRoomToOpen, needsFlush } from './open-limit.ts';
 import { OpenStream, type Refusals } from './open-stream.ts';
 import type { StoreParts } from './parts.ts';
 import { RECENT_STREAMS, StreamRegistry } from './stream-registry.ts';
-import { flushBeforeDeletion } from './wal-trims.ts';
+import { omitFromFlushes } from './wal-trims.ts';
 
 /** Streams whose configuration is looked up at once, besides the recently used ones. */
 const CONFIGS_AT_ONCE = 8_192;
@@ -230,13 +230,13 @@ export class OpenStreams {
     open?.handle.markDeleted();
     let deleted: boolean;
     try {
-      await flushBeforeDeletion(writer, description);
       deleted = await coordinator.deleteStream(streamId);
     } catch (error) {
       // The stream is still there, and appends that wait for room go on from the same state.
       if (open?.streamId === streamId) open.handle = new Stream(description, open, this.#context);
       throw error;
     }
+    omitFromFlushes(writer, description);
     writer.lane.memtable.dropStream(streamId);
     // Another process may have replaced the stream that is open here.
     if (open !== undefined && open.streamId !== streamId) this.#forget(open);

@@ -23,11 +23,12 @@ export async function trimUnflushed(
   return trimmed;
 }
 
-/** A deleted stream has no deletion deadline any more: its records get theirs only if they are in segments by then. */
-export async function flushBeforeDeletion(writer: StoreWriter, { streamId, config }: StreamDescription): Promise<void> {
+/** A deleted stream has no deletion deadline any more, so its unflushed records are kept out of segments. */
+export function omitFromFlushes(writer: StoreWriter, { streamId, config }: StreamDescription): void {
   if (config.deletionDeadline === undefined || !writer.assignsOffsets) return;
-  const { memtable, queuedBytes } = writer.lane;
-  if (memtable.firstOffset(streamId) === undefined && !memtable.hasTruncations(streamId) && queuedBytes === 0) return;
-  // The writer reports its own failure, and a deletion is the way out of a full disk.
-  await writer.flushOwn?.().catch(() => undefined);
+  const { lane, flush } = writer;
+  flush.omitted.add(streamId);
+  const forget = (): void => lane.holds.afterFlush(() => flush.omitted.delete(streamId));
+  if (lane.hasQueue) lane.drained().then(forget, forget);
+  else forget();
 }

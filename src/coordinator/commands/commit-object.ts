@@ -28,7 +28,9 @@ export function commitObject(state: State, commit: ObjectCommit): Decision<Commi
   const refused: number[] = [];
   for (const asked of commit.runs) {
     const { run, answer } = watermarks.place(asked, relative);
-    if (answer.refused === true) refused.push(runs.length);
+    // The flush was under way as the stream was deleted. Its deadline is unknown by now, so the bytes are due at once.
+    const isErased = wal !== undefined && answer.firstOffset === undefined && state.hasErasedStream;
+    if (answer.refused === true || isErased) refused.push(runs.length);
     runs.push(run);
     answers.push(answer);
   }

@@ -42,6 +42,7 @@ const CHANGES: { readonly [Type in StateEvent['type']]: (state: State, event: Ev
 export function apply(state: State, event: StateEvent): void {
   const change = CHANGES[event.type] as (state: State, event: StateEvent) => void;
   change(state, event);
+  if ('streamId' in event) state.edits += 1;
   reindexAfter(state, event);
 }
 
@@ -88,6 +89,7 @@ function commitObject(state: State, event: EventOf<'objectCommitted'>): void {
       assert(run.streamId < state.nextStreamId, 'a run of an unknown stream is of a deleted one');
       asAsked = false;
       answer.push(ANSWER_DELETED);
+      if (refused.has(index)) object.rewriteBy = state.now;
       continue;
     }
     if (refused.has(index)) {

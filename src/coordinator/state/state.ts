@@ -50,6 +50,10 @@ export class State {
   /** Derived from the rows, and in no snapshot. */
   readonly indexes: Map<StreamKey, StreamIndex> = new Map();
   reconfigurations = 0;
+  /** Counts the events that change a stream without passing through the WAL. */
+  edits = 0;
+  /** A stream with a deletion deadline was deleted since the state was loaded. */
+  hasErasedStream = false;
   readonly deadMetadata: DeadMetadata = new DeadMetadata();
   /** What the streams count against `heapBytes`. */
   catalogueBytes = 0;
@@ -84,6 +88,7 @@ export class State {
     this.configured.delete(stream);
     this.trimming.delete(stream);
     this.catalogueBytes -= heapBytesOf(stream.name) + metadataHeapBytes(stream.metadata);
+    this.hasErasedStream ||= stream.config.deletionDeadline !== undefined;
     this.deadMetadata.deleted(stream, this.now);
   }
 
