@@ -26,8 +26,18 @@ export interface BackupSource {
   readonly isFollower?: boolean;
   /** The shape that a restored store's WAL is to have. */
   wal(): BackupHead['wal'];
-  /** The state now, as image `number` that begins at `position`. */
-  image(number: number, position: number): Promise<StateImage>;
+  /** The store now, for image `number` that begins at `position`. */
+  instant(number: number, position: number): Promise<Instant>;
+}
+
+/** A state that the store had. */
+export interface Instant {
+  /** The store's own objects that it needs. */
+  readonly objects: readonly ImageObject[];
+  /** Why records of the WAL may be missing from it. */
+  readonly walProblem: string | undefined;
+  /** Called once the target has `objects`. Writes the records of the WAL there. */
+  complete(place: BackupPlace): Promise<StateImage>;
 }
 
 /** How a backup is taken. */
@@ -59,6 +69,11 @@ export interface BackupReport {
   readonly removedBackups: number;
   /** Why older backups or their segments are still there; absent if none are. The next backup tries again. */
   readonly deletionError?: MillraceError;
+  /**
+   * Why the WAL could not be read as of one instant; absent if it could. The backup may then lack unflushed records
+   * although it has trims and deletions that came after them.
+   */
+  readonly walProblem?: string;
 }
 
 /** How often the state is read anew because objects of the one before were deleted during the copy. */
@@ -74,7 +89,7 @@ export async function takeBackup(
   const number = (numbers.at(-1) ?? 0) + 1;
   const present = await findPresent(source, place, numbers.at(-1));
   const copied = { objects: 0, bytes: 0 };
-  const image = await copyInstant(source, place, runner, options, number, present, copied);
+  const { image, walProblem } = await copyInstant(source, place, runner, options, number, present, copied);
   const bytes = sumOf(image.objects);
   const { now, streams, records, objects, encoded } = image;
   const head: BackupHead = {
@@ -100,40 +115,45 @@ export async function takeBackup(
     copiedObjects: copied.objects,
     copiedBytes: copied.bytes,
     ...removal,
+    ...(walProblem === undefined ? {} : { walProblem }),
   };
 }
 
 /** Copies until the target has every object of one instant; returns that instant. */
 async function copyInstant(
   source: BackupSource,
-  { objects: target, descriptor }: BackupPlace,
+  place: BackupPlace,
   runner: Pick<CopyRunner, 'copy'>,
   options: BackupOptions,
   number: number,
   present: ReadonlyMap<string, Trust>,
   copied: { objects: number; bytes: number },
-): Promise<StateImage> {
+): Promise<{ image: StateImage; walProblem: string | undefined }> {
+  const { objects: target, descriptor } = place;
   const there = new Map(present);
-  for (let instant = 1; ; instant += 1) {
-    const image = await source.image(number, BACKUP_HEAD_BYTES);
-    const uncopied = image.objects.filter(({ key }) => there.get(key)?.named !== true);
+  const count = ({ key, bytes }: ImageObject): void => {
+    there.set(key, { bytes, named: true });
+    copied.objects += 1;
+    copied.bytes += bytes;
+  };
+  for (let attempt = 1; ; attempt += 1) {
+    const instant = await source.instant(number, BACKUP_HEAD_BYTES);
+    const uncopied = instant.objects.filter(({ key }) => there.get(key)?.named !== true);
     const held = await holdSegments(source.objects, source.isFollower === true ? uncopied : [], runner, target);
     try {
       const missing: CopyJob[] = [];
-      for (const object of image.objects) {
+      for (const object of instant.objects) {
         if (await isThere(target, source.storeId, object, there)) continue;
         const { storeId, objects: from } = source;
         missing.push({ type: 'copy', from, to: descriptor, storeId, ...object });
       }
-      await copyAll(missing, held, options, ({ key, bytes }) => {
-        there.set(key, { bytes, named: true });
-        copied.objects += 1;
-        copied.bytes += bytes;
-      });
-      return image;
+      await copyAll(missing, held, options, count);
+      const image = await instant.complete(place);
+      for (const object of image.objects) if (!there.has(object.key)) count(object);
+      return { image, walProblem: instant.walProblem };
     } catch (error) {
       // Its grace ended: another process compacts the store, or has trimmed it. A later instant does without it.
-      if (!isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND') || instant === INSTANTS_MAX) throw error;
+      if (!isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND') || attempt === INSTANTS_MAX) throw error;
     } finally {
       await held.close();
     }

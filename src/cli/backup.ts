@@ -30,8 +30,8 @@ export function backupCommand(): Command {
     .summary('back up a store')
     .description(
       'Copies a store into a directory or a bucket. Backups are atomic, and after the first only new segments ' +
-        'are copied. Needs only read access. If another process has the store open, or it cannot be written, the ' +
-        'backup holds the flushed records; otherwise the write-ahead log is recovered first.',
+        'are copied. Needs only read access, and works beside a running writer. The backup holds a state that the ' +
+        'store had, with the records in its write-ahead log.',
     )
     .argument('<dir>', 'directory of the store', parseDirectory)
     .argument('<target>', `${TARGET_HELP}; one target per store`, parseTarget)
@@ -56,7 +56,7 @@ async function backup(dir: string, target: string, { keep, objects, json }: Back
         store.backup(place, { signal, progress, ...(keep === undefined ? {} : { keep }) }),
       ),
     );
-    unflushed = unflushedTotal(await inspectLog(dir, 'unflushed'));
+    unflushed = report.walProblem === undefined ? 0 : unflushedTotal(await inspectLog(dir, 'unflushed'));
   } finally {
     await store.close();
   }
@@ -70,12 +70,11 @@ async function backup(dir: string, target: string, { keep, objects, json }: Back
 }
 
 /**
- * Why a store is only read: another process writes to it, a copy owns its objects, it is of another kind than those
+ * Why a store is only read: another process writes to it, it is of another kind than those
  * with a log, or its disk is full or cannot be written, when a backup is needed most.
  */
 const READ_ONLY_AFTER: ReadonlySet<ErrorCode> = new Set([
   'ERR_MILLRACE_LOCKED',
-  'ERR_MILLRACE_NOT_OWNER',
   'ERR_MILLRACE_UNSUPPORTED',
   'ERR_MILLRACE_DISK_FULL',
   'ERR_MILLRACE_DIRECTORY_UNUSABLE',
@@ -84,7 +83,7 @@ const READ_ONLY_AFTER: ReadonlySet<ErrorCode> = new Set([
   'ERR_MILLRACE_READ_FAILED',
 ]);
 
-/** For writing, so that what is in the log comes along; beside another writer for reading. */
+/** For writing, so that the log is flushed and later backups share its segments; beside another writer for reading. */
 async function openEitherWay(where: OpenOptions & { readonly dir: string }): Promise<Store> {
   let store: Store | undefined;
   try {

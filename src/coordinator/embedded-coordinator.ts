@@ -361,6 +361,11 @@ export class EmbeddedCoordinator implements Coordinator {
     return this.#ledger.read((state) => imageOf(state, { storeId, number, position }));
   }
 
+  /** For backups: whether the catalogue changes beside the flushes, and what a copy of it takes. */
+  catalogueFacts(): Promise<Pick<State, 'edits' | 'catalogueBytes'>> {
+    return this.#ledger.read(({ edits, catalogueBytes }) => ({ edits, catalogueBytes }));
+  }
+
   /** Signs of deletion deadlines that no stream has any more. */
   deletionTraces(): Promise<{ readonly hasDeletedStreams: boolean; readonly hasDeadlineObjects: boolean }> {
     return this.#ledger.read((state) => ({

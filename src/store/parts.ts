@@ -1,5 +1,5 @@
 /** What `open` has put together and a store works with. */
-import type { BackupSource } from '../backup/backup.ts';
+import type { BackupSources } from './backup/backup.ts';
 import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
@@ -38,7 +38,7 @@ export interface StoreParts {
   readonly segments: SegmentAccess;
   readonly usage: StoreUsage;
   /** What a backup is taken of; absent where a service keeps the metadata. */
-  readonly backupSource: BackupSource | undefined;
+  readonly backupSource: BackupSources | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly followers: Followers;

@@ -197,11 +197,13 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     this.#check();
     checkOptionNames(options, FLUSH_OPTIONS, 'flush');
     const writer = this.#writer();
+    await unlessAborted(options.signal, () => this.#flush(writer));
+  }
+
+  async #flush(writer: StoreWriter): Promise<void> {
     const { order } = this.#context;
-    await unlessAborted(options.signal, async () => {
-      if (!order.isIdle) await order.settled();
-      await writer.flushAll();
-    });
+    if (!order.isIdle) await order.settled();
+    await writer.flushAll();
     await this.#gauge.refresh();
   }
 
@@ -277,20 +279,19 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   }
 
   /**
-   * Takes a backup into a directory or an object store, of everything acknowledged before the call, while appends go
-   * on. Only segments that the target lacks are copied, with their checksums verified. It is there whole or not at all;
-   * a failed one leaves what it copied to the next. One at a time into a target. Read-only, it holds what is in
-   * segments. `ERR_MILLRACE_FOREIGN_FILE`: the target is another store's. `ERR_MILLRACE_UNSUPPORTED`: a service keeps
+   * Takes a backup into a directory or an object store while appends go on: a state that the store had, with
+   * everything acknowledged before the call. Only segments that the target lacks are copied, with their checksums verified. It is there whole or not at all;
+   * a failed one leaves what it copied to the next. One at a time into a target.
+   * `ERR_MILLRACE_FOREIGN_FILE`: the target is another store's. `ERR_MILLRACE_UNSUPPORTED`: a service keeps
    * the metadata.
    */
   async backup(target: BackupTarget, options: BackupOptions = {}): Promise<BackupReport> {
     this.#check();
-    const { writer, coordinator, backupSource } = this.#parts;
-    if (writer === undefined) await coordinator.refresh();
-    else await this.flush();
+    const { writer, backupSource } = this.#parts;
+    const source = await backupSource?.(writer && { flush: () => this.#flush(writer), rings: writer.rings });
     const release = await this.#janitor?.hold();
     try {
-      return await backUp(backupSource, target, options);
+      return await backUp(source, target, options);
     } finally {
       release?.();
     }

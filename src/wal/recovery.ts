@@ -95,8 +95,15 @@ export interface RecoveredLane {
  * Throws a coded error that names file and position.
  */
 export async function recoverLane(input: RecoveryInput): Promise<RecoveredLane & { readonly lastWrite?: LastWrite }> {
+  return recoverSlots(input, await loadSlots(input));
+}
+
+/** As `recoverLane`, for files that are in the ring already. */
+export function recoverSlots(
+  input: RecoveryInput,
+  slots: readonly LoadedSlot[],
+): RecoveredLane & { readonly lastWrite?: LastWrite } {
   const { flushed, geometry, clean } = input;
-  const slots = await loadSlots(input);
   const fillings = fillingsOf(
     slots.map(({ blocks }) => blocks),
     flushed.slotSequence,
@@ -153,7 +160,7 @@ function nextFilling(
 type Earlier = readonly Promise<unknown>[];
 
 /** What a slot file gave. */
-interface LoadedSlot {
+export interface LoadedSlot {
   readonly blocks: readonly FoundBlock[];
   /** Fillings that headers without a valid checksum name. */
   readonly torn: readonly number[];
@@ -413,7 +420,11 @@ function frameError(input: RecoveryInput, block: FoundBlock, problem: string, at
   });
 }
 
-function fileError(path: string, label: string, decision: 'create' | 'damaged' | 'too-new' | 'foreign'): MillraceError {
+export function fileError(
+  path: string,
+  label: string,
+  decision: 'create' | 'damaged' | 'too-new' | 'foreign',
+): MillraceError {
   const details = { file: path, position: 0, rule: label };
   if (decision === 'too-new') {
     return new MillraceError('ERR_MILLRACE_FORMAT_TOO_NEW', `${path}: written by a newer version: upgrade millrace`, {

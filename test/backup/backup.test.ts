@@ -184,16 +184,16 @@ suite('backup', () => {
     assert.deepEqual((await verifyBackup(work.target)).problems, []);
   });
 
-  test('a reader beside the writer backs up what is in segments', async (t) => {
+  test('a reader beside the writer backs up what is in segments and in the log', async (t) => {
     const work = new Workplace(t);
     const store = await work.open();
     const stream = await store.stream('s');
     await stream.appendMany(numbered(30));
     await store.flush();
-    await stream.append('in the log only');
+    await stream.append('record 30');
     const reader = await work.open({ readOnly: true });
-    assert.equal((await reader.backup(work.target)).records, 30);
-    assert.deepEqual(await recordsOf(await work.restored('copy'), 's'), numbered(30));
+    assert.equal((await reader.backup(work.target)).records, 31);
+    assert.deepEqual(await recordsOf(await work.restored('copy'), 's'), numbered(31));
   });
 
   test('a store without a WAL is restored as one', async (t) => {

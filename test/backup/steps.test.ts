@@ -7,6 +7,7 @@ import { chooseBackup, listBackups, readState } from '../../src/backup/catalogue
 import { runCopyJob } from '../../src/backup/copy-job.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
+import { flushedInstant } from '../../src/store/backup/instants.ts';
 import { factsOf } from '../../src/coordinator/manifest/image.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { readIdentity } from '../../src/store/directory/identity.ts';
@@ -107,9 +108,9 @@ test('cut off at any step, the target holds whole backups only, and the next one
     objects: descriptor,
     clock: systemClock,
     wal: () => undefined,
-    image: async (number, position) => {
+    instant: async (number, position) => {
       await coordinator.refresh();
-      return coordinator.image(number, position);
+      return flushedInstant(await coordinator.image(number, position));
     },
   };
   const target = new MemoryObjectStore();

@@ -52,7 +52,7 @@ suite('backup, backups, restore', () => {
   });
 
   for (const part of ['.', 'wal', 'objects']) {
-    test(`without write access to ${part}, the flushed records are backed up`, async (t) => {
+    test(`without write access to ${part}, all records are backed up`, async (t) => {
       const folder = await halfFlushed(t);
       const dir = folder.kill();
       runSync('chmod', '-R', 'a-w', join(dir, part));
@@ -68,7 +68,7 @@ suite('backup, backups, restore', () => {
         '--json',
       ];
       const { records, unflushedRecords } = JSON.parse(await run('env', command)) as Record<string, number>;
-      assert.deepEqual({ records, unflushedRecords }, { records: 1, unflushedRecords: 1 });
+      assert.deepEqual({ records, unflushedRecords }, { records: 2, unflushedRecords: 0 });
     });
   }
 

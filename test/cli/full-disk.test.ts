@@ -91,7 +91,7 @@ test('a store with room to open but not to flush can be backed up and trimmed', 
   await store.close().catch(() => undefined);
   const backup = await runCli(['backup', dir, join(elsewhere, 'backup')]);
   assert.equal(backup.code, 0, backup.stderr);
-  assert.match(backup.stderr, /1 newer record .* in the write-ahead log only/);
+  assert.match(backup.stdout, /^backup 1: 9 records/);
   const trim = await runCli(['trim', dir, 'a', '8']);
   assert.equal(trim.code, 0, trim.stderr);
   assert.ok(freeBytes(disk.path) > 2 ** 21);

@@ -1,6 +1,6 @@
 /**
  * Random histories of a whole store against plain lists: appends with and without conditions, batches, reads in both
- * directions, cuts at both ends, metadata, deletions, flushes, merges, kills.
+ * directions, cuts at both ends, metadata, deletions, flushes, merges, kills, and backups beside them.
  */
 import assert from 'node:assert/strict';
 import { cpSync, renameSync, rmSync } from 'node:fs';
@@ -10,6 +10,7 @@ import fc from 'fast-check';
 import type { OpenOptions, Store, Stream, StreamRecord } from '../../src/index.ts';
 import { anyShare } from '../support/any-share.ts';
 import { coded, collect, flushesSettled, numbered, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
+import { BackupHistory } from './backup-history.ts';
 
 const NAMES = ['a', 'b', 'c'];
 const CONSUMER = 'billing';
@@ -66,6 +67,7 @@ const step = fc.oneof(
       many: fc.boolean(),
     }),
   },
+  { weight: 2, arbitrary: fc.record({ does: fc.constant('backup' as const), beside: fc.boolean() }) },
   { weight: 3, arbitrary: fc.record({ does: fc.constant('flush' as const) }) },
   { weight: 3, arbitrary: fc.record({ does: fc.constant('truncate' as const), name, share }) },
   { weight: 2, arbitrary: fc.record({ does: fc.constant('trim' as const), name, share }) },
@@ -119,6 +121,10 @@ function offsetIn({ values, first }: ModelStream, share: number): number | undef
   return values.length === first ? undefined : first + Math.floor(share * (values.length - 1 - first));
 }
 
+function visibleOffset({ stored, first }: ModelStream): number | undefined {
+  return stored >= Math.max(0, first - 1) ? stored : undefined;
+}
+
 function userBytesOf({ value, headers }: ModelRecord): number {
   return Buffer.byteLength(value + headers.flat().join(''));
 }
@@ -127,6 +133,7 @@ class Run {
   readonly #folder: StoreFolder;
   readonly #model = new Map<string, ModelStream>();
   readonly #diskless: boolean;
+  readonly #backups: BackupHistory;
   #store: Store;
   #serial = 0;
 
@@ -134,6 +141,7 @@ class Run {
     this.#diskless = diskless;
     this.#folder = folder;
     this.#store = store;
+    this.#backups = new BackupHistory(folder, CONSUMER);
   }
 
   static async start(t: TestContext, diskless = false): Promise<Run> {
@@ -142,7 +150,9 @@ class Run {
   }
 
   async take(action: Step): Promise<void> {
-    if (action.does === 'flush') await this.#store.flush();
+    this.#backups.nextStep();
+    if (action.does === 'backup') this.#backups.start(this.#store, action.beside);
+    else if (action.does === 'flush') await this.#store.flush();
     else if (action.does === 'close') await this.#reopen(action.geometry, false);
     else if (action.does === 'kill') await this.#reopen(action.geometry, true);
     else if (action.does === 'delete') await this.#delete(action.name);
@@ -151,6 +161,21 @@ class Run {
     else if (action.does === 'merge') await this.#store.compact({ force: true });
     else if (action.does === 'configure') await this.#configure(action);
     else if (action.does !== 'truncate' || !this.#diskless) await this.#cutOrRead(action);
+    this.#changed();
+  }
+
+  /** Called after each change of the model that a backup may see by itself. */
+  #changed(): void {
+    const model = [...this.#model];
+    this.#backups.reached({
+      streams: new Map(
+        model.map(([name, { values, first, metadata }]) => [
+          name,
+          { values: values.slice(first).map(({ value }) => value), first, metadata },
+        ]),
+      ),
+      offsets: new Map(model.map(([name, stream]) => [name, visibleOffset(stream)])),
+    });
   }
 
   /** Everything is as in the model, now and, after a kill, again. */
@@ -167,6 +192,7 @@ class Run {
   #modelOf(stream: string): ModelStream {
     const known = this.#model.get(stream) ?? { values: [], metadata: {}, stored: -1, first: 0, cut: false };
     this.#model.set(stream, known);
+    this.#changed();
     return known;
   }
 
@@ -176,7 +202,10 @@ class Run {
     const added = numbered(count, 'x'.repeat(bytes), (this.#serial += 1_000));
     if (many) assert.equal(await stream.appendMany(added), values.length);
     else assert.equal((await Promise.all(added.map((value) => stream.append(value))))[0], values.length);
-    values.push(...added.map((value) => ({ value, headers: [] })));
+    for (const value of added) {
+      values.push({ value, headers: [] });
+      if (!many) this.#changed();
+    }
   }
 
   /** Nothing waits for what is before it: each condition is judged as if all earlier calls had ended. */
@@ -193,6 +222,7 @@ class Run {
       // Without a WAL, nothing orders an offset by itself and a batch that is under way.
       if (offset === undefined || this.#diskless) return;
       this.#modelOf(write.name).stored = offset;
+      this.#changed();
       await streams.get(write.name)!.storeOffset(CONSUMER, offset, { durable: true });
     });
     await Promise.all(answers);
@@ -245,6 +275,7 @@ class Run {
     const [conflict] = conflicts;
     if (conflict === undefined) {
       for (const [name, model] of after) this.#model.set(name, model);
+      this.#changed();
       assert.deepEqual(
         await answer,
         planned.map(({ actual }) => actual),
@@ -293,6 +324,7 @@ class Run {
   async #reopen(wal: (typeof GEOMETRIES)[number], killed: boolean): Promise<void> {
     const { dir, parent } = this.#folder;
     const copy = join(parent, 'copy');
+    await this.#backups.check(optionsOf(SMALL_WAL, this.#diskless));
     if (killed) {
       await flushesSettled(this.#store);
       cpSync(dir, copy, { recursive: true });
@@ -310,11 +342,12 @@ class Run {
       (await this.#store.streams()).map((stream) => stream.name),
       [...this.#model.keys()].sort(),
     );
-    for (const [stream, { values, metadata, stored, first, cut }] of this.#model) {
+    for (const [stream, model] of this.#model) {
+      const { values, metadata, first, cut } = model;
       const handle = await this.#store.stream(stream);
       assert.deepEqual(await recordsOf(handle.read()), values.slice(first));
       assert.deepEqual(await recordsOf(handle.read({ reverse: true })), values.slice(first).reverse());
-      assert.equal(await handle.queryOffset(CONSUMER), stored >= Math.max(0, first - 1) ? stored : undefined);
+      assert.equal(await handle.queryOffset(CONSUMER), visibleOffset(model));
       const info = await handle.info();
       assert.deepEqual(info.metadata, metadata);
       const { firstOffset, nextOffset, durableOffset, records, userBytes } = info;
@@ -356,3 +389,15 @@ test('a condition counts the appends that wait for room in the ring', async (t) 
   await run.take({ does: 'write', writes: [...ballast, one, { ...one, miss: -1 }, one] });
   await run.finish();
 });
+
+for (const beside of [false, true]) {
+  test(`a backup ${beside ? 'beside' : 'by'} the writer is a prefix of a history of appends and trims`, async (t) => {
+    const run = await Run.start(t);
+    for (let round = 0; round < 30; round += 1) {
+      if (round % 10 === 1) await run.take({ does: 'backup', beside });
+      await run.take({ does: 'append', name: 'a', count: 2, bytes: 50, many: true });
+      await run.take({ does: 'trim', name: 'a', share: 0.7 });
+    }
+    await run.finish();
+  });
+}

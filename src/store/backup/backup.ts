@@ -1,6 +1,13 @@
 /** Backups of a store: taken, listed, and checked. */
+import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { takeBackup, type BackupOptions, type BackupReport, type BackupSource } from '../../backup/backup.ts';
+import {
+  takeBackup,
+  type BackupOptions,
+  type BackupReport,
+  type BackupSource,
+  type Instant,
+} from '../../backup/backup.ts';
 import { chooseBackup, listBackups, readHead, readState } from '../../backup/catalogue.ts';
 import type { BackupHead } from '../../backup/format.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -9,12 +16,15 @@ import { loadChecksum } from '../../codec/checksum.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { factsOf } from '../../coordinator/manifest/image.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
-import { MillraceError } from '../../errors/millrace-error.ts';
+import { oldSpaceBytes } from '../../limits/heap.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { SLOT_BYTES_DEFAULT, SLOTS_DEFAULT } from '../../limits/limits.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import { existingGeometry } from '../../wal/slot-files.ts';
 import { type BackupTarget, descriptorOf, withTarget } from './backup-target.ts';
+import { capturedInstant, flushedInstant, type ImageTarget } from './instants.ts';
+import { storePaths } from '../directory/paths.ts';
 import { LANE } from '../recovery/open-log.ts';
 import { checkProgress, invalid, optional } from '../../errors/argument-checks.ts';
 import { CopyPool } from '../threads/pool.ts';
@@ -40,6 +50,16 @@ export interface BackupDescription {
   readonly wal: boolean;
 }
 
+/** The store's writer, where it is this process. */
+export interface BackupWriter {
+  flush(): Promise<void>;
+  /** By lane. */
+  readonly rings: ReadonlyMap<number, SharedArrayBuffer> | undefined;
+}
+
+/** Resolves with the source of one backup, which holds everything acknowledged before the call. */
+export type BackupSources = (writer: BackupWriter | undefined) => Promise<BackupSource>;
+
 /** What backups are taken of, in a store whose metadata lie in its directory. `log`: absent without a WAL. */
 export function backupSourceOf(
   coordinator: EmbeddedCoordinator,
@@ -47,17 +67,33 @@ export function backupSourceOf(
   clock: Clock,
   log: LogPlace | undefined,
   isFollower: boolean,
-): BackupSource {
-  return {
-    storeId: coordinator.storeId,
-    objects,
-    clock,
-    isFollower,
-    wal: () => log && shapeOf(log),
-    image: async (number, position) => {
+): BackupSources {
+  const { storeId } = coordinator;
+  return async (writer) => {
+    const { edits, catalogueBytes } = await coordinator.catalogueFacts();
+    await writer?.flush();
+    /** With one lane, flushes alone take the manifest from one state that the store had to the next. */
+    const isOnlyFlushed = async (): Promise<boolean> =>
+      writer?.rings?.size === 1 && (await coordinator.catalogueFacts()).edits === edits;
+    const flushed = async (into: ImageTarget, walProblem?: string): Promise<Instant> => {
       await coordinator.refresh();
-      return coordinator.image(number, position);
-    },
+      return flushedInstant(await coordinator.image(...into), walProblem);
+    };
+    const instant = async (...into: ImageTarget): Promise<Instant> => {
+      if (log === undefined) return flushed(into);
+      const simple = (await isOnlyFlushed()) ? await flushed(into) : undefined;
+      if (simple !== undefined && (await isOnlyFlushed())) return simple;
+      const { fileSystem, directory: walDirectory } = log;
+      const directory = storePaths(dirname(walDirectory)).manifest;
+      const manifest = { fileSystem, directory, storeId, heapBytes: oldSpaceBytes() - catalogueBytes };
+      try {
+        return await capturedInstant({ manifest, walDirectory, clock, rings: writer?.rings }, into);
+      } catch (error) {
+        if (!isMillraceError(error, 'ERR_MILLRACE_TOO_MANY_STREAMS')) throw error;
+        return flushed(into, 'the heap has no room for a second copy of the streams: raise --max-old-space-size');
+      }
+    };
+    return { storeId, objects, clock, isFollower, wal: () => log && shapeOf(log), instant };
   };
 }
 
@@ -90,7 +126,12 @@ export async function backUp(
   return withTarget(target, 'write', async (place) => {
     const pool = new CopyPool();
     try {
-      return await takeBackup(source, place, pool, options);
+      const report = await takeBackup(source, place, pool, options);
+      if (report.walProblem !== undefined) {
+        const message = `backup ${report.backup} may lack records that were only in the WAL: ${report.walProblem}`;
+        process.emitWarning(message, { code: 'MILLRACE_BACKUP_INCOMPLETE' });
+      }
+      return report;
     } finally {
       await pool.close();
     }

@@ -111,13 +111,18 @@ export class WorkerPool implements JobRunner, CompactionRunner {
   }
 }
 
-/** Threads that copy segments for as long as a backup or a restore takes. */
-export class CopyPool implements CopyRunner {
+/** Threads that write segments for as long as a backup or a restore takes. */
+export class CopyPool implements CopyRunner, JobRunner {
   readonly #copies: WorkerGroup = new WorkerGroup(COPY_THREADS, COPIES_PER_THREAD);
 
   async copy(job: CopyJob): Promise<CopiedSegment> {
     if (!this.#copies.hasThreads) requireDescriptors();
     return valueOf(await answerOf<CopiedSegment>(this.#copies, job));
+  }
+
+  async flush(job: FlushJob): Promise<FlushedSegment> {
+    if (!this.#copies.hasThreads) requireDescriptors();
+    return unpackSegment(valueOf(await answerOf<PackedSegment>(this.#copies, job)));
   }
 
   async close(): Promise<void> {

@@ -74,6 +74,8 @@ export class LocalWriter implements StoreWriter {
   readonly erasure: WalErasure;
   readonly compression: CompressionState;
   readonly assignsOffsets = true;
+  /** Of the lanes whose files may grow: they share the free room. */
+  readonly rings: Map<number, SharedArrayBuffer>;
   /** Called when a filling is committed. The store sets it. */
   onCommitted: () => void = () => undefined;
   readonly #options: LocalWriterOptions;
@@ -85,8 +87,6 @@ export class LocalWriter implements StoreWriter {
   /** Set once a WAL file is gone while the rest of the store is in place: the ring may hold the only copy. */
   #logLoss: MillraceError | undefined;
   readonly #started = new Signal();
-  /** Lanes whose files may grow: they share the free room. */
-  #lanes = 1;
   #closing = false;
   /** End of the last filling that was sealed here, as a log position. */
   #sealedEnd = 0;
@@ -96,6 +96,7 @@ export class LocalWriter implements StoreWriter {
     this.#options = options;
     const { environment, settings, recovered, geometry, ring, storeId } = options;
     const { clock, timers, fileSystem } = environment;
+    this.rings = new Map([[LANE, ring]]);
     this.#wal = environment.makeWal();
     this.compression = newCompressionState(settings.wal.compression);
     this.#held = new HeldFillings(geometry.slots, environment.heldStreamsMin ?? HELD_STREAMS_MIN);
@@ -177,7 +178,7 @@ export class LocalWriter implements StoreWriter {
 
   #limitGrowth(lane: LaneRing): void {
     const { environment, walDirectory } = this.#options;
-    limitGrowth(lane, (environment.freeBytes?.(walDirectory) ?? Infinity) / this.#lanes);
+    limitGrowth(lane, (environment.freeBytes?.(walDirectory) ?? Infinity) / this.rings.size);
   }
 
   get #compresses(): boolean {
@@ -364,7 +365,7 @@ export class LocalWriter implements StoreWriter {
       serve: async (lane, shape, start) => {
         const files = { ...this.#options, fileSystem, hasAreas: this.#compresses, preallocate };
         const served = await makeLane({ ...files, lane, geometry: shape, start });
-        this.#lanes += 1;
+        this.rings.set(lane, served.ring);
         this.#limitGrowth(served);
         // The account of the WAL worker is one for all lanes.
         await this.#wal.addLane({

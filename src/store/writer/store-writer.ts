@@ -21,6 +21,8 @@ export interface StoreWriter {
   laneFor(streamId: number): Lane;
   /** Where records of the stream are that are in no segment yet. */
   memoryOf(streamId: number): UnflushedMemory;
+  /** The rings of all lanes that were in use since the opening, by lane. Absent without a WAL. */
+  readonly rings?: ReadonlyMap<number, SharedArrayBuffer>;
   /** Lanes of other threads; `undefined` without a WAL. */
   readonly producers: Producers | undefined;
   /** Absent without a WAL. */

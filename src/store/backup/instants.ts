@@ -1,0 +1,77 @@
+/** The instant of a store that a backup holds. */
+import type { Instant } from '../../backup/backup.ts';
+import type { BackupPlace } from '../../backup/catalogue.ts';
+import { messageOf } from '../../base/any-error.ts';
+import { Announcer } from '../../base/channels.ts';
+import { systemRandom } from '../../base/random.ts';
+import { systemTimers } from '../../base/timers.ts';
+import { COORDINATOR_TIMES_DEFAULT } from '../../coordinator/coordinator.ts';
+import { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
+import { factsOf, type StateImage } from '../../coordinator/manifest/image.ts';
+import { PauseMark } from '../../coordinator/manifest/pause-mark.ts';
+import { scratchLedger } from '../../coordinator/scratch-ledger.ts';
+import type { JobRunner } from '../../flush/job-runner.ts';
+import { FlushScheduler } from '../../flush/scheduler.ts';
+import { SegmentAccess } from '../../read/segment-access.ts';
+import { snapshotsOfCuts } from '../../tracking/cut-tracking.ts';
+import { codecsOf } from '../recovery/open-log.ts';
+import { CopyPool } from '../threads/pool.ts';
+import { capture, type CapturedLane, type CaptureSource } from './capture.ts';
+
+/** Where an image goes: its number in the target, and its position in the object that holds it. */
+export type ImageTarget = readonly [number: number, position: number];
+
+/** The manifest by itself. */
+export function flushedInstant(image: StateImage, walProblem?: string): Instant {
+  return { objects: image.objects, walProblem, complete: () => Promise.resolve(image) };
+}
+
+/** The manifest and the WAL, whose records become segments that only the target has. */
+export async function capturedInstant(source: CaptureSource, into: ImageTarget): Promise<Instant> {
+  const { state, lanes, problems } = await capture(source);
+  const { fileSystem, directory, storeId } = source.manifest;
+  const [ledger, pauseMark] = [scratchLedger(state), new PauseMark(fileSystem, directory)];
+  const coordinator = new EmbeddedCoordinator(storeId, ledger, systemRandom, COORDINATOR_TIMES_DEFAULT, pauseMark);
+  return {
+    objects: factsOf(state).objects,
+    walProblem: problems.length === 0 ? undefined : messageOf(problems[0]),
+    complete: async (place) => {
+      const pool = new CopyPool();
+      try {
+        for (const lane of lanes) await flushInto(place, pool, coordinator, lane, source);
+      } finally {
+        await pool.close();
+      }
+      return coordinator.image(...into);
+    },
+  };
+}
+
+/** As recovery does, with the target in the place of the store's objects. */
+async function flushInto(
+  { objects, descriptor }: BackupPlace,
+  runner: JobRunner,
+  coordinator: EmbeddedCoordinator,
+  { recovered, ...lane }: CapturedLane,
+  { clock }: CaptureSource,
+): Promise<void> {
+  const { storeId } = coordinator;
+  const sources = { coordinator, segments: new SegmentAccess(objects, storeId, 0), announcer: new Announcer(storeId) };
+  const codecs = await codecsOf(coordinator, recovered);
+  const scheduler = new FlushScheduler({
+    coordinator,
+    runner,
+    objects: descriptor,
+    storeId,
+    clock,
+    relative: false,
+    compression: () => codecs,
+    committed: () => undefined,
+    failed: () => undefined,
+    sleep: (milliseconds) => systemTimers.sleep(milliseconds),
+  });
+  scheduler.addRecovered(lane, recovered.fillings, await snapshotsOfCuts(sources, lane.ring, recovered));
+  // A target that cannot be reached fails the backup, as it does for a copy.
+  scheduler.hurry();
+  await scheduler.drain();
+}

@@ -1,0 +1,64 @@
+/** A private copy of a lane's log, which follows the files while their writer may go on. */
+import { join } from 'node:path';
+import type { FileHandle } from '../base/file-system.ts';
+import { BLOCK_VERSION_MAX } from '../ring/block-format.ts';
+import { ringBytes, type RingGeometry, slotBase } from '../ring/geometry.ts';
+import type { LaneStart } from '../ring/producer.ts';
+import { LiveSlot } from './live-slot.ts';
+import { fileError, type RecoveredLane, recoverSlots, type RecoveryInput } from './recovery.ts';
+import { existingGeometry, type LanePlace, slotFileName } from './slot-files.ts';
+
+export class LiveLane {
+  readonly lane: number;
+  readonly geometry: RingGeometry;
+  /** Takes memory only where files are read into it. */
+  readonly ring: SharedArrayBuffer;
+  readonly #place: LanePlace;
+  readonly #slots: { readonly file: FileHandle; readonly copy: LiveSlot }[] = [];
+
+  /** Throws when no file of the lane can be read. */
+  constructor(place: LanePlace) {
+    const { fileSystem, directory, lane } = place;
+    const geometry = existingGeometry(fileSystem, directory, lane);
+    if (geometry === undefined) throw fileError(join(directory, slotFileName(lane, 0)), 'F3', 'damaged');
+    this.#place = place;
+    this.lane = lane;
+    this.geometry = geometry;
+    this.ring = new SharedArrayBuffer(ringBytes(geometry, false));
+  }
+
+  /** Reads the files, which stay open until `close`. */
+  async load(flushed: LaneStart): Promise<void> {
+    const { fileSystem, directory, lane, storeId } = this.#place;
+    for (let index = 0; index < this.geometry.slots; index += 1) {
+      const file = await fileSystem.open(join(directory, slotFileName(lane, index)), { access: 'read' });
+      const image = new Uint8Array(this.ring, slotBase(this.geometry, index), this.geometry.slotBytes);
+      const copy = new LiveSlot(image, { lane, storeId });
+      this.#slots.push({ file, copy });
+      await copy.load(file, flushed.slotSequence);
+    }
+  }
+
+  /** For each file, what reads its new blocks and returns whether there were any. */
+  readers(flushed: LaneStart): (() => boolean)[] {
+    return this.#slots.map(
+      ({ file, copy }) =>
+        () =>
+          copy.advance(file, flushed.slotSequence),
+    );
+  }
+
+  /** Recovers the copy up to `nextBlock`, once. Throws what opening the store would. */
+  recover(flushed: LaneStart, stored: RecoveryInput['stored'], nextBlock: number = Infinity): RecoveredLane {
+    const slots = this.#slots.map(({ file, copy: { blocks } }) => {
+      if (blocks.some(({ version }) => version > BLOCK_VERSION_MAX)) throw fileError(file.path, 'F4', 'too-new');
+      return { blocks: blocks.filter(({ blockSequence }) => blockSequence < nextBlock), torn: [], usable: true };
+    });
+    const { geometry, ring } = this;
+    return recoverSlots({ ...this.#place, geometry, ring, flushed, stored, salvage: false }, slots);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#slots.map(({ file }) => file.close()));
+  }
+}
