@@ -1,5 +1,5 @@
 /** A stream as users hold it. */
-import { Readable, type Writable } from 'node:stream';
+import type { Readable, Writable } from 'node:stream';
 import { inspect } from 'node:util';
 import { required } from '../base/assert.ts';
 import { READ_COST } from '../base/loop-share.ts';
@@ -37,6 +37,7 @@ import { JsonStream } from './json-stream.ts';
 import { RecordIterator } from '../read/record-iterator.ts';
 import { lookUpRecord } from './record-lookup.ts';
 import { trimBelow, truncateAt, truncationEnd, wasDeleted } from './removal.ts';
+import { recordReadable } from './record-readable.ts';
 import { RecordWritable } from './record-writable.ts';
 import type { Publisher } from '../tracking/publisher.ts';
 import { PublisherHandles } from '../tracking/publisher-handles.ts';
@@ -364,6 +365,8 @@ export class Stream {
     this.#publishers ??= new PublisherHandles({
       stream: this.#state,
       timers: this.#context.timers,
+      clock: this.#context.clock,
+      order: this.#context.order,
       lane: () => this.#lane(),
       references: () => {
         // Whoever was told by a producer in another thread may ask before this thread was woken.
@@ -436,7 +439,7 @@ export class Stream {
 
   /** A `Readable` of records. */
   readable(options: ReadOptions = {}): Readable {
-    return Readable.from(this.read(options), { objectMode: true });
+    return recordReadable(this.read(options));
   }
 
   /** @internal Appends are refused from now on. */

@@ -4,7 +4,6 @@ import { getEventListeners } from 'node:events';
 import { test, type TestContext } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { MillraceError, type ReadOptions, type Stream } from '../../src/index.ts';
-import { recordReadable } from '../../src/stream/record-readable.ts';
 import { until } from '../support/child-processes.ts';
 import { coded, openStore } from '../support/test-store.ts';
 import { watchedStores } from '../support/watched-stores.ts';
@@ -15,7 +14,7 @@ const KINDS: Record<string, (stream: Stream, options: ReadOptions) => AsyncItera
   read: (stream, options) => stream.read(options),
   readBatches: (stream, options) => stream.readBatches(options),
   json: (stream, options) => stream.json().read(options),
-  readable: (stream, options) => recordReadable(stream.read(options))[Symbol.asyncIterator](),
+  readable: (stream, options) => stream.readable(options)[Symbol.asyncIterator](),
 };
 
 async function watched(t: TestContext, readOnly: boolean, isDown: boolean): Promise<Stream> {
