@@ -13,7 +13,13 @@ import { checkStreamName } from '../stream/name.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Stream } from '../stream/stream.ts';
-import { checkMetadataSupport, configOf, copyOptions, type StreamOptions } from '../stream/stream-options.ts';
+import {
+  checkMetadataSupport,
+  configOf,
+  copyOptions,
+  type StreamOptions,
+  warnOfUnapplied,
+} from '../stream/stream-options.ts';
 import { checkRoomToOpen, needsFlush } from './open-limit.ts';
 import { OpenStream, type Refusals } from './open-stream.ts';
 import type { StoreParts } from './parts.ts';
@@ -62,7 +68,8 @@ export class OpenStreams {
     if (this.#parts.writer !== undefined) checkMetadataSupport(this.#parts.coordinator, options);
     const config = configOf(options);
     const { handle } = await this.#inTurn(name, () => this.#open(name, config));
-    if (Object.keys(options).length > 0 && this.#parts.writer !== undefined) await handle.takeOver(options);
+    if (this.#parts.writer === undefined) warnOfUnapplied(options, handle.config, 'in a read-only store');
+    else if (Object.keys(options).length > 0) await handle.takeOver(options);
     return handle;
   }
 

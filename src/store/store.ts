@@ -11,6 +11,7 @@ import { selectStreams } from '../coordinator/select-streams.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { checkProgress, invalid } from '../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { takeNoOptions } from '../errors/ignored-options.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import { exposition } from '../metrics/exposition.ts';
@@ -71,6 +72,10 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   readonly #refreshing: Refreshing | undefined;
   readonly #ending = new AbortController();
   #closing: Promise<void> | undefined;
+
+  static {
+    takeNoOptions('store', this.prototype, ['findStream', 'batch', 'deleteStream', 'describeObject', 'stats', 'close']);
+  }
 
   /** @internal */
   constructor(parts: StoreParts) {

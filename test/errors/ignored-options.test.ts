@@ -4,8 +4,8 @@ import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { finished } from 'node:stream/promises';
 import { warnIgnored } from '../../src/errors/ignored-options.ts';
-import { attachProducer } from '../../src/index.ts';
-import { collect, openStore, texts } from '../support/test-store.ts';
+import { attachProducer, open } from '../../src/index.ts';
+import { collect, openStore, StoreFolder, texts } from '../support/test-store.ts';
 
 /** What the warnings during `work` say is ignored. */
 async function ignoredBy(work: () => unknown): Promise<string[]> {
@@ -111,6 +111,24 @@ test('a producer warns of a signal, and of other options for a stream that it ha
   assert.deepEqual(ignored, [
     "option signal of a producer's appends",
     'stream option cleanup for a stream that the producer has open',
+  ]);
+});
+
+test('a store warns of options that its mode or its calls do not use', async (t) => {
+  const folder = new StoreFolder(t);
+  await (await folder.open()).stream('s', { compression: 'none' });
+  const ignored = await ignoredBy(async () => {
+    const reader = await open({ dir: folder.dir, readOnly: true, maxRecordBytes: 100, tracking: {} });
+    const stream = await reader.stream('s', { compression: 'none', retention: { maxAge: 1 } });
+    assert.deepEqual(stream.config.retention, {});
+    await loosely(reader, 'close', { force: true });
+    await openStore(t, { wal: false, tracking: { budget: 0.5 } });
+  });
+  assert.deepEqual(ignored, [
+    'option maxRecordBytes of a read-only store',
+    'stream option retention in a read-only store',
+    'option force of store.close()',
+    'option tracking.budget without a WAL',
   ]);
 });
 

@@ -1,5 +1,6 @@
 /** What `open` takes: plain data, checked once, with every default in one place. */
 import type { CoordinatorComponent } from '../../coordinator/component.ts';
+import { warnIgnored } from '../../errors/ignored-options.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import {
@@ -173,6 +174,7 @@ export function settingsOf(input: string | OpenOptions): Settings {
   const readOnly = flag('readOnly', options.readOnly);
   const takeOver = flag('takeOver', options.takeOver);
   if (takeOver && readOnly) throw invalid('option takeOver must not be combined with readOnly');
+  warnOfIdle(options, readOnly);
   return {
     dir: directoryGiven(options),
     readOnly,
@@ -195,6 +197,19 @@ export function settingsOf(input: string | OpenOptions): Settings {
     compactInBackground: options.compaction !== false,
     isGraceGiven: options.compaction !== false && options.compaction?.deleteGrace !== undefined,
   };
+}
+
+function warnOfIdle(options: OpenOptions, readOnly: boolean): void {
+  if (!readOnly) {
+    if (options.wal !== false || options.tracking?.budget === undefined) return;
+    warnIgnored('option tracking.budget without a WAL', 'offsets are written every tracking.maxInterval');
+    return;
+  }
+  for (const name of ['wal', 'diskless', 'maxRecordBytes', 'tracking'] as const) {
+    const given: unknown = options[name] ?? false;
+    const isSet = typeof given === 'object' ? Object.keys(given as object).length > 0 : given !== false;
+    if (isSet) warnIgnored(`option ${name} of a read-only store`, 'it applies to the store that writes');
+  }
 }
 
 function directoryGiven({ dir, objects, coordinator }: OpenOptions): string | undefined {
