@@ -49,6 +49,8 @@ export class SharedReferences implements StreamReferences {
   readonly #held = new HeldOffsets();
   /** Calls of `store` whose offset is being checked. */
   readonly #checking = new Set<Promise<unknown>>();
+  /** By reference, the last of them. Checks end in any order, and offsets are taken in that of their calls. */
+  readonly #lastChecking = new Map<string, Promise<unknown>>();
   #firstOffset = 0;
   #pendingSince = 0;
   readonly #writing = new Turns();
@@ -74,6 +76,7 @@ export class SharedReferences implements StreamReferences {
   }
 
   async position(reference: string): Promise<ConsumerPosition> {
+    if (this.#lastChecking.has(reference)) await Promise.allSettled([this.#lastChecking.get(reference)]);
     const { offsets, firstOffset } = await this.tracked();
     return { offset: offsets.get(reference), firstOffset };
   }
@@ -99,9 +102,9 @@ export class SharedReferences implements StreamReferences {
       this.#host.changed?.();
       return durable ? this.#watch(reference) : undefined;
     };
-    const taken = check?.then(take);
-    if (taken !== undefined) this.#checking.add(taken);
-    const leave = taken === undefined ? take() : await taken.finally(() => this.#checking.delete(taken));
+    const before = this.#lastChecking.get(reference);
+    const ready = before === undefined ? check : Promise.allSettled([before, check]).then(() => check);
+    const leave = ready === undefined ? take() : await this.#whileChecking(reference, ready.then(take));
     if (leave === undefined) return;
     try {
       const released = this.#held.released(reference);
@@ -113,6 +116,15 @@ export class SharedReferences implements StreamReferences {
       leave();
       this.#host.changed?.();
     }
+  }
+
+  #whileChecking<T>(reference: string, taken: Promise<T>): Promise<T> {
+    this.#checking.add(taken);
+    this.#lastChecking.set(reference, taken);
+    return taken.finally(() => {
+      this.#checking.delete(taken);
+      if (this.#lastChecking.get(reference) === taken) this.#lastChecking.delete(reference);
+    });
   }
 
   /** A batch is to store these offsets, after all that were stored so far and before all to come. */

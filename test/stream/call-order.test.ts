@@ -98,6 +98,18 @@ for (const options of [{}, { wal: false as const, diskless: { interval: 1 } }]) 
     assert.equal(await log.queryOffset('billing'), 1);
   });
 
+  test(`offsets are stored and deleted in order, whether or not they need a lookup, ${mode}`, async (t) => {
+    const log = await (await openStore(t, options)).stream('log');
+    await log.append('a');
+    await log.storeOffset('billing', 0);
+    await log.append('b');
+    await Promise.all([log.storeOffset('billing', 1), log.storeOffset('billing', 0)]);
+    assert.equal(await log.queryOffset('billing'), 0);
+    await log.append('c');
+    const [, wasKnown] = await Promise.all([log.storeOffset('audit', 2), log.deleteOffset('audit')]);
+    assert.deepEqual([wasKnown, await log.queryOffset('audit')], [true, undefined]);
+  });
+
   test(`an append after deleteStream is refused, and one before it is not, ${mode}`, async (t) => {
     const store = await openStore(t, options);
     const log = await store.stream('log');
