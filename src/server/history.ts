@@ -2,13 +2,10 @@
  * Tells a reader that comes back whether the records before its offset are still those that it has read. It brings a
  * token: `<store>-<stream id>.<epoch>`, and `.<timestamp>` of the record before its offset if it has read that one.
  */
-import { inspect } from 'node:util';
-import { required } from '../base/assert.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import type { CursorStart } from '../read/batch-cursor.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import type { Store } from '../store/store.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { Exchange } from './exchange.ts';
 import { badRequest } from './problem.ts';
@@ -18,9 +15,6 @@ export const HISTORY_HEADER = 'millrace-history';
 export const NO_HISTORY = 'new';
 
 const TOKEN = /^(?<identity>[\da-f]+-\d+)\.(?<epoch>\d{1,16})(?:\.(?<timestamp>-?\d{1,16}))?$/;
-
-/** A handle belongs to one stream id for good. */
-const identities = new WeakMap<Stream, string>();
 
 /** A stream as it was when a request looked. */
 export class History {
@@ -67,7 +61,7 @@ export async function checkedHistory(
   if (seen === undefined && token !== NO_HISTORY) {
     throw badRequest(400, `a history token must be ${NO_HISTORY} or one that the server sent, got ${quote(token)}`);
   }
-  const identity = await identityOf(exchange.context.store, stream);
+  const identity = `${exchange.context.store.id}-${stream.streamId}`;
   const { epoch, nextOffset } = await stream.info();
   if (seen !== undefined && seen['identity'] !== identity) throw replaced(stream.name);
   if (seen !== undefined && offset > 0) {
@@ -98,18 +92,6 @@ async function isUnchanged(
     if (record.epoch <= seen.epoch) return true;
   }
   return epoch === seen.epoch;
-}
-
-async function identityOf(store: Store, stream: Stream): Promise<string> {
-  let identity = identities.get(stream);
-  if (identity === undefined) {
-    const [found] = await store.streams({ prefix: stream.name, limit: 1 });
-    if (found?.name !== stream.name) throw replaced(stream.name);
-    const storeId = required(/ id ([\da-f]+)/.exec(inspect(store))?.[1], 'a store shows its id');
-    identity = `${storeId}-${found.streamId}`;
-    identities.set(stream, identity);
-  }
-  return identity;
 }
 
 function replaced(name: string): MillraceError {

@@ -3,6 +3,7 @@
  * could pass ids that are still on their way or were refused, and those would be answered as duplicates.
  */
 import { onAbort } from '../base/abort-listeners.ts';
+import { systemClock } from '../base/clock.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { Publisher } from '../tracking/publisher.ts';
 
@@ -107,8 +108,9 @@ function endOf({ waiting }: ActiveRequest, gone: AbortSignal): Promise<void> {
 }
 
 function reportOf({ firstId, lastId }: ActiveRequest, error: unknown): Report {
+  const failedAt = systemClock.monotonic();
   return (publisher) => {
-    publisher.refused([firstId], error);
+    publisher.refused([firstId], error, systemClock.monotonic() - failedAt);
     publisher.dropped([firstId, lastId]);
   };
 }

@@ -126,7 +126,12 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   /** @internal For `console.log`, which would print what an event emitter is made of. */
   [inspect.custom](): string {
     const state = this.#closing === undefined ? (this.#parts.writer === undefined ? 'read-only' : 'open') : 'closed';
-    return `Store { ${state}, id ${Buffer.from(this.#parts.storeId).toString('hex')} }`;
+    return `Store { ${state}, id ${this.id} }`;
+  }
+
+  /** @internal In hexadecimal digits. */
+  get id(): string {
+    return Buffer.from(this.#parts.storeId).toString('hex');
   }
 
   /**

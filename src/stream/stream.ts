@@ -42,6 +42,7 @@ import { RecordWritable } from './record-writable.ts';
 import type { Publisher } from '../tracking/publisher.ts';
 import { PublisherHandles } from '../tracking/publisher-handles.ts';
 import { checkReference } from '../tracking/reference.ts';
+import { sharedOffset } from './shared-offset.ts';
 import { streamInfo, type StreamInfo } from '../read/stream-info.ts';
 import { checkMetadataSupport, configOf, copyOptions, type StreamOptions } from './stream-options.ts';
 import { readStream } from './stream-reader.ts';
@@ -84,6 +85,11 @@ export class Stream {
   /** Its name, unique in the store. */
   get name(): string {
     return this.#description.name;
+  }
+
+  /** @internal */
+  get streamId(): number {
+    return this.#state.streamId;
   }
 
   /** Its settings now. */
@@ -249,18 +255,12 @@ export class Stream {
     return new BatchIterator((halt) => readStream(this.#context, stream, options, halt), limit, follow);
   }
 
-  /** A coordinator lists the offsets of all consumers at once: those that start together share one listing. */
   async #storedOffset(reference: string, lookups: SharedLookups | undefined): Promise<number | undefined> {
-    const { coordinator, shared } = this.#context;
-    if (lookups === undefined || !shared) return (await this.#position(reference)).offset;
-    checkReference(reference);
-    const { streamId } = this.#description;
-    const { offsets } = await lookups.share(`${streamId}:offsets`, () => {
+    if (lookups === undefined || !this.#context.shared) return (await this.#position(reference)).offset;
+    return sharedOffset(this.#context.coordinator, lookups, this.streamId, reference, () => {
       this.#check();
-      const tracked = this.#references?.tracked(() => this.#committedEnd);
-      return tracked ?? coordinator.trackedOffsets(streamId, { belowStart: true });
+      return this.#references?.tracked(() => this.#committedEnd);
     });
-    return offsets.get(reference);
   }
 
   /** The record at `offset`; `undefined` when there is none, or not durably yet. */
