@@ -42,8 +42,6 @@ import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.
 import { StagingArena } from './staging-arena.ts';
 import { UnflushedHolds } from './unflushed-holds.ts';
 
-export type { TrackingSource };
-
 /** User bytes of waiting appends that are placed in one turn of the event loop: about a millisecond of copying. */
 const DRAIN_SLICE_BYTES: number = 2 * MIB;
 

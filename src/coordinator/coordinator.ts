@@ -477,7 +477,7 @@ export interface Coordinator {
   /**
    * Facts that tell this metadata from a copy of it, by name. They must be the same for every process and after a
    * failover. A fact that is unknown is left out: only those that both sides have are compared. Optional: without it,
-   * a copy that shares the object location is not refused.
+   * a copy that shares the object location is not detected.
    */
   identity?(): Promise<Readonly<Record<string, string>>>;
 

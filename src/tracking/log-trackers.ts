@@ -7,7 +7,7 @@ import type { TrackingEntry } from '../record/tracking-format.ts';
 import { type PublisherMark, TrackingState } from '../record/tracking-state.ts';
 import type { BatchAppend, BatchJudge } from '../append/atomic-batch.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
-import type { TrackingSource } from '../append/lane.ts';
+import type { TrackingSource } from '../append/control-frames.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import { LogBatchJudge } from './log-batch-judge.ts';
 import { holdsBelow, type LoadedTracking, loadTracking } from './tracking-loader.ts';

@@ -13,7 +13,7 @@ import { encodeTracking, trackingBytes, type TrackingEntry } from '../record/tra
 import { frameContent, trackingFrameBytes } from '../record/tracking-frames.ts';
 import type { TrackingState } from '../record/tracking-state.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
-import type { TrackingSource } from '../append/lane.ts';
+import type { TrackingSource } from '../append/control-frames.ts';
 import { BatchedOffsets, type BatchedSet } from './batched-offsets.ts';
 import { entryOf, PendingOffsets } from './pending-offsets.ts';
 import type { LoadedTracking } from './tracking-loader.ts';

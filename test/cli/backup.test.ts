@@ -43,12 +43,12 @@ suite('backup, backups, restore', () => {
     assert.equal(await host.succeed(['read', copy, 's']), `${lines.join('\n')}\n`);
   });
 
-  test('beside a writer, what is in the log only is counted in a note', async (t) => {
+  test('beside a writer, what is in the log only is backed up too', async (t) => {
     const folder = await halfFlushed(t);
     const { code, stdout, stderr } = await host.run(['backup', folder.dir, join(folder.parent, 'backups')]);
     assert.equal(code, 0, stderr);
-    assert.match(stdout, /^backup 1: 1 record of 1 stream/);
-    assert.match(stderr, /note: 1 newer record/);
+    assert.match(stdout, /^backup 1: 2 records of 1 stream/);
+    assert.equal(stderr, '');
   });
 
   for (const part of ['.', 'wal', 'objects']) {

@@ -25,6 +25,7 @@ test('objects move to another place when they are copied, and not before', async
     assert.equal(await host.succeed(['read', store, 'values']), 'one\ntwo\n');
 
     cpSync(own, place, { recursive: true });
+    await host.succeed(['take-over', store, '--objects', place]);
     await succeed(['ingest', store, 'values', '--objects', place], 'three\n');
     rmSync(own, { recursive: true });
     assert.equal(await host.succeed(['read', store, 'values', '--objects', place]), 'one\ntwo\nthree\n');

@@ -4,7 +4,7 @@ import { decodeTracking, type TrackingEntry } from '../../src/record/tracking-fo
 import { trackingFrameBytes } from '../../src/record/tracking-frames.ts';
 import { TrackingState } from '../../src/record/tracking-state.ts';
 import type { WritableStreamState } from '../../src/append/frame-appender.ts';
-import type { TrackingSource } from '../../src/append/lane.ts';
+import type { TrackingSource } from '../../src/append/control-frames.ts';
 import { StreamTracker } from '../../src/tracking/tracker.ts';
 import { TRACKING_SETTINGS_DEFAULT, type TrackingSettings } from '../../src/tracking/tracking-policy.ts';
 import { newStream } from './stream-state.ts';

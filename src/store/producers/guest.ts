@@ -21,7 +21,8 @@ import { copyRecords, snapshotKey, snapshotValue } from '../../record/record-sna
 import { Doorbell } from '../../ring/doorbell.ts';
 import { FillingAge } from '../../append/filling-age.ts';
 import type { NamedStreamState } from '../../append/atomic-batch.ts';
-import { Lane, type TrackingSource } from '../../append/lane.ts';
+import type { TrackingSource } from '../../append/control-frames.ts';
+import { Lane } from '../../append/lane.ts';
 import { checkStreamName } from '../../stream/name.ts';
 import type { Publisher } from '../../tracking/publisher.ts';
 import { PublisherHandles } from '../../tracking/publisher-handles.ts';

@@ -14,7 +14,7 @@ import type { PublisherMark } from '../../record/tracking-state.ts';
 import { Doorbell } from '../../ring/doorbell.ts';
 import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 import type { WritableStreamState } from '../../append/frame-appender.ts';
-import type { TrackingSource } from '../../append/lane.ts';
+import type { TrackingSource } from '../../append/control-frames.ts';
 import { refusalsOf } from '../../append/refused-ids.ts';
 import { PortCalls } from '../../thread/port-calls.ts';
 import type { GrantedStream, KnownPublisher, ProducerRequest, StoreRequest } from './handle.ts';

@@ -9,7 +9,8 @@ import { PRODUCERS_MAX, SLOT_BYTES_MAX, SLOT_BYTES_MIN, SLOTS_MAX, SLOTS_MIN } f
 import { geometryProblem, type RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 import type { WritableStreamState } from '../../append/frame-appender.ts';
-import type { Lane, TrackingSource } from '../../append/lane.ts';
+import type { TrackingSource } from '../../append/control-frames.ts';
+import type { Lane } from '../../append/lane.ts';
 import type { StreamOptions } from '../../stream/stream-options.ts';
 import { sameGeometry } from '../config/geometry.ts';
 import { invalid, optional } from '../../errors/argument-checks.ts';
