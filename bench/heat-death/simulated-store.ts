@@ -24,7 +24,7 @@ import { RingProducer } from '../../src/ring/producer.ts';
 import { Janitor } from '../../src/store/maintenance/janitor.ts';
 import { Trimming } from '../../src/store/maintenance/trimming.ts';
 import { FrameAppender, type WritableStreamState } from '../../src/append/frame-appender.ts';
-import type { TrackingSource } from '../../src/append/lane.ts';
+import type { TrackingSource } from '../../src/append/control-frames.ts';
 import { StreamTracker } from '../../src/tracking/tracker.ts';
 import { holdsBelow } from '../../src/tracking/tracking-loader.ts';
 import type { TrackingSettings } from '../../src/tracking/tracking-policy.ts';

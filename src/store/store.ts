@@ -289,11 +289,11 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   }
 
   /**
-   * Takes a backup into a directory or an object store while appends go on: a state that the store had, with
-   * everything acknowledged before the call. Only segments that the target lacks are copied, with their checksums verified. It is there whole or not at all;
-   * a failed one leaves what it copied to the next. One at a time into a target.
-   * `ERR_MILLRACE_FOREIGN_FILE`: the target is another store's. `ERR_MILLRACE_UNSUPPORTED`: a service keeps
-   * the metadata.
+   * Takes a backup into a directory or an object store while appends go on: a state that the store had, with everything
+   * acknowledged before the call. Only segments that the target lacks are copied, with their checksums verified. It is
+   * there whole or not at all; a failed one leaves what it copied to the next. One at a time into a target.
+   * `ERR_MILLRACE_FOREIGN_FILE`: the target is another store's. `ERR_MILLRACE_UNSUPPORTED`: a service keeps the
+   * metadata.
    */
   async backup(target: BackupTarget, options: BackupOptions = {}): Promise<BackupReport> {
     this.#check();

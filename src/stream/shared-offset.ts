@@ -15,7 +15,7 @@ export async function sharedOffset(
   tracked: () => TrackedOffsets | Promise<TrackedOffsets> | undefined,
 ): Promise<number | undefined> {
   checkReference(reference);
-  const list = (): TrackedOffsets | Promise<TrackedOffsets> =>
+  const list = async (): Promise<TrackedOffsets> =>
     tracked() ?? coordinator.trackedOffsets(streamId, { belowStart: true });
   return (await lookups.share(`${streamId}:offsets`, list)).offsets.get(reference);
 }
