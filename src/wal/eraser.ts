@@ -23,6 +23,8 @@ export interface LaneErasure extends LaneIdentity {
   readonly geometry: RingGeometry;
   /** The last filling whose flush is committed; -1 and -1 when there is none. */
   readonly flushed: LaneStart;
+  /** Zeros that are read may be in the page cache only, where a failed sync has left them. Default false. */
+  readonly rewrites?: boolean;
 }
 
 /** Bytes [`from`, `to`) of a slot file. */
@@ -118,7 +120,7 @@ export class SlotEraser {
       // An idle lane may be served by the next step: closing a second handle then would end the fence's watch.
       const file = served?.file ?? this.#fileSystem.openSync(path, { access: 'write' });
       try {
-        if (holds(file, position, content)) return;
+        if (lane.rewrites !== true && holds(file, position, content)) return;
         writeWholeSync(file, content, position);
         if (served?.mode !== 'direct') file.syncSync();
       } finally {

@@ -101,6 +101,7 @@ async function erasureStart(coordinator: EmbeddedCoordinator, wasClean: boolean)
   return {
     deadline: deadline === Infinity ? undefined : deadline,
     isOwed: hasDeadlineObjects || (hasDeletedStreams && !wasClean),
+    wasClean,
     flushed: await coordinator.flushedSlots(),
   };
 }

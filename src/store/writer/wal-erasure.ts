@@ -24,6 +24,8 @@ export interface ErasureStart {
   readonly deadline: number | undefined;
   /** The WAL may hold records of a deadline that no stream has any more. */
   readonly isOwed: boolean;
+  /** Every lane had a shutdown marker, so no sync has failed. */
+  readonly wasClean: boolean;
   readonly flushed: readonly FlushedSlot[];
 }
 
@@ -53,10 +55,13 @@ export class WalErasure {
   /** Recovered fillings await their flush, and are then erased even without a deadline. */
   #isOwed = false;
   #stopped = false;
+  /** Until the first erasure is complete. */
+  #rewrites: boolean;
   #cancelErasure: (() => void) | undefined;
   #cancelSealing: (() => void) | undefined;
 
-  constructor(host: ErasureHost, { deadline, isOwed, flushed }: ErasureStart) {
+  constructor(host: ErasureHost, { deadline, isOwed, wasClean, flushed }: ErasureStart) {
+    this.#rewrites = !wasClean;
     this.#host = host;
     this.#flushed = new Map(flushed.map((slot) => [slot.lane, slot]));
     this.noteDeadline(deadline);
@@ -146,10 +151,17 @@ export class WalErasure {
       if (!this.#isDue || !isDiskSound(failure)) return;
       this.#isDue = false;
       const lanes = this.#host.lanes().map(({ lane, geometry }) => {
-        return { lane, storeId, geometry, flushed: this.#flushed.get(lane) ?? NOTHING_FLUSHED };
+        return {
+          lane,
+          storeId,
+          geometry,
+          flushed: this.#flushed.get(lane) ?? NOTHING_FLUSHED,
+          rewrites: this.#rewrites,
+        };
       });
       try {
         await wal.erase?.(lanes);
+        this.#rewrites = false;
       } catch (error) {
         this.#isDue = true;
         if (failure === undefined) throw error;

@@ -145,6 +145,25 @@ suite('a record leaves the WAL', () => {
     });
   }
 
+  test('again after a failed sync has left its zeros in the page cache only', async () => {
+    const first = new Opening(newDisk(false));
+    const before = await first.open();
+    await appendSecret(await before.stream('s', STRICT));
+    await before.flush();
+    let syncs = 0;
+    // The first writes the page that shows how far the log was flushed.
+    first.disk.onCall = ({ operation, path }) =>
+      operation === 'sync' && path.endsWith('.wal') && (syncs += 1) > 1 ? { error: 'EIO' } : undefined;
+    await first.pass(DEADLINE);
+    assert.notEqual(before.stats().wal?.failure, undefined);
+    const opening = new Opening(first.disk.copy());
+    assert.notDeepEqual(opening.holding(), []);
+    const store = await opening.open();
+    await opening.pass(0);
+    assert.deepEqual(opening.holding(), []);
+    await Promise.allSettled([before.close(), store.close()]);
+  });
+
   test('of a producer that is in use', async (t) => {
     const folder = new StoreFolder(t);
     const store = await folder.open();
