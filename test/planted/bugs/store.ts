@@ -67,4 +67,20 @@ export const STORE_BUGS: readonly PlantedBug[] = [
     breaks: RESTORED,
     caughtBy: test('backup/backup', 'a backup that stays keeps what only it needs'),
   },
+  {
+    name: 'backup of the manifest alone after a trim',
+    file: 'src/store/backup/backup.ts',
+    source: `.edits === edits;`,
+    replacement: `.edits >= edits;`,
+    breaks: 'a backup is a state that the store once had',
+    caughtBy: test('backup/instants', "the writer's backup has the records that its trims and deletions rest on"),
+  },
+  {
+    name: 'append overtakes a truncation',
+    file: 'src/stream/removal.ts',
+    source: `const release = context.order.hold(stream);`,
+    replacement: `const release = context.order.hold({});`,
+    breaks: 'calls on a stream take effect in call order',
+    caughtBy: test('stream/call-order', 'appends of every kind follow a truncation'),
+  },
 ];
