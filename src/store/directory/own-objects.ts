@@ -19,7 +19,7 @@ const NOTE_BYTES_MAX = 128;
 export interface OwnObjectsParts {
   readonly fileSystem: FileSystem;
   readonly coordinator: Coordinator;
-  /** Keeps the note. A shared store has none, and keeps its notes at the location, as keys under `prefix`. */
+  /** Keeps the note, as does the location with a key under `prefix`. A shared store has only that. */
   readonly directory: string | undefined;
   readonly objects: ObjectStore;
   readonly prefix: string;
@@ -48,7 +48,9 @@ export class OwnObjects {
   async enter(era: string, listed: readonly string[]): Promise<void> {
     const { coordinator, directory, prefix } = this.#parts;
     if (era !== this.#era) [this.#era, this.#firstNumber, this.#notes] = [era, Infinity, new Set()];
-    const notes = directory === undefined ? listed.map((key) => key.slice(prefix.length)) : this.#read(directory);
+    const there = listed.map((key) => key.slice(prefix.length)).filter((note) => NOTE.exec(note)?.[1] === era);
+    // A clone has the same era and the same file: only the location shows that its original has gone on.
+    const notes = directory === undefined || there.length > 0 ? there : this.#read(directory);
     for (const note of notes) {
       const [, noteEra, first, number, nonce = ''] = NOTE.exec(note) ?? [];
       if (noteEra !== era || this.#notes.has(note)) continue;
@@ -85,10 +87,17 @@ export class OwnObjects {
   async #write(note: string): Promise<void> {
     const { fileSystem, directory, objects, prefix } = this.#parts;
     const replaced = [...this.#notes];
-    if (directory === undefined) await putOnce(objects, prefix + note, Buffer.from('millrace\n'));
-    else replaceFileSync(fileSystem, join(directory, WRITTEN_FILE), Buffer.from(note));
-    for (const old of replaced) this.#notes.delete(old);
+    if (directory !== undefined) replaceFileSync(fileSystem, join(directory, WRITTEN_FILE), Buffer.from(note));
     this.#notes.add(note);
-    if (directory === undefined && replaced.length > 0) await objects.delete(replaced.map((old) => prefix + old));
+    // So that a trial which only compacts as it closes leaves no note there.
+    if (directory !== undefined && replaced.length === 0) return;
+    try {
+      await putOnce(objects, prefix + note, Buffer.from('millrace\n'));
+    } catch (error) {
+      this.#notes.delete(note);
+      throw error;
+    }
+    for (const old of replaced) this.#notes.delete(old);
+    if (replaced.length > 0) await objects.delete(replaced.map((old) => prefix + old));
   }
 }

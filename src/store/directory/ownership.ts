@@ -190,7 +190,7 @@ export class Ownership {
         return this.#isFounder === true ? undefined : 'nothing shows that it owns their location';
       if (agree(claim.owner, owner) || isFromAnotherPlace(claim, here)) return undefined;
     }
-    if (!agree(claim.owner, owner)) return 'another copy of the store has claimed their location';
+    if (!agree(claim.owner, owner)) return 'their location was claimed by another copy, or before a restore';
     if (directory === undefined || !isBehind(this.#recorded, claim)) return undefined;
     return 'a newer state of the store has claimed their location, and this is a snapshot or a clone';
   }

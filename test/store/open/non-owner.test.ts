@@ -1,7 +1,7 @@
 /** A store that cannot prove that it owns its object location: it runs, and deletes only what it has written. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { cpSync, existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, linkSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.ts';
@@ -103,6 +103,19 @@ suite('what it wrote before a restart', () => {
     await fill(site.open());
     await deleteAll(site.open({ dir: site.copy() }));
     await assertWhole(site.open(), 20);
+  });
+
+  test("is not its clone's, once the original has gone on", async (t) => {
+    const site = await unclaimed(t);
+    await fill(site.open());
+    const clone = site.copy();
+    rmSync(join(clone, 'STORE'));
+    linkSync(site.path('STORE'), join(clone, 'STORE'));
+    await fill(site.open());
+    renameSync(site.dir, site.beside('original'));
+    renameSync(clone, site.dir);
+    await deleteAll(site.open());
+    await assertWhole(site.open({ dir: site.beside('original') }), 30);
   });
 
   test('stays once a copy has taken over', async (t) => {

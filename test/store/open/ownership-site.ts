@@ -39,8 +39,9 @@ export class Site extends StoreFolder {
     for (const path of [this.path('OWNER'), join(this.objects, 'owners')]) rmSync(path, { recursive: true });
   }
 
+  /** Without the notes of stores that are not the owner. */
   files(): string[] {
-    return filesBelow(this.objects);
+    return filesBelow(this.objects).filter((key) => !key.includes('/written-'));
   }
 
   segments(): string[] {
