@@ -29,6 +29,14 @@ const FILES = {
     import { createServer } from 'node:net';
     const server = createServer().listen(Number(process.env.LISTENER ?? 0), '127.0.0.1').unref();
     server.on('listening', () => (process.env.LISTENER = server.address().port));`,
+  'late.mjs': `
+    import http from 'node:http';
+    import { syncBuiltinESMExports } from 'node:module';
+    import { isMainThread } from 'node:worker_threads';
+    const fail = () => { throw new Error('address in use'); };
+    // In the middle of the first job.
+    if (!isMainThread) http.request = () => (setImmediate(fail), new http.OutgoingMessage());
+    syncBuiltinESMExports();`,
   'uploader.mjs': `
     ${PRELUDE}
     import { threadId } from 'node:worker_threads';
@@ -76,7 +84,7 @@ test('flushes, merges and backups take the proxy of a preload', async (t) => {
   assert.doesNotMatch(warnings, /MILLRACE_PRELOAD_SKIPPED/);
 });
 
-for (const preload of ['audit.mjs', 'listener.mjs']) {
+for (const preload of ['audit.mjs', 'listener.mjs', 'late.mjs']) {
   test(`${preload}, which fails in a second thread, is skipped with a warning`, async (t) => {
     const [, warnings] = await runApp(t, `--import ./${preload}`);
     assert.match(warnings, /MILLRACE_PRELOAD_SKIPPED/);

@@ -156,7 +156,8 @@ async function answerOf<T>(pool: WorkerGroup, job: FlushJob | RewriteJob | CopyJ
   // A preload may route S3 requests through a proxy, or be the loader of the application's own object store.
   const needsPreloads = stores.some(({ module }) => module !== DIRECTORY_MODULE);
   try {
-    return (await pool.run(job, needsPreloads)) as JobAnswer<T>;
+    // A flush is repeated by its scheduler, under a new key.
+    return (await pool.run(job, needsPreloads, job.type !== 'flush')) as JobAnswer<T>;
   } catch (cause) {
     if (isMillraceError(cause)) throw jobFailure(cause);
     const message = `a pool worker exited during a ${job.type}: ${String(cause)}`;

@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url';
 import type { Piscina } from 'piscina';
 import { isShortage } from '../../base/descriptors.ts';
 import { setImmediate } from '../../base/event-loop.ts';
+import { isSystemError } from '../../base/system-error.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { hasPreloadsToHandOn, POOL_THREAD } from '../../thread/preloads.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
@@ -35,7 +36,7 @@ export class WorkerGroup {
   #cause: unknown;
   #runsPreloads = false;
   /** What ended the threads that ran preloads, while they are left out. */
-  #preloadFailure: { readonly cause: unknown; isReported: boolean } | undefined;
+  #preloadFailure: { readonly cause: unknown; readonly pool?: Piscina; isReported: boolean } | undefined;
   #checking = false;
   #closed = false;
 
@@ -53,9 +54,9 @@ export class WorkerGroup {
 
   /**
    * Rejects with what ended the thread that had the job, or with a coded error when no thread starts. `needsPreloads`
-   * is the same for all jobs of a group.
+   * is the same for all jobs of a group. `mayRepeat`: the job is run again if a preload has ended its thread.
    */
-  async run(job: object, needsPreloads = false): Promise<unknown> {
+  async run(job: object, needsPreloads = false, mayRepeat = false): Promise<unknown> {
     this.#unfinished += 1;
     try {
       for (;;) {
@@ -64,6 +65,8 @@ export class WorkerGroup {
         try {
           return await pool.run(job);
         } catch (error) {
+          this.#suspectPreloads(pool, error);
+          if (mayRepeat && pool === this.#preloadFailure?.pool) continue;
           if (!this.#abandoned.has(pool)) throw error;
           const failure = this.#abandoned.get(pool);
           if (failure !== undefined) throw failure;
@@ -136,6 +139,15 @@ export class WorkerGroup {
       if (suspectsPreloads) this.#failedStarts = 0;
     }
     this.#abandoned.set(pool, this.#failedStarts >= STARTS_MAX ? this.#failure() : undefined);
+    this.#pool = undefined;
+    void pool.destroy();
+  }
+
+  /** Jobs answer with their errors, so one that ends a thread in the middle of a job comes from a preload. */
+  #suspectPreloads(pool: Piscina, cause: unknown): void {
+    if (!this.#runsPreloads || pool !== this.#pool || this.#closed) return;
+    if (isShortage(cause) || isSystemError(cause, 'ERR_WORKER_OUT_OF_MEMORY')) return;
+    this.#preloadFailure = { cause, pool, isReported: false };
     this.#pool = undefined;
     void pool.destroy();
   }
