@@ -128,12 +128,12 @@ async function appendOne(
   const { maxBodyBytes, maxLineBytes } = exchange.context.settings;
   // The store says what it takes; lines that carry a record take more bytes than it has.
   const maxBytes = Math.min(maxBodyBytes, maxLineBytes, Math.max(LARGE_BODY_BYTES, stream.maxRecordBytes));
-  const signal = exchange.gone;
   // Wrapped, so that the value is not kept here while the answer is awaited.
   const { answer } = await bytesOf(exchange, maxBytes).then((value) => {
     if (mediaTypeOf(exchange) === 'application/json' && isJsonLines(value)) {
       exchange.warn('the body looks like JSON lines, but is stored as one record: format=lines stores one per line');
     }
+    const signal = exchange.withdrawal();
     return {
       answer:
         position?.publisher.appendUntil(signal, position.firstPublishingId, value, options) ??
@@ -176,7 +176,7 @@ function lineQueryOf(exchange: Exchange): LineQuery {
 }
 
 async function appendMany(exchange: Exchange, query: LineQuery, stream: Stream, position?: Publishing): Promise<void> {
-  const tally = new AppendTally(stream, exchange.gone, position);
+  const tally = new AppendTally(stream, exchange.withdrawal, position);
   // Were later ids taken while earlier ones are refused, sending those again would find them below the last one.
   const inFlightBytes = position === undefined ? IN_FLIGHT_BYTES_MAX : 0;
   const appender = new BoundedAppender(tally, inFlightBytes);

@@ -6,6 +6,7 @@ import type { Exchange } from './exchange.ts';
 export async function commitBatch(exchange: Exchange): Promise<void> {
   const { store } = exchange.context;
   checkIsJson(exchange);
-  const commit = (body: Buffer): Promise<object> => exchange.patiently(commitBatchBody(store, body, exchange.gone));
+  const commit = (body: Buffer): Promise<object> =>
+    exchange.patiently(commitBatchBody(store, body, exchange.withdrawal));
   exchange.json(await withBody(exchange, atomicBytesMax(exchange), commit));
 }

@@ -1,5 +1,6 @@
 /** One request and its answer, as handlers see them. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { setImmediate } from '../base/event-loop.ts';
 import { ClientGone } from './connections.ts';
 import type { ServerContext } from './context.ts';
 import { badRequest } from './problem.ts';
@@ -45,6 +46,14 @@ export class Exchange {
   get leaving(): AbortSignal {
     return AbortSignal.any([this.gone, this.context.stopping]);
   }
+
+  /** For one append, at its call. Records that the ring has room for are stored although the client has gone. */
+  readonly withdrawal = (): AbortSignal => {
+    if (!this.gone.aborted) return this.gone;
+    const controller = new AbortController();
+    setImmediate(() => controller.abort(this.gone.reason));
+    return controller.signal;
+  };
 
   parameter(name: string): string {
     return this.parameters[name] ?? '';

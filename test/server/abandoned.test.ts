@@ -8,7 +8,7 @@ import { ABANDONED_MAX } from '../../src/server/connections.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
 import { storeBehindOutages } from '../support/full-ring.ts';
-import { texts } from '../support/test-store.ts';
+import { openStore, texts } from '../support/test-store.ts';
 import { answerOf } from './server-fixture.ts';
 
 const RECORDS = '/v1/streams/s/records';
@@ -128,4 +128,15 @@ test('writes that cannot be withdrawn are bounded, and the server takes more onc
   const early = await answerOf(start(RECORDS, publishing(1)).end('b'));
   assert.deepEqual(early.json()['details'], { reference: 'p', refusedPublishingId: 0 });
   assert.equal((await answerOf(start(RECORDS, publishing(0)).end('a'))).status, 200);
+});
+
+test('a batch that the ring has room for is stored, although its client went while it was parsed', async (t) => {
+  const store = await openStore(t, { wal: {} });
+  const stream = await store.stream('s');
+  const server = await serve(store, { port: 0 });
+  atEnd(t, () => server.close());
+  const records = Array.from({ length: 40_000 }, () => ({ value: 'a' }));
+  const socket = connect(Number(new URL(server.url).port), '127.0.0.1').resume();
+  socket.end(raw('POST', '/v1/batch', JSON.stringify({ appends: [{ stream: 's', records }] })));
+  await until('the batch to be stored', async () => (await stream.info()).records === records.length);
 });
