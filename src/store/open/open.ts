@@ -36,8 +36,8 @@ const RETRY_FIRST = 10;
 const RETRY_MAX = 500;
 
 /**
- * As `open({ dir, ...options })`: `open('./data', { readOnly: true })`. An unknown name is ignored with a process
- * warning. So are all options but `readOnly` if one is invalid, or if the store was created without it.
+ * As `open({ dir, ...options })`: `open('./data', { readOnly: true })`. An unknown or invalid option is ignored
+ * with a process warning. So are all but `readOnly` if the store was created without one of them.
  */
 export function open(dir: string, options: Omit<OpenOptions, 'dir'> | undefined): Promise<Store>;
 /**

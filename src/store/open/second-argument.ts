@@ -1,31 +1,34 @@
 /** Options that follow the directory, as in `open(dir, options)`. Programs pass ones that never had an effect. */
 import { resolve } from 'node:path';
+import { messageOf } from '../../base/any-error.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import type { ErrorCode } from '../../errors/codes.ts';
 import { warnIgnored } from '../../errors/ignored-options.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { OPTION_NAMES, type OpenOptions, type Settings, settingsOf } from '../config/options.ts';
 import { hasIdentity } from '../directory/identity.ts';
+import type { Store } from '../store.ts';
 
 /** An option is invalid, or the store was made without it. */
 const MISFITS: ReadonlySet<ErrorCode> = new Set([
   'ERR_MILLRACE_INVALID_ARGUMENT',
   'ERR_MILLRACE_UNSUPPORTED',
   'ERR_MILLRACE_OBJECT_NOT_FOUND',
+  'ERR_MILLRACE_DIRECTORY_UNUSABLE',
 ]);
 
 /** Opens with both arguments or, where the second does not fit, with a warning and only its `readOnly`. */
-export async function openWithBoth<T>(
+export async function openWithBoth(
   fileSystem: FileSystem,
   first: string | OpenOptions,
   second: unknown,
-  open: (settings: Settings) => Promise<T>,
-): Promise<T> {
+  open: (settings: Settings) => Promise<Store>,
+): Promise<Store> {
   const alone = settingsOf(first);
-  const more = knownOptions(second);
-  if (Object.keys(more).length === 0) return open(alone);
   const options = typeof first === 'string' ? { dir: first } : first;
-  const without = async (reason: string): Promise<T> => {
+  const more = withoutInvalid(options, knownOptions(second));
+  if (Object.keys(more).length === 0) return open(alone);
+  const without = async (reason: string): Promise<Store> => {
     const store = await open(more.readOnly ? settingsOf({ ...options, readOnly: true, takeOver: false }) : alone);
     warnIgnored(`the second argument of open(${alone.dir ?? ''}), except for readOnly`, reason);
     return store;
@@ -34,11 +37,43 @@ export async function openWithBoth<T>(
     return without('the store there was created without option coordinator');
   }
   try {
-    return await open(settingsOf({ ...options, ...more }));
+    const store = await open(settingsOf({ ...options, ...more }));
+    // A writer checks this itself.
+    if (more.readOnly !== true || more.objects === undefined || !(await lacksObjects(store))) return store;
+    await store.close();
+    return await without('its objects are not at the location of option objects');
   } catch (error) {
     if (!isMillraceError(error) || !MISFITS.has(error.code)) throw error;
     return without(error.message).catch(() => Promise.reject(error));
   }
+}
+
+/** One mistake must not cost the options that say where the store is kept. */
+function withoutInvalid(options: OpenOptions, more: OpenOptions): OpenOptions {
+  const problemOf = (given: OpenOptions): string | undefined => {
+    try {
+      settingsOf({ ...options, ...given });
+      return undefined;
+    } catch (error) {
+      return messageOf(error);
+    }
+  };
+  const problem = Object.keys(more).length === 0 ? undefined : problemOf(more);
+  if (problem === undefined) return more;
+  for (const name of Object.keys(more).filter((each) => each !== 'readOnly')) {
+    const rest = Object.fromEntries(Object.entries(more).filter(([other]) => other !== name));
+    if (problemOf(rest) !== undefined) continue;
+    warnIgnored(`option ${name} of open()`, problem);
+    return rest;
+  }
+  return more;
+}
+
+/** Goes by the newest object. An outage proves nothing. */
+async function lacksObjects(store: Store): Promise<boolean> {
+  const newest = await store.objects().then((objects) => objects.at(-1));
+  const described = newest && (await store.describeObject(newest.key).catch(() => undefined));
+  return described?.state === 'committed' && described.storedBytes === undefined;
 }
 
 function knownOptions(second: unknown): OpenOptions {

@@ -30,7 +30,7 @@ test('`readOnly` takes no lock and accepts no change, whatever stands beside it'
     await assert.rejects((await viewer.stream('s')).trim(3), coded('ERR_MILLRACE_READ_ONLY'));
     await viewer.close();
   }
-  assert.match(warnings.join('\n'), /^.* ignores option colour .*\n.* ignores the second argument.*cacheBytes.*$/);
+  assert.match(warnings.join('\n'), /^.* ignores option colour .*\n.* ignores option cacheBytes.*$/);
 });
 
 test('options that say how a store is kept are honoured', async (t) => {
@@ -48,7 +48,14 @@ test('a store that was created while they were ignored opens as it is, with a wa
   const warnings = warningsOf(t);
   const coordinator = { open: () => assert.fail('the store is in its directory') };
   const objects = new Site(t).objects;
-  for (const options of [{ objects }, { wal: false }, { wal: false, coordinator }, { dir: objects }, 'r']) {
+  for (const options of [
+    { objects },
+    { objects, readOnly: true },
+    { wal: false },
+    { wal: false, coordinator },
+    { dir: objects },
+    'r',
+  ]) {
     const site = new Site(t);
     await fill(site.openPlain());
     await assertWhole(open(site.dir, options as OpenOptions));
@@ -62,4 +69,12 @@ test('`open` can be passed to `map`', async (t) => {
   for (const opening of [site.dir, site.beside('other')].map(open)) await fill(opening);
   await assertWhole(site.openPlain());
   assert.deepEqual(warnings, []);
+});
+
+test('one invalid option leaves the others in force', async (t) => {
+  const site = new Site(t);
+  const warnings = warningsOf(t);
+  await fill(open(site.dir, { objects: site.objects, wal: { slotbytes: 1 } } as OpenOptions));
+  assert.equal(site.segments().length, 2);
+  assert.match(warnings.join(), /ignores option wal .*slotbytes/);
 });
