@@ -27,15 +27,15 @@ export class LiveLane {
     this.ring = new SharedArrayBuffer(ringBytes(geometry, false));
   }
 
-  /** Reads the files, which stay open until `close`. */
-  async load(flushed: LaneStart): Promise<void> {
+  /** Opens the files until `close`. `scans`: they are read whole, which shows corruption behind the end of the log. */
+  async load(flushed: LaneStart, scans: boolean): Promise<void> {
     const { fileSystem, directory, lane, storeId } = this.#place;
     for (let index = 0; index < this.geometry.slots; index += 1) {
       const file = await fileSystem.open(join(directory, slotFileName(lane, index)), { access: 'read' });
       const image = new Uint8Array(this.ring, slotBase(this.geometry, index), this.geometry.slotBytes);
       const copy = new LiveSlot(image, { lane, storeId });
       this.#slots.push({ file, copy });
-      await copy.load(file, flushed.slotSequence);
+      if (scans) await copy.load(file, flushed.slotSequence);
     }
   }
 

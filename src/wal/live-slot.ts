@@ -28,8 +28,10 @@ export class LiveSlot {
     return [...this.#chain, ...this.#strays];
   }
 
-  /** Reads the whole file. Fillings up to `flushedFilling` are left out, here and in `advance`. */
+  /** Reads the whole file unless it is erased or flushed: fillings up to `flushedFilling`, here and in `advance`. */
   async load(file: FileHandle, flushedFilling: number): Promise<void> {
+    const filling = headerAt(file, FIRST_BLOCK_POSITION)?.slotSequence;
+    if (filling === undefined ? HEADER.every((byte) => byte === 0) : filling <= flushedFilling) return;
     const image = this.#image;
     for (let position = 0, count = 1; count > 0 && position < image.length; position += count) {
       count = await file.read(image, position, image.length - position, position);
@@ -74,7 +76,7 @@ export class LiveSlot {
 
 /** Not verified: the checksum is at the end of a longer read. */
 function headerAt(file: FileHandle, position: number): ReturnType<typeof readBlockHeader> | undefined {
-  if (file.readSync(HEADER, 0, HEADER.length, position) < HEADER.length) return undefined;
+  if (file.readSync(HEADER.fill(0), 0, HEADER.length, position) < HEADER.length) return undefined;
   const header = readBlockHeader(viewOf(HEADER), 0);
   return header.magic === BLOCK_MAGIC ? header : undefined;
 }

@@ -148,7 +148,7 @@ class Capture {
     try {
       const lane = new LiveLane(this.#placeOf(number));
       this.#lanes.set(number, lane);
-      await lane.load(this.#flushed(number));
+      await lane.load(this.#flushed(number), this.#source.rings === undefined);
     } catch (error) {
       this.#problems.push(error);
       await this.#lanes.get(number)?.close();
