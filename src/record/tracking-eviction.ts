@@ -37,6 +37,11 @@ export function ageOvertaken(offsets: Offsets, firstOffset: number, today: numbe
   for (const [reference, offset] of offsets) {
     if (!isEvictionMarker(reference)) continue;
     const age = today - Number(reference.slice(MARKER_PREFIX.length));
+    // Another kind of marker, which dates records: it goes with them.
+    if (Number.isNaN(age)) {
+      if (offset < firstOffset) changes.set(reference, undefined);
+      continue;
+    }
     // The clock was ahead when it was written: its consumers are dated again.
     if (age < 0) changes.set(reference, undefined);
     else datedUpTo = Math.max(datedUpTo, offset);

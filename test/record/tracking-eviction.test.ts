@@ -43,3 +43,13 @@ test('a date from a clock that was years ahead does not keep a consumer', () => 
   age(offsets, 5, 20_001 + OVERTAKEN_DAYS);
   assert.equal(offsets.size, 0);
 });
+
+test('a marker that dates records dates no consumer, and goes with its records', () => {
+  const offsets = new Map([
+    ['billing', 1],
+    ['\u0001@1000/0', 9],
+  ]);
+  age(offsets, 5, 20_000);
+  age(offsets, 10, 20_001 + OVERTAKEN_DAYS);
+  assert.deepEqual([...offsets], []);
+});
