@@ -71,6 +71,9 @@ export class AtomicBatch {
     return this.#refusal === undefined && this.bytes > 0;
   }
 
+  readonly recordsOf = (of: object): number =>
+    this.#appends.reduce((sum, { stream, group }) => sum + (stream === of ? group.length : 0), 0);
+
   /** Writes all of it, or refuses it. Returns false, with nothing done, when the ring is full. */
   place(appender: FrameAppender, now: number): boolean {
     const producer = this.#producer;

@@ -15,13 +15,7 @@ import { Memtable } from '../memtable/memtable.ts';
 import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
 import { blockPayloadMax, logPosition, slotBase } from '../ring/geometry.ts';
 import { RingProducer, type SealedSlot } from '../ring/producer.ts';
-import {
-  FRAME_ALIGNMENT,
-  FRAME_HEADER_BYTES,
-  FRAME_KIND,
-  RECORD_HEADER_BYTES,
-  recordBytes,
-} from '../record/frame-format.ts';
+import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, RECORD_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import type { FrameHeader } from '../record/frame-reader.ts';
 import { type KeyField, keyRoom } from '../record/header-format.ts';
 import { checkRecord, checkTimestamp, type RecordValue, valueRoom } from '../record/record-input.ts';
@@ -39,6 +33,7 @@ import { queueFull } from './lane-errors.ts';
 import type { GroupInput, GroupRoom, PlaceableGroup, PublishedBatch, RecordGroup } from './record-group.ts';
 import { groupOf } from './record-group.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
+import { indexRecovered } from './recovered-frame.ts';
 import { StagingArena } from './staging-arena.ts';
 import { UnflushedHolds } from './unflushed-holds.ts';
 
@@ -149,6 +144,11 @@ export class Lane {
     return this.#queue.length > 0;
   }
 
+  /** Records of the stream that wait for room. It takes a look at the whole queue. */
+  queuedRecordsOf(stream: WritableStreamState): number {
+    return this.#queue.recordsOf(stream);
+  }
+
   /** Asked as a flush begins: whether appends wait for room in the ring, soon will, or would outrun a gentle flush. */
   get isPressed(): boolean {
     const { slotsInUse, slotUsedBytes } = this.producer;
@@ -186,7 +186,7 @@ export class Lane {
     const bytes = FRAME_HEADER_BYTES + recordBytes(keyRoom(key), room);
     this.#refuseFull(bytes);
     if (signal !== undefined) {
-      return this.appendMany(stream, [plainRecord(value, key, timestamp)], undefined, undefined, signal);
+      return this.appendMany(stream, [plainRecord(value, key, timestamp ?? this.#now)], undefined, undefined, signal);
     }
     const queued = new QueuedAppend(this.#queued, bytes, stream, this.#arena.tail, timestamp, this.#tick);
     this.#arena.stage(key, value);
@@ -244,7 +244,8 @@ export class Lane {
       if (batch.isWritten) this.#latency.placed(tick);
       return true;
     };
-    return this.#takeTurn({ place, placed: this.#settleDurable }, batch.bytes, signal).then(() => batch.outcome());
+    const turn = { place, placed: this.#settleDurable, recordsOf: batch.recordsOf };
+    return this.#takeTurn(turn, batch.bytes, signal).then(() => batch.outcome());
   }
 
   /**
@@ -283,10 +284,8 @@ export class Lane {
 
   /** Takes over a frame that recovery found in the ring. Recovered frames are durable. */
   recover(header: FrameHeader, slotSequence: number, at: number): void {
-    const { kind, streamId, firstOffset } = header;
     const position = logPosition(slotSequence, at - slotBase(this.#options.geometry, slotSequence));
-    if (kind === FRAME_KIND.truncation) this.memtable.truncate(streamId, firstOffset, position);
-    else if (header.offsetSpan > 0) this.memtable.add(streamId, firstOffset, position);
+    indexRecovered(this.memtable, header, position);
   }
 
   /** Resolves when everything before `logEnd` is durable; rejects when it never will be. */
@@ -391,7 +390,8 @@ export class Lane {
     const placed = ({ resolve, reject }: Settle): void => {
       this.#durability.push(this.#latency.timed(resolve, since), reject, stream.streamId, first, splits);
     };
-    return this.#waitTurn({ place, placed, isBegun: () => next > 0 }, room.bytes, signal);
+    const recordsOf = (of: object): number => (of === stream ? waiting.length - next : 0);
+    return this.#waitTurn({ place, placed, recordsOf, isBegun: () => next > 0 }, room.bytes, signal);
   }
 
   readonly #queued: QueuedAppendLane = {

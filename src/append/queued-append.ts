@@ -56,6 +56,10 @@ export class QueuedAppend extends Waiting implements StagingCursor {
     return this.#lane.place(this);
   }
 
+  recordsOf(stream: object): number {
+    return stream === this.stream ? 1 : 0;
+  }
+
   placed(): void {
     this.#lane.placed(this, this.#offset);
   }

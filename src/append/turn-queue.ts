@@ -16,6 +16,8 @@ export interface Turn {
   placed(settle: Settle): void;
   /** Whether a part is written, so that it cannot be withdrawn any more. Default: all is written at once. */
   isBegun?(): boolean;
+  /** How many of its records are still to be written to the stream. Default none. */
+  recordsOf?(stream: object): number;
 }
 
 /** What waits for its turn is its promise's two ends too: under pressure every append waits. */
@@ -32,6 +34,7 @@ export abstract class Waiting implements Settle {
 
   abstract place(): boolean;
   abstract placed(): void;
+  abstract recordsOf(stream: object): number;
 }
 
 /** Anything else that waits. */
@@ -54,6 +57,10 @@ export class WaitingTurn extends Waiting {
 
   placed(): void {
     this.#turn?.placed(this);
+  }
+
+  recordsOf(stream: object): number {
+    return this.#turn?.recordsOf?.(stream) ?? 0;
   }
 
   /** Returns false when it is too late. */
@@ -79,6 +86,11 @@ export class TurnQueue {
   /** Bytes of values that wait. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** Looks at everything that waits. */
+  recordsOf(stream: object): number {
+    return this.#queue.reduce((sum, waiting) => sum + waiting.recordsOf(stream), 0);
   }
 
   add(waiting: Waiting): Promise<number> {

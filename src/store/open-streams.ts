@@ -29,6 +29,9 @@ import { omitFromFlushes } from './wal-trims.ts';
 /** Streams whose configuration is looked up at once, besides the recently used ones. */
 const CONFIGS_AT_ONCE = 8_192;
 
+/** Milliseconds that a deletion waits for earlier calls on its stream. */
+const DELETION_PATIENCE = 1_000;
+
 type Parts = Pick<StoreParts, 'coordinator' | 'writer' | 'shared' | 'compression' | 'recovered'>;
 
 export class OpenStreams {
@@ -110,12 +113,29 @@ export class OpenStreams {
     const open = this.#streams.use(name);
     if (open === undefined) return this.#inTurn(name, () => this.#delete(name));
     // It takes its place among the calls on the handle, and among the openings of the name, at once.
-    const { order } = this.#context;
-    const held = order.run([open], async () => order.hold(open));
+    const earlier = this.#earlierCalls(open);
+    const release = this.#context.order.hold(open, () => true);
     return this.#inTurn(name, async () => {
-      const release = await held;
-      return this.#delete(name).finally(release);
-    });
+      await earlier;
+      return this.#delete(name);
+    }).finally(release);
+  }
+
+  /** Resolves when the calls made so far on the stream are through. Those that an outage holds up are overtaken. */
+  async #earlierCalls(open: OpenStream): Promise<void> {
+    const context = this.#context;
+    const lane = context.writer();
+    const isUncommitted = !context.assignsOffsets && lane.memtable.firstOffset(open.streamId) !== undefined;
+    if (lane.hasQueue || !(isUncommitted || context.order.isHeld(open))) return;
+    // A trim that has waited is in line once it has been resumed.
+    const through = context.order.run([open], () =>
+      isUncommitted ? lane.barrier() : context.whileUntrimmed(() => Promise.resolve()),
+    );
+    const ended = new AbortController();
+    const release = context.timers.hold();
+    await Promise.race([through.catch(() => undefined), context.timers.sleep(DELETION_PATIENCE, ended.signal)]);
+    ended.abort();
+    release();
   }
 
   /** Other processes configure streams that are open here, too. Where very many are, each call takes the next page. */

@@ -10,13 +10,13 @@ import type { StoreWriter } from './writer/store-writer.ts';
 export async function trimUnflushed(
   coordinator: Coordinator,
   writer: StoreWriter,
-  { streamId, epoch }: WritableStreamState,
+  { streamId, epoch, nextOffset }: WritableStreamState,
   beforeOffset: number,
 ): Promise<Trimmed> {
   assert(coordinator instanceof EmbeddedCoordinator, 'a store with a WAL has a manifest');
-  // A crash must not leave the stream ending below its log start. Of a producer's lane only durable frames are known.
+  // A crash must not keep the trim and lose the appends before it. Of a producer's lane only durable frames are known.
   const { memtable, durableEnd } = writer.memoryOf(streamId);
-  const position = memtable.positionOf(streamId, beforeOffset - 1);
+  const position = memtable.positionOf(streamId, nextOffset - 1);
   if (position !== undefined && position >= durableEnd) await writer.lane.whenDurable(position + 1);
   const trimmed = await coordinator.trimUnflushed(streamId, beforeOffset, epoch);
   writer.memoryOf(streamId).memtable.trim(streamId, trimmed.firstOffset);

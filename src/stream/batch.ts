@@ -90,7 +90,10 @@ export class Batch {
     context.check();
     context.writer();
     const states = [...appends.map(({ stream }) => stream), ...this.#offsets.keys()];
-    return context.order.run(states, () => this.#append(appends, signal), { signal });
+    const stores = (reference: string): boolean =>
+      [...this.#offsets.values()].some((offsets) => offsets.has(reference));
+    const affects = this.#offsets.size === 0 ? undefined : stores;
+    return context.order.run(states, () => this.#append(appends, signal), { signal, affects });
   }
 
   async #append(appends: readonly BatchAppend[], signal: AbortSignal | undefined): Promise<number[]> {

@@ -3,7 +3,7 @@
  * that cannot, such as a truncation, holds its stream, and later calls on that stream wait here.
  */
 import { onAbort } from '../base/abort-listeners.ts';
-import { Signal } from '../base/signal.ts';
+import { queueMicrotask } from '../base/event-loop.ts';
 import { aborted } from '../errors/aborted.ts';
 import type { RecordInput } from '../record/record-input.ts';
 import { snapshotBytes } from '../record/record-snapshot.ts';
@@ -11,17 +11,46 @@ import { snapshotBytes } from '../record/record-snapshot.ts';
 /** About what the promises and closures of a waiting call take. */
 const CALL_BYTES = 512;
 
-/** What a waiting call keeps, and what withdraws it. */
+/** Whether a call may change what becomes of a consumer's offset on one of its streams. */
+export type AffectsOffset = (reference: string, offset: number) => boolean;
+
+/** What is known of a call that has to wait. */
 export interface Postponed {
   readonly records?: readonly RecordInput[];
+  /** Withdraws it. */
   readonly signal?: AbortSignal | undefined;
+  /** Default: it affects none. */
+  readonly affects?: AffectsOffset | undefined;
+}
+
+/** A call that waits for its streams, or holds them. */
+interface Call {
+  readonly places: Place[];
+  readonly affects: AffectsOffset | undefined;
+  /** Absent once it has begun. */
+  resume: (() => void) | undefined;
+  /** It leaves when the last of these has ended. */
+  holds: number;
+}
+
+/** The calls of a stream are linked, so that any of them can be withdrawn. */
+interface Place {
+  readonly stream: object;
+  readonly line: Line;
+  readonly call: Call;
+  previous: Place | undefined;
+  next: Place | undefined;
+}
+
+interface Line {
+  last: Place | undefined;
+  /** Those of its calls that affect offsets. */
+  readonly affecting: Set<Call>;
 }
 
 export class CallOrder {
-  /** By stream: resolves when the last call that holds it, or waits for it, is through. */
-  readonly #last = new Map<object, Promise<void>>();
-  /** The holds that the call takes which is being resumed. */
-  #resumed: Promise<void>[] | undefined;
+  readonly #lines = new Map<object, Line>();
+  #resumed: Call | undefined;
   #bytes = 0;
 
   /** Of the calls that wait. */
@@ -30,7 +59,7 @@ export class CallOrder {
   }
 
   get isIdle(): boolean {
-    return this.#last.size === 0;
+    return this.#lines.size === 0;
   }
 
   /** Whether the running code belongs to a call that has waited: it was made before whatever came meanwhile. */
@@ -40,30 +69,39 @@ export class CallOrder {
 
   /** Whether a call on the stream has to be postponed. */
   isHeld(stream: object): boolean {
-    return this.#last.size > 0 && this.#resumed === undefined && this.#last.has(stream);
+    return this.#lines.size > 0 && this.#resumed === undefined && this.#lines.has(stream);
   }
 
-  /** Later calls on the stream wait until the returned function is called. The stream must not be held. */
-  hold(stream: object): () => void {
-    const released = new Signal();
-    if (this.#resumed === undefined) this.#follow([stream], released.wait());
-    else this.#resumed.push(released.wait());
-    return () => released.notify();
+  /** Whether storing that offset has to be postponed. Most need not, and so still work while the ring is full. */
+  holdsOffset(stream: object, reference: string, offset: number): boolean {
+    if (!this.isHeld(stream)) return false;
+    for (const { affects } of this.#lines.get(stream)?.affecting ?? []) {
+      if (affects?.(reference, offset) === true) return true;
+    }
+    return false;
   }
 
   /** Makes the call at once, or after the earlier ones if one of its streams is held. It must run no user code. */
-  run<T>(streams: readonly object[], call: () => Promise<T>, { records = [], signal }: Postponed = {}): Promise<T> {
-    if (!streams.some((stream) => this.isHeld(stream))) return call();
-    const bytes = records.reduce<number>((sum, record) => sum + snapshotBytes(record), CALL_BYTES);
-    return this.#postpone(streams, call, bytes, signal);
+  run<T>(streams: readonly object[], call: () => Promise<T>, postponed: Postponed = {}): Promise<T> {
+    return streams.some((stream) => this.isHeld(stream)) ? this.#postpone(streams, call, postponed) : call();
   }
 
-  /** Holds the stream until `ready` resolves, and then makes the call. */
-  async after<Ready, T>(stream: object, ready: Ready | Promise<Ready>, call: (value: Ready) => Promise<T>): Promise<T> {
-    const release = this.hold(stream);
+  /**
+   * Later calls on the stream wait until the returned function is called. Inside a call of `run`, that call keeps its
+   * place. Otherwise the hold comes behind what waits already, and does not wait for that.
+   */
+  hold(stream: object, affects?: AffectsOffset): () => void {
+    return this.#holding(this.#resumed ?? this.#enter([stream], affects));
+  }
+
+  /** Inside a call of `run`: holds the stream until `ready` resolves, and then makes the call. */
+  async after<T>(stream: object, ready: Promise<void>, call: () => Promise<T>, affects?: AffectsOffset): Promise<T> {
+    const holder = this.#resumed ?? this.#enter([stream], affects);
+    const release = this.#holding(holder);
     try {
+      await ready;
       // Not awaited: the call has taken effect when it returns.
-      return call(await ready);
+      return this.#resume(holder, call);
     } finally {
       release();
     }
@@ -71,44 +109,77 @@ export class CallOrder {
 
   /** Resolves when the calls made so far have taken effect. */
   async settled(): Promise<void> {
-    await Promise.all(this.#last.values());
+    await Promise.all([...this.#lines.keys()].map((stream) => this.run([stream], () => Promise.resolve())));
   }
 
-  #postpone<T>(
-    streams: readonly object[],
-    call: (() => Promise<T>) | undefined,
-    bytes: number,
-    signal: AbortSignal | undefined,
-  ): Promise<T> {
+  #postpone<T>(streams: readonly object[], make: () => Promise<T>, postponed: Postponed): Promise<T> {
+    const { records = [], signal, affects } = postponed;
+    const bytes = records.reduce<number>((sum, record) => sum + snapshotBytes(record), CALL_BYTES);
+    const call = this.#enter(streams, affects);
+    const release = this.#holding(call);
     this.#bytes += bytes;
     return new Promise<T>((resolve, reject) => {
-      const take = (): typeof call => {
-        const taken = call;
-        call = undefined;
-        if (taken !== undefined) this.#bytes -= bytes;
-        return taken;
-      };
-      const forget = signal && onAbort(signal, () => take() && reject(aborted(signal)));
-      const resume = async (): Promise<void> => {
+      const end = (settle: () => void): void => {
         forget?.();
-        const holds: Promise<void>[] = (this.#resumed = []);
+        call.resume = undefined;
+        this.#bytes -= bytes;
         try {
-          take()?.().then(resolve, reject);
+          settle();
         } catch (error) {
           reject(error);
-        } finally {
-          this.#resumed = undefined;
         }
-        await Promise.all(holds);
+        release();
       };
-      this.#follow(streams, Promise.all(streams.flatMap((stream) => this.#last.get(stream) ?? [])).then(resume));
+      const forget = signal && onAbort(signal, () => end(() => reject(aborted(signal))));
+      call.resume = () => end(() => void this.#resume(call, make).then(resolve, reject));
     });
   }
 
-  #follow(streams: readonly object[], turn: Promise<void>): void {
-    for (const stream of streams) this.#last.set(stream, turn);
-    void turn.then(() => {
-      for (const stream of streams) if (this.#last.get(stream) === turn) this.#last.delete(stream);
-    });
+  #resume<T>(call: Call, make: () => T): T {
+    this.#resumed = call;
+    try {
+      return make();
+    } finally {
+      this.#resumed = undefined;
+    }
   }
+
+  #holding(call: Call): () => void {
+    let isHolding = true;
+    call.holds += 1;
+    return () => {
+      if (isHolding && (call.holds -= 1) === 0) this.#leave(call);
+      isHolding = false;
+    };
+  }
+
+  #enter(streams: readonly object[], affects: AffectsOffset | undefined): Call {
+    const call: Call = { places: [], affects, resume: undefined, holds: 0 };
+    for (const stream of new Set(streams)) {
+      const line = this.#lines.get(stream) ?? { last: undefined, affecting: new Set() };
+      this.#lines.set(stream, line);
+      const place: Place = { stream, line, call, previous: line.last, next: undefined };
+      if (line.last !== undefined) line.last.next = place;
+      line.last = place;
+      if (affects !== undefined) line.affecting.add(call);
+      call.places.push(place);
+    }
+    return call;
+  }
+
+  #leave(call: Call): void {
+    for (const { stream, line, previous, next } of call.places) {
+      line.affecting.delete(call);
+      if (previous !== undefined) previous.next = next;
+      if (next === undefined) line.last = previous;
+      else next.previous = previous;
+      if (line.last === undefined) this.#lines.delete(stream);
+      // Not now: the call that leaves may be in the middle of its write to the ring.
+      if (previous === undefined && next !== undefined) queueMicrotask(() => resumeIfFirst(next.call));
+    }
+  }
+}
+
+function resumeIfFirst(call: Call): void {
+  if (call.places.every(({ previous }) => previous === undefined)) call.resume?.();
 }

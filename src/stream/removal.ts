@@ -6,9 +6,16 @@ import { checkOptionNames } from '../errors/option-names.ts';
 import type { StreamConfig } from '../record/stream-config.ts';
 import type { PublisherHandles } from '../tracking/publisher-handles.ts';
 import type { TrackedStream } from '../tracking/trackers.ts';
+import type { AffectsOffset } from './call-order.ts';
 import type { StreamContext } from './context.ts';
 
 const TRUNCATE_OPTIONS: ReadonlySet<string> = new Set(['after']);
+
+/** What a truncation asks of the stream's handle, in its turn. */
+export interface TruncatedHandle {
+  config(): StreamConfig;
+  publishers(): PublisherHandles | undefined;
+}
 
 /** `end`: where the stream ends at this call's turn. */
 export async function trimBelow(
@@ -35,27 +42,37 @@ export function truncationEnd(context: StreamContext, name: string, options: { r
 }
 
 /** Holds the stream until the truncation is in the log, and resolves when it is durable. */
-export async function truncateAt(
+export function truncateAt(
   context: StreamContext,
   stream: TrackedStream,
   nextOffset: number,
-  handle: { readonly config: StreamConfig },
-  publishers: PublisherHandles | undefined,
+  handle: TruncatedHandle,
+): Promise<void> {
+  const affects: AffectsOffset = (_reference, offset) => offset >= nextOffset;
+  const truncate = (): Promise<void> => cut(context, stream, nextOffset, handle, context.order.hold(stream, affects));
+  return context.order.run([stream], truncate, { affects });
+}
+
+async function cut(
+  context: StreamContext,
+  stream: TrackedStream,
+  nextOffset: number,
+  handle: TruncatedHandle,
+  release: () => void,
 ): Promise<void> {
   const { streamId, name } = stream;
-  const release = context.order.hold(stream);
   try {
     await context.whileUntrimmed(async () => {
       const { firstOffset } = await context.coordinator.findRuns(streamId, 0, ONE_RUN);
       if (nextOffset < firstOffset) throw outOfRange(name, nextOffset, firstOffset);
-      const forgetClaims = publishers?.claimsToForget();
+      const forgetClaims = handle.publishers()?.claimsToForget();
       await context.laneFor(streamId).truncate(stream, nextOffset, (epoch) => {
         context.truncated(streamId, { nextOffset, epoch });
         context.trackers?.of(stream).cut(nextOffset, firstOffset);
         forgetClaims?.();
         release();
       });
-      if (handle.config.deletionDeadline !== undefined) await context.startDeadline(stream);
+      if (handle.config().deletionDeadline !== undefined) await context.startDeadline(stream);
     });
   } finally {
     release();

@@ -8,7 +8,7 @@ import { flag } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { KeyField } from '../record/header-format.ts';
-import type { PackedValues } from '../record/packed-values.ts';
+import { PackedValues } from '../record/packed-values.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import { copyRecord, copyRecords, plainRecord, snapshotKey, snapshotValue } from '../record/record-snapshot.ts';
@@ -36,6 +36,7 @@ import type { AppendControl } from './append-control.ts';
 import { JsonStream } from './json-stream.ts';
 import { RecordIterator } from '../read/record-iterator.ts';
 import { lookUpRecord } from './record-lookup.ts';
+import { changeOffset, deleteConsumer, whenAssigned } from './named-offsets.ts';
 import { trimBelow, truncateAt, truncationEnd, wasDeleted } from './removal.ts';
 import { recordReadable } from './record-readable.ts';
 import { RecordWritable } from './record-writable.ts';
@@ -193,12 +194,19 @@ export class Stream {
     splits?: GroupSplit[],
     signal?: AbortSignal,
   ): Promise<number> {
-    return this.#lane().appendMany(this.#state, records, undefined, splits, signal);
+    const { order } = this.#context;
+    const append = (given: typeof records): Promise<number> =>
+      this.#lane().appendMany(this.#state, given, undefined, splits, signal);
+    if (!order.isHeld(this.#state)) return append(records);
+    const kept = records instanceof PackedValues ? records.kept() : copyRecords(records);
+    return order.run([this.#state], () => append(kept), { signal });
   }
 
   /** @internal A conditional `appendMany` without a copy: the spool must not change any more. */
   async appendSpool(records: RecordSpool, expectedOffset: number, signal?: AbortSignal): Promise<number> {
-    return appendManyAt(this.#context, this.#lane(), { stream: this.#state, records, expectedOffset }, false, signal);
+    const append = { stream: this.#state, records, expectedOffset };
+    const call = (): Promise<number> => appendManyAt(this.#context, this.#lane(), append, false, signal);
+    return this.#context.order.run([this.#state], call, { signal });
   }
 
   /** @internal `undefined` for the context of another store. */
@@ -278,7 +286,8 @@ export class Stream {
     checkOffset(beforeOffset);
     this.#writer();
     const [context, stream] = [this.#context, this.#state];
-    await this.#naming(beforeOffset - 1, async () => {
+    await whenAssigned(context, stream, beforeOffset - 1, async () => {
+      this.#check();
       const end = context.assignsOffsets ? stream.nextOffset : await this.#endBeyond(beforeOffset - 1);
       await trimBelow(context, stream, beforeOffset, end);
     });
@@ -293,7 +302,7 @@ export class Stream {
     this.#writer();
     const [context, stream] = [this.#context, this.#state];
     const nextOffset = truncationEnd(context, this.name, options);
-    await context.order.run([stream], () => truncateAt(context, stream, nextOffset, this, this.#publishers));
+    await truncateAt(context, stream, nextOffset, { config: () => this.config, publishers: () => this.#publishers });
   }
 
   /**
@@ -311,7 +320,7 @@ export class Stream {
       if (offset >= end) throw beyondLast(this.name, offset, end - 1);
       this.#context.offsetStored(this.#state.streamId, reference, offset);
     };
-    await this.#naming(offset, () => {
+    await changeOffset(this.#context, this.#state, reference, offset, () => {
       const references = this.#requireReferences();
       const check = this.#context.assignsOffsets ? undefined : this.#endBeyond(offset).then(admit);
       if (check === undefined) admit(this.#state.nextOffset);
@@ -339,16 +348,11 @@ export class Stream {
   async deleteOffset(reference: string, options: { readonly durable?: boolean } = {}): Promise<boolean> {
     checkOptionNames(options, STORE_OPTIONS, 'deleteOffset');
     const durable = flag('durable', options.durable);
-    const references = this.#requireReferences();
+    this.#requireReferences();
     checkReference(reference);
-    const { order } = this.#context;
-    const forget = async (position: ConsumerPosition): Promise<boolean> => {
-      if (position.offset === undefined) return false;
-      this.#context.offsetStored(this.#state.streamId, reference, undefined);
-      await references.store(reference, undefined, durable);
-      return visibleOffset(position) !== undefined;
-    };
-    return order.run([this.#state], () => order.after(this.#state, references.position(reference), forget));
+    return changeOffset(this.#context, this.#state, reference, -1, () =>
+      deleteConsumer(this.#context, this.#requireReferences(), { streamId: this.streamId, reference, durable }),
+    );
   }
 
   /** All consumers but overtaken ones, with their offsets and how far they are behind, by reference. */
@@ -457,18 +461,6 @@ export class Stream {
     const { failure } = this.#writer();
     if (failure !== undefined) throw failure;
     return required(this.#references, 'a writable stream has references');
-  }
-
-  /** Makes a call that names `offset` in its turn: after the appends that wait for room, if they may reach it. */
-  #naming(offset: number, call: () => Promise<void>): Promise<void> {
-    const [context, stream] = [this.#context, this.#state];
-    return context.order.run([stream], () => {
-      const lane = this.#writer();
-      // Whoever was told of a record by a producer in another thread may be here before this thread was woken.
-      if (offset >= stream.nextOffset) context.look(stream.streamId);
-      if (!context.assignsOffsets || offset < stream.nextOffset || !lane.hasQueue) return call();
-      return context.order.after(stream, lane.drained(), call);
-    });
   }
 
   /** Where the stream ends, asked anew unless that is known to be behind `offset`. */

@@ -19,6 +19,10 @@ export class BatchedOffsets {
     return this.#waiting.size === 0 && this.#shown.size === 0;
   }
 
+  has(reference: string): boolean {
+    return this.#shown.has(reference) || [...this.#waiting.keys()].some((batch) => batch.has(reference));
+  }
+
   called(batch: BatchedSet): void {
     this.#waiting.set(batch, new Set());
   }

@@ -30,6 +30,10 @@ export class HeldOffsets {
     return this.#turn;
   }
 
+  has(reference: string): boolean {
+    return this.#holds.some(({ offsets }) => offsets.has(reference));
+  }
+
   hold(offsets: ReadonlyMap<string, number>): OffsetHold {
     const hold = { offsets, later: new Map(), turn: this.#turn, ended: new Signal() };
     this.#turn += 1;

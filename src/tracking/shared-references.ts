@@ -92,10 +92,16 @@ export class SharedReferences implements StreamReferences {
     return { ...stored, offsets: applyOffsets(new Map(stored.offsets), unwritten) };
   }
 
-  async store(reference: string, offset: number | undefined, durable: boolean, check?: Promise<void>): Promise<void> {
+  async store(
+    reference: string,
+    offset: number | undefined,
+    durable: boolean,
+    check?: Promise<unknown>,
+  ): Promise<void> {
     const { turn } = this.#held;
     // Watched in the step that takes it: `discard` tells only those who watch.
-    const take = (): (() => void) | undefined => {
+    const take = (verdict?: unknown): (() => void) | undefined => {
+      if (verdict === false) return undefined;
       this.#tell(reference);
       if (!this.#held.keep(reference, offset, turn)) this.#gather(reference, offset);
       if (!durable) this.#arm();
@@ -116,6 +122,10 @@ export class SharedReferences implements StreamReferences {
       leave();
       this.#host.changed?.();
     }
+  }
+
+  isBatched(reference: string): boolean {
+    return this.#held.has(reference);
   }
 
   #whileChecking<T>(reference: string, taken: Promise<T>): Promise<T> {

@@ -18,9 +18,12 @@ export interface StreamReferences extends PublisherReferences {
   tracked(durableEnd: () => number): Promise<TrackedOffsets>;
   /**
    * Stores an offset, or removes the reference; resolves at once, or when it is durable. Without a WAL it first waits
-   * for `check`, and still comes before the batches that are committed meanwhile.
+   * for `check`, and still comes before the batches that are committed meanwhile. It does nothing if `check`
+   * resolves with false.
    */
-  store(reference: string, offset: number | undefined, durable: boolean, check?: Promise<void>): Promise<void>;
+  store(reference: string, offset: number | undefined, durable: boolean, check?: Promise<unknown>): Promise<void>;
+  /** Whether a batch that is under way stores an offset under the reference. */
+  isBatched(reference: string): boolean;
   /** The stream, whose log starts at `firstOffset`, was cut to end at `nextOffset`. */
   cut(nextOffset: number, firstOffset: number): void;
 }

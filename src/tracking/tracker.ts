@@ -137,6 +137,10 @@ export class StreamTracker implements StreamReferences {
     else this.#arm();
   }
 
+  isBatched(reference: string): boolean {
+    return this.#batched?.has(reference) === true;
+  }
+
   get batched(): BatchedOffsets {
     return (this.#batched ??= new BatchedOffsets());
   }

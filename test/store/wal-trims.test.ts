@@ -98,8 +98,8 @@ test('a read-only store and its backup show no trimmed record', async (t) => {
   await reader.backup(backups);
   await restore(backups, restored);
   const store = await folder.open({ dir: restored });
-  await (await store.stream('a')).append('record 10');
-  await assertHolds(store, 10, 11);
+  await (await store.stream('a')).append('record 20');
+  await assertHolds(store, 15, 21);
 });
 
 test('a trim frees segments while the object store takes no flush', async (t) => {
@@ -165,12 +165,12 @@ test('deleting a stream with a deadline does not wait for a blocked producer', a
   assert.equal(await store.deleteStream('a').finally(() => producer.kill()), true);
 });
 
-test('unflushed records of a deleted stream keep its deadline', async (t) => {
+test('unflushed records of a deleted stream with a deadline reach no segment', async (t) => {
   const store = await new StoreFolder(t).open({ compaction: false });
   await (await store.stream('a', DEADLINE)).append('deleted');
   await (await store.stream('b')).append('kept');
   await store.deleteStream('a');
   await store.flush();
   const [object] = await store.objects();
-  assert.notEqual(object?.rewriteBy, undefined);
+  assert.deepEqual([object?.liveRuns, object?.rewriteBy], [1, undefined]);
 });

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test, type TestContext } from 'node:test';
 import { storeBehindOutages } from '../support/full-ring.ts';
+import { collectGarbage } from '../support/garbage.ts';
 import { coded, openStore, StoreFolder, texts } from '../support/test-store.ts';
 
 for (const isFull of [false, true]) {
@@ -110,6 +111,17 @@ for (const options of [{}, { wal: false as const, diskless: { interval: 1 } }]) 
     assert.deepEqual([wasKnown, await log.queryOffset('audit')], [true, undefined]);
   });
 
+  test(`deleteOffset follows a batch, and holds up no other call, ${mode}`, async (t) => {
+    const store = await openStore(t, options);
+    const log = await store.stream('log');
+    await log.append('a');
+    const batch = store.batch().append(log, ['b']).storeOffset(log, 'billing', 1).commit();
+    const calls = [batch, log.deleteOffset('billing', { durable: true }), log.storeOffset('audit', 0)];
+    assert.equal(await log.queryOffset('audit'), 0);
+    await Promise.all(calls);
+    assert.equal(await log.queryOffset('billing'), undefined);
+  });
+
   test(`an append after deleteStream is refused, and one before it is not, ${mode}`, async (t) => {
     const store = await openStore(t, options);
     const log = await store.stream('log');
@@ -117,9 +129,7 @@ for (const options of [{}, { wal: false as const, diskless: { interval: 1 } }]) 
     const made = store.stream('log');
     await assert.rejects(after, coded('ERR_MILLRACE_STREAM_NOT_FOUND'));
     assert.equal(await deleted, true);
-    // Without a WAL it gets its offset at the commit, which the deletion may overtake.
-    if ('wal' in options) await before.catch(coded('ERR_MILLRACE_STREAM_NOT_FOUND'));
-    else assert.equal(await before, 0);
+    assert.equal(await before, 0);
     assert.equal(await (await made).append('c'), 0);
   });
 }
@@ -160,4 +170,58 @@ test('appends behind a truncation are bounded, and a signal withdraws them', asy
   recover();
   await Promise.all([truncated, kept]);
   assert.deepEqual(await texts(log.read()), ['kept']);
+});
+
+test('the appends of the server and the CLI follow a truncation too', async (t) => {
+  const log = await (await openStore(t)).stream('log');
+  await log.appendMany(['kept', 'stale']);
+  await Promise.all([log.truncate({ after: 0 }), log.appendOrThrow(['new'])]);
+  assert.deepEqual(await texts(log.read()), ['kept', 'new']);
+});
+
+test('close stores an offset that waits for its record to find room', async (t) => {
+  const store = await openStore(t);
+  const log = await store.stream('log');
+  const records = Array.from({ length: 20 }, () => Buffer.alloc(10_000));
+  await Promise.all([log.appendMany(records), log.storeOffset('billing', 19), store.close()]);
+});
+
+suite('while a truncation waits for room in an outage', () => {
+  async function waiting(t: TestContext) {
+    const { store, fill } = await storeBehindOutages(t);
+    const [log, other] = [await store.stream('log'), await store.stream('other')];
+    for (const stream of [log, other]) await stream.appendMany(['kept', 'stale']);
+    fill();
+    log.truncate({ after: 0 }).catch(() => undefined);
+    return { store, log, other };
+  }
+
+  test('offsets that it cannot cut are stored, and wrong ones elsewhere are refused', async (t) => {
+    const { log, other } = await waiting(t);
+    await log.storeOffset('billing', 0);
+    assert.equal(await log.deleteOffset('billing'), true);
+    await assert.rejects(other.storeOffset('billing', 999), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
+  });
+
+  test('its stream can be deleted', async (t) => {
+    const { store } = await waiting(t);
+    assert.equal(await store.deleteStream('log'), true);
+  });
+
+  test('aborted calls keep neither memory nor the other streams of a batch', async (t) => {
+    const { store, log, other } = await waiting(t);
+    const heapAfterAborts = async (): Promise<number> => {
+      for (let attempt = 0; attempt < 2_000; attempt += 1) {
+        const stop = new AbortController();
+        const given = store.batch().append(log, ['x']).storeOffset(other, 'billing', 0).commit({ signal: stop.signal });
+        stop.abort();
+        await given.catch(coded('ERR_MILLRACE_ABORTED'));
+      }
+      collectGarbage();
+      return process.memoryUsage().heapUsed;
+    };
+    const before = await heapAfterAborts();
+    assert.ok((await heapAfterAborts()) - before < 2_000 * 500);
+    await other.storeOffset('billing', 1);
+  });
 });

@@ -78,8 +78,8 @@ export const STORE_BUGS: readonly PlantedBug[] = [
   {
     name: 'append overtakes a truncation',
     file: 'src/stream/removal.ts',
-    source: `const release = context.order.hold(stream);`,
-    replacement: `const release = context.order.hold({});`,
+    source: `context.order.hold(stream, affects)`,
+    replacement: `context.order.hold({}, affects)`,
     breaks: 'calls on a stream take effect in call order',
     caughtBy: test('stream/call-order', 'appends of every kind follow a truncation'),
   },
