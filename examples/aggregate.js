@@ -12,7 +12,7 @@ async function load(account) {
   const { firstOffset, durableOffset } = await account.info();
   const events = [];
   let state = firstOffset === 0 ? { balance: 0 } : undefined;
-  for await (const { headers, value } of account.read({ reverse: true })) {
+  for await (const { headers, value } of account.read({ reverse: true, onTrimmed: 'error' })) {
     const type = new Map(headers).get('type');
     if (type === 'Snapshot') {
       state = value;
