@@ -6,6 +6,7 @@ import { READ_COST } from '../base/loop-share.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { flag } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { KeyField } from '../record/header-format.ts';
 import { PackedValues } from '../record/packed-values.ts';
@@ -289,7 +290,10 @@ export class Stream {
     await whenAssigned(context, stream, beforeOffset - 1, async () => {
       this.#check();
       const end = context.assignsOffsets ? stream.nextOffset : await this.#endBeyond(beforeOffset - 1);
-      await trimBelow(context, stream, beforeOffset, end);
+      await trimBelow(context, stream, beforeOffset, end).catch((error: unknown) => {
+        // A later deletion has removed the records too.
+        if (!this.#deleted || !isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) throw error;
+      });
     });
   }
 

@@ -225,3 +225,13 @@ suite('while a truncation waits for room in an outage', () => {
     await other.storeOffset('billing', 1);
   });
 });
+
+test('a trim is durable only after the appends before it, and is not refused for a later deletion', async (t) => {
+  const store = await openStore(t, { wal: {} });
+  const log = await store.stream('log');
+  await log.append('event');
+  const ended: string[] = [];
+  const snapshot = log.append(Buffer.alloc(8 * 2 ** 20)).then(() => ended.push('append'));
+  await Promise.all([snapshot, log.trim(1).then(() => ended.push('trim')), store.deleteStream('log')]);
+  assert.deepEqual(ended, ['append', 'trim']);
+});
