@@ -98,13 +98,14 @@ export class CallOrder {
   async after<T>(stream: object, ready: Promise<void>, call: () => Promise<T>, affects?: AffectsOffset): Promise<T> {
     const holder = this.#resumed ?? this.#enter([stream], affects);
     const release = this.#holding(holder);
+    let made: Promise<T>;
     try {
       await ready;
-      // Not awaited: the call has taken effect when it returns.
-      return this.#resume(holder, call);
+      made = this.#resume(holder, call);
     } finally {
       release();
     }
+    return made;
   }
 
   /** Resolves when the calls made so far have taken effect. */
