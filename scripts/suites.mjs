@@ -27,6 +27,7 @@ export const SUITES = {
     'store/directory/fencing.',
     'store/directory/lock-methods.',
     'store/no-room.',
+    'store/owner-s3.',
     'store/producers/kill.',
     'store/shared',
     'stress/',

@@ -21,9 +21,10 @@ suite('the owner of a bucket prefix', { skip: whyNoCeph() ?? false }, () => {
       const objects = s3(freshOptions(server));
       const bucket = await objects.open();
       t.after(() => bucket.close());
+      /** Without the copy's note of what it has written. */
       const keys = async (prefix: string): Promise<string[]> => {
         const found: string[] = [];
-        for await (const { key } of bucket.list(prefix)) found.push(key);
+        for await (const { key } of bucket.list(prefix)) if (!key.includes('/written-')) found.push(key);
         return found;
       };
       await fill(site.open({ objects }));
