@@ -1,6 +1,7 @@
 /*
  * Makes a fast disk a slow one, for a process that loads this with LD_PRELOAD (Linux). Its direct writes share
- * SLOW_DISK_MB megabytes a second, in the order of their arrival. Other I/O is not delayed. See docs/benchmarks.md.
+ * SLOW_DISK_MB megabytes a second, in the order of their arrival. Other I/O is not delayed. See
+ * docs/reference/benchmarks.md.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>

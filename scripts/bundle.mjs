@@ -1,9 +1,8 @@
 /**
- * Makes of the compiled modules the files that are published: `dist/bundle`, flat, as `docs/bundling.md` lays out a
- * bundled program. A module costs a process half a millisecond, however small it is, and there are hundreds
- * (docs/decisions/packaging.md). What package.json exports is bundled together, so that each class exists once; a
- * worker is a
- * process of its own in that respect, and bundled by itself.
+ * Makes of the compiled modules the files that are published: `dist/bundle`, flat, as `docs/guides/bundling.md` lays
+ * out a bundled program. A module costs a process half a millisecond, however small it is, and there are hundreds
+ * (docs/internals/decisions/packaging.md). What package.json exports is bundled together, so that each class exists
+ * once; a worker is a process of its own in that respect, and bundled by itself.
  */
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * `npm run docs`: writes docs/errors.md from the comments in src/errors/codes.ts, so that a code and its meaning are
- * written once. With `--check` nothing is written; the exit code says whether the page is up to date.
+ * `npm run docs`: writes docs/reference/errors.md from the comments in src/errors/codes.ts, so that a code and its
+ * meaning are written once. With `--check` nothing is written; the exit code says whether the page is up to date.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import ts from 'typescript';
 import { ROOT } from './paths.mjs';
 
 const SOURCE = 'src/errors/codes.ts';
-const PAGE = 'docs/errors.md';
+const PAGE = 'docs/reference/errors.md';
 
 const INTRODUCTION = `# Errors
 

@@ -1,4 +1,4 @@
-/** The house rules of docs/style.md, held against every file of the repository. */
+/** The house rules of docs/internals/style.md, held against every file of the repository. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { callBanViolations, defaultExportViolations, switchedOffTests, textBanViolations } from './tidy/bans.ts';
@@ -94,7 +94,7 @@ suite('documents', () => {
     expectNone(missingScripts(texts, Object.keys(known)));
   });
   test('the map of the code names every folder, but for tests of what it names', () => {
-    const map = textOf('docs/architecture.md');
+    const map = textOf('docs/internals/architecture.md');
     const foldersIn = (top: string): string[] => [
       ...new Set(
         paths.filter((path) => path.startsWith(`${top}/`)).flatMap((path) => path.split('/').slice(1, -1).at(0) ?? []),
@@ -105,13 +105,13 @@ suite('documents', () => {
     expectNone([...code, ...tests].filter((folder) => !map.includes(`\`${folder}\``)));
   });
   test('every decision is in the index of decisions', () => {
-    const index = textOf('docs/decisions/README.md');
-    const decisions = paths.filter((path) => /^docs\/decisions\/(?!README)/.test(path));
-    expectNone(decisions.filter((path) => !index.includes(`(${path.replace('docs/decisions/', '')})`)));
+    const index = textOf('docs/internals/decisions/README.md');
+    const decisions = paths.filter((path) => /^docs\/internals\/decisions\/(?!README)/.test(path));
+    expectNone(decisions.filter((path) => !index.includes(`(${path.replace('docs/internals/decisions/', '')})`)));
   });
   test('the README links every page and guide', () => {
     const index = textOf('README.md');
-    const pages = paths.filter((path) => /^docs\/(guides\/)?[^/]+\.md$/.test(path));
+    const pages = paths.filter((path) => /^docs\/[^/]+\/[^/]+\.md$/.test(path));
     expectNone(pages.filter((path) => !index.includes(`(${path})`)));
   });
 });

@@ -1,6 +1,7 @@
 /**
  * Loads the kernels in `wasm/kernel`: small modules that work on bytes where they lie in WebAssembly memory. Against
- * the packages that take bytes from anywhere they save the copies, and use 128-bit vectors (docs/decisions/kernels.md).
+ * the packages that take bytes from anywhere they save the copies, and use 128-bit vectors
+ * (docs/internals/decisions/kernels.md).
  */
 import { readFileSync } from 'node:fs';
 

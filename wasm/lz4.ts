@@ -1,8 +1,7 @@
 /**
  * LZ4 blocks without a size in front. The kernel compresses 1.4 times and decompresses 2 times as fast as the npm
- * package `lz4-wasm-nodejs` (docs/decisions/kernels.md); where it cannot run, the package does the work. Both write the
- * same
- * format.
+ * package `lz4-wasm-nodejs` (docs/internals/decisions/kernels.md); where it cannot run, the package does the work. Both
+ * write the same format.
  */
 import { asOutOfMemory } from '../src/errors/out-of-memory.ts';
 import { type ChunkKernel, KERNEL_SLACK_BYTES, startChunkKernel } from './kernel.ts';

@@ -295,8 +295,8 @@ export class Lane {
 
   /**
    * Resolves when the log up to `logEnd` may be flushed: it is durable, and so is what was appended meanwhile, for a
-   * flush beside a burst takes the disk from the log (docs/decisions/flush.md). While appends wait for room, the first
-   * will do. Rejects when it never becomes durable.
+   * flush beside a burst takes the disk from the log (docs/internals/decisions/flush.md). While appends wait for room,
+   * the first will do. Rejects when it never becomes durable.
    */
   async whenFlushable(logEnd: number): Promise<void> {
     await this.whenDurable(logEnd);

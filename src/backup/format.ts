@@ -1,6 +1,6 @@
 /**
  * The head of a backup: what it is a backup of, for whoever lists backups without reading them. The image of the
- * coordinator's state follows. See `docs/formats/backup.md`.
+ * coordinator's state follows. See `docs/internals/formats/backup.md`.
  *
  * ```
  *   0 checksum u64      xxh64 of bytes [8, 128)

@@ -1,6 +1,7 @@
 /**
  * What a store tells while it works, on channels of `node:diagnostics_channel` and to those who listen to its events. A
- * message is made only where somebody hears it; without, telling costs two comparisons. See `docs/diagnostics.md`.
+ * message is made only where somebody hears it; without, telling costs two comparisons. See
+ * `docs/reference/diagnostics.md`.
  */
 import { channel } from 'node:diagnostics_channel';
 

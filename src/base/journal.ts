@@ -2,7 +2,7 @@
  * Asks a file system whether it still has its journal. ext4 answers a sync with success when another one waited for the
  * same transaction before, and the disk refused it: what both wrote is gone after the next mount. The question is a
  * change of nothing, of the owner to the one that it has, which needs no right to the file. ext4 notices at the first
- * one, which it answers with success, and refuses the second. See docs/decisions/wal.md.
+ * one, which it answers with success, and refuses the second. See docs/internals/decisions/wal.md.
  */
 import { fchown, fchownSync } from 'node:fs';
 import { promisify } from 'node:util';

@@ -1,4 +1,4 @@
-/** What an operating system guarantees about files. See docs/platforms.md. */
+/** What an operating system guarantees about files. See docs/reference/platforms.md. */
 import { constants } from 'node:fs';
 
 export interface Platform {

@@ -58,9 +58,8 @@ export type RangeChecksum = (from: number, to: number, seed: bigint) => bigint;
 
 /**
  * Checksums of ranges of `bytes`, which begin where `memory`, the shared WebAssembly memory behind them, begins. There
- * they are computed in place, at 14 GB/s against 5.5 GB/s from copies (docs/decisions/kernels.md). Without a memory, or
- * where
- * the kernel cannot run, they are computed from copies.
+ * they are computed in place, at 14 GB/s against 5.5 GB/s from copies (docs/internals/decisions/kernels.md). Without a
+ * memory, or where the kernel cannot run, they are computed from copies.
  */
 export function checksumOfRanges(bytes: Uint8Array, memory: object | undefined): RangeChecksum {
   const copying: RangeChecksum = (from, to, seed) => xxh64(bytes.subarray(from, to), seed);

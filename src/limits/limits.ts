@@ -37,7 +37,7 @@ export const RING_BYTES_MAX: number = 2 * GIB;
 /**
  * A filling with records of so many streams waits for the next one, to become one segment with it; with more of them,
  * both might have more runs than a segment takes. The ring has two slots left for appends then
- * (docs/decisions/flush.md).
+ * (docs/internals/decisions/flush.md).
  */
 export const HELD_STREAMS_MIN = 3_000;
 export const HELD_STREAMS_MAX = 100_000;
@@ -50,7 +50,10 @@ export const BLOCK_BYTES_OFFERED: number = 64 * KIB;
 /** The most the WAL worker writes in one call. */
 export const WRITE_BYTES_MAX: number = 8 * MIB;
 
-/** Uncompressed bytes of a chunk's frames; a single larger record makes a larger chunk (docs/decisions/reads.md). */
+/**
+ * Uncompressed bytes of a chunk's frames; a single larger record makes a larger chunk
+ * (docs/internals/decisions/reads.md).
+ */
 export const CHUNK_RAW_BYTES_TARGET: number = 64 * KIB;
 /** A compressed form that is larger than this share of its input is not worth decompressing at every read. */
 export const COMPRESSED_SHARE_MAX: number = 7 / 8;

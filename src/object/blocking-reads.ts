@@ -1,7 +1,8 @@
 /**
  * Which reads block. Bytes that the page cache holds are there in 2 to 4 us, while the way through the thread pool
- * takes 15 us and ten times the processor time (docs/decisions/reads.md). Nobody can tell beforehand whether they are
- * there, so a read that took long makes those after it go the long way, and each next try waits for more of them.
+ * takes 15 us and ten times the processor time (docs/internals/decisions/reads.md). Nobody can tell beforehand whether
+ * they are there, so a read that took long makes those after it go the long way, and each next try waits for more of
+ * them.
  */
 
 /** Longer reads are worth the way. */

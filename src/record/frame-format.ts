@@ -1,7 +1,7 @@
 /**
  * A frame: consecutive records of one stream, written by one append or by several that followed each other. The same
  * bytes lie in a WAL block and, grouped by stream, in the body of a segment chunk: flushing moves frames and never
- * re-encodes a record. See `docs/formats/frame.md`.
+ * re-encodes a record. See `docs/internals/formats/frame.md`.
  *
  * ```
  *   0 frame bytes u32       header, extension, records and padding: a multiple of 8

@@ -1,6 +1,6 @@
 /**
  * A record's headers travel in its key field, so that whatever moves records need not know of them. The top 12 bits of
- * the field's length word count them. See `docs/formats/frame.md`.
+ * the field's length word count them. See `docs/internals/formats/frame.md`.
  *
  * ```
  * key field  key bytes u32 (0xffffffff: no key) · key · headers

@@ -1,6 +1,6 @@
 /**
  * Tracking: consumer offsets and publisher ids, as they lie in WAL frames, chunk trailers, delta chunks and snapshots.
- * See `docs/formats/tracking.md`.
+ * See `docs/internals/formats/tracking.md`.
  *
  * ```
  * entries   entry entry entry ...

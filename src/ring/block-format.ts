@@ -1,6 +1,6 @@
 /**
  * A block: frames closed together, the unit of checksum in the WAL. The header lies in the ring itself, in front of its
- * frames, so that the bytes in memory are the bytes on disk. See `docs/formats/wal.md`.
+ * frames, so that the bytes in memory are the bytes on disk. See `docs/internals/formats/wal.md`.
  *
  * ```
  *   0 checksum u64     xxh64 of bytes [8, 64 + payloadBytes), seeded by slot sequence and position      (WAL worker)

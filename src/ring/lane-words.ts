@@ -1,7 +1,7 @@
 /**
  * The words that a lane's producer and the WAL worker share, in the first page of the ring. Each word has ONE writer
- * and a cache line of its own; all accesses are sequentially consistent (`Atomics`). `docs/threads.md` gives their
- * order.
+ * and a cache line of its own; all accesses are sequentially consistent (`Atomics`). `docs/internals/threads.md` gives
+ * their order.
  *
  * Counters are the low 32 bits of a sequence that never goes back; `widen` restores the rest.
  */

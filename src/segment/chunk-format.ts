@@ -1,6 +1,6 @@
 /**
  * A chunk: records of one stream, or its tracking; the unit of compression, checksum and addressing. It describes
- * itself, so that runs can be read without the segment's footer. See `docs/formats/segment.md`.
+ * itself, so that runs can be read without the segment's footer. See `docs/internals/formats/segment.md`.
  *
  * ```
  *   0 checksum u64        xxh64 of bytes [8, end of the chunk), padding included, XOR the hash of the object key

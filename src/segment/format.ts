@@ -1,5 +1,5 @@
 /**
- * A segment: the chunks of many streams, grouped into runs. See `docs/formats/segment.md`.
+ * A segment: the chunks of many streams, grouped into runs. See `docs/internals/formats/segment.md`.
  *
  * ```
  * header 64 B · runs, ordered by (stream id, first offset) · zeros · footer · tail 32 B

@@ -33,7 +33,7 @@ function contentOf(path: string): Buffer {
   } catch (error) {
     throw new MillraceError(
       'ERR_MILLRACE_READ_FAILED',
-      `${path}: not readable; a bundled program needs the server's static files next to it, see docs/bundling.md`,
+      `${path}: not readable; a bundle needs the server's static files next to it, see docs/guides/bundling.md`,
       { cause: error },
     );
   }

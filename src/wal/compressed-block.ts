@@ -1,6 +1,6 @@
 /**
  * A compressed block: version 2 or 4 of a block, whose payload is pieces of whole frames, each compressed by itself so
- * that the flush can store it as a chunk. See `docs/formats/wal.md`.
+ * that the flush can store it as a chunk. See `docs/internals/formats/wal.md`.
  *
  * ```
  *   0 raw bytes u32      of the piece's frames

@@ -1,6 +1,6 @@
 /**
  * How slow a disk has to be for compression before the WAL to pay, judged by the latest blocks of a lane. Costs are
- * nanoseconds per uncompressed byte. `docs/threads.md` has the rules.
+ * nanoseconds per uncompressed byte. `docs/internals/threads.md` has the rules.
  */
 import { MIB } from '../limits/limits.ts';
 

@@ -1,6 +1,6 @@
 /**
  * Overwrites what recovery no longer needs of the slot files with zeros. It runs in steps between the WAL writer's
- * commits, on the same thread, so the two never write at once. See `docs/formats/wal.md`.
+ * commits, on the same thread, so the two never write at once. See `docs/internals/formats/wal.md`.
  */
 import { join } from 'node:path';
 import { PAGE_BYTES, viewOf } from '../base/bytes.ts';

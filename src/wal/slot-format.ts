@@ -1,6 +1,6 @@
 /**
  * A WAL slot file: one page of header, then blocks (`src/ring/block-format.ts`). The header has version 2 and changes
- * while the file grows; at the size of its slot it has version 1, and stays. See `docs/formats/wal.md`.
+ * while the file grows; at the size of its slot it has version 1, and stays. See `docs/internals/formats/wal.md`.
  *
  * ```
  *   0 magic u32 "MRWL"

@@ -1,4 +1,4 @@
-/** The page `docs/formats/backup.md` is a promise to strangers: its table is held against the code. */
+/** The page `docs/internals/formats/backup.md` is a promise to strangers: its table is held against the code. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { before, describe, it } from 'node:test';
@@ -7,7 +7,9 @@ import { readUint64, viewOf } from '../../src/base/bytes.ts';
 import { loadChecksum, xxh64 } from '../../src/codec/checksum.ts';
 import { FormatPage } from '../support/format-page.ts';
 
-const PAGE = new FormatPage(readFileSync(new URL('../../../docs/formats/backup.md', import.meta.url), 'utf8'));
+const PAGE = new FormatPage(
+  readFileSync(new URL('../../../docs/internals/formats/backup.md', import.meta.url), 'utf8'),
+);
 
 const HEAD = {
   storeId: Uint8Array.from({ length: 16 }, (_, index) => index + 1),

@@ -1,4 +1,7 @@
-/** The page `docs/formats/manifest.md` is a promise to strangers: its tables and example are held against the code. */
+/**
+ * The page `docs/internals/formats/manifest.md` is a promise to strangers: its tables and example are held against the
+ * code.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { before, suite, test } from 'node:test';
@@ -16,7 +19,7 @@ import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { DIRECTORY, openOver, STORE_ID } from './fixture.ts';
 
 // Tests run from `dist/test/coordinator`.
-const PAGE = readFileSync(new URL('../../../docs/formats/manifest.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../../docs/internals/formats/manifest.md', import.meta.url), 'utf8');
 const START = 1_700_000_000_000;
 const STEADY: Random = { uint32: () => 0, below: () => 0, bytes: (length) => new Uint8Array(length).fill(0xab) };
 

@@ -23,7 +23,7 @@ const HEADINGS = {
   BatchReadOptions: 'Read options',
 };
 
-const page = readFileSync(join(ROOT, 'docs/api.md'), 'utf8');
+const page = readFileSync(join(ROOT, 'docs/reference/api.md'), 'utf8');
 const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { exports: object };
 const entries = Object.keys(manifest.exports)
   .filter((path) => !path.endsWith('.json'))

@@ -16,7 +16,7 @@ function pathOf(name: string): string {
 }
 
 test('every upstream bug is credited and names existing tests', () => {
-  const [, ...entries] = text('test/docs/prior-art.md').split('\n- ');
+  const [, ...entries] = text('docs/internals/prior-art.md').split('\n- ');
   assert.ok(entries.length > 50, 'the list of upstream bugs is missing or incomplete');
   for (const entry of entries) {
     assert.match(entry, CREDIT);

@@ -16,7 +16,7 @@ import { type Page, pageAt, programOf, ROOT, runnablePages, scriptOf, storesIn }
 
 const RUN_MS_MAX = 300_000;
 /** Pages that are about other machines: all of their snippets are fragments. */
-const FRAGMENT_PAGES = ['docs/diskless.md', 'docs/postgres.md'];
+const FRAGMENT_PAGES = ['docs/reference/diskless.md', 'docs/reference/postgres.md'];
 /** Runs each program in the directory given with it. What they print is for readers. */
 const RUNNER = `
 console.log = () => undefined;

@@ -38,7 +38,7 @@ export function pageAt(path: string): Page {
 export function runnablePages(): Page[] {
   const guides = join(ROOT, 'docs/guides');
   const paths = existsSync(guides) ? readdirSync(guides).map((name) => `docs/guides/${name}`) : [];
-  const named = ['guide', 'http', 'backup', 'diagnostics', 'bundling'].map((name) => `docs/${name}.md`);
+  const named = ['http', 'diagnostics'].map((name) => `docs/reference/${name}.md`);
   return ['README.md', ...named, ...paths.sort()].map(pageAt);
 }
 

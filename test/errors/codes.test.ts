@@ -28,13 +28,13 @@ function mentions(text: string, code: ErrorCode): number {
 }
 
 suite('error codes', () => {
-  test('each has exactly one row in docs/errors.md', () => {
-    const page = readFileSync(join(ROOT, 'docs', 'errors.md'), 'utf8');
+  test('each has exactly one row in docs/reference/errors.md', () => {
+    const page = readFileSync(join(ROOT, 'docs/reference/errors.md'), 'utf8');
     const rows = page.split('\n').filter((line) => line.startsWith('- `ERR_'));
     assert.deepEqual(rows.map((row) => row.split('`')[1]).sort(), [...codes].sort());
   });
 
-  test('docs/errors.md says what the comments in the source say', () => {
+  test('docs/reference/errors.md says what the comments in the source say', () => {
     const script = join(ROOT, 'scripts', 'generate-error-docs.mjs');
     const { status, stderr } = spawnSync(process.execPath, [script, '--check'], { encoding: 'utf8' });
     assert.equal(status, 0, stderr);

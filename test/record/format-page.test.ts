@@ -1,4 +1,7 @@
-/** The page `docs/formats/frame.md` is a promise to strangers: its tables and examples are held against the code. */
+/**
+ * The page `docs/internals/formats/frame.md` is a promise to strangers: its tables and examples are held against the
+ * code.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
@@ -16,7 +19,7 @@ import { encodeFrame, type FrameRecord } from '../support/frames.ts';
 import { FormatPage } from '../support/format-page.ts';
 
 // Tests run from `dist/test/record`.
-const PAGE = new FormatPage(readFileSync(new URL('../../../docs/formats/frame.md', import.meta.url), 'utf8'));
+const PAGE = new FormatPage(readFileSync(new URL('../../../docs/internals/formats/frame.md', import.meta.url), 'utf8'));
 
 const TIME = 1_700_000_000_000;
 const RECORDS: readonly FrameRecord[] = [

@@ -1,4 +1,4 @@
-/** The page `docs/formats/tracking.md`, held against the code. */
+/** The page `docs/internals/formats/tracking.md`, held against the code. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -21,10 +21,10 @@ import { FormatPage } from '../support/format-page.ts';
 
 // Tests run from `dist/test/record`.
 const docs = new URL('../../../docs/', import.meta.url);
-const page = new FormatPage(readFileSync(new URL('formats/tracking.md', docs), 'utf8'));
+const page = new FormatPage(readFileSync(new URL('internals/formats/tracking.md', docs), 'utf8'));
 /** Without the breaks between lines. */
 const prose = page.text.replaceAll(/\s+/g, ' ');
-const guide = readFileSync(new URL('offset-tracking.md', docs), 'utf8').replaceAll(/\s+/g, ' ');
+const guide = readFileSync(new URL('reference/offset-tracking.md', docs), 'utf8').replaceAll(/\s+/g, ' ');
 
 const EXAMPLE: readonly TrackingEntry[] = [
   { type: TRACKING_ENTRY.cut, offset: 7 },

@@ -1,4 +1,7 @@
-/** The page `docs/formats/segment.md` is a promise to strangers: its tables and example are held against the code. */
+/**
+ * The page `docs/internals/formats/segment.md` is a promise to strangers: its tables and example are held against the
+ * code.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { before, describe, it } from 'node:test';
@@ -23,7 +26,7 @@ import { verifySegment } from '../../src/segment/verify.ts';
 import { MemorySource, recordsChunk, text, writeSegment } from './fixture.ts';
 
 // Tests run from `dist/test/segment`.
-const PAGE = readFileSync(new URL('../../../docs/formats/segment.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../../docs/internals/formats/segment.md', import.meta.url), 'utf8');
 
 const EXAMPLE: SegmentFacts = {
   storeId: Uint8Array.from({ length: 16 }, (_, index) => index),

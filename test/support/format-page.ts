@@ -1,4 +1,4 @@
-/** Reads the tables and dumps of a page under `docs/formats`, to hold them against the code. */
+/** Reads the tables and dumps of a page under `docs/internals/formats`, to hold them against the code. */
 import assert from 'node:assert/strict';
 
 export interface FieldRow {

@@ -1,4 +1,4 @@
-/** The slot file that `docs/formats/wal.md` shows. */
+/** The slot file that `docs/internals/formats/wal.md` shows. */
 import { Memtable } from '../../src/memtable/memtable.ts';
 import { allocateDoorbell, Doorbell } from '../../src/ring/doorbell.ts';
 import { allocateRing, type RingGeometry, slotBase } from '../../src/ring/geometry.ts';

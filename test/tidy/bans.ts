@@ -38,7 +38,7 @@ const TEXT_BANS: readonly TextBan[] = [
     // Nothing is disabled here: these are the comments that the rule looks for.
     pattern: /eslint-disable|@ts-ignore|@ts-nocheck|prettier-ignore/,
     instead: 'repair the code, or change the rule for everybody',
-    except: /^(test\/tidy\/|docs\/style\.md$|CONTRIBUTING\.md$)/,
+    except: /^(test\/tidy\/|docs\/internals\/style\.md$|CONTRIBUTING\.md$)/,
   },
 ];
 

@@ -1,4 +1,4 @@
-/** Who may import whom: the rank rule of docs/architecture.md. */
+/** Who may import whom: the rank rule of docs/internals/architecture.md. */
 import { importsOf } from './imports.ts';
 import { type SourceFile, type Violation, violationAt } from './repository.ts';
 

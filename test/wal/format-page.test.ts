@@ -1,4 +1,6 @@
-/** The page `docs/formats/wal.md` is a promise to strangers: its tables and example are held against the code. */
+/**
+ * The page `docs/internals/formats/wal.md` is a promise to strangers: its tables and example are held against the code.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { before, describe, it } from 'node:test';
@@ -13,7 +15,7 @@ import { FormatPage } from '../support/format-page.ts';
 import { exampleSlot, EXAMPLE } from '../support/slot-example.ts';
 
 // Tests run from `dist/test/wal`.
-const PAGE = new FormatPage(readFileSync(new URL('../../../docs/formats/wal.md', import.meta.url), 'utf8'));
+const PAGE = new FormatPage(readFileSync(new URL('../../../docs/internals/formats/wal.md', import.meta.url), 'utf8'));
 
 /** What the code reads, by the name that the page gives the field. */
 function namedFields(header: object): Map<string, unknown> {

@@ -1,4 +1,4 @@
-/** The samples as Markdown tables for docs/benchmarks.md, judged against the targets. */
+/** The samples as Markdown tables for docs/reference/benchmarks.md, judged against the targets. */
 import { KIB, MIB } from '../../../src/limits/limits.ts';
 import { significant } from '../../../src/report/format.ts';
 import { formatValue } from '../../format.ts';

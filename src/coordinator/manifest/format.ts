@@ -1,6 +1,6 @@
 /**
  * Blocks: what all manifest files are made of. A log is a chain of blocks of events, a snapshot is a chain of blocks of
- * rows, and CURRENT and LAST-CLOSE are single blocks. See `docs/formats/manifest.md`.
+ * rows, and CURRENT and LAST-CLOSE are single blocks. See `docs/internals/formats/manifest.md`.
  *
  * ```
  *   0 checksum u64       xxh64 of bytes [8, 64 + payloadBytes), seeded by the position of this header in its file

@@ -73,7 +73,8 @@ export const systemEnvironment: StoreEnvironment = {
 };
 
 /**
- * All processors but the one that appends; two at least, for appends that wait leave theirs (docs/decisions/flush.md).
+ * All processors but the one that appends; two at least, for appends that wait leave theirs
+ * (docs/internals/decisions/flush.md).
  */
 function idleProcessors(): number {
   return Math.max(2, availableParallelism() - 1);

@@ -82,7 +82,7 @@ export interface OpenOptions {
   readonly takeOver?: boolean;
   /**
    * The write-ahead log; `false` for a store without one, whose appends are durable when their objects are. See
-   * `docs/diskless.md`. A store keeps to what it was made with.
+   * `docs/reference/diskless.md`. A store keeps to what it was made with.
    */
   readonly wal?: WalOptions | false;
   /** How appends become objects where there is no WAL. */
@@ -103,7 +103,9 @@ export interface OpenOptions {
   readonly cacheBytes?: number;
   /** Consumer offsets: `budget` 0.05 of user bytes, `maxInterval` 5,000 ms. */
   readonly tracking?: Partial<TrackingSettings>;
-  /** Background compaction, on by default; `false` leaves it to `store.compact()`. See `docs/compaction.md`. */
+  /**
+   * Background compaction, on by default; `false` leaves it to `store.compact()`. See `docs/reference/compaction.md`.
+   */
   readonly compaction?: CompactionOptions | false;
 }
 

@@ -1,6 +1,6 @@
 /**
  * A claim says which copy of a store's metadata owns the store's objects at one location. It is an object there, and
- * a directory keeps its latest one in the file `OWNER`. See `docs/formats/store.md`.
+ * a directory keeps its latest one in the file `OWNER`. See `docs/internals/formats/store.md`.
  */
 import { join } from 'node:path';
 import type { Facts } from '../../base/facts.ts';

@@ -1,6 +1,6 @@
 /**
  * Which objects a store that does not own its location has written itself: no other copy can need those. They are the
- * ones from a number on, and a note tells that number to later processes. See `docs/formats/store.md`.
+ * ones from a number on, and a note tells that number to later processes. See `docs/internals/formats/store.md`.
  */
 import { join } from 'node:path';
 import type { FileSystem } from '../../base/file-system.ts';

@@ -29,7 +29,7 @@ const REWRITE_YOUNG_MIB = 6;
 
 /**
  * So much of the log, in all, the thread that opens and closes a store flushes itself: that takes it some milliseconds,
- * and the start of another thread 100 of a processor (docs/decisions/flush.md).
+ * and the start of another thread 100 of a processor (docs/internals/decisions/flush.md).
  */
 const FLUSHED_HERE_BYTES_MAX: number = MIB;
 

@@ -1,4 +1,4 @@
-/** The page `docs/formats/store.md` is a promise to strangers: its tables are held against the code. */
+/** The page `docs/internals/formats/store.md` is a promise to strangers: its tables are held against the code. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { before, describe, it } from 'node:test';
@@ -9,7 +9,9 @@ import { RESTORE_MARK, STORE_NAMES } from '../../../src/store/directory/paths.ts
 import { SimulatedDisk } from '../../../src/testing/disk/simulated-disk.ts';
 import { FormatPage } from '../../support/format-page.ts';
 
-const PAGE = new FormatPage(readFileSync(new URL('../../../../docs/formats/store.md', import.meta.url), 'utf8'));
+const PAGE = new FormatPage(
+  readFileSync(new URL('../../../../docs/internals/formats/store.md', import.meta.url), 'utf8'),
+);
 const STORE_ID = Uint8Array.from({ length: 16 }, (_, index) => index + 1);
 
 describe('the page of the store directory', () => {
