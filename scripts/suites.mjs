@@ -24,7 +24,7 @@ export const SUITES = {
     'server/',
     'store/descriptors.',
     'store/writer/fail-stop.',
-    'store/directory/fencing.',
+    'store/ownership/fencing.',
     'store/directory/lock-methods.',
     'store/no-room.',
     'store/owner-s3.',

@@ -5,7 +5,7 @@ import { after, before, suite, test } from 'node:test';
 import { s3 } from '../../src/s3/index.ts';
 import { BUCKET, freshOptions } from '../object/s3/s3-fixture.ts';
 import { type S3Server, startCeph, whyNoCeph } from '../support/ceph-server.ts';
-import { assertNotOwner, assertWhole, deleteAll, fill, owns, Site } from './open/ownership-site.ts';
+import { assertNotOwner, assertWhole, deleteAll, fill, owns, Site } from './ownership/ownership-site.ts';
 
 suite('the owner of a bucket prefix', { skip: whyNoCeph() ?? false }, () => {
   let server: S3Server;

@@ -12,7 +12,7 @@ import { newSchema } from '../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { listing, numbered, texts } from '../support/test-store.ts';
-import { assertNotOwner, deleteAll, NOT_OWNER, owns } from './open/ownership-site.ts';
+import { assertNotOwner, deleteAll, NOT_OWNER, owns } from './ownership/ownership-site.ts';
 
 const found = findPostgres();
 

@@ -5,7 +5,7 @@ import { suite, test } from 'node:test';
 import { inspect } from 'node:util';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { attachProducer, restore, type Store, type StreamOptions } from '../../src/index.ts';
-import { intercepted } from '../../src/store/directory/intercepted.ts';
+import { intercepted } from '../../src/store/space/intercepted.ts';
 import { filesBelow } from '../golden/fixtures.ts';
 import { until } from '../support/child-processes.ts';
 import { collectGarbage } from '../support/garbage.ts';

@@ -1,7 +1,7 @@
 /** A simulated disk that is full at some point, and the system of a store that keeps a reserve on it. */
 import { alignUp, PAGE_BYTES } from '../../src/base/bytes.ts';
 import type { StoreEnvironment } from '../../src/store/config/environment.ts';
-import { keepReserve } from '../../src/store/directory/reserve.ts';
+import { keepReserve } from '../../src/store/directory/reserve-file.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';

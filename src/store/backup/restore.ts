@@ -24,9 +24,9 @@ import { createSlotFiles } from '../../wal/slot-files.ts';
 import { type BackupDescription, describe } from './backup.ts';
 import { type BackupTarget, withTarget } from './backup-target.ts';
 import { makeFolders, openFailure, prepareDirectory } from '../directory/birth.ts';
-import { claimKey, claimPrefix, writeOwnerFile } from '../directory/claim-format.ts';
-import { listClaims } from '../directory/claim-objects.ts';
-import { locationOf } from '../directory/claim-rules.ts';
+import { claimKey, claimPrefix, writeOwnerFile } from '../ownership/claim-format.ts';
+import { listClaims } from '../ownership/claim-objects.ts';
+import { locationOf } from '../ownership/claim-rules.ts';
 import { STORE_FILE, writeIdentity } from '../directory/identity.ts';
 import { LOCK_FILE, LOCK_GUARD, LOCK_SOCKET, lockStore } from '../directory/lock.ts';
 import {
@@ -43,7 +43,7 @@ import { CopyPool } from '../threads/pool.ts';
 import type { Fence } from '../../base/fence.ts';
 import { fencedFileSystem } from '../../base/fenced-file-system.ts';
 import { LOST_AND_FOUND } from '../../base/volume.ts';
-import { fencedDescriptor, FencedObjectStore } from '../directory/fenced-objects.ts';
+import { fencedDescriptor, FencedObjectStore } from '../ownership/fenced-objects.ts';
 
 /** What is restored, and where to. */
 export interface RestoreOptions extends CopyOptions {

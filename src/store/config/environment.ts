@@ -10,7 +10,7 @@ import type { CompactionRunner } from '../../compaction/rewrite-job.ts';
 import type { JobRunner } from '../../flush/job-runner.ts';
 import type { RequestCounts } from '../../object/request-tally.ts';
 import { allocateRing, type RingGeometry } from '../../ring/geometry.ts';
-import { isNearlyFull, keepReserve } from '../directory/reserve.ts';
+import { isNearlyFull, keepReserve } from '../directory/reserve-file.ts';
 import { lockStore, type StoreLock } from '../directory/lock.ts';
 import { PatientWal } from '../threads/patient-wal.ts';
 import { WorkerPool } from '../threads/pool.ts';

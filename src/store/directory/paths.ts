@@ -1,11 +1,9 @@
 /** The only place that knows what lies where in a store's directory. */
 import { join } from 'node:path';
 import { TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
-import { OWNER_FILE } from './claim-format.ts';
 import { LOCK_FILE, LOCK_GUARD, LOCK_SOCKET } from './lock.ts';
 import { STORE_FILE } from './identity.ts';
-import { WRITTEN_FILE } from './own-objects.ts';
-import { RESERVE_FILE } from './reserve.ts';
+import { RESERVE_FILE } from './reserve-file.ts';
 
 export interface StorePaths {
   readonly root: string;
@@ -28,6 +26,11 @@ export function storePaths(root: string): StorePaths {
     objects: join(root, 'objects'),
   };
 }
+
+/** Holds the claim that this directory last made on its object location. */
+export const OWNER_FILE = 'OWNER';
+/** Says which objects a store that does not own its location has written itself. */
+export const WRITTEN_FILE = 'WRITTEN';
 
 /** Says that a restore into the directory is under way, or was cut short. */
 export const RESTORE_MARK = 'RESTORING';

@@ -10,8 +10,8 @@ import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { checkedDelete } from '../../object/checked-delete.ts';
 import type { ObjectEntry, ObjectStore } from '../../object/object-store.ts';
-import { isOwnershipKey } from '../directory/claim-format.ts';
-import { isSegmentOf } from '../directory/segment-origin.ts';
+import { isOwnershipKey } from '../ownership/claim-format.ts';
+import { isSegmentOf } from '../ownership/segment-origin.ts';
 import { unfinishedBefore } from './janitor.ts';
 
 /** How orphans are looked for. */

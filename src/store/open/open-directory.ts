@@ -22,7 +22,7 @@ import { hasIdentity, hasLog, readIdentity } from '../directory/identity.ts';
 import type { StoreLock } from '../directory/lock.ts';
 import { refuseLostIdentity } from '../directory/lost-identity.ts';
 import { type StorePaths, storePaths } from '../directory/paths.ts';
-import { Reserve } from '../directory/reserve.ts';
+import { Reserve } from '../space/reserve.ts';
 import { settleWalFolder } from '../directory/wal-folder.ts';
 
 /** A directory that holds the store's manifest. */

@@ -3,7 +3,7 @@ import { type EmbeddedCoordinator, openEmbeddedCoordinator } from '../../coordin
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
-import { rationed } from '../directory/rationed-manifest.ts';
+import { rationed } from '../space/rationed-manifest.ts';
 import type { StoreDirectory } from './open-directory.ts';
 
 export interface OpenedManifest extends TimedCoordinator<EmbeddedCoordinator> {

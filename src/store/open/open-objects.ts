@@ -5,9 +5,9 @@ import { describeDirectoryStore, DirectoryObjectStore } from '../../object/direc
 import { MeteredObjectStore } from '../../object/metered-object-store.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import type { StorePaths } from '../directory/paths.ts';
-import { FencedObjectStore } from '../directory/fenced-objects.ts';
+import { FencedObjectStore } from '../ownership/fenced-objects.ts';
 import { refuseMisplaced, refuseOutdated } from './misplaced-objects.ts';
-import { type GuardParts, type OwnerGuard, ownerGuard } from './owner-guard.ts';
+import { type GuardParts, type OwnerGuard, ownerGuard } from '../ownership/owner-guard.ts';
 
 export interface OpenedObjects {
   readonly objects: ObjectStore;

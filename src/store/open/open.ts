@@ -16,8 +16,8 @@ import { prepareDirectory } from '../directory/birth.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { Store } from '../store.ts';
 import { makeCompactionAgent } from './compaction-agent.ts';
-import { fencedPool } from './fenced-pool.ts';
-import { GarbageWatch } from './garbage-watch.ts';
+import { fencedPool } from '../ownership/fenced-pool.ts';
+import { GarbageWatch } from '../space/garbage-watch.ts';
 import {
   type StoreDirectory,
   type UseDirectory,

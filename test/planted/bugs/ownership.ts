@@ -1,9 +1,9 @@
 /** Bugs of who may delete at an object location that copies of a store share. */
 import { type PlantedBug, test } from '../bug.ts';
 
-const OWN = 'src/store/directory/own-objects.ts';
-const OWNERSHIP = 'src/store/directory/ownership.ts';
-const NON_OWNER = 'store/open/non-owner';
+const OWN = 'src/store/ownership/own-objects.ts';
+const OWNERSHIP = 'src/store/ownership/ownership.ts';
+const NON_OWNER = 'store/ownership/non-owner';
 const UNHARMED = 'a copy never deletes an object that its original needs';
 
 export const OWNERSHIP_BUGS: readonly PlantedBug[] = [
@@ -17,7 +17,7 @@ export const OWNERSHIP_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "original's later objects taken for the copy's own",
-    file: 'src/store/open/owner-guard.ts',
+    file: 'src/store/ownership/owner-guard.ts',
     source: `classes[index] !== 'unknown' && this.#own.has(key)`,
     replacement: `classes[index] !== undefined && this.#own.has(key)`,
     breaks: UNHARMED,

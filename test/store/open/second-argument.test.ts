@@ -7,7 +7,7 @@ import { open, type OpenOptions } from '../../../src/index.ts';
 import { systemEnvironment } from '../../../src/store/config/environment.ts';
 import { openIn } from '../../../src/store/open/open.ts';
 import { coded } from '../../support/test-store.ts';
-import { assertWhole, fill, Site } from './ownership-site.ts';
+import { assertWhole, fill, Site } from '../ownership/ownership-site.ts';
 
 function warningsOf(t: TestContext): string[] {
   const warnings: string[] = [];

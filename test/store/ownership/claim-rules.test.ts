@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { agree } from '../../../src/base/facts.ts';
 import { S3_MODULE } from '../../../src/object/own-modules.ts';
-import type { Location } from '../../../src/store/directory/claim-format.ts';
-import { isFromElsewhere, locationOf } from '../../../src/store/directory/claim-rules.ts';
+import type { Location } from '../../../src/store/ownership/claim-format.ts';
+import { isFromElsewhere, locationOf } from '../../../src/store/ownership/claim-rules.ts';
 
 function bucket(options: object, stamp: number): Location {
   const given = { endpoint: 'http://127.0.0.1:1', bucket: 'b', prefix: 'p/', ...options };

@@ -7,11 +7,11 @@ import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-sto
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
-import { intercepted } from '../directory/intercepted.ts';
-import { JOB_OUTPUT_BYTES, type Reserve } from '../directory/reserve.ts';
+import { intercepted } from './intercepted.ts';
+import { JOB_OUTPUT_BYTES, type Reserve } from './reserve.ts';
 import { ALLOWANCE_BYTES, Collector } from '../maintenance/collector.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
-import type { OwnerGuard } from './owner-guard.ts';
+import type { OwnerGuard } from '../ownership/owner-guard.ts';
 
 export interface GarbageWatchParts {
   readonly environment: StoreEnvironment;

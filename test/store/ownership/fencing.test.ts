@@ -11,7 +11,7 @@ import type { ObjectStoreDescriptor } from '../../../src/object/object-store.ts'
 import { LaneWords } from '../../../src/ring/lane-words.ts';
 import { withTarget } from '../../../src/store/backup/backup-target.ts';
 import { type StoreEnvironment, systemEnvironment } from '../../../src/store/config/environment.ts';
-import { FencedObjectStore } from '../../../src/store/directory/fenced-objects.ts';
+import { FencedObjectStore } from '../../../src/store/ownership/fenced-objects.ts';
 import { lockStore } from '../../../src/store/directory/lock.ts';
 import { openIn } from '../../../src/store/open/open.ts';
 import { until } from '../../support/child-processes.ts';

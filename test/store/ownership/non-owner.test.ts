@@ -7,7 +7,7 @@ import { suite, test, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.ts';
 import { formatObjectKey } from '../../../src/coordinator/object-key.ts';
 import { systemEnvironment } from '../../../src/store/config/environment.ts';
-import { SEGMENTS_PROBED_MAX } from '../../../src/store/directory/blank-store.ts';
+import { SEGMENTS_PROBED_MAX } from '../../../src/store/ownership/blank-store.ts';
 import { Collector } from '../../../src/store/maintenance/collector.ts';
 import { openIn } from '../../../src/store/open/open.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';

@@ -15,24 +15,34 @@ import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-sto
 import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
 import type { JobPool, StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
-import { hasSegmentsOf, isBlank } from '../directory/blank-store.ts';
-import { claimPrefix } from '../directory/claim-format.ts';
-import { locationOf } from '../directory/claim-rules.ts';
+import { hasSegmentsOf, isBlank } from './blank-store.ts';
+import { claimPrefix } from './claim-format.ts';
+import { locationOf } from './claim-rules.ts';
 import { hasIdentity, readIdentity, STORE_FILE } from '../directory/identity.ts';
-import { OwnObjects } from '../directory/own-objects.ts';
-import { isFinal, mayBeRefusal, Ownership, type Standing } from '../directory/ownership.ts';
-import type { StoreDirectory } from './open-directory.ts';
+import type { StoreLock } from '../directory/lock.ts';
+import type { StorePaths } from '../directory/paths.ts';
+import { OwnObjects } from './own-objects.ts';
+import { isFinal, mayBeRefusal, Ownership, type Standing } from './ownership.ts';
 import { OwnedObjectStore } from './owned-objects.ts';
 
 /** Milliseconds that opening and closing wait for the object store to say who owns it. */
 const PATIENCE = 5_000;
+
+/** What the guard needs of a store's directory. */
+interface GuardedDirectory {
+  readonly paths: StorePaths;
+  readonly storeId: Uint8Array;
+  readonly isNew: boolean;
+  readonly lock: StoreLock | undefined;
+  readonly reserve: { lend(work: () => Promise<void>): Promise<void> } | undefined;
+}
 
 export interface GuardParts {
   readonly environment: StoreEnvironment;
   readonly settings: Settings;
   readonly coordinator: Coordinator;
   /** Absent in a shared store. */
-  readonly directory: StoreDirectory | undefined;
+  readonly directory: GuardedDirectory | undefined;
 }
 
 /** `undefined` for a store that claims nothing: read-only, self-contained, or with metadata that has no identity. */
@@ -72,7 +82,7 @@ export function ownerGuard(
   return new OwnerGuard(ownership, own, parts);
 }
 
-function isSelfContained({ fileSystem }: StoreEnvironment, { paths, storeId }: StoreDirectory): boolean {
+function isSelfContained({ fileSystem }: StoreEnvironment, { paths, storeId }: GuardedDirectory): boolean {
   const kind = fileSystem.statSync(paths.objects)?.kind;
   if (kind !== 'directory') return kind !== 'other';
   return fileSystem.statSync(join(paths.objects, claimPrefix(storeId))) === undefined;
@@ -97,7 +107,7 @@ export class OwnerGuard {
   readonly #coordinator: Coordinator;
   readonly #timers: Timers;
   readonly #takesOver: boolean;
-  readonly #directory: StoreDirectory | undefined;
+  readonly #directory: GuardedDirectory | undefined;
   /** A check beside a claim would judge the one before it. */
   readonly #turns = new Turns();
   /** What opening has found out, if anything. Its own deletions go by that, so that it waits only once. */

@@ -8,9 +8,8 @@ import { readFileAtSync, replaceFileSync } from '../../base/whole-file.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { formatObjectKey, parseObjectKey } from '../../coordinator/object-key.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
+import { WRITTEN_FILE } from '../directory/paths.ts';
 import { putOnce } from './claim-objects.ts';
-
-export const WRITTEN_FILE = 'WRITTEN';
 
 /** The era, the first own number, and the number and nonce of a key that was reserved in that era. */
 const NOTE = /^written-([0-9a-f]{32})-([1-9][0-9]{0,14})-([1-9][0-9]{0,14})-([0-9a-f]{1,12})$/;

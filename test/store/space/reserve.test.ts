@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MIB } from '../../../src/limits/limits.ts';
-import { keepReserve, Reserve, RESERVE_FILE } from '../../../src/store/directory/reserve.ts';
+import { keepReserve, RESERVE_FILE } from '../../../src/store/directory/reserve-file.ts';
+import { Reserve } from '../../../src/store/space/reserve.ts';
 import { SimulatedDisk } from '../../../src/testing/disk/simulated-disk.ts';
 import { SmallDisk } from '../../support/small-disk.ts';
 

@@ -3,14 +3,10 @@
  * that has filled its disk would not have. It is lent for the time of such a write, and what is left is taken back.
  */
 import { join } from 'node:path';
-import { PAGE_BYTES } from '../../base/bytes.ts';
-import type { FileHandle, FileSystem } from '../../base/file-system.ts';
-import { freeBytes } from '../../base/node-file-system.ts';
-import { isDiskFull, writeFailure } from '../../errors/write-failure.ts';
-import { KIB, MIB } from '../../limits/limits.ts';
+import type { FileSystem } from '../../base/file-system.ts';
+import { KIB } from '../../limits/limits.ts';
+import { attempt, RESERVE_BYTES, RESERVE_FILE, resize } from '../directory/reserve-file.ts';
 
-export const RESERVE_FILE = 'RESERVE';
-const RESERVE_BYTES: number = MIB;
 /** With less room than this beside the reserve, the disk is full. */
 const MARGIN_BYTES: number = 16 * KIB;
 /** Not all of it: another program may take whatever is free. */
@@ -19,22 +15,6 @@ const LOAN_BYTES: number = 256 * KIB;
 /** What a job may write on a full disk. Its loan also covers the manifest. */
 export const JOB_OUTPUT_BYTES: number = 320 * KIB;
 const JOB_LOAN_BYTES: number = 512 * KIB;
-
-/** Whether the disk has too little room to spare a reserve. False where the file system does not say. */
-export function isNearlyFull(root: string): boolean {
-  return freeBytes(root) < 2 * RESERVE_BYTES;
-}
-
-/** Makes the reserve where it is missing and the disk has room for it. Never throws: a store is as good without it. */
-export function keepReserve(fileSystem: FileSystem, root: string): void {
-  const path = join(root, RESERVE_FILE);
-  attempt(() => {
-    const size = fileSystem.statSync(path)?.size;
-    if (size === RESERVE_BYTES) return;
-    attempt(() => resize(fileSystem, path, RESERVE_BYTES));
-    if (size === undefined && fileSystem.statSync(path)?.size !== RESERVE_BYTES) fileSystem.removeSync(path);
-  });
-}
 
 /** The reserve of a store that is open for writing. Its own failures are ignored: the next write reports the disk's. */
 export class Reserve {
@@ -124,45 +104,5 @@ export class Reserve {
 
   #size(): number | undefined {
     return attempt(() => this.#fileSystem.statSync(this.#path)?.size);
-  }
-}
-
-/** False when the disk is full: the file has grown as far as it could. */
-function resize(fileSystem: FileSystem, path: string, bytes: number): boolean {
-  const isMissing = fileSystem.statSync(path) === undefined;
-  return hasRoomFor(path, () => {
-    const file = fileSystem.openSync(path, { access: isMissing ? 'create' : 'write' });
-    try {
-      if (file.sizeSync() > bytes) file.truncateSync(bytes);
-      // A write that fails may have kept none of its bytes.
-      return [bytes, PAGE_BYTES].some((stepBytes) => hasRoomFor(path, () => grow(file, bytes, stepBytes)));
-    } finally {
-      file.closeSync();
-    }
-  });
-}
-
-function grow(file: FileHandle, bytes: number, stepBytes: number): boolean {
-  for (let size = file.sizeSync(); size < bytes; size += stepBytes) {
-    const length = Math.min(stepBytes, bytes - size);
-    if (file.writeSync(new Uint8Array(length), 0, length, size) !== length) return false;
-  }
-  return true;
-}
-
-function hasRoomFor(path: string, write: () => boolean): boolean {
-  try {
-    return write();
-  } catch (error) {
-    if (isDiskFull(writeFailure(path, error))) return false;
-    throw error;
-  }
-}
-
-function attempt<T>(action: () => T): T | undefined {
-  try {
-    return action();
-  } catch {
-    return undefined;
   }
 }

@@ -8,8 +8,8 @@ import type { FileSystem } from '../../base/file-system.ts';
 import type { Random } from '../../base/random.ts';
 import { readFileAtSync, replaceFileSync } from '../../base/whole-file.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
+import { OWNER_FILE } from '../directory/paths.ts';
 
-export const OWNER_FILE = 'OWNER';
 /** Written once. Its modification time tells the location from a copy of it. */
 export const ANCHOR_NAME = 'anchor';
 export const CLAIM_BYTES_MAX = 16_384;
