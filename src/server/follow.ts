@@ -1,5 +1,7 @@
 /** `GET /v1/streams/{stream}/follow`: records as server-sent events, each with its offset as the event's id. */
-import { clearInterval, clearTimeout, setInterval, setTimeout } from '../base/event-loop.ts';
+import { finishesWithin } from '../base/bounded-wait.ts';
+import { clearInterval, setInterval } from '../base/event-loop.ts';
+import { systemTimers } from '../base/timers.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
@@ -171,15 +173,7 @@ function startReading(stream: Stream, options: ReadOptions, position: FollowPosi
 
 /** Waits for the first of them, but no longer than this. */
 async function within(milliseconds: number, ...awaited: Promise<unknown>[]): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const waited = new Promise((resolve) => {
-    timer = setTimeout(resolve, milliseconds);
-  });
-  try {
-    await Promise.race([...awaited, waited]);
-  } finally {
-    clearTimeout(timer);
-  }
+  await finishesWithin(Promise.race(awaited), milliseconds, systemTimers, { keepAlive: true });
 }
 
 function eventsOf(batch: RecordBatch, history: History | undefined): string {

@@ -4,7 +4,9 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo, Socket } from 'node:net';
 import { messageOf } from '../base/any-error.ts';
 import { systemClock } from '../base/clock.ts';
+import { finishesWithin } from '../base/bounded-wait.ts';
 import { clearTimeout, setTimeout } from '../base/event-loop.ts';
+import { systemTimers } from '../base/timers.ts';
 import { lineMemory } from '../codec/line-memory.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
@@ -73,11 +75,10 @@ export class StoreServer implements AsyncDisposable {
     this.#server.closeIdleConnections();
     // Those that are active become idle later. Node adds a second, in which a next request is still answered.
     this.#server.keepAliveTimeout = 1;
-    const cut = setTimeout(() => {
-      this.#server.closeAllConnections();
-    }, this.#context.settings.shutdownGrace);
+    const { shutdownGrace } = this.#context.settings;
+    if (await finishesWithin(closed, shutdownGrace, systemTimers, { keepAlive: true })) return;
+    this.#server.closeAllConnections();
     await closed;
-    clearTimeout(cut);
   }
 }
 

@@ -1,4 +1,5 @@
 /** The streams that are open here: one handle for all who ask, for as long as anything refers to it. */
+import { finishesWithin } from '../base/bounded-wait.ts';
 import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { assert } from '../base/assert.ts';
@@ -131,11 +132,8 @@ export class OpenStreams {
     const through = context.order.run([open], () =>
       isUncommitted ? lane.barrier() : context.whileUntrimmed(() => Promise.resolve()),
     );
-    const ended = new AbortController();
-    const release = context.timers.hold();
-    await Promise.race([through.catch(() => undefined), context.timers.sleep(DELETION_PATIENCE, ended.signal)]);
-    ended.abort();
-    release();
+    const ended = through.catch(() => undefined);
+    await finishesWithin(ended, DELETION_PATIENCE, context.timers, { keepAlive: true });
   }
 
   /** Other processes configure streams that are open here, too. Where very many are, each call takes the next page. */

@@ -1,4 +1,5 @@
 /** Keeps house: trims by retention, ends what has expired, and deletes objects whose grace has passed. */
+import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { SteadyTime } from '../../base/clock.ts';
 import type { Timers } from '../../base/timers.ts';
 import { COORDINATOR_TIMES_DEFAULT, type Coordinator } from '../../coordinator/coordinator.ts';
@@ -89,7 +90,6 @@ export class Janitor {
     if (timers === undefined) return;
     if (!this.#shared) this.#collector.close();
     const over = new AbortController();
-    const release = timers.hold();
     const rounds = async (): Promise<void> => {
       await this.#running;
       // A failure is counted, and the next process makes another round.
@@ -98,10 +98,7 @@ export class Janitor {
       await this.#trimming.exclusively(() => Promise.resolve());
       await this.#collector.hold();
     };
-    await Promise.race([rounds(), timers.sleep(CLOSING_TIME, over.signal)]).finally(() => {
-      over.abort();
-      release();
-    });
+    await finishesWithin(rounds(), CLOSING_TIME, timers, { keepAlive: true }).finally(() => over.abort());
   }
 
   /** Deletes no object until the returned function is called. Resolves when no deletion is under way. */

@@ -1,4 +1,5 @@
 /** Runs retention, compaction and garbage collection in their order: on timers, on request, and at close. */
+import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Timers } from '../../base/timers.ts';
 import type { CompactionAgent, CompactRequest, CompactSummary } from '../../compaction/agent.ts';
@@ -75,19 +76,13 @@ export class Upkeep {
     const isClosed = writerEnd?.code === 'ERR_MILLRACE_CLOSED';
     const isFull = (isClosed || isDiskFull(writerEnd)) && room.isFull();
     if (!isFull && !(isClosed && compaction.isEnabled)) return;
-    const ended = new AbortController();
     const late = new AbortController();
-    const release = timers.hold();
-    const limit = async (): Promise<void> => {
-      await timers.sleep(CATCH_UP_TIME, ended.signal);
-      late.abort();
-      await timers.sleep(GIVE_UP_TIME, ended.signal);
-    };
-    // What fails here is for the next process, and no reason to fail closing.
     const work = isFull ? compaction.reclaim(room, late.signal) : this.#catchUp(late.signal);
-    await Promise.race([work.catch(() => undefined), limit()]);
-    ended.abort();
-    release();
+    // What fails here is for the next process, and no reason to fail closing.
+    const ended = work.catch(() => undefined);
+    await finishesWithin(ended, CATCH_UP_TIME, timers, { keepAlive: true });
+    late.abort();
+    await finishesWithin(ended, GIVE_UP_TIME, timers, { keepAlive: true });
   }
 
   async #catchUp(signal: AbortSignal): Promise<void> {

@@ -3,6 +3,7 @@
  * runs, but deletes only objects that it has written itself.
  */
 import { basename, dirname, join } from 'node:path';
+import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { Announcer } from '../../base/channels.ts';
 import { setImmediate } from '../../base/event-loop.ts';
 import type { Facts } from '../../base/facts.ts';
@@ -258,11 +259,8 @@ export class OwnerGuard {
 
   /** The work goes on after the wait for it has ended. */
   async #briefly<T>(work: Promise<T>): Promise<T> {
-    let cancel = (): void => undefined;
-    const late = new Promise<never>((_resolve, reject) => {
-      cancel = this.#timers.after(PATIENCE, () => reject(unanswered()));
-    });
-    return Promise.race([work, late]).finally(cancel);
+    if (!(await finishesWithin(work, PATIENCE, this.#timers))) throw unanswered();
+    return work;
   }
 }
 

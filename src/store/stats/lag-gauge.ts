@@ -2,6 +2,7 @@
  * The largest consumer lags as they were last surveyed. A survey may read the tracking of every stream, so it runs only
  * when metrics are asked for, and long ones are followed by a longer rest.
  */
+import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Timers } from '../../base/timers.ts';
 import type { Metric } from '../../metrics/exposition.ts';
@@ -37,7 +38,7 @@ export class LagGauge {
   readonly #timers: Timers;
   #largest: readonly Lag[] = [];
   #surveyedAt: number | undefined;
-  #surveying: Promise<void> | undefined;
+  #surveying: Promise<boolean> | undefined;
   #restsUntil = -Infinity;
   /** Milliseconds that the last complete survey took. */
   #duration = 0;
@@ -49,14 +50,10 @@ export class LagGauge {
   }
 
   /** Starts a survey if one is due. Resolves when it ends or has taken long; never rejects. */
-  refresh(): Promise<void> {
-    if (this.#surveying === undefined && this.#clock.monotonic() >= this.#restsUntil) {
-      this.#surveying = new Promise((resolve) => {
-        const cancel = this.#timers.after(PATIENCE, resolve);
-        void this.#survey().then(cancel).then(resolve);
-      });
-    }
-    return this.#surveying ?? Promise.resolve();
+  async refresh(): Promise<void> {
+    if (this.#surveying === undefined && this.#clock.monotonic() >= this.#restsUntil)
+      this.#surveying = finishesWithin(this.#survey(), PATIENCE, this.#timers);
+    await this.#surveying;
   }
 
   metrics(): Metric[] {

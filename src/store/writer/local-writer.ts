@@ -4,6 +4,7 @@
  */
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
+import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
 import { memoryBehind } from '../../base/page-memory.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
@@ -302,12 +303,7 @@ export class LocalWriter implements StoreWriter {
   async #flushEverything(): Promise<void> {
     await this.trackers.flush();
     const { timers } = this.#options.environment;
-    const release = timers.hold();
-    const sealed = new AbortController();
-    await Promise.race([this.producers.seal(true), timers.sleep(PRODUCERS_PATIENCE, sealed.signal)]).finally(() => {
-      sealed.abort();
-      release();
-    });
+    await finishesWithin(this.producers.seal(true), PRODUCERS_PATIENCE, timers, { keepAlive: true });
     await this.#flushOwn();
   }
 

@@ -2,6 +2,7 @@
  * Decides when the WAL is flushed and erased for deletion deadlines. Streams share the WAL, so the shortest deadline
  * applies to all of it: a record waits at most a quarter of it for its flush, and another quarter for its erasure.
  */
+import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { Timers } from '../../base/timers.ts';
 import { Turns } from '../../base/turns.ts';
 import type { FlushedSlot } from '../../coordinator/coordinator.ts';
@@ -96,12 +97,9 @@ export class WalErasure {
   /** In a store with a deadline, flushes and erases everything acknowledged so far. */
   async catchUp(): Promise<void> {
     if ((this.#wait < Infinity || this.#isOwed) && this.#host.failure() === undefined) {
-      const { timers } = this.#host;
-      const ended = new AbortController();
       // A failed flush stops the writer, which reports it.
       const flushed = this.#host.flushAll().catch(() => undefined);
-      await Promise.race([flushed, timers.sleep(FLUSH_PATIENCE, ended.signal)]);
-      ended.abort();
+      await finishesWithin(flushed, FLUSH_PATIENCE, this.#host.timers);
     }
     await this.#erase();
   }
