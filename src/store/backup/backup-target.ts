@@ -11,7 +11,7 @@ import { hasIdentity } from '../directory/identity.ts';
 import { lockStore, type FencedLock } from '../directory/lock.ts';
 import { checkComponent, invalid, isDirectoryPath } from '../../errors/argument-checks.ts';
 import { fencedFileSystem } from '../../base/fenced-file-system.ts';
-import { fencedDescriptor } from '../ownership/fenced-objects.ts';
+import { fencedDescriptor } from '../ownership/guarded-objects.ts';
 
 /** A directory, or an object store such as `s3({ bucket, prefix })` whose prefix nothing else uses. */
 export type BackupTarget = string | ObjectStoreComponent;

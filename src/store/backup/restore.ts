@@ -43,7 +43,7 @@ import { CopyPool } from '../threads/pool.ts';
 import type { Fence } from '../../base/fence.ts';
 import { fencedFileSystem } from '../../base/fenced-file-system.ts';
 import { LOST_AND_FOUND } from '../../base/volume.ts';
-import { fencedDescriptor, FencedObjectStore } from '../ownership/fenced-objects.ts';
+import { fencedDescriptor, GuardedObjectStore } from '../ownership/guarded-objects.ts';
 
 /** What is restored, and where to. */
 export interface RestoreOptions extends CopyOptions {
@@ -179,7 +179,7 @@ function destinationOf({ options, paths }: Filling): ObjectStoreComponent {
 async function copyObjects(filling: Filling): Promise<ReadonlyMap<string, string>> {
   const { place, head, state, storeId: newStoreId, options } = filling;
   const component = destinationOf(filling);
-  const into = new FencedObjectStore(await component.open(), filling.fence);
+  const into = new GuardedObjectStore(await component.open(), { fence: filling.fence });
   const pool = new CopyPool();
   try {
     const present = await presentObjects(into, filling);

@@ -2,10 +2,9 @@
 import { assert } from '../../base/assert.ts';
 import { type CacheCounters, CachingObjectStore } from '../../object/caching-object-store.ts';
 import { describeDirectoryStore, DirectoryObjectStore } from '../../object/directory-object-store.ts';
-import { MeteredObjectStore } from '../../object/metered-object-store.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import type { StorePaths } from '../directory/paths.ts';
-import { FencedObjectStore } from '../ownership/fenced-objects.ts';
+import { GuardedObjectStore } from '../ownership/guarded-objects.ts';
 import { refuseMisplaced, refuseOutdated } from './misplaced-objects.ts';
 import { type GuardParts, type OwnerGuard, ownerGuard } from '../ownership/owner-guard.ts';
 
@@ -28,10 +27,10 @@ export async function openObjects(parts: GuardParts, paths: StorePaths | undefin
   if (component !== undefined) {
     const { descriptor } = component;
     const inner = await component.open();
-    const remote = new FencedObjectStore(inner, parts.directory?.lock?.fence);
     // Claims are fenced by the write of `OWNER` that comes before each.
     const guard = ownerGuard(parts, inner, descriptor);
-    const objects = new CachingObjectStore(guard?.guardObjects(remote) ?? remote, { maxBytes: cacheBytes });
+    const remote = new GuardedObjectStore(inner, { fence: parts.directory?.lock?.fence, rights: guard });
+    const objects = new CachingObjectStore(remote, { maxBytes: cacheBytes });
     // Blocks never evict chunks, so a full chunk cache would otherwise disable the block cache for good.
     return { objects, guard, cache: objects.counters, descriptor, chunkCacheBytes: cacheBytes * 0.75 };
   }
@@ -40,7 +39,8 @@ export async function openObjects(parts: GuardParts, paths: StorePaths | undefin
   const directory = new DirectoryObjectStore({ root: paths.objects, fileSystem, random, clock });
   const descriptor = describeDirectoryStore({ root: paths.objects });
   const guard = ownerGuard(parts, directory, descriptor);
-  const objects = guard?.guardObjects(directory) ?? new MeteredObjectStore(directory);
+  // Its file system is fenced already.
+  const objects = new GuardedObjectStore(directory, { rights: guard });
   return { objects, guard, directory, cache: undefined, descriptor, chunkCacheBytes: cacheBytes };
 }
 

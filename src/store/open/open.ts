@@ -16,7 +16,7 @@ import { prepareDirectory } from '../directory/birth.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { Store } from '../store.ts';
 import { makeCompactionAgent } from './compaction-agent.ts';
-import { fencedPool } from '../ownership/fenced-pool.ts';
+import { guardedPool } from '../ownership/guarded-pool.ts';
 import { GarbageWatch } from '../space/garbage-watch.ts';
 import {
   type StoreDirectory,
@@ -133,9 +133,8 @@ function assemble(
     const workers = settings.readOnly ? undefined : makePool(environment, settings);
     const closePool = async (): Promise<void> => workers?.close();
     opened.push(closePool);
-    // Inside the fence, which must be the one to make a pruned directory of objects again.
-    const owned = workers && (guard?.guardPool(workers) ?? workers);
-    const pool = owned && (await fencedPool(owned, { fileSystem, coordinator, objects: descriptor, fence }));
+    const pool =
+      workers && (await guardedPool(workers, { fileSystem, coordinator, objects: descriptor, fence, guard }));
     const announcer = new Announcer(storeId);
     const followers = new Followers();
     const jobs = pool && { environment, settings, storeId, announcer, coordinator, pool, objects: descriptor };

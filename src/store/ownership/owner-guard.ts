@@ -14,7 +14,7 @@ import type { Coordinator, Reservation } from '../../coordinator/coordinator.ts'
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
-import type { JobPool, StoreEnvironment } from '../config/environment.ts';
+import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
 import { hasSegmentsOf, isBlank } from './blank-store.ts';
 import { claimPrefix } from './claim-format.ts';
@@ -22,9 +22,9 @@ import { locationOf } from './claim-rules.ts';
 import { hasIdentity, readIdentity, STORE_FILE } from '../directory/identity.ts';
 import type { StoreLock } from '../directory/lock.ts';
 import type { StorePaths } from '../directory/paths.ts';
+import type { DeletionRights } from './guarded-objects.ts';
 import { OwnObjects } from './own-objects.ts';
 import { isFinal, mayBeRefusal, Ownership, type Standing } from './ownership.ts';
-import { OwnedObjectStore } from './owned-objects.ts';
 
 /** Milliseconds that opening and closing wait for the object store to say who owns it. */
 const PATIENCE = 5_000;
@@ -102,7 +102,7 @@ function residentOf(
   return isSameStore ? identify?.(join(directory, STORE_FILE)) : undefined;
 }
 
-export class OwnerGuard {
+export class OwnerGuard implements DeletionRights {
   readonly #ownership: Ownership;
   readonly #own: OwnObjects;
   readonly #coordinator: Coordinator;
@@ -188,35 +188,22 @@ export class OwnerGuard {
     return reservation;
   }
 
-  guardPool(pool: JobPool): JobPool {
-    return {
-      requests: pool.requests,
-      flush: async (job, brief) => {
-        await (brief ? this.#briefly(this.#claim()) : this.#claim());
-        return pool.flush(job, brief);
-      },
-      rewrite: async (job) => {
-        await this.#claim();
-        return pool.rewrite(job);
-      },
-      close: () => pool.close(),
-    };
+  /** Claims the location, once for each process. A `brief` job does not wait out an outage. */
+  beforeJob(brief = false): Promise<void> {
+    return brief ? this.#briefly(this.#claim()) : this.#claim();
   }
 
-  guardObjects(objects: ObjectStore): ObjectStore {
-    return new OwnedObjectStore(objects, {
-      check: async (deletes) => {
-        await this.#beforeRemoval(deletes);
-        return this.doubt;
-      },
-      ownOf: async (keys) => {
-        const classes = await this.#coordinator.classifyKeys(keys);
-        return keys.filter((key, index) => classes[index] !== 'unknown' && this.#own.has(key));
-      },
-    });
+  async beforeRemoval(deletes: boolean): Promise<MillraceError | undefined> {
+    await this.#checkForRemoval(deletes);
+    return this.doubt;
   }
 
-  async #beforeRemoval(deletes: boolean): Promise<void> {
+  async ownOf(keys: readonly string[]): Promise<string[]> {
+    const classes = await this.#coordinator.classifyKeys(keys);
+    return keys.filter((key, index) => classes[index] !== 'unknown' && this.#own.has(key));
+  }
+
+  async #checkForRemoval(deletes: boolean): Promise<void> {
     if (!this.#isOpen) {
       if (this.#atOpen === undefined) throw unanswered();
       return;

@@ -11,7 +11,7 @@ import type { ObjectStoreDescriptor } from '../../../src/object/object-store.ts'
 import { LaneWords } from '../../../src/ring/lane-words.ts';
 import { withTarget } from '../../../src/store/backup/backup-target.ts';
 import { type StoreEnvironment, systemEnvironment } from '../../../src/store/config/environment.ts';
-import { FencedObjectStore } from '../../../src/store/ownership/fenced-objects.ts';
+import { GuardedObjectStore } from '../../../src/store/ownership/guarded-objects.ts';
 import { lockStore } from '../../../src/store/directory/lock.ts';
 import { openIn } from '../../../src/store/open/open.ts';
 import { until } from '../../support/child-processes.ts';
@@ -260,7 +260,9 @@ test('objects outside the directory are fenced too, even after the lock has come
   const { dir, parent } = new StoreFolder(t);
   mkdirSync(dir);
   const lock = await lockStore(dir);
-  const objects = new FencedObjectStore(await describeDirectory(join(parent, 'objects')).open(), lock.fence);
+  const objects = new GuardedObjectStore(await describeDirectory(join(parent, 'objects')).open(), {
+    fence: lock.fence,
+  });
   renameSync(dir, `${dir}.moved`);
   await assert.rejects(objects.delete(['a']), fenced);
   renameSync(`${dir}.moved`, dir);
