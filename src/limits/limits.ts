@@ -1,6 +1,6 @@
 /**
- * Every bound of the engine in one place, with the relations between them checked at load.
- * What a user may change is an option whose default and range refer to these.
+ * Bounds and defaults that the formats and several components share, with the relations between them checked at load.
+ * A bound that only one component needs, such as a timeout or a retry count, stands in that component.
  */
 import { assert } from '../base/assert.ts';
 import { PAGE_BYTES } from '../base/bytes.ts';
