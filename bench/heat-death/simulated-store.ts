@@ -9,6 +9,7 @@ import { SeededRandom } from '../../src/base/random.ts';
 import { CompactionAgent } from '../../src/compaction/agent.ts';
 import { runRewriteJob } from '../../src/compaction/rewrite.ts';
 import { compactionSettings } from '../../src/compaction/settings.ts';
+import { type CompleteCoordinator, completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import type { StreamTotals } from '../../src/coordinator/coordinator.ts';
 import { type EmbeddedCoordinator, openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { runFlushJob } from '../../src/flush/flush-job.ts';
@@ -59,7 +60,7 @@ const sleep = (_milliseconds: number, signal?: AbortSignal): Promise<void> => {
 
 export class SimulatedStore {
   readonly clock: ManualClock = new ManualClock(START);
-  readonly coordinator: EmbeddedCoordinator;
+  readonly coordinator: EmbeddedCoordinator & CompleteCoordinator;
   readonly stream: WritableStreamState;
   readonly tracker: StreamTracker;
   readonly #settings: StoreSettings;
@@ -91,7 +92,7 @@ export class SimulatedStore {
   private constructor(settings: StoreSettings, coordinator: EmbeddedCoordinator, clock: ManualClock, streamId: number) {
     this.#settings = settings;
     this.clock = clock;
-    this.coordinator = coordinator;
+    this.coordinator = completeCoordinator(coordinator);
     this.stream = { streamId, nextOffset: 0, epoch: 0, userBytes: 0, trackingBytes: 0 };
     this.#objects = new MemoryObjectStore(clock);
     this.#timers = new Timers(clock);
@@ -114,7 +115,7 @@ export class SimulatedStore {
     this.#flush = this.#makeFlush();
     this.tracker = this.#makeTracker();
     const trimming = this.#makeTrimming();
-    this.#janitor = new Janitor(coordinator, this.#objects, trimming, new SteadyTime(clock));
+    this.#janitor = new Janitor(this.coordinator, this.#objects, trimming, new SteadyTime(clock));
     this.#agent = this.#makeAgent();
   }
 

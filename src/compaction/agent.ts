@@ -7,6 +7,7 @@ import { throwIfAborted } from '../errors/aborted.ts';
 import { checkSignal, flag, invalid, shown } from '../errors/argument-checks.ts';
 import { isMillraceError, MillraceError, packError, unpackError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
+import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import type { JobPlan } from '../coordinator/job.ts';
 import { MIB } from '../limits/limits.ts';
 import type { FooterReader } from './dead-records.ts';
@@ -26,6 +27,7 @@ import { Turns } from '../base/turns.ts';
 import { backoff } from '../base/backoff.ts';
 
 export interface CompactionAgentOptions extends Omit<JobEnvironment, 'signal'> {
+  readonly coordinator: CompleteCoordinator;
   /** Default nobody hears of the jobs. */
   readonly announcer?: Announcer;
   /** Default dead bytes are estimated from offsets alone. */

@@ -2,8 +2,8 @@
  * Finds what the coordinator's totals do not show: the dead records inside live runs, and whose the dead runs were.
  * Segment footers tell, and each answer is kept until its run or object changes.
  */
-import { type Coordinator, type CutRun, type ObjectDescription, ONE_RUN } from '../coordinator/coordinator.ts';
-import { unlessGone } from '../coordinator/unless-gone.ts';
+import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
+import type { CutRun, ObjectDescription } from '../coordinator/coordinator.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { CHUNK_HEADER_BYTES } from '../segment/chunk-format.ts';
 import type { SegmentFooter } from '../segment/footer.ts';
@@ -28,23 +28,22 @@ export interface DeadPart extends DeadOf {
 
 /** On S3 a footer takes several round trips, and closing has five seconds for all of its work. */
 const FOOTERS_AT_ONCE = 16;
-const ALL_RUNS = { maxRuns: Number.MAX_SAFE_INTEGER, maxBytes: Number.MAX_SAFE_INTEGER };
 
 export class DeadRecords {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: CompleteCoordinator;
   readonly #readFooter: FooterReader | undefined;
   /** By run and readable range. */
   #estimates: Map<string, number> = new Map();
   #deadRuns: Map<string, DeadRuns> = new Map();
 
-  constructor(coordinator: Coordinator, readFooter: FooterReader | undefined) {
+  constructor(coordinator: CompleteCoordinator, readFooter: FooterReader | undefined) {
     this.#coordinator = coordinator;
     this.#readFooter = readFooter;
   }
 
   /** By object key. Once `signal` has fired, it does without footers. */
   async inLiveRuns(signal?: AbortSignal): Promise<Map<string, DeadPart[]>> {
-    const runs = (await this.#coordinator.cutRuns?.()) ?? (await findCutRuns(this.#coordinator));
+    const runs = await this.#coordinator.cutRuns();
     runs.sort((left, right) => (left.objectKey < right.objectKey ? -1 : Number(left.objectKey > right.objectKey)));
     const estimates = new Map<string, number>();
     const unknown = new Map<string, CutRun[]>();
@@ -145,20 +144,4 @@ function deadBytesOf(run: CutRun, footer: SegmentFooter | undefined): number {
     next = base + firstOffset;
   }
   return Math.min(dead, run.byteLength - run.trackingBytes);
-}
-
-/** For coordinators without `cutRuns`. */
-async function findCutRuns(coordinator: Coordinator): Promise<CutRun[]> {
-  const cut = new Map<string, CutRun>();
-  for (const { streamId } of await coordinator.streams()) {
-    const front = await unlessGone(coordinator.findRuns(streamId, 0, ONE_RUN), undefined);
-    if (front === undefined) continue;
-    const { runs } = front.epoch > 0 ? await unlessGone(coordinator.findRuns(streamId, 0, ALL_RUNS), front) : front;
-    const held = front.firstOffset > 0 ? await unlessGone(coordinator.findTrackingRuns(streamId), []) : [];
-    for (const run of [...held, ...runs]) {
-      const isCut = run.firstOffset < front.firstOffset || run.endOffset < run.nextOffset;
-      if (isCut && run.records > 0) cut.set(runName(run), { ...run, logStart: front.firstOffset });
-    }
-  }
-  return [...cut.values()];
 }

@@ -3,13 +3,15 @@
  * of them have died: a poll of a quiet store costs one listing.
  */
 import { required } from '../base/assert.ts';
-import type { Coordinator, FoundRun, ObjectDescription } from '../coordinator/coordinator.ts';
+import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
+import type { ConfigChanges, ConfigLookup } from '../coordinator/complete/configs.ts';
+import type { FoundRun, ObjectDescription } from '../coordinator/coordinator.ts';
+import { selectStreams } from '../coordinator/select-streams.ts';
 import type { StreamConfig } from '../record/stream-config.ts';
 import { type DeadPart, DeadRecords, type FooterReader } from './dead-records.ts';
 import { rewriteByOf } from './deadlines.ts';
 import type { CompactionSettings } from './settings.ts';
 import { classOf } from './stream-class.ts';
-import { type ConfigChanges, type ConfigLookup, StreamConfigs } from './stream-configs.ts';
 import { type Superseded, SupersededTracking } from './superseded-tracking.ts';
 import { cleanBytesOf, type CompactionView, type KeyedPart, type ObjectFacts } from './view.ts';
 
@@ -28,38 +30,39 @@ interface Known {
 const FOOTERS_MAX = 256;
 
 export class ViewLoader {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: CompleteCoordinator;
   readonly #settings: CompactionSettings;
   readonly #dead: DeadRecords;
-  readonly #configs: StreamConfigs;
+  readonly #configChanges: () => Promise<ConfigChanges>;
   #known: Map<string, Known> = new Map();
 
   /** Without `readFooter`, dead bytes are estimated from offsets alone. */
-  constructor(coordinator: Coordinator, settings: CompactionSettings, readFooter?: FooterReader) {
+  constructor(coordinator: CompleteCoordinator, settings: CompactionSettings, readFooter?: FooterReader) {
     this.#coordinator = coordinator;
     this.#settings = settings;
     this.#dead = new DeadRecords(coordinator, readFooter);
-    this.#configs = new StreamConfigs(coordinator);
+    this.#configChanges = coordinator.watchConfigs();
   }
 
   /** `thorough`: read as many footers as it takes. `signal` ends the wait for them. `withStreams`: of every object. */
   async load(force = false, thorough = false, signal?: AbortSignal, withStreams = false): Promise<CompactionView> {
     const objects = await this.#coordinator.listObjects({ state: 'committed' });
     const { now } = await this.#coordinator.stats();
-    const { shortestDeadline, sharedConfig, changed } = await this.#configs.refresh();
+    const changes = await this.#configChanges();
+    const { shortestDeadline, changed } = changes;
     this.#forget(changed);
     const deadParts = await this.#dead.inLiveRuns(signal);
     const concerned = objects.filter(({ rewriteBy }) => rewriteBy !== undefined || shortestDeadline < Infinity);
     const deadRuns = await this.#dead.inDeadRuns(concerned, thorough ? Infinity : FOOTERS_MAX, signal);
     const deadOf = ({ key }: ObjectDescription) => [...(deadParts.get(key) ?? []), ...(deadRuns.get(key) ?? [])];
-    const configs = await this.#configs.of([...new Set(concerned.flatMap(deadOf).map(({ streamId }) => streamId))]);
+    const configs = await this.#configsOf([...new Set(concerned.flatMap(deadOf).map(({ streamId }) => streamId))]);
     // All tracking of an object is at least what is superseded of it, so only these can be worth a job.
     const tracked = objects.filter(({ liveTrackingBytes: bytes, liveBytes }) => {
       return bytes > 0 && (force || bytes >= liveBytes * this.#settings.trackingRatio);
     });
     const needsStreams = withStreams || tracked.length > 0;
     const known = new Map<string, Known>();
-    for (const object of objects) known.set(object.key, await this.#factsOf(object, sharedConfig, needsStreams));
+    for (const object of objects) known.set(object.key, await this.#factsOf(object, changes, needsStreams));
     await this.#addSuperseded(known, tracked);
     this.#known = known;
     const loaded = objects.map((object) => {
@@ -82,18 +85,25 @@ export class ViewLoader {
     }
   }
 
-  async #factsOf(object: ObjectDescription, shared: StreamConfig | undefined, needsStreams: boolean): Promise<Known> {
+  async #factsOf(object: ObjectDescription, changes: ConfigChanges, needsStreams: boolean): Promise<Known> {
     const { key, liveRuns } = object;
     const { expiryBucket } = this.#settings;
     const known = this.#known.get(key);
     if (known?.liveRuns === liveRuns && (!needsStreams || known.facts.streamIds !== undefined)) {
       return { liveRuns, facts: known.facts };
     }
-    const evident = needsStreams ? undefined : evidentFacts(object, shared, expiryBucket);
+    const evident = needsStreams ? undefined : evidentFacts(object, changes.sharedConfig, expiryBucket);
     if (evident !== undefined) return { liveRuns, facts: evident };
     const runs = await this.#coordinator.objectRuns(key);
-    const configs = await this.#configs.ofLive(runs, shared);
+    // A coordinator that ignores filters must not be asked for the streams of each object.
+    const configs = changes.known ?? (await this.#configsOf(runs.map(({ streamId }) => streamId)));
     return { liveRuns, facts: runFacts(runs, configs, expiryBucket) };
+  }
+
+  /** Deleted streams are left out. */
+  async #configsOf(streamIds: readonly number[]): Promise<Map<number, StreamConfig>> {
+    const streams = streamIds.length === 0 ? [] : await selectStreams(this.#coordinator, { streamIds });
+    return new Map(streams.map(({ streamId, config }) => [streamId, config]));
   }
 
   async #addSuperseded(known: Map<string, Known>, tracked: readonly ObjectDescription[]): Promise<void> {

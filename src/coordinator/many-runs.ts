@@ -2,8 +2,8 @@
 import type { Coordinator, FindLimits, FoundRuns, RunsAnswer, RunsQuestion } from './coordinator.ts';
 import { unlessGone } from './unless-gone.ts';
 
-/** One answer for each question, in order. A coordinator without `findManyRuns` is asked each of them by itself. */
-export function findManyRuns(
+/** One answer for each question, in order, from one call of `findRuns` each. */
+export function findEachAlone(
   coordinator: Coordinator,
   questions: readonly RunsQuestion[],
   limits: FindLimits,
@@ -12,7 +12,7 @@ export function findManyRuns(
     const found = coordinator.findRuns(question.streamId, question.fromOffset, limits);
     return answerTo(question, await unlessGone(found, undefined));
   };
-  return coordinator.findManyRuns?.(questions, limits) ?? Promise.all(questions.map(ask));
+  return Promise.all(questions.map(ask));
 }
 
 /** `found` is absent when the stream is. */

@@ -45,13 +45,14 @@ type Method = (...values: unknown[]) => Promise<unknown>;
 export function timedCoordinator<Inner extends Coordinator>(inner: Inner, clock: Clock): TimedCoordinator<Inner> {
   const timings = new CallTimer();
   const methods = new Map<PropertyKey, Method>();
-  const coordinator = new Proxy(inner, {
-    get(target, name): unknown {
+  // Not on `inner` itself: a proxy may not replace the methods of a frozen object.
+  const coordinator = new Proxy(Object.create(inner) as Inner, {
+    get(_, name): unknown {
       const known = methods.get(name);
       if (known !== undefined) return known;
-      const value = Reflect.get(target, name, target) as unknown;
+      const value = Reflect.get(inner, name) as unknown;
       if (typeof value !== 'function') return value;
-      const method = timed(value.bind(target) as Method, clock, (took, code) => {
+      const method = timed(value.bind(inner) as Method, clock, (took, code) => {
         timings.record(String(name), took, code);
       });
       methods.set(name, method);

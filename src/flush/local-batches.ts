@@ -4,7 +4,8 @@
  */
 import { assert, required } from '../base/assert.ts';
 import type { BatchAnswer, BatchPart } from '../coordinator/batches.ts';
-import type { BatchCommit, CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
+import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
+import type { BatchCommit, CommitAnswer } from '../coordinator/coordinator.ts';
 import type { FlushedRun } from './flush-job.ts';
 
 /** What a batch does to one stream. */
@@ -39,7 +40,7 @@ export function cutsOf(batches: readonly LocalBatch[]): Map<number, number[]> {
  * flushed. The answer marks only the runs that were refused outside a batch.
  */
 export async function commitLocalBatches(
-  coordinator: Coordinator,
+  coordinator: Pick<CompleteCoordinator, 'commitBatches'>,
   commit: Omit<BatchCommit, 'batches'>,
   runs: readonly FlushedRun[],
   local: readonly LocalBatch[],
@@ -47,8 +48,7 @@ export async function commitLocalBatches(
   await Promise.all(local.flatMap((batch) => batch.prepare() ?? []));
   const { batches, indexes } = inLogOrder(runs, local);
   const { key, bytes, checksum } = commit;
-  const committing = coordinator.commitBatches?.({ key, bytes, checksum, runs: commit.runs, batches });
-  const answer = await required(committing, 'batches are admitted only if the coordinator takes them');
+  const answer = await coordinator.commitBatches({ key, bytes, checksum, runs: commit.runs, batches });
   const answers = [...answer.runs];
   for (const [batch, index] of indexes) {
     batch.judged(required(answer.batches[index], 'every batch is answered'));

@@ -6,6 +6,7 @@ import { assert } from '../base/assert.ts';
 import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import { Signal } from '../base/signal.ts';
+import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import type { CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
 import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
@@ -42,7 +43,7 @@ export interface FlushLane {
 }
 
 export interface FlushOptions {
-  readonly coordinator: Coordinator;
+  readonly coordinator: Coordinator & Pick<CompleteCoordinator, 'commitBatches'>;
   readonly runner: JobRunner;
   readonly objects: ObjectStoreDescriptor;
   readonly storeId: Uint8Array;

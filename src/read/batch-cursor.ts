@@ -6,7 +6,7 @@
 import { onAbort } from '../base/abort-listeners.ts';
 import { assert } from '../base/assert.ts';
 import { type LoopShare, READ_COST } from '../base/loop-share.ts';
-import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { FRAME_BYTES_TARGET, MIB } from '../limits/limits.ts';
@@ -46,7 +46,7 @@ export interface UnflushedRecords {
 
 /** What a cursor reads from. */
 export interface BatchSource {
-  readonly coordinator: Coordinator;
+  readonly coordinator: CompleteCoordinator;
   readonly segments: SegmentAccess;
   readonly unflushed: UnflushedRecords;
   readonly removals: Removals;

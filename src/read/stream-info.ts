@@ -1,7 +1,8 @@
 /**
  * What a stream holds, counted exactly at any moment: in segments, in the ring, and minus what a truncation has voided.
  */
-import { type Coordinator, type FoundRun, ONE_RUN, type StreamTotals } from '../coordinator/coordinator.ts';
+import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
+import { type FoundRun, ONE_RUN, type StreamTotals } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { SegmentAccess } from './segment-access.ts';
@@ -64,7 +65,7 @@ export interface UnflushedTotals {
 }
 
 export interface InfoSource {
-  readonly coordinator: Coordinator;
+  readonly coordinator: CompleteCoordinator;
   readonly segments: SegmentAccess;
   /** One past the last durable offset, of a stream whose segments end at `stored`. */
   durableNextOffset(streamId: number, stored: StoredRange): number;
@@ -117,8 +118,11 @@ async function countStream(
 }
 
 /** A handle learns of another process's change only after a while. */
-async function currentConfig(coordinator: Coordinator, { streamId, config }: StreamDescription): Promise<StreamConfig> {
-  if (coordinator.storesMetadata !== true) return config;
+async function currentConfig(
+  coordinator: CompleteCoordinator,
+  { streamId, config }: StreamDescription,
+): Promise<StreamConfig> {
+  if (!coordinator.storesMetadata) return config;
   const [current] = await selectStreams(coordinator, { streamIds: [streamId] });
   return current?.config ?? config;
 }

@@ -2,20 +2,20 @@
  * Looks for what other processes have done to the followed streams: one request for all followers of a store, which
  * also brings the new runs. Only followers whose stream has changed are woken, and they need no lookup of their own.
  */
-import type { Coordinator, FoundRun, FoundRuns, RunsQuestion } from '../coordinator/coordinator.ts';
-import { findManyRuns } from '../coordinator/many-runs.ts';
+import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
+import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
+import type { FoundRun, FoundRuns, RunsQuestion } from '../coordinator/coordinator.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { Follower, Followers } from './followers.ts';
 import { FIND_LIMITS } from './locator.ts';
 import { isOutage, type Outages } from './outages.ts';
 import type { Removals } from './removals.ts';
 import type { SegmentAccess } from './segment-access.ts';
-import { SharedLookups } from './shared-lookups.ts';
 import { SharedScans } from './shared-scans.ts';
 import { type Sighting, sightingOf, Watch } from './watch.ts';
 
 export interface WatcherParts {
-  readonly coordinator: Coordinator;
+  readonly coordinator: CompleteCoordinator;
   readonly segments: SegmentAccess;
   readonly followers: Followers;
   readonly removals: Removals;
@@ -39,7 +39,7 @@ export class Watcher {
 
   constructor(parts: WatcherParts) {
     this.#parts = parts;
-    this.lookups = new SharedLookups(parts.coordinator);
+    this.lookups = parts.coordinator.shareLookups();
     this.#scans = new SharedScans(parts.segments);
   }
 
@@ -93,7 +93,7 @@ export class Watcher {
     const { coordinator, removals } = this.#parts;
     const { own } = removals;
     const questions = groups.map(({ question }) => question);
-    const answers = await findManyRuns(coordinator, questions, FIND_LIMITS);
+    const answers = await coordinator.findManyRuns(questions, FIND_LIMITS);
     for (const [index, { question, seen, watches }] of groups.entries()) {
       const answer = answers[index];
       if (answer === 'unchanged') continue;

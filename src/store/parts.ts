@@ -5,7 +5,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
 import type { CompactionAgent } from '../compaction/agent.ts';
 import type { Room } from '../compaction/plan-share.ts';
-import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import type { CallTimer } from '../coordinator/timed-coordinator.ts';
 import type { CacheCounters } from '../object/caching-object-store.ts';
 import type { ObjectStore } from '../object/object-store.ts';
@@ -32,7 +32,7 @@ export interface StoreParts {
   readonly settings: Settings;
   readonly storeId: Uint8Array;
   readonly announcer: Announcer;
-  readonly coordinator: Coordinator;
+  readonly coordinator: CompleteCoordinator;
   readonly objects: ObjectStore;
   readonly collector: Collector;
   readonly segments: SegmentAccess;

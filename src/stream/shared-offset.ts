@@ -1,6 +1,6 @@
 /** Where a consumer of a shared store resumes. */
+import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
 import type { Coordinator, TrackedOffsets } from '../coordinator/coordinator.ts';
-import type { SharedLookups } from '../read/shared-lookups.ts';
 import { checkReference } from '../tracking/reference.ts';
 
 /**

@@ -1,9 +1,8 @@
 /** Options of a stream, checked against what the coordinator stores. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { warnIgnored } from '../errors/ignored-options.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import {
   metadataTextOf,
@@ -60,10 +59,8 @@ export function warnOfUnapplied(options: StreamOptions, inForce: StreamOptions, 
 }
 
 /** A coordinator that knows no metadata may drop it without a word. */
-export function checkMetadataSupport(coordinator: Coordinator, { metadata }: StreamOptions): void {
-  if (metadata === undefined || metadata === null || coordinator.storesMetadata === true) return;
-  const message = 'the coordinator does not support stream metadata: it must store it and set storesMetadata';
-  throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', message);
+export function checkMetadataSupport(coordinator: CompleteCoordinator, { metadata }: StreamOptions): void {
+  if (metadata !== undefined && metadata !== null) coordinator.checkSupport('metadata');
 }
 
 function retentionOf(retention: Retention): Retention {

@@ -1,11 +1,11 @@
 /** Where a reading starts: a place becomes an offset of the stream as it is now. */
 import { assert } from '../base/assert.ts';
+import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
 import { CLOCK_LEAD_MAX, ONE_RUN } from '../coordinator/coordinator.ts';
 import { type CursorStart, type CursorTarget, readBatchesFrom } from '../read/batch-cursor.ts';
 import { Halt } from '../read/halt.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
 import { type ReadFrom, type ReadOptions, timestampOf } from '../read/read-options.ts';
-import type { SharedLookups } from '../read/shared-lookups.ts';
 import type { StoredEnd } from '../read/stream-info.ts';
 import type { StreamContext } from './context.ts';
 import { newestRecord } from './newest-record.ts';

@@ -3,6 +3,7 @@ import type { Readable, Writable } from 'node:stream';
 import { inspect } from 'node:util';
 import { required } from '../base/assert.ts';
 import { READ_COST } from '../base/loop-share.ts';
+import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { flag } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
@@ -15,7 +16,6 @@ import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordVa
 import { copyRecord, copyRecords, plainRecord, snapshotKey, snapshotValue } from '../record/record-snapshot.ts';
 import type { RecordSpool } from '../record/record-spool.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
-import type { SharedLookups } from '../read/shared-lookups.ts';
 import { BatchIterator } from '../read/batch-iterator.ts';
 import { type ConsumerOffset, consumerOffsets, consumerPosition, visibleOffset } from '../tracking/consumers.ts';
 import { lagToNewestRecord } from './consumer-lag.ts';

@@ -2,7 +2,7 @@
 import type { BatchAppend, BatchJudge } from '../append/atomic-batch.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
-import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { SEGMENT_RUNS_MAX } from '../limits/limits.ts';
 import { SharedBatchJudge } from './shared-batch-judge.ts';
@@ -15,13 +15,18 @@ const NO_OFFSETS: BatchOffsets = new Map();
 const BATCH_ENTRIES_MAX = SEGMENT_RUNS_MAX / 2;
 
 export class SharedTrackers extends Trackers<SharedReferences> {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: CompleteCoordinator;
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #maxInterval: number;
   readonly #filling: SharedFilling;
 
-  constructor(coordinator: Coordinator, { clock, timers }: TimeSource, maxInterval: number, filling: SharedFilling) {
+  constructor(
+    coordinator: CompleteCoordinator,
+    { clock, timers }: TimeSource,
+    maxInterval: number,
+    filling: SharedFilling,
+  ) {
     super();
     this.#filling = filling;
     this.#coordinator = coordinator;
@@ -36,12 +41,7 @@ export class SharedTrackers extends Trackers<SharedReferences> {
   }
 
   judge(appends: readonly BatchAppend[], offsets: BatchOffsets = NO_OFFSETS): BatchJudge {
-    if (this.#coordinator.commitBatches === undefined) {
-      throw new MillraceError(
-        'ERR_MILLRACE_UNSUPPORTED',
-        "conditional appends and batches need a coordinator with commitBatches, and this store's has none",
-      );
-    }
+    this.#coordinator.checkSupport('batches');
     const judge = new SharedBatchJudge(appends, offsets, this.#filling);
     if (judge.entries > BATCH_ENTRIES_MAX) {
       throw new MillraceError(

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DeadRecords } from '../../src/compaction/dead-records.ts';
 import { runPlan } from '../../src/compaction/job-run.ts';
+import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
 import { SegmentAccess } from '../../src/read/segment-access.ts';
 import { HOUR, plain, STORE_ID, World } from './world.ts';
@@ -34,7 +35,7 @@ test('held, trimmed and truncated runs count, also with a coordinator that canno
   const older = new Proxy(world.coordinator, {
     get: (target, name) => (name === 'cutRuns' ? undefined : (target[name as 'streams'] as () => unknown).bind(target)),
   });
-  assert.deepEqual(await deadBytes(older), found);
+  assert.deepEqual(await deadBytes(completeCoordinator(older)), found);
 });
 
 test('a run that covers trimmed offsets behind a held one is clean after one rewrite', async () => {

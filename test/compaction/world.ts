@@ -10,6 +10,7 @@ import type { Sleep } from '../../src/compaction/pace.ts';
 import { type RewriteEnvironment, runRewriteJob } from '../../src/compaction/rewrite.ts';
 import type { RewriteJob, RewriteResult } from '../../src/compaction/rewrite-job.ts';
 import { type CompactionOptions, compactionSettings } from '../../src/compaction/settings.ts';
+import { type CompleteCoordinator, completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import type { Coordinator, FoundRun } from '../../src/coordinator/coordinator.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
@@ -67,7 +68,7 @@ export interface Part {
 export class World {
   readonly clock: ManualClock;
   readonly random: SeededRandom = new SeededRandom(17);
-  readonly coordinator: Coordinator;
+  readonly coordinator: CompleteCoordinator;
   /** What jobs read from and write to; tests may put faults around it. */
   objects: ObjectStore;
   readonly memory: MemoryObjectStore;
@@ -79,7 +80,7 @@ export class World {
 
   private constructor(coordinator: Coordinator, clock: ManualClock) {
     this.clock = clock;
-    this.coordinator = coordinator;
+    this.coordinator = completeCoordinator(coordinator);
     this.memory = new MemoryObjectStore(clock);
     this.objects = this.memory;
   }

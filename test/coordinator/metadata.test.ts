@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
-import { StreamConfigs } from '../../src/compaction/stream-configs.ts';
+import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { ByteReader, PayloadError } from '../../src/coordinator/manifest/byte-reader.ts';
 import { streamMetadata } from '../../src/coordinator/manifest/shared-codecs.ts';
@@ -31,11 +31,11 @@ suite('metadata in the manifest', () => {
     await makeStream(coordinator, 'b', { retention });
     const rules = await coordinator.streamRules();
     assert.deepEqual(rules.sharedConfig, { ...PLAIN, retention });
-    const listing = new StreamConfigs({ streams: () => coordinator.streams() } as Coordinator);
-    await listing.refresh();
+    const listing = completeCoordinator({ streams: () => coordinator.streams() } as Coordinator).watchConfigs();
+    await listing();
     await change(coordinator, streamId, { metadata: { owner: 'another' } });
     assert.deepEqual(await coordinator.streamRules(), rules);
-    assert.deepEqual((await listing.refresh()).changed, new Set());
+    assert.deepEqual((await listing()).changed, new Set());
     await coordinator.close();
   });
 

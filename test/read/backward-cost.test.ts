@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import fc from 'fast-check';
+import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import type { ReadOptions, Stream } from '../../src/index.ts';
 import { MIB } from '../../src/limits/limits.ts';
@@ -111,7 +112,7 @@ async function walk(inner: Coordinator, method: string, end: number, wanted: num
     calls += 1;
     return inner[method as 'findRuns'](...values);
   };
-  const before = new RunsBefore({ [method]: counted } as unknown as Coordinator, 1);
+  const before = new RunsBefore(completeCoordinator({ [method]: counted } as unknown as Coordinator), 1);
   const found: number[] = [];
   while (found.length < wanted) {
     const { runs } = await before.find(found.at(-1) ?? end);

@@ -1,6 +1,6 @@
 /** What recovery, both writers and compaction need to run jobs on the pool. */
 import type { Announcer } from '../../base/channels.ts';
-import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { type FlushOptions, FlushScheduler } from '../../flush/scheduler.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import type { JobPool, StoreEnvironment } from './environment.ts';
@@ -11,7 +11,7 @@ export interface JobContext {
   readonly settings: Settings;
   readonly storeId: Uint8Array;
   readonly announcer: Announcer;
-  readonly coordinator: Coordinator;
+  readonly coordinator: CompleteCoordinator;
   readonly pool: JobPool;
   readonly objects: ObjectStoreDescriptor;
 }

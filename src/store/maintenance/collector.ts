@@ -1,7 +1,7 @@
 /** Deletes objects that nothing needs any more: after their grace, or earlier for space or a deletion deadline. */
 import { Turns } from '../../base/turns.ts';
-import { shortestDeadline } from '../../compaction/stream-configs.ts';
-import type { Coordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import type { ObjectDescription } from '../../coordinator/coordinator.ts';
 import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
 import { MIB } from '../../limits/limits.ts';
 import { checkedDelete } from '../../object/checked-delete.ts';
@@ -49,7 +49,7 @@ export class Collector {
   onDeadline: () => void = () => undefined;
   /** Called when objects that were due have not gone. They are tried again in the next round. */
   onFailure: (error: unknown) => void = () => undefined;
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: CompleteCoordinator;
   readonly #objects: ObjectStore;
   readonly #allowanceBytes: (() => number) | undefined;
   readonly #restriction: Restriction | undefined;
@@ -71,7 +71,7 @@ export class Collector {
 
   /** `allowanceBytes`: garbage that may wait now. Without it, every object gets the coordinator's whole grace. */
   constructor(
-    coordinator: Coordinator,
+    coordinator: CompleteCoordinator,
     objects: ObjectStore,
     allowanceBytes?: () => number,
     restriction?: Restriction,
@@ -199,7 +199,7 @@ export class Collector {
       return [];
     }
     const heeded = this.#heeded;
-    const deadline = await shortestDeadline(this.#coordinator);
+    const deadline = await this.#coordinator.shortestDeadline();
     const { now, garbage } = await this.#garbage();
     const shortest = garbage.reduce((least, object) => Math.min(least, timeLeft(object)), deadline);
     this.#setDeadline(heeded === this.#heeded ? shortest : Math.min(shortest, this.#deadline));

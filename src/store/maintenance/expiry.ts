@@ -4,11 +4,10 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { Turns } from '../../base/turns.ts';
-import { StreamConfigs } from '../../compaction/stream-configs.ts';
-import { CLOCK_LEAD_MAX } from '../../coordinator/coordinator.ts';
+import type { ConfigChanges } from '../../coordinator/complete/configs.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import { ClockTrust } from './clock-trust.ts';
-import { boundStreams, describeStreams, expiredPrefix, type RecordSource, type RetainedFrom } from './retained.ts';
+import { describeStreams, expiredPrefix, type RecordSource, type RetainedFrom } from './retained.ts';
 import { StorageDates } from './storage-dates.ts';
 import type { Trimming } from './trimming.ts';
 
@@ -23,11 +22,11 @@ export class Expiry {
   readonly #turns = new Turns();
   /** Of the streams that were looked at lately, the monotonic time of their next turn. */
   readonly #restsUntil = new Map<number, number>();
-  readonly #configs: StreamConfigs;
+  readonly #configChanges: () => Promise<ConfigChanges>;
 
   constructor(source: RecordSource, trimming: Trimming, clock: Clock) {
     this.#source = source;
-    this.#configs = new StreamConfigs(source.coordinator);
+    this.#configChanges = source.coordinator.watchConfigs();
     this.#trimming = trimming;
     this.#clock = clock;
     this.#clockTrust = new ClockTrust(clock);
@@ -40,7 +39,7 @@ export class Expiry {
       // Also when nothing is due: a jump counts from the look that notices it.
       this.#clockTrust.check();
       const monotonic = this.#clock.monotonic();
-      const expiring = await this.#expiring();
+      const expiring = await coordinator.expiringStreams(this.#clock);
       await this.#endRests(expiring, monotonic);
       const due = await describeStreams(
         coordinator,
@@ -60,17 +59,9 @@ export class Expiry {
     });
   }
 
-  /** A coordinator whose time is ahead takes a run from the future for a young one, and looks no further. */
-  async #expiring(): Promise<number[]> {
-    const { coordinator } = this.#source;
-    const due = await coordinator.dueStreams?.('records');
-    const isComplete = due !== undefined && (await coordinator.stats()).now - this.#clock.now() <= CLOCK_LEAD_MAX;
-    return isComplete ? due : boundStreams(coordinator, 'records');
-  }
-
   /** A rest also ends with the run that was cut, and with a new config, which may have a shorter period. */
   async #endRests(expiring: readonly number[], monotonic: number): Promise<void> {
-    const { changed } = await this.#configs.refresh();
+    const { changed } = await this.#configChanges();
     const kept = new Set(changed === 'all' ? [] : expiring.filter((streamId) => !changed.has(streamId)));
     for (const [streamId, until] of this.#restsUntil) {
       if (until <= monotonic || !kept.has(streamId)) this.#restsUntil.delete(streamId);

@@ -2,6 +2,7 @@
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { SteadyTime } from '../../base/clock.ts';
 import type { Timers } from '../../base/timers.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { COORDINATOR_TIMES_DEFAULT, type Coordinator } from '../../coordinator/coordinator.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
 import { Collector, type CollectorCounters, DELETE_AT_ONCE } from './collector.ts';
@@ -52,7 +53,7 @@ export class Janitor {
   #sweptAt = -Infinity;
 
   constructor(
-    coordinator: Coordinator,
+    coordinator: CompleteCoordinator,
     objects: ObjectStore,
     trimming: Trimming,
     time: SteadyTime,

@@ -2,14 +2,14 @@
 import { deadlineOf } from '../../compaction/deadlines.ts';
 import type { CompactionSettings } from '../../compaction/settings.ts';
 import { ViewLoader } from '../../compaction/view-loader.ts';
-import { describeStreams, dueStreams, expiredPrefix, type RecordSource } from './retained.ts';
+import { describeStreams, expiredPrefix, type RecordSource } from './retained.ts';
 
 /** The size of the segments that may hold such records. Of expired records not yet trimmed, the oldest segment. */
 export async function overdueBytes(source: RecordSource, settings: CompactionSettings): Promise<number> {
   const { coordinator, segments } = source;
   const { now, objects } = await new ViewLoader(coordinator, settings, (key) => segments.footer(key)).load(false, true);
   const expired = new Set<string>();
-  for (const { streamId, config } of await describeStreams(coordinator, await dueStreams(coordinator, 'records'))) {
+  for (const { streamId, config } of await describeStreams(coordinator, await coordinator.dueStreams('records'))) {
     const life = (config.retention.maxAge ?? Infinity) + (config.deletionDeadline ?? Infinity);
     if (life === Infinity) continue;
     // A segment that cannot be read is reported as a problem.

@@ -1,4 +1,5 @@
 /** Where a stream's log would start if its retention were applied here, and not by the coordinator. */
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { type Coordinator, type FoundRun, ONE_RUN } from '../../coordinator/coordinator.ts';
 import { selectStreams } from '../../coordinator/select-streams.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
@@ -9,7 +10,7 @@ const MORE_RUNS = { maxRuns: 64, maxBytes: Number.MAX_SAFE_INTEGER };
 const READ_BYTES = 128 * 1024;
 
 export interface RecordSource {
-  readonly coordinator: Coordinator;
+  readonly coordinator: CompleteCoordinator;
   readonly segments: SegmentAccess;
 }
 
@@ -19,19 +20,6 @@ export interface RetainedFrom {
   readonly epoch: number;
   /** The first of the objects that hold them. */
   readonly objectKey: string;
-}
-
-/** The streams that retention may shorten now, by whole `runs` or by single `records`; at the cost of their number. */
-export async function dueStreams(coordinator: Coordinator, unit: 'runs' | 'records'): Promise<number[]> {
-  return (await coordinator.dueStreams?.(unit)) ?? boundStreams(coordinator, unit);
-}
-
-/** The streams with such a retention, due or not. */
-export async function boundStreams(coordinator: Coordinator, unit: 'runs' | 'records'): Promise<number[]> {
-  const bound = (await selectStreams(coordinator, { configured: true })).filter(({ config: { retention } }) => {
-    return retention.maxAge !== undefined || (unit === 'runs' && retention.maxBytes !== undefined);
-  });
-  return bound.map(({ streamId }) => streamId);
 }
 
 /** Deleted streams are left out. */

@@ -4,13 +4,14 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { Turns } from '../../base/turns.ts';
-import { type Coordinator, ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import { ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { ClockTrust } from './clock-trust.ts';
-import { describeStreams, dueStreams, excessEnd, type RetainedFrom } from './retained.ts';
+import { describeStreams, excessEnd, type RetainedFrom } from './retained.ts';
 
 export interface TrimmingHost {
-  readonly coordinator: Coordinator;
+  readonly coordinator: CompleteCoordinator;
   readonly clock: Clock;
   /** Whether any stream, or this one, has a truncation in the ring that is in no segment yet. */
   readonly hasTruncations: (streamId?: number) => boolean;
@@ -92,7 +93,7 @@ export class Trimming {
     this.#requested ??= this.#turns.take(async () => {
       this.#requested = undefined;
       await this.#finishTrims();
-      await this.#host.coordinator.correctClock?.();
+      await this.#host.coordinator.correctClock();
       await this.#enforceAll();
     });
     return this.#requested;
@@ -102,7 +103,7 @@ export class Trimming {
     const { coordinator, hasTruncations } = this.#host;
     // Also when nothing is due: a jump counts from the look that notices it.
     this.#clockTrust.check();
-    const due = await dueStreams(coordinator, 'runs');
+    const due = await coordinator.dueStreams('runs');
     if (due.length === 0) return;
     const byAge = await this.#canJudgeAge();
     if (byAge && !hasTruncations()) return this.#enforce(undefined);

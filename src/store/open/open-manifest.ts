@@ -1,4 +1,5 @@
 /** Opens the coordinator that lives in a store's directory. */
+import { type CompleteCoordinator, completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { type EmbeddedCoordinator, openEmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
@@ -6,7 +7,7 @@ import type { Settings } from '../config/options.ts';
 import { rationed } from '../space/rationed-manifest.ts';
 import type { StoreDirectory } from './open-directory.ts';
 
-export interface OpenedManifest extends TimedCoordinator<EmbeddedCoordinator> {
+export interface OpenedManifest extends TimedCoordinator<EmbeddedCoordinator & CompleteCoordinator> {
   /** Resolves with the error when a write has failed, after which nothing is accepted any more. */
   readonly broken: Promise<Error>;
 }
@@ -31,5 +32,6 @@ export async function openManifest(
     times: { deleteGrace: settings.compaction.deleteGrace },
   });
   const { coordinator, timings } = timedCoordinator(embedded, clock);
-  return { coordinator: reserve ? rationed(coordinator, reserve, paths.root) : coordinator, timings, broken };
+  const manifest = reserve ? rationed(coordinator, reserve, paths.root) : coordinator;
+  return { coordinator: completeCoordinator(manifest), timings, broken };
 }

@@ -5,6 +5,7 @@ import { backoff } from '../../base/backoff.ts';
 import { Announcer } from '../../base/channels.ts';
 import { closeIdleFiles, isShortage, SHORTAGE_PATIENCE, shortageError } from '../../base/descriptors.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
+import { type CompleteCoordinator, completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
 import { Followers } from '../../read/followers.ts';
 import { SegmentAccess } from '../../read/segment-access.ts';
@@ -172,10 +173,15 @@ function assemble(
   });
 }
 
-async function connect({ clock }: StoreEnvironment, settings: Settings): Promise<TimedCoordinator> {
+async function connect(
+  { clock }: StoreEnvironment,
+  settings: Settings,
+): Promise<TimedCoordinator<CompleteCoordinator>> {
   const service = required(settings.coordinator, 'a store without a manifest has a coordinator service');
   const { compaction, readOnly } = settings;
-  return timedCoordinator(await service.open({ deleteGrace: compaction.deleteGrace }, { readOnly }), clock);
+  const connected = await service.open({ deleteGrace: compaction.deleteGrace }, { readOnly });
+  const { coordinator, timings } = timedCoordinator(connected, clock);
+  return { coordinator: completeCoordinator(coordinator), timings };
 }
 
 /** A shared store's `dir` holds objects at most, and is not locked. */

@@ -10,6 +10,7 @@ import type { Facts } from '../../base/facts.ts';
 import { realPath } from '../../base/node-file-system.ts';
 import type { Timers } from '../../base/timers.ts';
 import { Turns } from '../../base/turns.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import type { Coordinator, Reservation } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
@@ -41,7 +42,7 @@ interface GuardedDirectory {
 export interface GuardParts {
   readonly environment: StoreEnvironment;
   readonly settings: Settings;
-  readonly coordinator: Coordinator;
+  readonly coordinator: CompleteCoordinator;
   /** Absent in a shared store. */
   readonly directory: GuardedDirectory | undefined;
 }
@@ -56,7 +57,7 @@ export function ownerGuard(
   if (settings.readOnly) return undefined;
   const { fileSystem, random, identify } = environment;
   const { storeId } = directory ?? coordinator;
-  let owner = coordinator.identity?.bind(coordinator);
+  let owner = coordinator.hasIdentity ? () => coordinator.identity() : undefined;
   if (directory !== undefined) {
     if (identify === undefined || (settings.objects === undefined && isSelfContained(environment, directory)))
       return undefined;

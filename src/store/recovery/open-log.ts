@@ -1,4 +1,5 @@
 /** Opens the WAL: recovers it into a ring, and changes its geometry where another one is asked for. */
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { selectStreams } from '../../coordinator/select-streams.ts';
@@ -26,7 +27,7 @@ const NEW_LOG: LaneStart = { slotSequence: 0, blockSequence: 0 };
 /** What opening for writing has put together so far. */
 export interface OpenedBase extends JobContext {
   readonly paths: StorePaths;
-  readonly coordinator: EmbeddedCoordinator;
+  readonly coordinator: EmbeddedCoordinator & CompleteCoordinator;
   readonly segments: SegmentAccess;
 }
 

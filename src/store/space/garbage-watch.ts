@@ -1,5 +1,6 @@
 /** Ties a store's collector to the changes that make garbage, and to the room on its disk. */
 import type { Room } from '../../compaction/plan-share.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { isReservationEnded } from '../../flush/scheduler.ts';
@@ -16,7 +17,7 @@ import type { OwnerGuard } from '../ownership/owner-guard.ts';
 export interface GarbageWatchParts {
   readonly environment: StoreEnvironment;
   readonly settings: Settings;
-  readonly coordinator: Coordinator;
+  readonly coordinator: CompleteCoordinator;
   readonly objects: ObjectStore;
   readonly guard: OwnerGuard | undefined;
   readonly descriptor: ObjectStoreDescriptor;

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { ManualClock } from '../../../src/base/clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
+import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import { type EmbeddedCoordinator, openEmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
 import type { Retention } from '../../../src/record/stream-config.ts';
 import { ClockTrust } from '../../../src/store/maintenance/clock-trust.ts';
@@ -37,7 +38,7 @@ class Bench {
     this.coordinator = coordinator;
     this.clock = clock;
     this.trimming = new Trimming({
-      coordinator,
+      coordinator: completeCoordinator(coordinator),
       clock,
       hasTruncations: (streamId) => (streamId === undefined ? this.cut.size > 0 : this.cut.has(streamId)),
       trimmed: async (streamId, firstOffset) => {

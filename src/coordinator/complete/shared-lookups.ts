@@ -2,11 +2,10 @@
  * Lookups that followers make together. A caller joins only a request that has not been sent yet, so no answer is older
  * than its call, and it shows every append that was acknowledged before.
  */
-import { required } from '../base/assert.ts';
-import { Turns } from '../base/turns.ts';
-import type { Coordinator, FindLimits, FoundRuns, RunsAnswer, RunsQuestion } from '../coordinator/coordinator.ts';
-import { findManyRuns } from '../coordinator/many-runs.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { required } from '../../base/assert.ts';
+import { Turns } from '../../base/turns.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import type { Coordinator, FindLimits, FoundRuns, RunsAnswer, RunsQuestion } from '../coordinator.ts';
 
 /** Bounds the runs that one request returns. */
 const QUESTIONS_MAX = 512;
@@ -19,11 +18,11 @@ interface Request {
   readonly answers: Promise<RunsAnswer[]>;
 }
 
+type FindManyRuns = Required<Coordinator>['findManyRuns'];
+
+/** Callers with the same question share a request. */
 export class SharedLookups {
   readonly #coordinator: Coordinator;
-  readonly #sending = new Turns();
-  /** The request that still takes questions, for each of the few constant limits. */
-  readonly #requests = new Map<FindLimits, Request>();
   readonly #calls = new Map<string, { readonly turns: Turns; waiting: Promise<unknown> | undefined }>();
 
   constructor(coordinator: Coordinator) {
@@ -31,21 +30,9 @@ export class SharedLookups {
   }
 
   /** As the coordinator's. */
-  async findRuns(streamId: number, fromOffset: number, limits: FindLimits): Promise<FoundRuns> {
-    const coordinator = this.#coordinator;
+  findRuns(streamId: number, fromOffset: number, limits: FindLimits): Promise<FoundRuns> {
     const key = `${streamId}:${fromOffset}:${limits.maxRuns}:${limits.maxBytes}`;
-    if (coordinator.findManyRuns === undefined) {
-      return this.share(key, () => coordinator.findRuns(streamId, fromOffset, limits));
-    }
-    const { questions, indexes, answers } = this.#requests.get(limits) ?? this.#begin(limits);
-    const index = indexes.get(key) ?? questions.push({ streamId, fromOffset }) - 1;
-    indexes.set(key, index);
-    if (questions.length === QUESTIONS_MAX) this.#requests.delete(limits);
-    const answer = required((await answers)[index], 'every question is answered');
-    if (typeof answer === 'object') return answer;
-    throw new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', `there is no stream with id ${streamId}`, {
-      details: { streamId },
-    });
+    return this.share(key, () => this.#coordinator.findRuns(streamId, fromOffset, limits));
   }
 
   /** Runs one `look` for all who name the same `key`, which must say all that its answer depends on. */
@@ -62,12 +49,38 @@ export class SharedLookups {
     });
     return call.waiting as Promise<Found>;
   }
+}
+
+/** Different questions for runs share a request too. */
+export class BatchedLookups extends SharedLookups {
+  readonly #findManyRuns: FindManyRuns;
+  readonly #sending = new Turns();
+  /** The request that still takes questions, for each of the few constant limits. */
+  readonly #requests = new Map<FindLimits, Request>();
+
+  constructor(coordinator: Coordinator, findManyRuns: FindManyRuns) {
+    super(coordinator);
+    this.#findManyRuns = findManyRuns;
+  }
+
+  override async findRuns(streamId: number, fromOffset: number, limits: FindLimits): Promise<FoundRuns> {
+    const key = `${streamId}:${fromOffset}`;
+    const { questions, indexes, answers } = this.#requests.get(limits) ?? this.#begin(limits);
+    const index = indexes.get(key) ?? questions.push({ streamId, fromOffset }) - 1;
+    indexes.set(key, index);
+    if (questions.length === QUESTIONS_MAX) this.#requests.delete(limits);
+    const answer = required((await answers)[index], 'every question is answered');
+    if (typeof answer === 'object') return answer;
+    throw new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', `there is no stream with id ${streamId}`, {
+      details: { streamId },
+    });
+  }
 
   #begin(limits: FindLimits): Request {
     const questions: RunsQuestion[] = [];
     const answers = this.#sending.take(() => {
       if (this.#requests.get(limits)?.questions === questions) this.#requests.delete(limits);
-      return findManyRuns(this.#coordinator, questions, limits);
+      return this.#findManyRuns(questions, limits);
     });
     const request = { questions, indexes: new Map<string, number>(), answers };
     this.#requests.set(limits, request);

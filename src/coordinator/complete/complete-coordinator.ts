@@ -1,0 +1,110 @@
+/**
+ * Completes a coordinator when a store opens. This is the only module that knows which members a coordinator may lack:
+ * it supplies a fallback for each, or refuses the feature that needs it.
+ */
+import type { Clock } from '../../base/clock.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { CLOCK_LEAD_MAX, type Coordinator, type FoundRuns } from '../coordinator.ts';
+import { findEachAlone } from '../many-runs.ts';
+import { BackwardSearch } from './backward-search.ts';
+import { type ConfigChanges, ConfigWatch, streamsWithRetention } from './configs.ts';
+import { findCutRuns } from './cut-runs.ts';
+import { BatchedLookups, SharedLookups } from './shared-lookups.ts';
+
+/** What no fallback can supply. */
+export type Feature = keyof typeof REFUSALS;
+
+/**
+ * A coordinator in which nothing is optional. `findRunsBefore` and `streamRules` are replaced by `lookBackwards` and
+ * `watchConfigs`, because their fallbacks are cheap only if they remember a caller's previous call.
+ */
+export interface CompleteCoordinator extends Required<Omit<Coordinator, 'findRunsBefore' | 'streamRules'>> {
+  /** Without one, `identity` gives no facts, and the store does not claim its object location. */
+  readonly hasIdentity: boolean;
+  /** Throws `ERR_MILLRACE_UNSUPPORTED` if the coordinator lacks what the feature needs. */
+  checkSupport(feature: Feature): void;
+  /**
+   * Returns `findRunsBefore` for one backward read. An answer may hold more or fewer than `maxRuns` runs, but it is
+   * empty only when no record is left below `beforeOffset`.
+   */
+  lookBackwards(streamId: number): (beforeOffset: number, maxRuns: number) => Promise<FoundRuns>;
+  /** Returns a function that sums up the configs of all streams, and what has changed since its previous call. */
+  watchConfigs(): () => Promise<ConfigChanges>;
+  /** The shortest deletion deadline of any stream; `Infinity` without one. */
+  shortestDeadline(): Promise<number>;
+  /** As `dueStreams('records')`, but misses no stream when the coordinator's time is ahead of `clock`. */
+  expiringStreams(clock: Clock): Promise<number[]>;
+  /** Returns lookups in which callers that wait at the same time share requests. */
+  shareLookups(): SharedLookups;
+}
+
+/** The members that a coordinator may lack or never has. */
+type Completion = {
+  [
+    Name in keyof CompleteCoordinator as Coordinator extends Record<Name, unknown> ? never : Name
+  ]: CompleteCoordinator[Name];
+};
+
+const REFUSALS = {
+  batches: "conditional appends and batches need a coordinator with commitBatches, and this store's has none",
+  metadata: 'the coordinator does not support stream metadata: it must store it and set storesMetadata',
+} as const;
+
+/** Wrap a timed coordinator, not the reverse: metrics then name the methods that the coordinator really has. */
+export function completeCoordinator<Inner extends Coordinator>(inner: Inner): Inner & CompleteCoordinator {
+  const completion = completionOf(inner);
+  return new Proxy(inner as Inner & CompleteCoordinator, {
+    get(target, name): unknown {
+      if (Object.hasOwn(completion, name)) return Reflect.get(completion, name);
+      const member: unknown = Reflect.get(target, name);
+      // The method may use private fields, which a proxy does not have.
+      return typeof member === 'function' ? member.bind(target) : member;
+    },
+  });
+}
+
+function completionOf(inner: Coordinator): Completion {
+  const unsupported = (feature: Feature): Error => new MillraceError('ERR_MILLRACE_UNSUPPORTED', REFUSALS[feature]);
+  const findManyRuns: Completion['findManyRuns'] = (questions, limits) =>
+    inner.findManyRuns?.(questions, limits) ?? findEachAlone(inner, questions, limits);
+  const watchConfigs: Completion['watchConfigs'] = () => {
+    const watch = new ConfigWatch(inner);
+    return async () => {
+      const rules = await inner.streamRules?.();
+      return rules === undefined ? watch.byListing() : watch.byRules(rules);
+    };
+  };
+  return {
+    get storesMetadata() {
+      return inner.storesMetadata === true;
+    },
+    get hasIdentity() {
+      return typeof inner.identity === 'function';
+    },
+    checkSupport(feature) {
+      const isSupported = feature === 'batches' ? inner.commitBatches !== undefined : inner.storesMetadata === true;
+      if (!isSupported) throw unsupported(feature);
+    },
+    commitBatches: (commit) => inner.commitBatches?.(commit) ?? Promise.reject(unsupported('batches')),
+    identity: () => inner.identity?.() ?? Promise.resolve({}),
+    correctClock: () => inner.correctClock?.() ?? Promise.resolve(),
+    cutRuns: async () => (await inner.cutRuns?.()) ?? findCutRuns(inner),
+    dueStreams: async (unit) => (await inner.dueStreams?.(unit)) ?? streamsWithRetention(inner, unit),
+    async expiringStreams(clock) {
+      const due = await inner.dueStreams?.('records');
+      // A coordinator whose time is ahead takes a run from the future for a young one, and looks no further.
+      const isComplete = due !== undefined && (await inner.stats()).now - clock.now() <= CLOCK_LEAD_MAX;
+      return isComplete ? due : streamsWithRetention(inner, 'records');
+    },
+    findManyRuns,
+    // Batching single calls would save no request, and one stream's failure would fail the lookups of all.
+    shareLookups: () =>
+      inner.findManyRuns === undefined ? new SharedLookups(inner) : new BatchedLookups(inner, findManyRuns),
+    lookBackwards(streamId) {
+      const search = new BackwardSearch(inner, streamId);
+      return (before, maxRuns) => inner.findRunsBefore?.(streamId, before, maxRuns) ?? search.find(before, maxRuns);
+    },
+    watchConfigs,
+    shortestDeadline: async () => (await watchConfigs()()).shortestDeadline,
+  };
+}

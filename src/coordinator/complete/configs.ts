@@ -1,0 +1,57 @@
+/** What timers need to know about the configs of all streams. Without `streamRules` and `dueStreams` they are listed. */
+import { haveSameSettings, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
+import type { Coordinator, StreamRules } from '../coordinator.ts';
+import { selectStreams } from '../select-streams.ts';
+
+export type ConfigLookup = Pick<ReadonlyMap<number, StreamConfig>, 'get'>;
+
+export interface ConfigChanges extends Omit<StreamRules, 'reconfigurations'> {
+  /** The streams whose config may have changed since the previous answer. */
+  readonly changed: ReadonlySet<number> | 'all';
+  /** The settings of every stream, if they are known without another request. */
+  readonly known: ConfigLookup | undefined;
+}
+
+/** Remembers one caller's previous answer, to tell what has changed. */
+export class ConfigWatch {
+  readonly #coordinator: Coordinator;
+  #reconfigurations: number | undefined;
+  /** The streams of the previous listing: those that do not have the default config. */
+  #configured: ReadonlyMap<number, StreamConfig> = new Map();
+
+  constructor(coordinator: Coordinator) {
+    this.#coordinator = coordinator;
+  }
+
+  byRules({ shortestDeadline, sharedConfig, reconfigurations }: StreamRules): ConfigChanges {
+    const changed = reconfigurations === this.#reconfigurations ? new Set<number>() : 'all';
+    this.#reconfigurations = reconfigurations;
+    return { shortestDeadline, sharedConfig, changed, known: sharedConfig && { get: () => sharedConfig } };
+  }
+
+  async byListing(): Promise<ConfigChanges> {
+    const streams = await selectStreams(this.#coordinator, { configured: true });
+    const [before, now] = [this.#configured, new Map(streams.map(({ streamId, config }) => [streamId, config]))];
+    const get = (streamId: number): StreamConfig => now.get(streamId) ?? STREAM_CONFIG_DEFAULT;
+    const differs = (streamId: number): boolean =>
+      !haveSameSettings(before.get(streamId) ?? STREAM_CONFIG_DEFAULT, get(streamId));
+    this.#configured = now;
+    return {
+      shortestDeadline: streams.reduce(
+        (least, { config }) => Math.min(least, config.deletionDeadline ?? least),
+        Infinity,
+      ),
+      sharedConfig: streams.length === 0 ? STREAM_CONFIG_DEFAULT : undefined,
+      changed: new Set([...before.keys(), ...now.keys()].filter(differs)),
+      known: { get },
+    };
+  }
+}
+
+/** The streams whose retention can remove whole `runs` or single `records`, whether or not any are due. */
+export async function streamsWithRetention(coordinator: Coordinator, unit: 'runs' | 'records'): Promise<number[]> {
+  const bound = (await selectStreams(coordinator, { configured: true })).filter(({ config: { retention } }) => {
+    return retention.maxAge !== undefined || (unit === 'runs' && retention.maxBytes !== undefined);
+  });
+  return bound.map(({ streamId }) => streamId);
+}
