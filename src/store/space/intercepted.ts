@@ -1,9 +1,8 @@
 import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 
 type Method = (...given: never[]) => Promise<unknown>;
-type Methods = Omit<Required<Coordinator>, 'storeId' | 'storesMetadata'> & {
-  trimUnflushed: Coordinator['trim'];
-};
+type Methods = Omit<EmbeddedCoordinator, 'storeId' | 'storesMetadata'>;
 
 /** Runs in the place of a method. `call` makes the call as it was asked for. */
 export type Interceptors = {

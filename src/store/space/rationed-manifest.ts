@@ -3,6 +3,7 @@
  * what is under way, borrow from the reserve. Those that could be repeated without end are refused before any write.
  */
 import { type Coordinator, ONE_RUN } from '../../coordinator/coordinator.ts';
+import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { isDiskFull, ROOM_REMEDY } from '../../errors/write-failure.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { metadataTextOf } from '../../record/stream-config.ts';
@@ -12,7 +13,44 @@ import type { Reserve } from './reserve.ts';
 /** More than a run takes in the manifest's log. */
 const RUN_BYTES = 128;
 
-export function rationed<Inner extends Coordinator>(inner: Inner, reserve: Reserve, directory: string): Inner {
+const direct = <T>(call: () => Promise<T>): Promise<T> => call();
+
+/** Methods that never write to the manifest's log. */
+const UNRATIONED = {
+  findStream: direct,
+  streams: direct,
+  flushedSlots: direct,
+  findRuns: direct,
+  findRunsBefore: direct,
+  findManyRuns: direct,
+  findTrackingRuns: direct,
+  listOffsets: direct,
+  streamTotals: direct,
+  trackedOffsets: direct,
+  publisherMark: direct,
+  pendingTrims: direct,
+  dueStreams: direct,
+  streamRules: direct,
+  streamEnds: direct,
+  watermarks: direct,
+  listObjects: direct,
+  objectRuns: direct,
+  cutRuns: direct,
+  jobs: direct,
+  objectsToDelete: direct,
+  classifyKeys: direct,
+  compactionPaused: direct,
+  refresh: direct,
+  image: direct,
+  catalogueFacts: direct,
+  deletionTraces: direct,
+  stats: direct,
+  verify: direct,
+  // An empty file beside the log. If it does not fit, only this call fails.
+  setCompactionPaused: direct,
+} satisfies Interceptors;
+
+export function rationed(inner: EmbeddedCoordinator, reserve: Reserve, directory: string): EmbeddedCoordinator {
   const full = (remedy: string): MillraceError =>
     new MillraceError('ERR_MILLRACE_DISK_FULL', `${directory}: the disk is full: ${remedy}`, {
       details: { directory },
@@ -36,7 +74,9 @@ export function rationed<Inner extends Coordinator>(inner: Inner, reserve: Reser
       const [first] = (await inner.findRuns(streamId, 0, ONE_RUN)).runs;
       return first !== undefined && beforeOffset >= first.endOffset;
     });
-  return intercepted(inner, {
+  // Every method is required here, so that a new one cannot bypass the reserve unnoticed.
+  const table: Required<Interceptors> = {
+    ...UNRATIONED,
     ...rationedConfigs(inner, reserve, sparing, () => full(ROOM_REMEDY)),
     reserveObjects: (call) => ofJob(call),
     commitObject: (call, { runs }) => fitting(call, runs.length),
@@ -52,6 +92,8 @@ export function rationed<Inner extends Coordinator>(inner: Inner, reserve: Reser
     expire: async (call) => (reserve.isFull() ? { reservations: 0, jobs: 0, tombstones: 0 } : call()),
     trim: trimming,
     trimUnflushed: trimming,
+    dropPendingTrims: lending,
+    truncateStream: (call) => sparing(call),
     deleteStream: lending,
     enforceRetention: lending,
     correctClock: async (call) => (reserve.isFull() ? undefined : call()),
@@ -64,7 +106,8 @@ export function rationed<Inner extends Coordinator>(inner: Inner, reserve: Reser
         // Only the empty block that ends the log is missing, as after a crash.
         if (!isDiskFull(error)) throw error;
       }),
-  });
+  };
+  return intercepted(inner, table);
 }
 
 /** Metadata frees no room and may exceed a loan, so it needs free room, together with all that is under way. */
@@ -73,7 +116,7 @@ function rationedConfigs(
   reserve: Reserve,
   sparing: <T>(change: () => Promise<T>) => Promise<T>,
   full: () => MillraceError,
-): Interceptors {
+): Required<Pick<Interceptors, 'createStream' | 'configureStream'>> {
   let pendingBytes = 0;
   const admitting = <T>(change: (admit: (metadata: string | undefined) => void) => Promise<T>): Promise<T> => {
     let bytes = 0;
