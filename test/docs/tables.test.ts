@@ -1,0 +1,52 @@
+/** The tables of commands, exit codes and routes in the reference are those of the program. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { constants } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { EXIT } from '../../src/cli/failure.ts';
+import { ROUTES } from '../../src/server/routes.ts';
+import { ROOT } from './snippets.ts';
+
+/** How a command names its store, by the argument that its usage has for it. */
+const STORE_FORMS = { '<store>': 'directory, URL', '[dir]': 'directory, shared', '<dir>': 'directory' };
+
+/** The cells of the table under a heading, without its header and without backticks. */
+function tableOf(page: string, heading: string): string[][] {
+  const sections = readFileSync(join(ROOT, 'docs/reference', page), 'utf8').split(/^#+ /m);
+  const lines = sections.find((text) => text.startsWith(`${heading}\n`))?.split('\n') ?? [];
+  const rows = lines.filter((line) => line.startsWith('|')).slice(2);
+  return rows.map((row) =>
+    row
+      .replaceAll('`', '')
+      .split('|')
+      .slice(1, -1)
+      .map((cell) => cell.trim()),
+  );
+}
+
+test('the table of commands has every command, with its arguments and the ways to name its store', () => {
+  const help = execFileSync(process.execPath, [join(ROOT, 'dist/bundle/cli.js'), '--help'], { encoding: 'utf8' });
+  const usages = [...help.matchAll(/^ {2}(?!help )([a-z-]+)(?: \[options\])?((?: [<[]\S+)*) {2}/gm)];
+  const commands = usages.map(([, name = '', parameters = '']) => [
+    name + parameters,
+    Object.entries(STORE_FORMS).find(([argument]) => parameters.includes(argument))?.[1] ?? '',
+  ]);
+  assert.ok(commands.length > 0);
+  assert.deepEqual(
+    tableOf('cli.md', 'Commands').map(([usage, , store]) => [usage, store]),
+    commands,
+  );
+});
+
+test('the table of exit codes has every exit code', () => {
+  const documented = tableOf('cli.md', 'Exit codes').flatMap(([codes = '']) => codes.split(', ').map(Number));
+  const { SIGINT, SIGTERM } = constants.signals;
+  assert.deepEqual(documented, [...Object.values(EXIT), 128 + SIGINT, 128 + SIGTERM]);
+});
+
+test('the table of routes has every route', () => {
+  const documented = tableOf('http.md', 'Routes').map(([route]) => route);
+  assert.deepEqual(documented.sort(), ROUTES.map(({ method, path }) => `${method} ${path}`).sort());
+});
