@@ -31,13 +31,13 @@ export const ERROR_CODES = {
    * this code for an unknown consumer.
    */
   ERR_MILLRACE_INVALID_REFERENCE: { kind: 'invalid', retryable: false },
-  /** An offset is outside the stream's range. */
+  /** The offset lies beyond the end of the stream, or its record was removed by a trim or by retention. */
   ERR_MILLRACE_OFFSET_OUT_OF_RANGE: { kind: 'invalid', retryable: false },
   /** The operation writes, and the store was opened with `readOnly`. */
   ERR_MILLRACE_READ_ONLY: { kind: 'invalid', retryable: false },
   /** The store's mode or a backend does not support the operation. */
   ERR_MILLRACE_UNSUPPORTED: { kind: 'invalid', retryable: false },
-  /** The server rejects the path, method, media type, host, origin or size of an HTTP request. */
+  /** The server rejects an HTTP request's path, method, query, media type, host, origin, size or precondition. */
   ERR_MILLRACE_BAD_REQUEST: { kind: 'invalid', retryable: false },
   /** An HTTP request does not carry the server's token. */
   ERR_MILLRACE_UNAUTHORIZED: { kind: 'invalid', retryable: false },
@@ -49,11 +49,14 @@ export const ERROR_CODES = {
   ERR_MILLRACE_STORE_NOT_FOUND: { kind: 'not-found', retryable: false },
   /** The target holds no complete backup, or none with that number. */
   ERR_MILLRACE_BACKUP_NOT_FOUND: { kind: 'not-found', retryable: false },
-  /** A record exceeds `maxRecordBytes`, or a limit on keys (64 KiB) or headers (1,024, 64 KiB, 255 bytes a name). */
+  /**
+   * A record exceeds `maxRecordBytes`, its key exceeds 64 KiB, or its headers exceed one of their limits: 1,024
+   * headers, 64 KiB in total, and 255 bytes per name.
+   */
   ERR_MILLRACE_RECORD_TOO_LARGE: { kind: 'limit', retryable: false },
-  /** A batch, or a conditional `appendMany`, does not fit one slot. Nothing was stored. */
+  /** A batch, or a conditional `appendMany`, does not fit into one slot of the ring. Nothing was stored. */
   ERR_MILLRACE_BATCH_TOO_LARGE: { kind: 'limit', retryable: false },
-  /** The ring is full and `maxQueuedBytes` of appends are already queued. */
+  /** The ring is full and `maxQueuedBytes` of appends already wait for room. Nothing was stored, so retry later. */
   ERR_MILLRACE_QUEUE_FULL: { kind: 'limit', retryable: true },
   /** A stream has reached its maximum number of consumers. */
   ERR_MILLRACE_TOO_MANY_REFERENCES: { kind: 'limit', retryable: false },
@@ -62,7 +65,7 @@ export const ERROR_CODES = {
    * `--max-old-space-size`.
    */
   ERR_MILLRACE_TOO_MANY_STREAMS: { kind: 'limit', retryable: false },
-  /** The HTTP server has reached its limit of concurrent requests of this kind. */
+  /** The HTTP server already has `maxFollowers` open follow requests. */
   ERR_MILLRACE_TOO_MANY_REQUESTS: { kind: 'limit', retryable: true },
   /** A store has reached its maximum number of producer threads. */
   ERR_MILLRACE_TOO_MANY_PRODUCERS: { kind: 'limit', retryable: true },
@@ -77,19 +80,22 @@ export const ERROR_CODES = {
   ERR_MILLRACE_ABORTED: { kind: 'closed', retryable: false },
   /** Another process, or another `open` in this one, has the store open for writing. */
   ERR_MILLRACE_LOCKED: { kind: 'conflict', retryable: true },
-  /** The store cannot prove that it owns its object location, so it deletes only its own objects until `takeOver`. */
+  /**
+   * The store cannot prove that it owns its object location, for example because it is a copy. It deletes only objects
+   * that it wrote itself until it is opened with `takeOver`.
+   */
   ERR_MILLRACE_NOT_OWNER: { kind: 'conflict', retryable: false },
   /** The coordinator rejected a change that conflicts with a concurrent one. */
   ERR_MILLRACE_CONFLICT: { kind: 'conflict', retryable: true },
-  /** The stream's next offset is `details.actual`, not the `expectedOffset`. Nothing was stored. */
+  /** The stream's next offset is not the `expectedOffset`, so nothing was stored. `details.actual` has that offset. */
   ERR_MILLRACE_OFFSET_CONFLICT: { kind: 'conflict', retryable: false },
   /** An object with this key already exists in the object store: keys must not be reused. */
   ERR_MILLRACE_OBJECT_EXISTS: { kind: 'conflict', retryable: false },
-  /** A producer in another thread holds the stream: only one lane at a time can append to it. */
+  /** A producer in another thread holds the stream, and only one thread at a time can append to a stream. */
   ERR_MILLRACE_STREAM_HELD: { kind: 'conflict', retryable: true },
   /** Records that a reader has already returned were truncated. */
   ERR_MILLRACE_STREAM_TRUNCATED: { kind: 'conflict', retryable: false },
-  /** A job's lease ended before its result was committed. */
+  /** A compaction job's lease on its input objects expired before the job committed its result. */
   ERR_MILLRACE_LEASE_LOST: { kind: 'conflict', retryable: true },
   /** A write or sync failed. Appends are rejected until the store is reopened; reads continue. */
   ERR_MILLRACE_WRITE_FAILED: { kind: 'failed', retryable: false },
@@ -108,7 +114,7 @@ export const ERROR_CODES = {
   ERR_MILLRACE_UNAVAILABLE: { kind: 'failed', retryable: true },
   /** A remote service permanently rejects the request: wrong credentials, no permission, no such bucket or database. */
   ERR_MILLRACE_REFUSED: { kind: 'failed', retryable: false },
-  /** A frame does not start at the offset where its stream's previous frame ended. */
+  /** The write-ahead log (WAL) has a gap: a stream's records do not start where its previous ones ended. */
   ERR_MILLRACE_WAL_GAP: { kind: 'corrupt', retryable: false },
   /** The acknowledged part of a WAL file is corrupt. */
   ERR_MILLRACE_WAL_CORRUPT: { kind: 'corrupt', retryable: false },
