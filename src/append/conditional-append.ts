@@ -7,8 +7,8 @@ import type { Lane } from './lane.ts';
 
 /** Who decides conditions. */
 export interface Judges {
-  /** Offsets are assigned as records enter the ring; otherwise by the coordinator, at the commit. */
-  readonly assignsOffsets: boolean;
+  /** Where this process lets a stream go on; below every offset if the coordinator assigns them at the commit. */
+  readonly tail: { assignedEnd(stream: NamedStreamState): { readonly nextOffset: number } };
   judge(appends: readonly BatchAppend[]): BatchJudge;
 }
 
@@ -24,7 +24,7 @@ export function appendAt(
   signal?: AbortSignal,
 ): Promise<number> {
   // With nothing ahead of it, a record gets the stream's next offset even if it has to wait for room.
-  if (judges.assignsOffsets && !lane.hasQueue && stream.nextOffset === expectedOffset) {
+  if (!lane.hasQueue && judges.tail.assignedEnd(stream).nextOffset === expectedOffset) {
     return lane.append(stream, value, key, timestamp, signal);
   }
   const records = [copyRecord(plainRecord(value, key, timestamp))];

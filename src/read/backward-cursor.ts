@@ -92,7 +92,7 @@ class BackwardCursor {
   /** Throws when the reading cannot go on. Returns whether this process has truncated since the last call. */
   #check(): boolean {
     checkReadable(this.#source, this.#options.signal, this.#halt);
-    const { count, lowest } = this.#source.unflushed.truncations(this.#target.streamId, this.#truncations);
+    const { count, lowest } = this.#source.tail.unflushed.truncations(this.#target.streamId, this.#truncations);
     if (count === this.#truncations) return false;
     if (lowest < this.#deliveredEnd) throw truncated(this.#target, this.#deliveredEnd);
     this.#truncations = count;
@@ -110,7 +110,7 @@ class BackwardCursor {
 
   /** The next records, in forward batches that are never empty. Moves the end over offsets without records. */
   async *#step(): AsyncGenerator<RecordBatch> {
-    const { unflushed } = this.#source;
+    const { unflushed } = this.#source.tail;
     const { streamId, name } = this.#target;
     const first = unflushed.firstOffset(streamId) ?? Infinity;
     if (this.#end <= first) {

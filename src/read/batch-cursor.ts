@@ -48,7 +48,7 @@ export interface UnflushedRecords {
 export interface BatchSource {
   readonly coordinator: CompleteCoordinator;
   readonly segments: SegmentAccess;
-  readonly unflushed: UnflushedRecords;
+  readonly tail: { readonly unflushed: UnflushedRecords };
   readonly removals: Removals;
   readonly outages: Outages;
   /** Where other processes write. */
@@ -124,7 +124,7 @@ async function* cursor(
   await source.loopShare.pause(READ_COST);
   const check = (): void => {
     checkReadable(source, options.signal, halt);
-    const { count, lowest } = source.unflushed.truncations(target.streamId, passed);
+    const { count, lowest } = source.tail.unflushed.truncations(target.streamId, passed);
     if (lowest < offset) throw truncated(target, offset);
     passed = count;
   };
@@ -183,9 +183,9 @@ async function* step(
   const { streamId, name } = target;
   const { limit = Infinity } = options;
   const readBytes = limit <= FEW_RECORDS_MAX ? READ_BYTES_FEW : READ_BYTES;
-  const unflushed = source.unflushed.firstOffset(streamId);
+  const unflushed = source.tail.unflushed.firstOffset(streamId);
   if (unflushed !== undefined && offset >= unflushed) {
-    const frames = source.unflushed.read(streamId, offset, readBytes);
+    const frames = source.tail.unflushed.read(streamId, offset, readBytes);
     if (frames === undefined) return;
     yield RecordBatch.decode(frames, { name: `the memtable of ${name}`, baseOffset: 0 }, offset, Infinity, memory);
     return;
@@ -202,7 +202,7 @@ async function* step(
     yield emptyBatch(next);
   }
   for (const held of found.runs) {
-    const run = { ...held, endOffset: Math.min(held.endOffset, source.unflushed.voidFrom(streamId, found.epoch)) };
+    const run = { ...held, endOffset: Math.min(held.endOffset, source.tail.unflushed.voidFrom(streamId, found.epoch)) };
     if (run.endOffset <= next) return;
     const shared = options.follow === true ? source.watcher?.scan(run, next) : undefined;
     for await (const batch of shared ?? source.segments.scan(run, next, { memory, readBytes })) {
@@ -220,8 +220,8 @@ async function* step(
   }
 }
 
-export function countTruncations({ unflushed }: BatchSource, { streamId }: CursorTarget): number {
-  return unflushed.truncations(streamId, Infinity).count;
+export function countTruncations({ tail }: BatchSource, { streamId }: CursorTarget): number {
+  return tail.unflushed.truncations(streamId, Infinity).count;
 }
 
 export function truncated(target: CursorTarget, offset: number): MillraceError {

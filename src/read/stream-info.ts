@@ -67,6 +67,11 @@ export interface UnflushedTotals {
 export interface InfoSource {
   readonly coordinator: CompleteCoordinator;
   readonly segments: SegmentAccess;
+  readonly tail: DurableEnds;
+}
+
+/** What is durable beyond the segments. */
+export interface DurableEnds {
   /** One past the last durable offset, of a stream whose segments end at `stored`. */
   durableNextOffset(streamId: number, stored: StoredRange): number;
   /** Durable records and user bytes that are not counted in segments that end at `stored`. */
@@ -94,8 +99,8 @@ async function countStream(
   for (;;) {
     const totals = await source.coordinator.streamTotals(streamId);
     // Taken together, before anything can be flushed in between.
-    const unflushed = source.unflushedTotals(streamId, totals);
-    const durableOffset = source.durableNextOffset(streamId, totals);
+    const unflushed = source.tail.unflushedTotals(streamId, totals);
+    const durableOffset = source.tail.durableNextOffset(streamId, totals);
     const { nextOffset, epoch } = assigned;
     const excess = await excessOf(source, streamId, totals, Math.max(unflushed.voidFrom, totals.firstOffset));
     if (excess === undefined) continue;

@@ -16,28 +16,25 @@ export interface StatsSources {
 }
 
 export function statsOf(parts: StoreParts, { objects, housekeeping, orphans }: StatsSources): StoreStats {
-  const { writer, recovery, usage } = parts;
+  const { writer, wal, recovery, usage } = parts;
   const lane = writer?.lane;
   return {
     objects,
-    ring: lane && {
-      slots: lane.producer.geometry.slots,
-      slotBytes: writer?.usualSlotBytes ?? lane.producer.geometry.slotBytes,
-      slotsInUse: lane.producer.slotsInUse,
-      queuedBytes: lane.queuedBytes,
-      streams: lane.memtable.streamCount,
+    ring: writer && {
+      slots: writer.lane.producer.geometry.slots,
+      slotBytes: writer.usualSlotBytes,
+      slotsInUse: writer.lane.producer.slotsInUse,
+      queuedBytes: writer.lane.queuedBytes,
+      streams: writer.lane.memtable.streamCount,
     },
     appends: lane && { ...lane.written, latency: lane.latency.snapshot() },
-    wal:
-      writer?.compression === undefined || writer.mode === 'none'
-        ? undefined
-        : {
-            mode: writer.mode,
-            blocks: writer.lane.producer.blockSequence,
-            failure: writer.lane.failure?.code,
-            compression: compressionStats(writer.compression),
-          },
-    producers: writer?.producers?.stats() ?? [],
+    wal: wal && {
+      mode: wal.mode,
+      blocks: wal.lane.producer.blockSequence,
+      failure: wal.lane.failure?.code,
+      compression: compressionStats(wal.compression),
+    },
+    producers: wal?.producers.stats() ?? [],
     flush: writer && { ...writer.flush.counters },
     tracking: writer?.trackers.stats(),
     compaction: parts.compaction && { ...parts.compaction.counters },

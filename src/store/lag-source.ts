@@ -31,8 +31,8 @@ export function lagSource(context: StreamContext, streams: OpenStreams): LagSour
         // Where key compaction removes records, only a read finds the newest.
         if (!(tracker instanceof StreamTracker) || open.handle.config.cleanup === 'compact') continue;
         // `open.nextOffset` includes appends that are not durable yet. Segments end where memory begins.
-        const flushedEnd = Math.min(open.nextOffset, context.unflushed.firstOffset(streamId) ?? Infinity);
-        const nextOffset = context.durableNextOffset(streamId, { firstOffset, nextOffset: flushedEnd, epoch });
+        const flushedEnd = Math.min(open.nextOffset, context.tail.unflushed.firstOffset(streamId) ?? Infinity);
+        const nextOffset = context.tail.durableNextOffset(streamId, { firstOffset, nextOffset: flushedEnd, epoch });
         yield [name, lagsOf({ offsets: tracker.offsets(), firstOffset, nextOffset })];
       }
     },

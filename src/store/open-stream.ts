@@ -7,12 +7,12 @@ import type { StoredRange } from '../read/stream-info.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Stream } from '../stream/stream.ts';
-import type { TrackedStream } from '../tracking/trackers.ts';
+import type { StreamState } from '../stream/tail.ts';
 
 /** Refused publishing ids, by stream id and reference. They are stored nowhere else, so they outlast a release. */
 export type Refusals = Map<number, Map<string, RefusedIds>>;
 
-export class OpenStream implements TrackedStream {
+export class OpenStream implements StreamState {
   readonly streamId: number;
   readonly name: string;
   firstOffset: number;
@@ -20,7 +20,8 @@ export class OpenStream implements TrackedStream {
   epoch: number;
   userBytes = 0;
   trackingBytes = 0;
-  tracker: TrackedStream['tracker'];
+  committedEnd = 0;
+  tracker: StreamState['tracker'];
   handle: Stream;
   readonly #refusals: Refusals;
 

@@ -25,7 +25,6 @@ import { checkRoomToOpen, needsFlush } from './open-limit.ts';
 import { OpenStream, type Refusals } from './open-stream.ts';
 import type { StoreParts } from './parts.ts';
 import { RECENT_STREAMS, StreamRegistry } from './stream-registry.ts';
-import { omitFromFlushes } from './wal-trims.ts';
 
 /** Streams whose configuration is looked up at once, besides the recently used ones. */
 const CONFIGS_AT_ONCE = 8_192;
@@ -33,7 +32,7 @@ const CONFIGS_AT_ONCE = 8_192;
 /** Milliseconds that a deletion waits for earlier calls on its stream. */
 const DELETION_PATIENCE = 1_000;
 
-type Parts = Pick<StoreParts, 'coordinator' | 'writer' | 'shared' | 'compression' | 'recovered'>;
+type Parts = Pick<StoreParts, 'coordinator' | 'writer' | 'wal' | 'shared' | 'compression' | 'recovered'>;
 
 export class OpenStreams {
   readonly #parts: Parts;
@@ -126,7 +125,7 @@ export class OpenStreams {
   async #earlierCalls(open: OpenStream): Promise<void> {
     const context = this.#context;
     const lane = context.writer();
-    const isUncommitted = !context.assignsOffsets && lane.memtable.firstOffset(open.streamId) !== undefined;
+    const isUncommitted = context.tail.hasUncommitted(open.streamId);
     if (lane.hasQueue || !(isUncommitted || context.order.isHeld(open))) return;
     // A trim that has waited is in line once it has been resumed.
     const through = context.order.run([open], () =>
@@ -153,7 +152,7 @@ export class OpenStreams {
 
   #released(streamId: number): void {
     this.#parts.writer?.trackers.close(streamId);
-    this.#context.released(streamId);
+    this.#context.tail.released(streamId);
     const refusals = this.#refusals.get(streamId);
     if (refusals !== undefined && [...refusals.values()].every(({ isEmpty }) => isEmpty)) {
       this.#refusals.delete(streamId);
@@ -202,10 +201,10 @@ export class OpenStreams {
   async #makeRoom(name: string): Promise<void> {
     // Within one turn of the event loop, the collector takes nothing that a weak reference was made of.
     await this.#context.loopShare.pause(READ_COST);
-    const { writer } = this.#parts;
+    const { writer, wal } = this.#parts;
     if (writer?.lane.failure === undefined && needsFlush(writer?.lane.holds.size ?? 0, this.#heapBytes)) {
       // A failed flush stops appends, but not the opening of streams.
-      await writer?.flushOwn?.().catch(() => undefined);
+      await wal?.flushOwn().catch(() => undefined);
     }
     const trackers = writer?.trackers.size ?? 0;
     checkRoomToOpen(name, { streams: this.#streams.size, trackers }, this.#heapBytes);
@@ -228,11 +227,8 @@ export class OpenStreams {
     startTracking?.();
     // What recovery found is out of date once the stream moves on: it must not be opened from that twice.
     if (found !== undefined) writer?.lane.holds.keep(open);
-    if (writer?.assignsOffsets === true && removals !== this.#context.removals.count) {
-      // A trim meanwhile has not found the stream.
-      const now = await coordinator.findRuns(streamId, 0, ONE_RUN);
-      if (now.firstOffset > open.firstOffset) await writer.trackers.trimmed(streamId, now.firstOffset);
-    }
+    // A trim meanwhile has not found the stream.
+    if (removals !== this.#context.removals.count) await this.#context.tail.catchUp(open);
     return open;
   }
 
@@ -261,13 +257,12 @@ export class OpenStreams {
       if (open?.streamId === streamId) open.handle = new Stream(description, open, this.#context);
       throw error;
     }
-    omitFromFlushes(writer, description);
     writer.lane.memtable.dropStream(streamId);
     // Another process may have replaced the stream that is open here.
     if (open !== undefined && open.streamId !== streamId) this.#forget(open);
     this.#forget(description);
     compression.delete(streamId);
-    this.#context.deleted(streamId);
+    this.#context.deleted(description);
     return deleted;
   }
 }

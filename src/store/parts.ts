@@ -18,7 +18,7 @@ import type { StoreLock } from './directory/lock.ts';
 import type { Collector } from './maintenance/collector.ts';
 import type { Settings } from './config/options.ts';
 import type { RecoveredStream } from './recovery/recovered-streams.ts';
-import type { StoreWriter } from './writer/store-writer.ts';
+import type { StoreWriter, WalStoreWriter } from './writer/store-writer.ts';
 
 /** Counts that only `stats()` looks at. */
 export interface StoreUsage {
@@ -44,6 +44,8 @@ export interface StoreParts {
   readonly followers: Followers;
   /** Absent in a read-only store. */
   readonly writer: StoreWriter | undefined;
+  /** The same writer, if it has a WAL. */
+  readonly wal?: WalStoreWriter;
   /** Other processes write to the store too: what they do comes unannounced. */
   readonly shared: boolean;
   readonly lock: StoreLock | undefined;

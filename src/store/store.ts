@@ -102,8 +102,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     this.#context = context;
     this.#streams = new OpenStreams(parts, segments, context);
     this.#lags = new LagGauge(lagSource(context, this.#streams), parts.clock, parts.timers);
-    if (parts.writer?.producers !== undefined) {
-      parts.writer.producers.openStream = async (name, options, take) => {
+    if (parts.wal !== undefined) {
+      parts.wal.producers.openStream = async (name, options, take) => {
         this.#check();
         return this.#streams.hand(name, options, take);
       };
@@ -161,8 +161,9 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    */
   async producer(options: ProducerOptions = {}): Promise<ProducerHandle> {
     this.#check();
-    const { producers } = this.#writer();
-    if (producers !== undefined) return producers.create(options);
+    this.#writer();
+    const { wal } = this.#parts;
+    if (wal !== undefined) return wal.producers.create(options);
     throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', 'producer threads are not supported in a store without a WAL');
   }
 
@@ -224,7 +225,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    */
   async compact(request: CompactRequest = {}): Promise<CompactSummary> {
     this.#check();
-    await this.#writer().erasure?.catchUp();
+    this.#writer();
+    await this.#parts.wal?.erasure.catchUp();
     const summary = await required(this.#upkeep, 'a writable store compacts').compact(request);
     const deletionError = this.#parts.collector.undeleted;
     await this.#gauge.refresh();
@@ -297,8 +299,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    */
   async backup(target: BackupTarget, options: BackupOptions = {}): Promise<BackupReport> {
     this.#check();
-    const { writer, backupSource } = this.#parts;
-    const source = await backupSource?.(writer && { flush: () => this.#flush(writer), rings: writer.rings });
+    const { writer, wal, backupSource } = this.#parts;
+    const source = await backupSource?.(writer && { flush: () => this.#flush(writer), rings: wal?.rings });
     const release = await this.#janitor?.hold();
     try {
       return await backUp(source, target, options);
@@ -393,7 +395,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     const { order } = this.#context;
     if (!order.isIdle) {
       // They may wait for room in the ring, and with a WAL no outage holds up closing.
-      if (writer.assignsOffsets) writer.flush.hurry();
+      this.#parts.wal?.flush.hurry();
       await order.settled();
     }
     await writer.close();

@@ -1,18 +1,17 @@
 /** What the streams of a store see of it. */
-import { required } from '../base/assert.ts';
 import { LoopShare } from '../base/loop-share.ts';
-import { unlessGone } from '../coordinator/unless-gone.ts';
 import { Outages } from '../read/outages.ts';
 import type { Removals } from '../read/removals.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import { CallOrder } from '../stream/call-order.ts';
 import type { StreamContext } from '../stream/context.ts';
-import { Truncations } from '../read/truncations.ts';
+import type { StreamTail } from '../stream/tail.ts';
 import { Watcher } from '../read/watcher.ts';
 import type { ExitFlush } from '../tracking/exit-flush.ts';
 import type { StoreParts } from './parts.ts';
-import { trimUnflushed } from './wal-trims.ts';
-import type { StoreWriter, UnflushedMemory } from './writer/store-writer.ts';
+import { committedTail } from './tail/committed-tail.ts';
+import { WalTail } from './tail/wal-tail.ts';
+import type { StoreWriter } from './writer/store-writer.ts';
 import type { Trimming } from './maintenance/trimming.ts';
 
 /** What a store refuses, each by a coded error. */
@@ -28,7 +27,16 @@ export interface StoreGuards {
 
 type Parts = Pick<
   StoreParts,
-  'coordinator' | 'writer' | 'followers' | 'compression' | 'recovered' | 'clock' | 'timers' | 'announcer' | 'shared'
+  | 'coordinator'
+  | 'writer'
+  | 'wal'
+  | 'followers'
+  | 'compression'
+  | 'recovered'
+  | 'clock'
+  | 'timers'
+  | 'announcer'
+  | 'shared'
 >;
 
 export function streamContext(
@@ -39,10 +47,7 @@ export function streamContext(
   guards: StoreGuards,
 ): StreamContext {
   const { coordinator, writer, followers, compression } = parts;
-  const assignsOffsets = writer?.assignsOffsets ?? false;
-  const memory = (streamId: number): UnflushedMemory | undefined =>
-    assignsOffsets ? writer?.memoryOf(streamId) : undefined;
-  const truncations = truncationsIn(parts.recovered);
+  const tail = tailOf(parts, () => guards.trimming());
   const order = new CallOrder();
   return {
     order,
@@ -57,46 +62,32 @@ export function streamContext(
     shared: parts.shared,
     trackers: writer?.trackers,
     loopShare: new LoopShare(),
-    assignsOffsets,
-    unflushed: unflushedOf(memory, truncations),
+    tail,
     check: () => {
       if (!order.isResuming) guards.check();
     },
     writer: () => guards.writer().lane,
     laneFor: (streamId) => guards.writer().laneFor(streamId),
     judge: (appends, offsets) => guards.writer().trackers.judge(appends, offsets),
-    look: (streamId) => {
-      memory(streamId);
-    },
-    durableNextOffset: (streamId, stored) => {
-      const held = memory(streamId);
-      const inMemory = held?.memtable.durableNextOffset(streamId, held.durableEnd);
-      const end = inMemory ?? Math.min(stored.nextOffset, truncations.voidFrom(streamId, stored.epoch));
-      return Math.max(end, stored.firstOffset);
-    },
-    truncated: (streamId, end) => {
-      truncations.add(streamId, end);
-      followers.wake(streamId);
-    },
-    deleted: (streamId) => {
-      truncations.drop(streamId);
+    deleted: (stream) => {
+      tail.deleted(stream);
       removals.happened();
-      followers.wake(streamId);
+      followers.wake(stream.streamId);
     },
-    released: (streamId) => truncations.drop(streamId),
-    unflushedTotals: (streamId, stored) => {
-      const held = memory(streamId);
-      const totals = held?.memtable.totals(streamId, stored, held.durableEnd) ?? { records: 0, userBytes: 0 };
-      return { ...totals, voidFrom: truncations.voidFrom(streamId, stored.epoch) };
-    },
-    ...removalOf(parts, guards),
+    whileUntrimmed: (work) => guards.trimming().exclusively(work),
     offsetStored: (streamId, reference, offset) => exitFlush.stored(streamId, reference, offset),
     configured: ({ streamId, config }) => {
-      writer?.erasure?.noteDeadline(config.deletionDeadline);
+      parts.wal?.erasure.noteDeadline(config.deletionDeadline);
       if (config.compression === 'lz4') compression.delete(streamId);
       else compression.set(streamId, config.compression);
     },
   };
+}
+
+/** The one place where a store's streams are given their mode. */
+function tailOf({ coordinator, writer, wal, followers, recovered }: Parts, trimming: () => Trimming): StreamTail {
+  if (wal !== undefined) return new WalTail(wal, { followers, recovered, trimming });
+  return committedTail({ coordinator, uncommitted: writer?.lane.memtable, trimming });
 }
 
 function followingOf(
@@ -118,51 +109,4 @@ function followingOf(
       };
     },
   };
-}
-
-function removalOf(
-  { coordinator, writer }: Parts,
-  guards: StoreGuards,
-): Pick<StreamContext, 'trim' | 'startDeadline' | 'whileUntrimmed'> {
-  return {
-    trim: (stream, beforeOffset, check) =>
-      guards.trimming().trim(stream.streamId, () => {
-        if (writer?.assignsOffsets !== true) return coordinator.trim(stream.streamId, beforeOffset);
-        check();
-        return trimUnflushed(coordinator, writer, stream, beforeOffset);
-      }),
-    startDeadline: async (stream) => {
-      // A trim of nothing stays pending, with its time, until the truncation is committed.
-      const trim = trimUnflushed(coordinator, required(writer, 'a truncated stream has a writer'), stream, 0);
-      await unlessGone(trim, undefined);
-    },
-    whileUntrimmed: (work) => guards.trimming().exclusively(work),
-  };
-}
-
-function unflushedOf(
-  memory: (streamId: number) => UnflushedMemory | undefined,
-  truncations: Truncations,
-): StreamContext['unflushed'] {
-  return {
-    firstOffset: (streamId) => memory(streamId)?.memtable.firstOffset(streamId),
-    voidFrom: (streamId, storedEpoch) => truncations.voidFrom(streamId, storedEpoch),
-    truncations: (streamId, since) => truncations.since(streamId, since),
-    read: (streamId, offset, maxBytes) => {
-      const held = memory(streamId);
-      return held?.memtable.read(streamId, offset, held.durableEnd, maxBytes);
-    },
-    readBefore: (streamId, end, maxBytes) => {
-      const held = memory(streamId);
-      return held?.memtable.readBefore(streamId, end, held.durableEnd, maxBytes);
-    },
-  };
-}
-
-function truncationsIn(recovered: Parts['recovered']): Truncations {
-  const truncations = new Truncations();
-  for (const [streamId, { truncated }] of recovered) {
-    for (const end of truncated) truncations.add(streamId, end);
-  }
-  return truncations;
 }

@@ -4,11 +4,11 @@ import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import type { BatchSource } from '../read/batch-cursor.ts';
-import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
-import type { InfoSource, StoredEnd } from '../read/stream-info.ts';
+import type { InfoSource } from '../read/stream-info.ts';
 import type { Trackers } from '../tracking/trackers.ts';
 import type { CallOrder } from './call-order.ts';
+import type { StreamTail } from './tail.ts';
 
 export interface StreamContext extends BatchSource, InfoSource {
   readonly clock: Clock;
@@ -25,29 +25,15 @@ export interface StreamContext extends BatchSource, InfoSource {
   writer(): Lane;
   /** As `writer`, for appends to a stream: throws also when another lane has it. */
   laneFor(streamId: number): Lane;
-  /**
-   * This process assigns the offsets of its streams at the append. Otherwise the coordinator does at the commit, and it
-   * alone knows where a stream ends.
-   */
-  readonly assignsOffsets: boolean;
+  readonly tail: StreamTail;
   /** Who decides a batch or a conditional append. */
   readonly judge: Trackers['judge'];
-  /** Takes in what another thread has made durable of a stream. */
-  look(streamId: number): void;
-  /** Moves the log start up to `beforeOffset`, which has been appended: `check` throws if it was truncated since. */
-  trim(stream: WritableStreamState, beforeOffset: number, check: () => void): Promise<void>;
-  /** Starts the deletion deadline of what a durable truncation has removed, whenever that is flushed. */
-  startDeadline(stream: WritableStreamState): Promise<void>;
   /** Runs `work` while no log start moves. */
   whileUntrimmed<T>(work: () => Promise<T>): Promise<T>;
   /** A consumer's offset was stored, or deleted. */
   offsetStored(streamId: number, reference: string, offset: number | undefined): void;
   /** A stream's config has changed. */
   configured(stream: StreamDescription): void;
-  /** A stream goes on there. */
-  truncated(streamId: number, end: StoredEnd): void;
   /** A stream was deleted. */
-  deleted(streamId: number): void;
-  /** Nothing refers to a stream any more, and its truncations are in segments. */
-  released(streamId: number): void;
+  deleted(stream: StreamDescription): void;
 }

@@ -1,23 +1,21 @@
 /** Calls that name an offset of their stream, which earlier calls may be yet to append or to cut. */
-import type { TrackedStream } from '../tracking/trackers.ts';
 import { visibleOffset } from '../tracking/consumers.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
 import type { AffectsOffset } from './call-order.ts';
 import type { StreamContext } from './context.ts';
+import type { StreamState } from './tail.ts';
 
 /** Makes the call in its turn, and after the appends that wait for room if it names one of their records. */
 export function whenAssigned<T>(
   context: StreamContext,
-  stream: TrackedStream,
+  stream: StreamState,
   offset: number,
   call: () => Promise<T>,
   affects?: AffectsOffset,
 ): Promise<T> {
   const inTurn = (): Promise<T> => {
-    if (!context.assignsOffsets || isAssigned(context, stream, offset)) return call();
-    const lane = context.writer();
-    if (offset >= stream.nextOffset + lane.queuedRecordsOf(stream)) return call();
-    return context.order.after(stream, lane.drained(), call, affects);
+    const placed = context.tail.whenPlaced(stream, offset);
+    return placed === undefined ? call() : context.order.after(stream, placed, call, affects);
   };
   return context.order.run([stream], inTurn, { affects });
 }
@@ -25,13 +23,13 @@ export function whenAssigned<T>(
 /** As `whenAssigned` for a consumer's offset, -1 to delete it. It passes the waiting calls that cannot affect it. */
 export function changeOffset<T>(
   context: StreamContext,
-  stream: TrackedStream,
+  stream: StreamState,
   reference: string,
   offset: number,
   call: () => Promise<T>,
 ): Promise<T> {
-  const isFree = !context.assignsOffsets || isAssigned(context, stream, offset);
-  if (isFree && !context.order.holdsOffset(stream, reference, offset)) return call();
+  if (!context.tail.isUnassigned(stream, offset) && !context.order.holdsOffset(stream, reference, offset))
+    return call();
   return whenAssigned(context, stream, offset, call, (other) => other === reference);
 }
 
@@ -55,10 +53,4 @@ export async function deleteConsumer(
   if ('then' in position) await references.store(reference, undefined, durable, position.then(admit));
   else if (admit(position)) await references.store(reference, undefined, durable);
   return visibleOffset(await position) !== undefined;
-}
-
-function isAssigned(context: StreamContext, stream: TrackedStream, offset: number): boolean {
-  // Whoever was told of a record by a producer in another thread may be here before this thread was woken.
-  if (offset >= stream.nextOffset) context.look(stream.streamId);
-  return offset < stream.nextOffset;
 }

@@ -11,7 +11,8 @@ export async function lookUpRecord(
   offset: number,
   again: () => Promise<StreamRecord | undefined>,
 ): Promise<StreamRecord | undefined> {
-  const { unflushed, coordinator, segments } = context;
+  const { tail, coordinator, segments } = context;
+  const { unflushed } = tail;
   const inMemory = unflushed.firstOffset(streamId);
   if (inMemory !== undefined && offset >= inMemory) {
     const frames = unflushed.read(streamId, offset, 1);
@@ -22,7 +23,7 @@ export async function lookUpRecord(
   if (offset < found.firstOffset) return undefined;
   const [run] = found.runs;
   // A flush between the two lookups moves a record from where it was looked for first to where it was looked for last.
-  if (run === undefined) return offset < context.durableNextOffset(streamId, found) ? again() : undefined;
+  if (run === undefined) return offset < tail.durableNextOffset(streamId, found) ? again() : undefined;
   if (offset >= Math.min(run.endOffset, unflushed.voidFrom(streamId, found.epoch))) return undefined;
   return segments.find(run, offset);
 }

@@ -20,7 +20,7 @@ export async function* readStream(
   const { from, follow, signal } = options;
   const forget = follow === true ? interruptAtEnd(context.closing, signal, halt) : undefined;
   try {
-    const truncations = (): number => context.unflushed.truncations(stream.streamId, Infinity).count;
+    const truncations = (): number => context.tail.unflushed.truncations(stream.streamId, Infinity).count;
     let start: CursorStart | undefined;
     let before: number;
     // Where to start is put together of several answers: a truncation between two of them may have voided the first.

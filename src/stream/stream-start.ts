@@ -29,7 +29,7 @@ export interface StartWatch {
 }
 
 export interface ReadStream extends CursorTarget, StartWatch {
-  /** Where appends go on, durably or not, if this process assigns their offsets. */
+  /** As `StreamTail.assignedEnd`. */
   readonly assigned: StoredEnd;
   /** Throws when it can no longer be read. */
   check(): void;
@@ -50,12 +50,12 @@ export async function placeOf(
 ): Promise<CursorStart> {
   const { from = 'first' } = options;
   const { streamId, name, assigned, storedOffset } = stream;
-  const { coordinator, unflushed, assignsOffsets, clock } = context;
+  const { coordinator, tail, clock } = context;
   const lookups = options.follow === true ? context.watcher?.lookups : undefined;
   const found = await (lookups ?? coordinator).findRuns(streamId, 0, ONE_RUN);
-  const next = context.durableNextOffset(streamId, found);
+  const next = tail.durableNextOffset(streamId, found);
   // Whoever truncates knows more of it than segments do.
-  const epoch = assignsOffsets ? Math.max(found.epoch, assigned.epoch) : found.epoch;
+  const epoch = Math.max(found.epoch, assigned.epoch);
   // Whoever named or stored an offset wants that one; others want to start where the stream does by now.
   const oldest = { offset: found.firstOffset, firstOffset: found.firstOffset, epoch, exact: false };
   const share = <Found>(key: string, look: () => Promise<Found>): Promise<Found> | undefined =>
@@ -74,7 +74,7 @@ export async function placeOf(
   }
   if (typeof from === 'number') {
     checkOffset(from);
-    const end = assignsOffsets ? Math.max(next, assigned.nextOffset) : next;
+    const end = Math.max(next, assigned.nextOffset);
     if (from > end) throw outOfRange(name, from, end);
     if (from < found.firstOffset && options.onTrimmed !== 'skip') throw outOfRange(name, from, found.firstOffset);
     return { ...oldest, offset: from, exact: true };
@@ -84,11 +84,11 @@ export async function placeOf(
     return stored === undefined ? oldest : { ...oldest, offset: Math.min(next, stored + 1), exact: true };
   }
   const timestamp = timestampOf(from.timestamp);
-  const inMemory = unflushed.firstOffset(streamId);
+  const inMemory = tail.unflushed.firstOffset(streamId);
   const look = (): Promise<number | undefined> => offsetInRuns(context, streamId, timestamp);
   const inRuns = await (share(`time:${timestamp}`, look) ?? look());
   // Records that a truncation in the ring has voided may be the first that segments know of.
-  const voidFrom = unflushed.voidFrom(streamId, found.epoch);
+  const voidFrom = tail.unflushed.voidFrom(streamId, found.epoch);
   return { ...oldest, offset: Math.min(inRuns ?? inMemory ?? next, voidFrom), timestamp };
 }
 
@@ -134,7 +134,7 @@ async function firstSince(
   timestamp: number,
 ): Promise<number> {
   const { streamId } = stream;
-  const inMemory = context.unflushed.firstOffset(streamId);
+  const inMemory = context.tail.unflushed.firstOffset(streamId);
   const offset = (await offsetInRuns(context, streamId, timestamp)) ?? inMemory;
   if (offset === undefined) return Infinity;
   for await (const batch of readBatchesFrom(context, stream, { ...oldest, offset, timestamp }, {}, new Halt())) {

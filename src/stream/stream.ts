@@ -38,7 +38,7 @@ import { JsonStream } from './json-stream.ts';
 import { RecordIterator } from '../read/record-iterator.ts';
 import { lookUpRecord } from './record-lookup.ts';
 import { changeOffset, deleteConsumer, whenAssigned } from './named-offsets.ts';
-import { trimBelow, truncateAt, truncationEnd, wasDeleted } from './removal.ts';
+import { truncateInTurn, wasDeleted } from './removal.ts';
 import { recordReadable } from './record-readable.ts';
 import { RecordWritable } from './record-writable.ts';
 import type { Publisher } from '../tracking/publisher.ts';
@@ -50,7 +50,7 @@ import { checkMetadataSupport, configOf, copyOptions, type StreamOptions } from 
 import { readStream } from './stream-reader.ts';
 import type { ReadStream, StartWatch } from './stream-start.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
-import type { TrackedStream } from '../tracking/trackers.ts';
+import type { StreamState } from './tail.ts';
 import { Turns } from '../base/turns.ts';
 
 const STORE_OPTIONS: ReadonlySet<string> = new Set(['durable']);
@@ -63,11 +63,9 @@ const NO_OPTIONS: AppendOptions & AppendControl = {};
  */
 export class Stream {
   #description: StreamDescription;
-  readonly #state: TrackedStream;
+  readonly #state: StreamState;
   readonly #context: StreamContext;
   #publishers: PublisherHandles | undefined;
-  /** Where the stream ended when it was last looked up or read: it ends there or later. */
-  #committedEnd = 0;
   #deleted = false;
   /** Each call of `configure` starts from what the one before has set. Absent while none runs. */
   #configuring: Turns | undefined;
@@ -78,7 +76,7 @@ export class Stream {
   }
 
   /** @internal */
-  constructor(description: StreamDescription, state: TrackedStream, context: StreamContext) {
+  constructor(description: StreamDescription, state: StreamState, context: StreamContext) {
     this.#description = description;
     this.#state = state;
     this.#context = context;
@@ -211,7 +209,7 @@ export class Stream {
   }
 
   /** @internal `undefined` for the context of another store. */
-  stateIn(context: StreamContext): TrackedStream | undefined {
+  stateIn(context: StreamContext): StreamState | undefined {
     return context === this.#context ? this.#state : undefined;
   }
 
@@ -250,14 +248,14 @@ export class Stream {
       started: watch?.started,
       streamId,
       name,
-      assigned: this.#state,
+      assigned: this.#context.tail.assignedEnd(this.#state),
       check: () => {
         this.#check();
       },
       storedOffset: (reference, lookups) => this.#storedOffset(reference, lookups),
       // Storing the offset of a record that was read then takes no lookup, and works in an outage.
       reached: (nextOffset) => {
-        this.#committedEnd = Math.max(this.#committedEnd, nextOffset);
+        this.#state.committedEnd = Math.max(this.#state.committedEnd, nextOffset);
       },
     };
     const { limit = Infinity, follow } = options;
@@ -268,7 +266,7 @@ export class Stream {
     if (lookups === undefined || !this.#context.shared) return (await this.#position(reference)).offset;
     return sharedOffset(this.#context.coordinator, lookups, this.streamId, reference, () => {
       this.#check();
-      return this.#references?.tracked(() => this.#committedEnd);
+      return this.#references?.tracked(() => this.#state.committedEnd);
     });
   }
 
@@ -289,8 +287,7 @@ export class Stream {
     const [context, stream] = [this.#context, this.#state];
     await whenAssigned(context, stream, beforeOffset - 1, async () => {
       this.#check();
-      const end = context.assignsOffsets ? stream.nextOffset : await this.#endBeyond(beforeOffset - 1);
-      await trimBelow(context, stream, beforeOffset, end).catch((error: unknown) => {
+      await context.tail.trim(stream, beforeOffset).catch((error: unknown) => {
         // A later deletion has removed the records too.
         if (!this.#deleted || !isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) throw error;
       });
@@ -304,9 +301,8 @@ export class Stream {
    */
   async truncate(options: { readonly after: number }): Promise<void> {
     this.#writer();
-    const [context, stream] = [this.#context, this.#state];
-    const nextOffset = truncationEnd(context, this.name, options);
-    await truncateAt(context, stream, nextOffset, { config: () => this.config, publishers: () => this.#publishers });
+    const handle = { config: () => this.config, publishers: () => this.#publishers };
+    await truncateInTurn(this.#context, this.#state, options, handle);
   }
 
   /**
@@ -326,9 +322,10 @@ export class Stream {
     };
     await changeOffset(this.#context, this.#state, reference, offset, () => {
       const references = this.#requireReferences();
-      const check = this.#context.assignsOffsets ? undefined : this.#endBeyond(offset).then(admit);
-      if (check === undefined) admit(this.#state.nextOffset);
-      return references.store(reference, offset, durable, check);
+      const end = this.#context.tail.endBeyond(this.#state, offset);
+      if (typeof end !== 'number') return references.store(reference, offset, durable, end.then(admit));
+      admit(end);
+      return references.store(reference, offset, durable);
     });
   }
 
@@ -378,7 +375,7 @@ export class Stream {
       lane: () => this.#lane(),
       references: () => {
         // Whoever was told by a producer in another thread may ask before this thread was woken.
-        this.#context.look(this.#state.streamId);
+        this.#context.tail.look(this.#state.streamId);
         return this.#requireReferences();
       },
       released: (released) => this.#state.tracker?.forget(released),
@@ -426,7 +423,7 @@ export class Stream {
   /** Counts of the stream, exact at any moment. */
   async info(): Promise<StreamInfo> {
     this.#check();
-    const assigned = this.#context.assignsOffsets ? this.#state : { nextOffset: 0, epoch: 0 };
+    const assigned = this.#context.tail.assignedEnd(this.#state);
     return withoutLosing(this.#context.coordinator, () => streamInfo(this.#context, this.#description, assigned));
   }
 
@@ -465,16 +462,6 @@ export class Stream {
     const { failure } = this.#writer();
     if (failure !== undefined) throw failure;
     return required(this.#references, 'a writable stream has references');
-  }
-
-  /** Where the stream ends, asked anew unless that is known to be behind `offset`. */
-  async #endBeyond(offset: number): Promise<number> {
-    if (this.#committedEnd <= offset) {
-      const { streamId } = this.#description;
-      const found = await this.#context.coordinator.findRuns(streamId, 0, { maxRuns: 1, maxBytes: 1 });
-      this.#committedEnd = Math.max(this.#committedEnd, found.nextOffset);
-    }
-    return this.#committedEnd;
   }
 
   #lane(): Lane {

@@ -1,7 +1,7 @@
 /** How far the consumers of a stream are, and how far behind: offsets and the end of the stream are of one moment. */
 import { ONE_RUN, type TrackedOffsets } from '../coordinator/coordinator.ts';
 import { isEvictionMarker, isOvertaken } from '../record/tracking-eviction.ts';
-import type { InfoSource } from '../read/stream-info.ts';
+import type { DurableEnds, InfoSource } from '../read/stream-info.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
 import type { ConsumerPosition, StreamReferences } from './stream-references.ts';
 import { readTracking } from './tracking-loader.ts';
@@ -16,7 +16,7 @@ export interface ConsumerOffset {
   readonly lag: number;
 }
 
-type Source = Pick<InfoSource, 'coordinator' | 'segments' | 'durableNextOffset'>;
+type Source = Omit<InfoSource, 'tail'> & { readonly tail: Pick<DurableEnds, 'durableNextOffset'> };
 
 /** `references` is absent in a read-only store. */
 export async function consumerPosition(
@@ -65,7 +65,7 @@ export async function trackedOffsets(
 ): Promise<TrackedOffsets> {
   if (references === undefined) return storedOffsets(source, streamId);
   const stored = await source.coordinator.findRuns(streamId, 0, ONE_RUN);
-  return references.tracked(() => source.durableNextOffset(streamId, stored));
+  return references.tracked(() => source.tail.durableNextOffset(streamId, stored));
 }
 
 /** What the segments or the coordinator say. */
@@ -77,5 +77,5 @@ async function storedOffsets(source: Source, streamId: number): Promise<TrackedO
   );
   // A store without a WAL has no tracking in its log, and one with a WAL has none with the coordinator.
   if (state.offsets.size === 0) return coordinator.trackedOffsets(streamId, { belowStart: true });
-  return { offsets: state.offsets, firstOffset, nextOffset: source.durableNextOffset(streamId, stored) };
+  return { offsets: state.offsets, firstOffset, nextOffset: source.tail.durableNextOffset(streamId, stored) };
 }

@@ -124,8 +124,10 @@ test('what changes while it counts is in all of the answer or in none of it', as
   const source = {
     coordinator,
     segments: undefined as unknown as SegmentAccess,
-    durableNextOffset: () => assigned.nextOffset,
-    unflushedTotals: () => ({ records: 0, userBytes: 0, voidFrom: assigned.epoch > 0 ? 15 : Infinity }),
+    tail: {
+      durableNextOffset: () => assigned.nextOffset,
+      unflushedTotals: () => ({ records: 0, userBytes: 0, voidFrom: assigned.epoch > 0 ? 15 : Infinity }),
+    },
   };
   const description = { streamId: 1, name: 'a', config: {} } as StreamDescription;
   const { firstOffset, nextOffset, durableOffset, records, epoch } = await streamInfo(source, description, assigned);

@@ -6,6 +6,7 @@ import type { FoundRun, FoundRuns } from '../../src/coordinator/coordinator.ts';
 import type { StreamDescription } from '../../src/record/stream-config.ts';
 import { Removals } from '../../src/read/removals.ts';
 import type { StreamContext } from '../../src/stream/context.ts';
+import { committedTail, type CommittedTailParts } from '../../src/store/tail/committed-tail.ts';
 import { Stream } from '../../src/stream/stream.ts';
 import { newStream } from '../support/stream-state.ts';
 import { storedRun, STREAM_ID } from './stored-run.ts';
@@ -34,21 +35,13 @@ async function world(found: (run: FoundRun, refreshes: number) => Omit<FoundRuns
         refreshes += 1;
       },
     },
-    unflushed: {
-      firstOffset: () => undefined,
-      voidFrom: () => Infinity,
-      truncations: () => ({ count: 0, lowest: Infinity }),
-      read: () => undefined,
-    },
+    tail: committedTail({} as CommittedTailParts),
     removals: new Removals(),
     loopShare: new LoopShare(),
-    assignsOffsets: false,
-    durableNextOffset: () => 2,
-    unflushedTotals: () => ({ records: 0, userBytes: 0, voidFrom: Infinity }),
     check: () => undefined,
   } as unknown as StreamContext;
   const description = { streamId: STREAM_ID, name: 'a', config: {} } as StreamDescription;
-  const state = { ...newStream(STREAM_ID), name: 'a', firstOffset: 0, tracker: undefined };
+  const state = { ...newStream(STREAM_ID), name: 'a', firstOffset: 0, committedEnd: 0, tracker: undefined };
   return { stream: new Stream(description, state, context), refreshes: () => refreshes };
 }
 

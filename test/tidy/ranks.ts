@@ -27,6 +27,7 @@ const STORE_ORDER: readonly string[] = [
   'recovery',
   'writer',
   'space',
+  'tail',
   'stats',
   'backup',
   '.',

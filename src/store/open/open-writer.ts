@@ -22,7 +22,7 @@ import type { ErasureStart } from '../writer/wal-erasure.ts';
 import type { StoreDirectory } from './open-directory.ts';
 import type { OpenedManifest } from './open-manifest.ts';
 
-type OpenedWriter = Pick<StoreParts, 'writer' | 'compression' | 'recovery' | 'recovered'>;
+type OpenedWriter = Pick<StoreParts, 'writer' | 'wal' | 'compression' | 'recovery' | 'recovered'>;
 type LocalStore = StoreDirectory & OpenedManifest;
 
 /** `local` is absent in a shared store, which has nothing to recover. */
@@ -68,6 +68,7 @@ async function openLocalWriter(
   const isShort = !hasThreadDescriptors(geometry.slots);
   const writer = new LocalWriter({
     ...jobs,
+    manifest: coordinator,
     walDirectory: paths.wal,
     fence: local.lock?.fence,
     ring,
@@ -91,7 +92,7 @@ async function openLocalWriter(
   if (isShort) await writer.whenStarted();
   const failure = stranded?.failure ?? log.failure;
   if (failure !== undefined) writer.fail(failure);
-  return { writer, compression, recovery: withLanes(report, lanes.reports), recovered: streams };
+  return { writer, wal: writer, compression, recovery: withLanes(report, lanes.reports), recovered: streams };
 }
 
 /** A deleted stream leaves no record of its deadline, and a crash may have come before the erasure of its records. */

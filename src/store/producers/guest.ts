@@ -266,7 +266,7 @@ export class Producer {
   }
 }
 
-const JUDGES: Judges = { assignsOffsets: true, judge: conditionsJudge };
+const JUDGES: Judges = { tail: { assignedEnd: (stream) => stream }, judge: conditionsJudge };
 
 interface ProducerStreamHost {
   /** Throws a coded error when nothing can be appended. */

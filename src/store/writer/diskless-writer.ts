@@ -36,9 +36,6 @@ export class DisklessWriter implements StoreWriter {
   readonly flush: FlushScheduler;
   readonly trackers: SharedTrackers;
   readonly usualSlotBytes: number;
-  readonly producers = undefined;
-  readonly assignsOffsets = false;
-  readonly mode = 'none';
   onCommitted: () => void = () => undefined;
   readonly #options: DisklessWriterOptions;
   readonly #ring: SharedArrayBuffer;

@@ -28,7 +28,7 @@ import type { CutSnapshots } from '../../tracking/cut-tracking.ts';
 import { recordBytesLimit } from '../config/geometry.ts';
 import { makeLane } from '../producers/lane-files.ts';
 import { type IdleLane, Producers, type ProducersHost } from '../producers/producers.ts';
-import type { StoreWriter, UnflushedMemory } from './store-writer.ts';
+import type { UnflushedMemory, WalStoreWriter } from './store-writer.ts';
 import { LogTrackers } from '../../tracking/log-trackers.ts';
 import type { WalObserver, WalRunner } from '../threads/wal-runner.ts';
 import { hasDescriptors, shortageError } from '../../base/descriptors.ts';
@@ -41,6 +41,7 @@ import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
 import { type ErasureHost, type ErasureStart, WalErasure } from './wal-erasure.ts';
 
 export interface LocalWriterOptions extends JobContext {
+  readonly manifest: WalStoreWriter['manifest'];
   readonly walDirectory: string;
   /** Absent on a simulated disk. */
   readonly fence: Fence | undefined;
@@ -67,14 +68,15 @@ const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 /** How long closing waits for producers: a thread that is busy all the while keeps nobody, for its log is durable. */
 const PRODUCERS_PATIENCE = 5_000;
 
-export class LocalWriter implements StoreWriter {
+export class LocalWriter implements WalStoreWriter {
   readonly lane: Lane;
   readonly flush: FlushScheduler;
   readonly trackers: LogTrackers;
   readonly producers: Producers;
   readonly erasure: WalErasure;
   readonly compression: CompressionState;
-  readonly assignsOffsets = true;
+  readonly manifest: WalStoreWriter['manifest'];
+  readonly usualSlotBytes: number;
   /** Of the lanes whose files may grow: they share the free room. */
   readonly rings: Map<number, SharedArrayBuffer>;
   /** Called when a filling is committed. The store sets it. */
@@ -97,6 +99,8 @@ export class LocalWriter implements StoreWriter {
     this.#options = options;
     const { environment, settings, recovered, geometry, ring, storeId } = options;
     const { clock, timers, fileSystem } = environment;
+    this.manifest = options.manifest;
+    this.usualSlotBytes = geometry.slotBytes;
     this.rings = new Map([[LANE, ring]]);
     this.#wal = environment.makeWal();
     this.compression = newCompressionState(settings.wal.compression);

@@ -1,4 +1,5 @@
 /** What a store needs of its writing side, whether a WAL or the object store makes appends durable. */
+import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import type { FlushScheduler } from '../../flush/scheduler.ts';
 import type { Memtable } from '../../memtable/memtable.ts';
 import type { Lane } from '../../append/lane.ts';
@@ -21,29 +22,28 @@ export interface StoreWriter {
   laneFor(streamId: number): Lane;
   /** Where records of the stream are that are in no segment yet. */
   memoryOf(streamId: number): UnflushedMemory;
-  /** The rings of all lanes that were in use since the opening, by lane. Absent without a WAL. */
-  readonly rings?: ReadonlyMap<number, SharedArrayBuffer>;
-  /** Lanes of other threads; `undefined` without a WAL. */
-  readonly producers: Producers | undefined;
-  /** Absent without a WAL. */
-  readonly erasure?: Pick<WalErasure, 'noteDeadline' | 'catchUp'>;
-  /**
-   * Appends get their offsets here and are read from memory once they are durable. Otherwise the coordinator assigns
-   * them at the commit, and records are read from objects alone.
-   */
-  readonly assignsOffsets: boolean;
-  /** How the WAL is written; `starting` until its worker has probed its files, `none` without a WAL. */
-  readonly mode: 'starting' | 'direct' | 'buffered' | 'none';
-  /** Without a WAL: what a slot holds unless a batch makes it grow. */
-  readonly usualSlotBytes?: number;
-  /** Of the WAL, where there is one. */
-  readonly compression?: CompressionState;
+  /** What a slot holds unless a batch makes it grow. */
+  readonly usualSlotBytes: number;
   /** Called when a filling is committed. The store sets it. */
   onCommitted: () => void;
   /** Moves everything appended so far into segments. */
   flushAll(): Promise<void>;
-  /** As `flushAll` for the store's own lane: it waits for no other thread. Absent without a WAL. */
-  flushOwn?(): Promise<void>;
   /** Flushes, then stops. */
   close(): Promise<void>;
+}
+
+/** What only a writer with a WAL has. */
+export interface WalStoreWriter extends StoreWriter {
+  /** The store's coordinator, which is always the embedded one. */
+  readonly manifest: Pick<EmbeddedCoordinator, 'findRuns' | 'trimUnflushed'>;
+  /** The rings of all lanes that were in use since the opening, by lane. */
+  readonly rings: ReadonlyMap<number, SharedArrayBuffer>;
+  /** Lanes of other threads. */
+  readonly producers: Producers;
+  readonly erasure: Pick<WalErasure, 'noteDeadline' | 'catchUp'>;
+  /** How the WAL is written; `starting` until its worker has probed its files. */
+  readonly mode: 'starting' | 'direct' | 'buffered';
+  readonly compression: CompressionState;
+  /** As `flushAll` for the store's own lane: it waits for no other thread. */
+  flushOwn(): Promise<void>;
 }

@@ -1,0 +1,63 @@
+/** The streams of a diskless or read-only store: they hold what the coordinator has committed, and nothing else. */
+import { type Coordinator, ONE_RUN } from '../../coordinator/coordinator.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { outOfRange } from '../../errors/offset-checks.ts';
+import type { Memtable } from '../../memtable/memtable.ts';
+import type { UnflushedRecords } from '../../read/batch-cursor.ts';
+import type { StoredEnd, UnflushedTotals } from '../../read/stream-info.ts';
+import type { StreamState, StreamTail } from '../../stream/tail.ts';
+import type { Trimming } from '../maintenance/trimming.ts';
+
+export interface CommittedTailParts {
+  readonly coordinator: Pick<Coordinator, 'findRuns' | 'trim'>;
+  /** Appends that wait for their commit. Absent in a read-only store. */
+  readonly uncommitted: Memtable | undefined;
+  /** Throws in a read-only store. */
+  readonly trimming: () => Trimming;
+}
+
+const NOTHING_ASSIGNED: StoredEnd = { nextOffset: -1, epoch: 0 };
+const NO_TOTALS: UnflushedTotals = { records: 0, userBytes: 0, voidFrom: Infinity };
+const NO_RECORDS: UnflushedRecords = {
+  firstOffset: () => undefined,
+  voidFrom: () => Infinity,
+  truncations: () => ({ count: 0, lowest: Infinity }),
+  read: () => undefined,
+  readBefore: () => undefined,
+};
+
+export function committedTail({ coordinator, uncommitted, trimming }: CommittedTailParts): StreamTail {
+  async function endBeyond(stream: StreamState, offset: number): Promise<number> {
+    if (stream.committedEnd <= offset) {
+      const { nextOffset } = await coordinator.findRuns(stream.streamId, 0, ONE_RUN);
+      stream.committedEnd = Math.max(stream.committedEnd, nextOffset);
+    }
+    return stream.committedEnd;
+  }
+  return {
+    unflushed: NO_RECORDS,
+    unflushedTotals: () => NO_TOTALS,
+    durableNextOffset: (_streamId, stored) => Math.max(stored.nextOffset, stored.firstOffset),
+    look: () => undefined,
+    assignedEnd: () => NOTHING_ASSIGNED,
+    endBeyond,
+    isUnassigned: () => false,
+    whenPlaced: () => undefined,
+    hasUncommitted: (streamId) => uncommitted?.firstOffset(streamId) !== undefined,
+    trim: async (stream, beforeOffset) => {
+      const end = await endBeyond(stream, beforeOffset - 1);
+      if (beforeOffset > end) throw outOfRange(stream.name, beforeOffset, end);
+      await trimming().trim(stream.streamId, () => coordinator.trim(stream.streamId, beforeOffset));
+    },
+    truncator: ({ name }) => {
+      throw new MillraceError(
+        'ERR_MILLRACE_UNSUPPORTED',
+        `${name}: truncation is not supported in a store without a WAL: trim or delete the stream instead`,
+        { details: { stream: name } },
+      );
+    },
+    catchUp: () => Promise.resolve(),
+    deleted: () => undefined,
+    released: () => undefined,
+  };
+}

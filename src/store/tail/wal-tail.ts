@@ -1,0 +1,157 @@
+/** The streams of a store with a WAL: their newest records and truncations may be in no segment yet. */
+import { ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
+import { unlessGone } from '../../coordinator/unless-gone.ts';
+import { outOfRange } from '../../errors/offset-checks.ts';
+import type { UnflushedRecords } from '../../read/batch-cursor.ts';
+import type { Followers } from '../../read/followers.ts';
+import type { StoredEnd, StoredRange, UnflushedTotals } from '../../read/stream-info.ts';
+import { Truncations } from '../../read/truncations.ts';
+import type { StreamDescription } from '../../record/stream-config.ts';
+import type { StreamState, StreamTail, Truncation } from '../../stream/tail.ts';
+import type { Trimming } from '../maintenance/trimming.ts';
+import type { RecoveredStream } from '../recovery/recovered-streams.ts';
+import type { WalStoreWriter } from '../writer/store-writer.ts';
+
+export interface WalTailParts {
+  readonly followers: Followers;
+  readonly recovered: ReadonlyMap<number, RecoveredStream>;
+  trimming(): Trimming;
+}
+
+export class WalTail implements StreamTail {
+  readonly unflushed: UnflushedRecords;
+  readonly #writer: WalStoreWriter;
+  readonly #parts: WalTailParts;
+  readonly #truncations = new Truncations();
+
+  constructor(writer: WalStoreWriter, parts: WalTailParts) {
+    this.#writer = writer;
+    this.#parts = parts;
+    this.unflushed = unflushedRecords(writer, this.#truncations);
+    for (const [streamId, { truncated }] of parts.recovered) {
+      for (const end of truncated) this.#truncations.add(streamId, end);
+    }
+  }
+
+  unflushedTotals(streamId: number, stored: StoredRange): UnflushedTotals {
+    const { memtable, durableEnd } = this.#writer.memoryOf(streamId);
+    const totals = memtable.totals(streamId, stored, durableEnd);
+    return { ...totals, voidFrom: this.#truncations.voidFrom(streamId, stored.epoch) };
+  }
+
+  durableNextOffset(streamId: number, stored: StoredRange): number {
+    const { memtable, durableEnd } = this.#writer.memoryOf(streamId);
+    const inMemory = memtable.durableNextOffset(streamId, durableEnd);
+    const end = inMemory ?? Math.min(stored.nextOffset, this.#truncations.voidFrom(streamId, stored.epoch));
+    return Math.max(end, stored.firstOffset);
+  }
+
+  look(streamId: number): void {
+    this.#writer.memoryOf(streamId);
+  }
+
+  assignedEnd(stream: StoredEnd): StoredEnd {
+    return stream;
+  }
+
+  endBeyond(stream: StreamState): number {
+    return stream.nextOffset;
+  }
+
+  isUnassigned(stream: StreamState, offset: number): boolean {
+    // Whoever was told of a record by a producer in another thread may be here before this thread was woken.
+    if (offset >= stream.nextOffset) this.look(stream.streamId);
+    return offset >= stream.nextOffset;
+  }
+
+  whenPlaced(stream: StreamState, offset: number): Promise<void> | undefined {
+    const { lane } = this.#writer;
+    const isQueued = this.isUnassigned(stream, offset) && offset < stream.nextOffset + lane.queuedRecordsOf(stream);
+    return isQueued ? lane.drained() : undefined;
+  }
+
+  /** An append in the ring is acknowledged by the WAL, whatever becomes of its stream. */
+  hasUncommitted(): boolean {
+    return false;
+  }
+
+  async trim(stream: StreamState, beforeOffset: number): Promise<void> {
+    const check = (): void => {
+      if (beforeOffset > stream.nextOffset) throw outOfRange(stream.name, beforeOffset, stream.nextOffset);
+    };
+    check();
+    await this.#parts.trimming().trim(stream.streamId, () => {
+      check();
+      return this.#trimUnflushed(stream, beforeOffset);
+    });
+  }
+
+  truncator(stream: StreamState): (truncation: Truncation) => Promise<void> {
+    return (truncation) => this.#parts.trimming().exclusively(() => this.#truncate(stream, truncation));
+  }
+
+  async catchUp(stream: StreamState): Promise<void> {
+    const { manifest, trackers } = this.#writer;
+    const { firstOffset } = await manifest.findRuns(stream.streamId, 0, ONE_RUN);
+    if (firstOffset > stream.firstOffset) await trackers.trimmed(stream.streamId, firstOffset);
+  }
+
+  deleted({ streamId, config }: StreamDescription): void {
+    this.#truncations.drop(streamId);
+    if (config.deletionDeadline === undefined) return;
+    // A deleted stream has no deletion deadline any more, so its unflushed records are kept out of segments.
+    const { lane, flush } = this.#writer;
+    flush.omitted.add(streamId);
+    const forget = (): void => lane.holds.afterFlush(() => flush.omitted.delete(streamId));
+    if (lane.hasQueue) lane.drained().then(forget, forget);
+    else forget();
+  }
+
+  released(streamId: number): void {
+    this.#truncations.drop(streamId);
+  }
+
+  async #truncate(stream: StreamState, { nextOffset, queued, config }: Truncation): Promise<void> {
+    const { streamId, name } = stream;
+    const writer = this.#writer;
+    const { firstOffset } = await writer.manifest.findRuns(streamId, 0, ONE_RUN);
+    if (nextOffset < firstOffset) throw outOfRange(name, nextOffset, firstOffset);
+    const placed = queued();
+    await writer.laneFor(streamId).truncate(stream, nextOffset, (epoch) => {
+      this.#truncations.add(streamId, { nextOffset, epoch });
+      this.#parts.followers.wake(streamId);
+      writer.trackers.of(stream).cut(nextOffset, firstOffset);
+      placed();
+    });
+    // A trim of nothing stays pending, with its time, until the truncation is committed: that starts the deadline.
+    if (config().deletionDeadline !== undefined) await unlessGone(this.#trimUnflushed(stream, 0), undefined);
+  }
+
+  /** Trims without a flush. No truncation of the stream may be under way. */
+  async #trimUnflushed({ streamId, epoch, nextOffset }: StreamState, beforeOffset: number): Promise<Trimmed> {
+    const writer = this.#writer;
+    // A crash must not keep the trim and lose the appends before it. A producer's lane shows only durable frames.
+    const { memtable, durableEnd } = writer.memoryOf(streamId);
+    const position = memtable.positionOf(streamId, nextOffset - 1);
+    if (position !== undefined && position >= durableEnd) await writer.lane.whenDurable(position + 1);
+    const trimmed = await writer.manifest.trimUnflushed(streamId, beforeOffset, epoch);
+    writer.memoryOf(streamId).memtable.trim(streamId, trimmed.firstOffset);
+    return trimmed;
+  }
+}
+
+function unflushedRecords(writer: WalStoreWriter, truncations: Truncations): UnflushedRecords {
+  return {
+    firstOffset: (streamId) => writer.memoryOf(streamId).memtable.firstOffset(streamId),
+    voidFrom: (streamId, storedEpoch) => truncations.voidFrom(streamId, storedEpoch),
+    truncations: (streamId, since) => truncations.since(streamId, since),
+    read: (streamId, offset, maxBytes) => {
+      const { memtable, durableEnd } = writer.memoryOf(streamId);
+      return memtable.read(streamId, offset, durableEnd, maxBytes);
+    },
+    readBefore: (streamId, end, maxBytes) => {
+      const { memtable, durableEnd } = writer.memoryOf(streamId);
+      return memtable.readBefore(streamId, end, durableEnd, maxBytes);
+    },
+  };
+}
