@@ -17,6 +17,7 @@ export type { Schedule } from './in-process-wal.ts';
 export { RingSupply, SimulatedEnvironment, type SimulatedEnvironmentOptions } from './simulated-environment.ts';
 export { SimulatedTime } from './simulated-time.ts';
 export { openIn } from '../store/open/open.ts';
+export { openMemoryCoordinator } from './memory-coordinator.ts';
 export { coordinatorBehind } from './faulty-coordinator.ts';
 export { FaultyObjectStore, type ObjectFault } from './faulty-object-store.ts';
 export { type FaultRates, SERVICE_FAULTS, type ServiceFault, UnreliableService } from './unreliable-service.ts';

@@ -12,7 +12,7 @@ import { after, before, suite, test } from 'node:test';
 import ts from 'typescript';
 import { open } from '../../src/index.ts';
 import { temporaryDirectory, type TemporaryDirectory } from '../support/temporary-directory.ts';
-import { type Page, pageAt, programOf, ROOT, runnablePages, scriptOf, storesIn } from './snippets.ts';
+import { fileNameOf, type Page, pageAt, programOf, ROOT, runnablePages, scriptOf, storesIn } from './snippets.ts';
 
 const RUN_MS_MAX = 300_000;
 /** Pages that are about other machines: all of their snippets are fragments. */
@@ -40,7 +40,7 @@ function writeTypedModules(folder: string, pages: readonly Page[]): string[] {
     ];
   });
   return modules.map(({ page, line, code }) => {
-    const file = join(folder, `${basename(page.path, '.md')}.${String(line)}.mts`);
+    const file = join(folder, fileNameOf(code) ?? `${basename(page.path, '.md')}.${String(line)}.mts`);
     writeFileSync(file, `${code}\nexport {};\n`);
     return file;
   });

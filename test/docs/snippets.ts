@@ -34,6 +34,11 @@ export function pageAt(path: string): Page {
   return { path, snippets };
 }
 
+/** A fragment that begins with `// fragment: the file NAME` is a module that other fragments may import. */
+export function fileNameOf(code: string): string | undefined {
+  return /^\s*\/\/ fragment: the file (\S+)$/m.exec(code)?.[1];
+}
+
 /** The pages whose snippets run. Each guide is one; others are named. */
 export function runnablePages(): Page[] {
   const guides = join(ROOT, 'docs/guides');

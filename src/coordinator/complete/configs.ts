@@ -1,4 +1,4 @@
-/** What timers need to know about the configs of all streams. Without `streamRules` and `dueStreams` they are listed. */
+/** What timers need to know about all configs. Without `streamRules` and `dueStreams`, the streams are listed. */
 import { haveSameSettings, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
 import type { Coordinator, StreamRules } from '../coordinator.ts';
 import { selectStreams } from '../select-streams.ts';
