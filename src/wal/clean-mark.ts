@@ -76,7 +76,8 @@ export function readCleanMark(place: LanePlace, flushed: LaneStart): CleanMark |
     mark.sound &&
     mark.flushed.slotSequence === flushed.slotSequence &&
     mark.flushed.blockSequence === flushed.blockSequence &&
-    mark.start.slotSequence > flushed.slotSequence;
+    mark.start.slotSequence > flushed.slotSequence &&
+    mark.start.blockSequence === flushed.blockSequence + 1;
   return holds ? { start: mark.start, flushed: mark.flushed } : undefined;
 }
 

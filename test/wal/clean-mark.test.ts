@@ -60,6 +60,15 @@ test('a mark of another store, lane or time is taken away and not believed', () 
     assert.equal(existsSync(join(directory, cleanMarkName(0))), false);
   }));
 
+test('a mark that does not go on with the block after the flushed one is not believed', () =>
+  withTemporaryDirectory((directory) => {
+    const place = placeIn(directory);
+    for (const blockSequence of [89, 91, 2 ** 60]) {
+      writeCleanMark(place, { start: { ...start, blockSequence }, flushed });
+      assert.equal(takeCleanMark(place, flushed), undefined, `block ${blockSequence}`);
+    }
+  }));
+
 test('a mark with any bit flipped, or cut at any length, is not believed', () =>
   withTemporaryDirectory((directory) => {
     const place = placeIn(directory);
