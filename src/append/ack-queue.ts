@@ -2,6 +2,7 @@
  * Who waits for which block. A block has one promise, and the promise of each append is derived from it: that takes no
  * resolving functions, and reactions run in the order in which they were added, which is log order.
  */
+import { assert } from '../base/assert.ts';
 import { capture, capturedReject, capturedResolve } from '../base/promise-ends.ts';
 
 type Resolve = (offset: number) => void;
@@ -66,6 +67,23 @@ interface Mark {
 export class AckQueue {
   #open: BlockAcks | undefined;
   readonly #marks: Mark[] = [];
+  /** One past the last published block, and the log position of its end. */
+  #nextBlock: number;
+  #logEnd: number;
+  /** One past the last durable block. */
+  #durableBlocks: number;
+
+  /** `nextBlock` and `logEnd`: where the log begins. */
+  constructor(nextBlock: number, logEnd: number) {
+    this.#nextBlock = nextBlock;
+    this.#logEnd = logEnd;
+    this.#durableBlocks = nextBlock;
+  }
+
+  /** One past the last block that was settled. */
+  get durableBlocks(): number {
+    return this.#durableBlocks;
+  }
 
   /** Resolves with `offset` when the block that is open now is durable. */
   add(offset: number): Promise<number> {
@@ -79,6 +97,10 @@ export class AckQueue {
 
   /** The open block was published: it carries all entries so far. */
   mark(nextBlock: number, logEnd: number): void {
+    assert(nextBlock === this.#nextBlock + 1, 'blocks are published one after the other');
+    assert(logEnd >= this.#logEnd, 'the end of the log never goes back');
+    this.#nextBlock = nextBlock;
+    this.#logEnd = logEnd;
     this.#marks.push({ nextBlock, logEnd, acks: this.#open });
     this.#open = undefined;
   }
@@ -93,6 +115,9 @@ export class AckQueue {
    * log is durable; `undefined` when no published block became durable.
    */
   settle(nextBlock: number): number | undefined {
+    assert(nextBlock <= this.#nextBlock, 'only published blocks are durable');
+    assert(nextBlock >= this.#durableBlocks, 'a durable block stays durable');
+    this.#durableBlocks = nextBlock;
     let logEnd: number | undefined;
     let settled = 0;
     for (const mark of this.#marks) {

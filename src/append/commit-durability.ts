@@ -41,6 +41,7 @@ export class CommitDurability implements Durability {
   /** Of the filling that is open. */
   #open: Entry[] = [];
   readonly #sealed = new Map<number, readonly Entry[]>();
+  #lastSealed = -1;
   /** Of the last commits, newest first: an append that is spread over several begins in an earlier one. */
   readonly #outcomes: RunOutcomes[] = [];
   #durableEnd: number;
@@ -78,14 +79,19 @@ export class CommitDurability implements Durability {
 
   /** The open filling ended: its entries wait for its commit. */
   sealed(slotSequence: number): void {
+    assert(slotSequence > this.#lastSealed, 'fillings are sealed in log order');
+    this.#lastSealed = slotSequence;
     this.#sealed.set(slotSequence, this.#open);
     this.#open = [];
   }
 
   /** A filling is committed, or holds nothing to commit. */
   committed(slot: SealedSlot, outcomes: RunOutcomes): void {
+    // A commit that was under way at the failure may still succeed. Its appends were rejected then.
+    if (this.#failure !== undefined) return;
     const entries = this.#sealed.get(slot.slotSequence);
     assert(entries !== undefined, 'a filling is sealed before it is committed');
+    assert(this.#sealed.keys().next().value === slot.slotSequence, 'fillings are committed in log order');
     this.#sealed.delete(slot.slotSequence);
     this.#durableEnd = logPosition(slot.slotSequence, slot.endPosition);
     this.#outcomes.unshift(outcomes);

@@ -75,9 +75,8 @@ export class WalDurability implements Durability {
   readonly #words: LaneWords;
   readonly #observer: DurabilityObserver;
   readonly #waitDurable: WaitDurable;
-  readonly #acks = new AckQueue();
+  readonly #acks: AckQueue;
   readonly #waits = new DurableWaits();
-  #durableBlocks: number;
   #durableEnd: number;
   #waiting = false;
   #failure: Error | undefined;
@@ -93,7 +92,7 @@ export class WalDurability implements Durability {
     this.#words = words;
     this.#observer = observer;
     this.#waitDurable = waitDurable;
-    this.#durableBlocks = nextBlock;
+    this.#acks = new AckQueue(nextBlock, logEnd);
     this.#durableEnd = logEnd;
   }
 
@@ -133,8 +132,7 @@ export class WalDurability implements Durability {
 
   /** Takes over what the WAL worker has published. */
   poll(): void {
-    this.#durableBlocks = this.#words.durableBlocks(this.#durableBlocks);
-    const logEnd = this.#acks.settle(this.#durableBlocks);
+    const logEnd = this.#acks.settle(this.#words.durableBlocks(this.#acks.durableBlocks));
     if (logEnd === undefined) return;
     this.#durableEnd = logEnd;
     this.#waits.settle(logEnd);
@@ -142,7 +140,7 @@ export class WalDurability implements Durability {
   }
 
   #wait(): void {
-    const wait = this.#waitDurable(this.#words, this.#durableBlocks);
+    const wait = this.#waitDurable(this.#words, this.#acks.durableBlocks);
     if (wait === undefined) nextTick(this.#onDurable);
     else void wait.then(this.#onDurable);
   }

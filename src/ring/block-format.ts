@@ -129,6 +129,15 @@ export function blockSequenceAt(view: DataView, at: number): number {
   return readUint64(view, at + BLOCK_SEQUENCE);
 }
 
+/** Whether the producer's header at `at` is that of this block, at this position of this filling. */
+export function isBlockAt(view: DataView, at: number, block: number, slotSequence: number, position: number): boolean {
+  return (
+    blockSequenceAt(view, at) === block &&
+    readUint64(view, at + SLOT_SEQUENCE) === slotSequence &&
+    view.getUint32(at + POSITION, true) === position
+  );
+}
+
 /** The bytes a block occupies: header, payload and padding. */
 export function blockBytes(payloadBytes: number): number {
   return alignUp(BLOCK_HEADER_BYTES + payloadBytes, PAGE_BYTES);

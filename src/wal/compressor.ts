@@ -6,7 +6,7 @@ import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import { giveBackChunkMemory, type ChunkMemory, takeChunkMemory } from '../codec/chunk-memory.ts';
 import { COMPRESSED_SHARE_MAX } from '../limits/limits.ts';
-import { BLOCK_HEADER_BYTES, blockBytes, markCompressed, payloadBytesAt } from '../ring/block-format.ts';
+import { BLOCK_HEADER_BYTES, blockBytes, isBlockAt, markCompressed, payloadBytesAt } from '../ring/block-format.ts';
 import { type Area, CompressedAreas } from '../ring/compressed-areas.ts';
 import { type RingGeometry, slotBase } from '../ring/geometry.ts';
 import { type BlockPlace, HandoverWords } from '../ring/handover-words.ts';
@@ -64,6 +64,7 @@ class LaneCompressor {
     if (this.#words.closedBlocks(next.block) === next.block) return;
     const place = followSlot(this.#words, this.#geometry, next);
     const at = slotBase(this.#geometry, place.slotSequence) + place.position;
+    assert(isBlockAt(this.#view, at, place.block, place.slotSequence, place.position), 'blocks are passed on in order');
     const position = place.position + blockBytes(payloadBytesAt(this.#view, at));
     const area = this.#areas.take(place.slotSequence);
     if (area !== undefined) this.#compress(at, place, area);

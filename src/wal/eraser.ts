@@ -3,6 +3,7 @@
  * commits, on the same thread, so the two never write at once. See `docs/internals/formats/wal.md`.
  */
 import { join } from 'node:path';
+import { assert } from '../base/assert.ts';
 import { PAGE_BYTES, viewOf } from '../base/bytes.ts';
 import type { FileHandle, FileSystem } from '../base/file-system.ts';
 import { allocatePages } from '../base/page-memory.ts';
@@ -114,6 +115,9 @@ export class SlotEraser {
   }
 
   #overwrite(lane: LaneErasure, slotIndex: number, position: number, content: Uint8Array): void {
+    const end = position + content.length;
+    assert(position >= FIRST_BLOCK_POSITION && end <= lane.geometry.slotBytes, 'erasure touches only block pages');
+    assert(!overlaps(this.#needed(lane, slotIndex), position, end), 'erasure leaves what recovery needs');
     const path = this.#pathOf(lane, slotIndex);
     const served = this.#writerOf(lane.lane)?.handleOf(slotIndex);
     try {
@@ -130,6 +134,11 @@ export class SlotEraser {
       throw writeFailure(path, error);
     }
   }
+}
+
+function overlaps(ranges: readonly FileRange[], from: number, to: number): boolean {
+  for (const range of ranges) if (range.from < to && from < range.to) return true;
+  return false;
 }
 
 /** The last range below `limit` that is not `needed`. */

@@ -53,6 +53,11 @@ export class GrowingFile implements SlotWriteHandle {
     }
   }
 
+  /** The size that the header states. All of it is durable. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   get isGrown(): boolean {
     return this.#bytes >= this.#slotBytes;
   }
@@ -74,6 +79,8 @@ export class GrowingFile implements SlotWriteHandle {
   grow(bytes: number, kept = 0): void {
     const header = readSlotHeader(viewOf(this.#header));
     assert(bytes > this.#bytes && bytes <= this.#slotBytes, 'a file grows within its slot');
+    assert(bytes % PAGE_BYTES === 0 && kept % PAGE_BYTES === 0, 'a file grows by whole pages');
+    assert(header.fileBytes === this.#bytes, 'only growth changes the header of an open file');
     try {
       this.#writeZeros(Math.max(this.#bytes, kept), bytes);
       // Also after direct writes: a new size is in the journal, which only a sync checks.

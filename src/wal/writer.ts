@@ -13,6 +13,7 @@ import {
   BLOCK_HEADER_BYTES,
   blockBytes,
   blockSeed,
+  isBlockAt,
   payloadBytesAt,
   placeBlock,
   sealBlock,
@@ -164,6 +165,8 @@ class LaneWriter implements WrittenLane {
     const writable = this.#handover?.writable(next, closed, end) ?? closed;
     if (writable === next.block) return 0;
     const { from, length, isCompressed, behind } = this.#batch(writable, end);
+    assert(behind.block <= closed, 'only closed blocks are written');
+    assert(next.position + length <= behind.position, 'a write ends before the place of the next block');
     this.handleOf(slotIndex).cover(behind.position);
     const begun = this.#now();
     this.#write(from, next.position, length);
@@ -221,6 +224,7 @@ class LaneWriter implements WrittenLane {
     const from = first ?? base + position;
     let length = 0;
     for (; block < writable && position < end; block += 1) {
+      assert(isBlockAt(this.#view, base + position, block, slotSequence, position), 'blocks are written without gaps');
       const payloadBytes = payloadBytesAt(this.#view, base + position);
       const bytes = blockBytes(payloadBytes);
       assert(position + bytes <= end, 'a block ends inside its slot');
@@ -254,11 +258,13 @@ class LaneWriter implements WrittenLane {
   #write(from: number, position: number, length: number): void {
     const { slotSequence } = this.#next;
     const slotIndex = slotIndexOf(this.#assignment.geometry, slotSequence);
-    const { file, mode } = this.handleOf(slotIndex);
+    const { file, mode, bytes: fileBytes } = this.handleOf(slotIndex);
+    assert(position + length <= fileBytes, 'a write stays within the size that the header of its file states');
     if (this.#written[slotIndex]?.slotSequence !== slotSequence)
       this.#written[slotIndex] = { slotSequence, ranges: [] };
     const { ranges } = this.#written[slotIndex];
     const last = ranges.at(-1);
+    assert(position >= (last?.to ?? FIRST_BLOCK_POSITION), 'a write leaves the header and durable blocks as they are');
     if (last?.to === position) last.to += length;
     else ranges.push({ from: position, to: position + length });
     this.#eraser.wrote(file.path, position + length);

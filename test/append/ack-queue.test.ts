@@ -14,7 +14,7 @@ function enqueue(queue: AckQueue, offset: number, hasPromise: boolean): Promise<
 
 describe('the queue of acknowledgements', () => {
   it('settles what the durable blocks carry, in order, and nothing behind', async () => {
-    const queue = new AckQueue();
+    const queue = new AckQueue(0, 0);
     const settled: number[] = [];
     for (const block of [1, 2, 3]) {
       for (const entry of [0, 1]) void queue.add(block * 10 + entry).then((offset) => settled.push(offset));
@@ -26,38 +26,61 @@ describe('the queue of acknowledgements', () => {
     assert.deepEqual(settled, [10, 11, 20, 21]);
     assert.equal(queue.hasMarks, true);
     assert.equal(queue.settle(2), undefined);
-    assert.equal(queue.settle(9), 3000);
+    assert.equal(queue.settle(3), 3000);
     await turn();
     assert.deepEqual(settled, [10, 11, 20, 21, 30, 31]);
     assert.equal(queue.hasMarks, false);
   });
 
   it('leaves entries of the open block waiting', async () => {
-    const queue = new AckQueue();
+    const queue = new AckQueue(0, 0);
     const settled: number[] = [];
     void queue.add(1).then((offset) => settled.push(offset));
     queue.mark(1, 100);
     const open = queue.add(2).then((offset) => settled.push(offset));
-    assert.equal(queue.settle(5), 100);
+    assert.equal(queue.settle(1), 100);
     await turn();
     assert.deepEqual(settled, [1]);
     queue.mark(2, 200);
-    assert.equal(queue.settle(5), 200);
+    assert.equal(queue.settle(2), 200);
     await open;
     assert.deepEqual(settled, [1, 2]);
   });
 
   it('says how far the log is durable also for blocks that nobody waits for', () => {
-    const queue = new AckQueue();
+    const queue = new AckQueue(0, 0);
     queue.mark(1, 100);
     queue.mark(2, 200);
     assert.equal(queue.settle(1), 100);
     assert.equal(queue.settle(2), 200);
   });
 
+  it('asserts that blocks are published in order', () => {
+    const queue = new AckQueue(7, 100);
+    for (const nextBlock of [7, 9]) assert.throws(() => queue.mark(nextBlock, 200), /one after the other/);
+    assert.throws(() => queue.mark(8, 99), /never goes back/);
+    queue.mark(8, 200);
+    assert.throws(() => queue.mark(8, 300), /one after the other/);
+    assert.throws(() => queue.mark(9, 199), /never goes back/);
+  });
+
+  it('acknowledges nothing on the word of a durable count that passes what is published, or goes back', async () => {
+    const queue = new AckQueue(7, 100);
+    const settled: number[] = [];
+    for (const nextBlock of [8, 9]) {
+      void queue.add(nextBlock).then((offset) => settled.push(offset));
+      queue.mark(nextBlock, 100 * nextBlock);
+    }
+    queue.settle(8);
+    assert.throws(() => queue.settle(10), /only published blocks/);
+    assert.throws(() => queue.settle(7), /stays durable/);
+    await turn();
+    assert.deepEqual(settled, [8]);
+  });
+
   for (const hasPromise of [false, true]) {
     it(`rejects all but what was just settled, ${hasPromise ? 'given' : 'making'} the promises`, async () => {
-      const queue = new AckQueue();
+      const queue = new AckQueue(0, 0);
       const appends = [0, 1, 2].map((offset) => {
         const append = enqueue(queue, offset, hasPromise);
         if (offset < 2) queue.mark(offset + 1, offset);
@@ -66,7 +89,7 @@ describe('the queue of acknowledgements', () => {
       queue.settle(1);
       queue.rejectAll('why');
       assert.deepEqual(await Promise.all(appends), [0, 'why', 'why']);
-      assert.equal(queue.settle(9), undefined);
+      assert.equal(queue.settle(2), undefined);
     });
   }
 
@@ -78,7 +101,7 @@ describe('the queue of acknowledgements', () => {
     );
     await fc.assert(
       fc.asyncProperty(fc.array(action, { minLength: 5, maxLength: 40, size: 'max' }), async (actions) => {
-        const queue = new AckQueue();
+        const queue = new AckQueue(0, 0);
         const settled: number[] = [];
         const entriesThrough = [0];
         let pushed = 0;

@@ -58,4 +58,26 @@ describe('appends without a WAL', () => {
     durability.committed(slotOf(0), new Map([[ORDERS, [{ localOffset: 0, refused }]]]));
     assert.deepEqual(answers, ['ERR_MILLRACE_CONFLICT', 'ERR_MILLRACE_STREAM_NOT_FOUND']);
   });
+
+  it('are not acknowledged by a commit that passes an older one', () => {
+    const { durability, answers, append } = start();
+    for (const slotSequence of [0, 1]) {
+      append(ORDERS, slotSequence);
+      durability.sealed(slotSequence);
+    }
+    assert.throws(() => durability.sealed(1), /sealed in log order/);
+    const outcomes = new Map([[ORDERS, [{ localOffset: 1, shift: 0 }]]]);
+    assert.throws(() => durability.committed(slotOf(1), outcomes), /committed in log order/);
+    assert.throws(() => durability.committed(slotOf(2), outcomes), /sealed before/);
+    assert.deepEqual([answers, durability.durableEnd], [[], 0]);
+  });
+
+  it('keep the error of a failure when their commit succeeds after it', () => {
+    const { durability, answers, append } = start();
+    append(ORDERS, 0);
+    durability.sealed(0);
+    durability.fail(new MillraceError('ERR_MILLRACE_LOCKED', 'the lock was lost'));
+    durability.committed(slotOf(0), new Map([[ORDERS, [{ localOffset: 0, shift: 0 }]]]));
+    assert.deepEqual(answers, ['ERR_MILLRACE_LOCKED']);
+  });
 });
