@@ -89,3 +89,22 @@ test('a sender that is seen to retry has two minutes for the missing id', () => 
   assert.equal(refusals.missing(0, [4], 119_999), 1);
   assert.equal(refusals.missing(0, [2], 120_000), undefined);
 });
+
+test('ids that are held back are awaited too, and do not prolong the wait', () => {
+  const refusals = refusing(1);
+  assert.equal(refusals.block(1, [2]).code, FULL.code);
+  assert.equal(refusals.missing(0, [3], 4_999), 1);
+  assert.equal(refusals.missing(1, [3], 4_999), 2);
+  assert.equal(refusals.missing(1, [3], 5_000), undefined);
+});
+
+test('a gap that another thread left is remembered if it holds a refused id', () => {
+  const refusals = refusing(1, 6);
+  refusals.passed([
+    [1, 1],
+    [3, 3],
+    [5, 6],
+  ]);
+  for (const id of [0, 2, 3, 4, 7]) refusals.checkDuplicate(id);
+  for (const id of [1, 6]) assert.throws(() => refusals.checkDuplicate(id), SKIPPED);
+});

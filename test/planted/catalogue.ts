@@ -8,13 +8,16 @@ import { FLUSH_BUGS } from './bugs/flush.ts';
 import { OBJECT_BUGS } from './bugs/objects.ts';
 import { OWNERSHIP_BUGS } from './bugs/ownership.ts';
 import { POSTGRES_BUGS } from './bugs/postgres.ts';
+import { PUBLISHER_BUGS } from './bugs/publishers.ts';
 import { RING_BUGS } from './bugs/ring.ts';
 import { SEGMENT_BUGS } from './bugs/segment.ts';
+import { SLOT_FILE_BUGS } from './bugs/slot-files.ts';
 import { STORE_BUGS } from './bugs/store.ts';
 import { WAL_BUGS } from './bugs/wal.ts';
 
 export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...WAL_BUGS,
+  ...SLOT_FILE_BUGS,
   ...COMPRESSION_BUGS,
   ...RING_BUGS,
   ...FLUSH_BUGS,
@@ -25,6 +28,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...STORE_BUGS,
   ...OWNERSHIP_BUGS,
   ...BATCH_BUGS,
+  ...PUBLISHER_BUGS,
   ...POSTGRES_BUGS,
 ];
 

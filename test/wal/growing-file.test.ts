@@ -5,7 +5,7 @@ import { PAGE_BYTES, viewOf } from '../../src/base/bytes.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
-import { randomSurvival } from '../../src/testing/disk/power-loss.ts';
+import { randomSurvival, survivingPages } from '../../src/testing/disk/power-loss.ts';
 import { type DiskSnapshot, SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { limitGrowth, preallocate } from '../../src/wal/growing-file.ts';
 import { readSlotHeader } from '../../src/wal/slot-format.ts';
@@ -119,6 +119,15 @@ test('growth that fills the disk gives the room back', async () => {
   disk.onCall = ({ operation }) => (operation === 'write' ? { bytes: 3 * PAGE_BYTES } : undefined);
   assert.throws(() => lane.batch(1, 'x'.repeat(50_000)), { code: 'ERR_MILLRACE_DISK_FULL' });
   assert.equal(sizeOf(disk), SMALL.fileBytes);
+});
+
+test('the size in a header is durable as soon as the file has grown', async () => {
+  const disk = newDisk(false);
+  const lane = await SteppedLane.open(disk, SMALL);
+  lane.batch(1, 'x');
+  assert.ok(lane.writer.growAhead());
+  const nothingUnsynced = survivingPages(() => false);
+  assert.equal(headerOf(SimulatedDisk.afterPowerLoss(disk.snapshot(), nothingUnsynced)).fileBytes, sizeOf(disk));
 });
 
 test('commits of a lane that has idle moments only overwrite', async () => {
