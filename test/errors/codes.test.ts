@@ -1,30 +1,28 @@
-/** Every error code is documented once, and provoked by a test. */
+/** Every error code is documented once, and expected by an assertion of some test. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { ERROR_CODES, type ErrorCode } from '../../src/errors/codes.ts';
+import { expectedCodes } from './expected-codes.ts';
 
 const ROOT = join(import.meta.dirname, '..', '..', '..');
 
-/** Codes whose tests are still to be written. The list only shrinks: a code that a test provokes has to leave it. */
-const NOT_YET_PROVOKED: readonly ErrorCode[] = [];
-
 const codes = Object.keys(ERROR_CODES) as ErrorCode[];
 
-/** Everything under test/ but this file, as one text. */
-function testSources(): string {
+/** The codes that no test file expects. Parses only files that name one which is still missing. */
+function unexpectedCodes(): ErrorCode[] {
   const folder = join(ROOT, 'test');
-  return readdirSync(folder, { recursive: true, encoding: 'utf8' })
-    .filter((path) => path.endsWith('.ts') && path !== join('errors', 'codes.test.ts'))
-    .map((path) => readFileSync(join(folder, path), 'utf8'))
-    .join('\n');
-}
-
-/** A longer code does not count for a shorter one that it starts with. */
-function mentions(text: string, code: ErrorCode): number {
-  return text.match(new RegExp(`\\b${code}\\b`, 'g'))?.length ?? 0;
+  let missing = codes;
+  for (const path of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
+    if (!path.endsWith('.test.ts') || path === join('errors', 'codes.test.ts')) continue;
+    const text = readFileSync(join(folder, path), 'utf8');
+    if (!missing.some((code) => text.includes(code))) continue;
+    const expected = expectedCodes(text);
+    missing = missing.filter((code) => !expected.has(code));
+  }
+  return missing;
 }
 
 suite('error codes', () => {
@@ -40,14 +38,34 @@ suite('error codes', () => {
     assert.equal(status, 0, stderr);
   });
 
-  test('each is provoked by a test', (context) => {
-    const text = testSources();
-    const unprovoked = codes.filter((code) => mentions(text, code) === 0);
-    for (const code of NOT_YET_PROVOKED) context.diagnostic(`not provoked yet: ${code}`);
-    const missing = unprovoked.filter((code) => !NOT_YET_PROVOKED.includes(code));
-    assert.ok(missing.length === 0, `no test provokes ${missing.join(', ')}`);
-    const done = NOT_YET_PROVOKED.filter((code) => !unprovoked.includes(code));
-    assert.ok(done.length === 0, `now provoked, take off NOT_YET_PROVOKED: ${done.join(', ')}`);
+  test('each is expected by an assertion that fails unless the code is raised', () => {
+    assert.deepEqual(unexpectedCodes(), []);
+  });
+
+  test('a code counts where an assertion needs it, and not where a test only names or creates it', () => {
+    const code = 'ERR_MILLRACE_CLOSED';
+    for (const text of [
+      `await assert.rejects(work(), coded('${code}', 'a word'));`,
+      `const CLOSED = { code: '${code}' }; assert.throws(work, CLOSED);`,
+      `assert.deepEqual([answer.status, answer.code], [503, '${code}']);`,
+      `assert.match(stderr, /^millrace: ${code}: /);`,
+      `assert.ok(isMillraceError(error, '${code}'));`,
+    ]) {
+      assert.deepEqual([...expectedCodes(text)], [code], text);
+    }
+    for (const text of [
+      `// assert.throws(work, coded('${code}'));`,
+      `const ALLOWED = ['${code}']; assert.ok(ALLOWED.includes(error.code));`,
+      `if (isMillraceError(error, '${code}')) return;`,
+      `assert.ok(!isMillraceError(error, '${code}'));`,
+      `assert.notEqual(error.code, '${code}');`,
+      `assert.equal(statusOf('${code}'), 503, '${code}');`,
+      `assert.equal(error?.code, isLate ? '${code}' : undefined);`,
+      `test('t', () => assert.rejects(failWith(new MillraceError('${code}', 'own')), coded('${code}')));`,
+      `const OWN = new MillraceError('${code}', 'own'); test('t', () => assert.throws(work, coded('${code}')));`,
+    ]) {
+      assert.deepEqual([...expectedCodes(text)], [], text);
+    }
   });
 
   test('each can be told from the others by its name', () => {
