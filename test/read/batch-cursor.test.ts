@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
 import type { RecordBatch, Store, Stream, StreamRecord } from '../../src/index.ts';
 import { anyShare } from '../support/any-share.ts';
 import { coded, collect, numbered, openStore, SMALL_WAL, texts } from '../support/test-store.ts';
+import { followerWaits } from './waiting-follower.ts';
 
 /** Takes records until `count` have come. */
 async function take(records: AsyncIterable<StreamRecord>, count: number): Promise<StreamRecord[]> {
@@ -123,7 +123,7 @@ test('an abort ends a reader that waits, with the reason as the cause', async (t
   ]) {
     const controller = new AbortController();
     const reading = read(controller.signal);
-    await sleep(20);
+    await followerWaits(t);
     controller.abort(reason);
     await assert.rejects(reading, (error: Error) => coded('ERR_MILLRACE_ABORTED')(error) && error.cause === reason);
     await assert.rejects(read(controller.signal), coded('ERR_MILLRACE_ABORTED'));
@@ -156,6 +156,7 @@ test('leaving a following loop, or returning its iterator while it waits, ends i
   const first = await iterator.next();
   assert.equal(first.done === true ? undefined : first.value.offset, 0);
   const waiting = iterator.next();
+  await followerWaits(t);
   assert.deepEqual(await iterator.return?.(), { value: undefined, done: true });
   assert.deepEqual(await waiting, { value: undefined, done: true });
   assert.deepEqual(await iterator.next(), { value: undefined, done: true });
@@ -165,10 +166,10 @@ test('closing the store ends readers that wait, and readers that are asked for m
   const store = await openStore(t);
   const stream = await store.stream('a');
   await stream.append('record 0');
-  const waiting = collect(stream.read({ follow: true }));
   const suspended = stream.readBatches();
   await suspended.next();
-  await sleep(10);
+  const waiting = collect(stream.read({ follow: true }));
+  await followerWaits(t);
   const closing = store.close();
   await assert.rejects(waiting, coded('ERR_MILLRACE_CLOSED'));
   await assert.rejects(suspended.next(), coded('ERR_MILLRACE_CLOSED'));
@@ -180,7 +181,7 @@ test('deleting a stream ends readers that wait at its end', async (t) => {
   const stream = await store.stream('a');
   await stream.append('record 0');
   const waiting = collect(stream.read({ follow: true }));
-  await sleep(10);
+  await followerWaits(t);
   await store.deleteStream('a');
   await assert.rejects(waiting, coded('ERR_MILLRACE_STREAM_NOT_FOUND'));
 });

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { RecordBatch, Stream, StreamRecord } from '../../src/index.ts';
 import { coded, collect, numbered, openStore } from '../support/test-store.ts';
+import { followerWaits } from './waiting-follower.ts';
 
 for (const reading of ['read', 'readBatches'] as const) {
   test(`${reading}: a return while calls of next wait answers them with the end, at once`, async (t) => {
@@ -11,7 +12,7 @@ for (const reading of ['read', 'readBatches'] as const) {
     const reader = stream[reading]({ follow: true });
     assert.equal((await reader.next()).done, false);
     const waiting = [reader.next(), reader.next()];
-    await new Promise(setImmediate);
+    await followerWaits(t);
     await reader.return?.(undefined);
     for (const answer of await Promise.all(waiting)) assert.deepEqual(answer, { value: undefined, done: true });
     await stream.append('1');

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { test, type TestContext } from 'node:test';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { MillraceError, type ReadOptions, type Stream } from '../../src/index.ts';
 import { until } from '../support/child-processes.ts';
 import { coded, openStore } from '../support/test-store.ts';
 import { watchedStores } from '../support/watched-stores.ts';
+import { followerWaits } from './waiting-follower.ts';
 
 const END = { value: undefined, done: true };
 
@@ -33,12 +33,15 @@ const STORES: Record<string, (t: TestContext) => Promise<Stream>> = {
 };
 
 /** A follower listens to its signal for as long as anything of it is left. */
-async function waiting<Kind>(start: (options: ReadOptions) => Kind): Promise<[Kind, () => Promise<void>]> {
+async function waiting<Kind>(
+  t: TestContext,
+  start: (options: ReadOptions) => Kind,
+): Promise<[Kind, () => Promise<void>]> {
   const { signal } = new AbortController();
   const follower = start({ follow: true, signal });
   const listens = (): boolean => getEventListeners(signal, 'abort').length > 0;
-  await until('the follower has begun', async () => listens());
-  for (let turn = 0; turn < 5; turn += 1) await nextTurn();
+  await followerWaits(t);
+  assert.ok(listens());
   return [follower, () => until('nothing is left of the follower', async () => !listens())];
 }
 
@@ -47,7 +50,7 @@ for (const [mode, streamOf] of Object.entries(STORES)) {
     const stream = await streamOf(t);
     for (const [kind, read] of Object.entries(KINDS)) {
       for (const way of ['return', 'throw']) {
-        const [{ records, next }, gone] = await waiting((options) => {
+        const [{ records, next }, gone] = await waiting(t, (options) => {
           const begun = read(stream, options);
           return { records: begun, next: begun.next() };
         });
@@ -63,7 +66,7 @@ for (const [mode, streamOf] of Object.entries(STORES)) {
   test(`${mode}, destroy ends a readable that waits, with its error if it has one`, async (t) => {
     const stream = await streamOf(t);
     for (const error of [undefined, new Error('enough')]) {
-      const [readable, gone] = await waiting((options) => stream.readable(options).resume());
+      const [readable, gone] = await waiting(t, (options) => stream.readable(options).resume());
       const errors: unknown[] = [];
       readable.on('error', (emitted) => errors.push(emitted));
       await new Promise((resolve) => readable.destroy(error).on('close', resolve));
