@@ -49,7 +49,7 @@ export const WORKLOADS: readonly Workload[] = [
   tailing,
   idleFollowers,
   trims,
-  openingAfterKill('open-after-kill', 128, { subject: 'ratio', bound: 'at most', limit: 59 }),
+  openingAfterKill('open-after-kill', 128, { subject: 'ratio', bound: 'at most', limit: 15 }),
   openingAfterKill('open-after-kill-500', 500),
   openingAfterClose,
   openingStream,

@@ -11,10 +11,10 @@ const BYTES = 512 * MIB;
 const BYTES_QUICK = 8 * MIB;
 const READ_BYTES = MIB;
 
-/** Ratios to the floor, by size. `npm run bench:peers` judges the default scan of 1 KiB records. */
-const TARGETS: Readonly<Record<string, { batches?: Target; read?: Target; reused?: Target }>> = {
+/** Ratios to the floor, by size. */
+const TARGETS: Readonly<Record<string, { batches?: Target; bytes?: Target; read?: Target; reused?: Target }>> = {
   '100': { batches: atLeast(0.41), read: atLeast(0.13) },
-  '1k': { reused: atLeast(0.17) },
+  '1k': { bytes: atLeast(0.17), reused: atLeast(0.17) },
 };
 
 export function scan(size: RecordSize): Workload {
@@ -28,7 +28,7 @@ export function scan(size: RecordSize): Workload {
       'reads a file of the same records through the page cache, 1 MiB at a time, and creates a view of each record',
     figures: [
       { name: 'readBatches', unit: 'records/s', better: 'higher', ...targeted(targets.batches) },
-      { name: 'readBatches bytes', unit: 'bytes/s', better: 'higher' },
+      { name: 'readBatches bytes', unit: 'bytes/s', better: 'higher', ...targeted(targets.bytes) },
       { name: 'reused bytes', unit: 'bytes/s', better: 'higher', ...targeted(targets.reused) },
       { name: 'read', unit: 'records/s', better: 'higher', ...targeted(targets.read) },
     ],
