@@ -115,12 +115,18 @@ export class FlushScheduler {
   #hurried = false;
   /** How long a job waits for descriptors: only `open` and `close` cannot wait for ever. */
   #shortagePatience = Infinity;
+  #isRetrying = false;
   readonly #hurry = new Signal();
   /** By stream id, of recovered fillings. */
   readonly #logStarts = new WeakMap<readonly SealedSlot[], FlushJob['logStarts']>();
 
   constructor(options: FlushOptions) {
     this.#options = options;
+  }
+
+  /** Whether an attempt has failed since the last commit, and is being repeated. */
+  get isRetrying(): boolean {
+    return this.#isRetrying;
   }
 
   /**
@@ -140,6 +146,7 @@ export class FlushScheduler {
     void this.#commits.take(async () => {
       try {
         await this.#settle(lane, slots, snapshots, await written);
+        this.#isRetrying = false;
       } catch (error) {
         this.#fail(error);
       } finally {
@@ -340,6 +347,7 @@ export class FlushScheduler {
 
   #repeats(error: unknown): void {
     this.counters.retries += 1;
+    this.#isRetrying = true;
     this.#options.announcer?.tell('error', () => ({ where: 'flush' as const, error }));
   }
 

@@ -85,8 +85,9 @@ export function streamContext(
 }
 
 /** The one place where a store's streams are given their mode. */
-function tailOf({ coordinator, writer, wal, followers, recovered }: Parts, trimming: () => Trimming): StreamTail {
-  if (wal !== undefined) return new WalTail(wal, { followers, recovered, trimming });
+function tailOf(parts: Parts, trimming: () => Trimming): StreamTail {
+  const { coordinator, writer, wal, followers, recovered, timers } = parts;
+  if (wal !== undefined) return new WalTail(wal, { followers, recovered, timers, trimming });
   return committedTail({ coordinator, uncommitted: writer?.lane.memtable, trimming });
 }
 

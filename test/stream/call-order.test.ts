@@ -1,9 +1,12 @@
 /** Calls on a stream that are made without waiting for the ones before. */
 import assert from 'node:assert/strict';
 import { suite, test, type TestContext } from 'node:test';
+import { STALL_PATIENCE } from '../../src/store/tail/wal-tail.ts';
+import { until } from '../support/child-processes.ts';
 import { storeBehindOutages } from '../support/full-ring.ts';
 import { collectGarbage } from '../support/garbage.ts';
 import { coded, openStore, StoreFolder, texts } from '../support/test-store.ts';
+import { patientStore } from './patient-store.ts';
 
 for (const isFull of [false, true]) {
   /** A log of three records; `together` makes its calls, with room in the ring or without. */
@@ -72,6 +75,16 @@ for (const isFull of [false, true]) {
       assert.equal(offset, 3);
     });
 
+    test('a trim follows the append that replaces its records', async (t) => {
+      const { log, together } = await logOf(t);
+      const ended: string[] = [];
+      await together(() => [
+        log.append('snapshot').then(() => ended.push('append')),
+        log.trim(3).then(() => ended.push('trim')),
+      ]);
+      assert.deepEqual(ended, ['append', 'trim']);
+    });
+
     test('a trim never takes the records of later appends', async (t) => {
       const { log, together } = await logOf(t);
       await together(() => [assert.rejects(log.trim(4), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE')), log.append('new')]);
@@ -123,7 +136,7 @@ for (const options of [{}, { wal: false as const, diskless: { interval: 1 } }]) 
   });
 
   test(`an append after deleteStream is refused, and one before it is not, ${mode}`, async (t) => {
-    const store = await openStore(t, options);
+    const { store } = await patientStore(t, options);
     const log = await store.stream('log');
     const [before, deleted, after] = [log.append('a'), store.deleteStream('log'), log.append('b')];
     const made = store.stream('log');
@@ -234,4 +247,42 @@ test('a trim is durable only after the appends before it, and is not refused for
   const snapshot = log.append(Buffer.alloc(8 * 2 ** 20)).then(() => ended.push('append'));
   await Promise.all([snapshot, log.trim(1).then(() => ended.push('trim')), store.deleteStream('log')]);
   assert.deepEqual(ended, ['append', 'trim']);
+});
+
+test('a trim does not wait for a full ring while the flush fails', async (t) => {
+  const { store, fill, queuedBytes } = await storeBehindOutages(t);
+  const log = await store.stream('log');
+  await log.append('event');
+  fill();
+  await until('the flush has failed', () => Promise.resolve((store.stats().flush?.retries ?? 0) > 0));
+  await log.trim(1);
+  assert.ok(queuedBytes() > 0);
+  assert.equal((await log.info()).firstOffset, 1);
+});
+
+test('a trim waits once for a ring whose flush hangs, and again after the ring has moved', async (t) => {
+  const { store, waits, expire, holdFlushes } = await patientStore(t, {});
+  const log = await store.stream('log');
+  await log.appendMany(['a', 'b', 'c']);
+  const fill = async (): Promise<() => Promise<void>> => {
+    const release = holdFlushes();
+    const appends: Promise<number>[] = [];
+    while (store.stats().ring?.queuedBytes === 0) appends.push(log.append('x'.repeat(10_000)));
+    await appends.at(-2);
+    return async () => {
+      release();
+      await Promise.all(appends);
+      await store.flush();
+    };
+  };
+  for (const beforeOffset of [1, 3]) {
+    const release = await fill();
+    const trim = log.trim(beforeOffset);
+    assert.equal(waits(STALL_PATIENCE), 1);
+    expire(STALL_PATIENCE);
+    await trim;
+    await log.trim(beforeOffset + 1);
+    assert.equal((await log.info()).firstOffset, beforeOffset + 1);
+    await release();
+  }
 });

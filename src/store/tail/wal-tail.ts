@@ -1,4 +1,6 @@
 /** The streams of a store with a WAL: their newest records and truncations may be in no segment yet. */
+import { finishesWithin } from '../../base/bounded-wait.ts';
+import type { Timers } from '../../base/timers.ts';
 import { ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { outOfRange } from '../../errors/offset-checks.ts';
@@ -12,7 +14,11 @@ import type { Trimming } from '../maintenance/trimming.ts';
 import type { RecoveredStream } from '../recovery/recovered-streams.ts';
 import type { WalStoreWriter } from '../writer/store-writer.ts';
 
+/** Milliseconds for which a full ring may stand still before a trim stops waiting for it. */
+export const STALL_PATIENCE = 5_000;
+
 export interface WalTailParts {
+  readonly timers: Timers;
   readonly followers: Followers;
   readonly recovered: ReadonlyMap<number, RecoveredStream>;
   trimming(): Trimming;
@@ -23,6 +29,8 @@ export class WalTail implements StreamTail {
   readonly #writer: WalStoreWriter;
   readonly #parts: WalTailParts;
   readonly #truncations = new Truncations();
+  /** The log position at which the ring was last found standing still. */
+  #stalledAt = -1;
 
   constructor(writer: WalStoreWriter, parts: WalTailParts) {
     this.#writer = writer;
@@ -80,7 +88,9 @@ export class WalTail implements StreamTail {
       if (beforeOffset > stream.nextOffset) throw outOfRange(stream.name, beforeOffset, stream.nextOffset);
     };
     check();
-    await this.#parts.trimming().trim(stream.streamId, () => {
+    const earlier = this.#writer.lane.hasQueue ? this.#queuedAppends() : undefined;
+    await this.#parts.trimming().trim(stream.streamId, async () => {
+      if (earlier !== undefined) await earlier;
       check();
       return this.#trimUnflushed(stream, beforeOffset);
     });
@@ -125,6 +135,18 @@ export class WalTail implements StreamTail {
     });
     // A trim of nothing stays pending, with its time, until the truncation is committed: that starts the deadline.
     if (config().deletionDeadline !== undefined) await unlessGone(this.#trimUnflushed(stream, 0), undefined);
+  }
+
+  /** Resolves when the appends that wait for room are in the ring, or an outage keeps them out. Trims work in one. */
+  async #queuedAppends(): Promise<void> {
+    const { lane, flush } = this.#writer;
+    let drained: Promise<void> | undefined;
+    while (!flush.isRetrying && lane.durableEnd !== this.#stalledAt) {
+      const before = lane.durableEnd;
+      drained ??= lane.drained().catch(() => undefined);
+      if (await finishesWithin(drained, STALL_PATIENCE, this.#parts.timers, { keepAlive: true })) return;
+      if (lane.durableEnd === before) this.#stalledAt = before;
+    }
   }
 
   /** Trims without a flush. No truncation of the stream may be under way. */
