@@ -122,6 +122,24 @@ for (const version of [1, 3, 4, 6] as const) {
   });
 }
 
+test('where the heap cannot hold the streams twice, the segments are backed up with a warning', async (t) => {
+  const work = new Workplace(t);
+  const store = await work.open();
+  const metadata = { note: 'x'.repeat(16_000) };
+  const [stream] = await Promise.all(numbered(20).map((name) => store.stream(name, { metadata })));
+  await stream!.append('flushed');
+  await store.flush();
+  await stream!.append('in the WAL');
+  const reader = await work.open({ readOnly: true });
+  const warned = t.mock.method(process, 'emitWarning', () => undefined);
+  // The size of the heap is read from the flags when the backup begins.
+  const target = work.targetAfter(() => Promise.resolve(void process.execArgv.push('--max-old-space-size=1')));
+  const report = await reader.backup(target).finally(() => process.execArgv.pop());
+  assert.match(report.walProblem ?? '', /raise --max-old-space-size/);
+  assert.equal(warned.mock.callCount(), 1);
+  assert.deepEqual(await texts((await (await work.restored()).stream(stream!.name)).read()), ['flushed']);
+});
+
 for (const damage of ['corrupt', 'missing'] as const) {
   test(`a WAL that is ${damage} is left out with a warning, and the segments are backed up`, async (t) => {
     const work = new Workplace(t);
