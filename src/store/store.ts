@@ -149,7 +149,22 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     return this.#streams.find(name);
   }
 
-  /** An empty atomic batch: appends and consumer offsets that `commit` stores together or not at all. */
+  /**
+   * An empty atomic batch: appends and consumer offsets that `commit` stores together or not at all.
+   *
+   * @example
+   * ```ts
+   * import { open } from 'millrace';
+   *
+   * const store = await open('./bank');
+   * const ann = await store.stream('ann');
+   * const bob = await store.stream('bob');
+   * const { nextOffset } = await ann.info();
+   * // Stores both records, or neither if somebody else has appended to `ann` meanwhile.
+   * await store.batch().append(ann, ['-30'], { expectedOffset: nextOffset }).append(bob, ['+30']).commit();
+   * await store.close();
+   * ```
+   */
   batch(): Batch {
     return new Batch(this.#context);
   }
@@ -168,8 +183,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   }
 
   /**
-   * Streams in the order of their names; by default all. For the next page, pass the last name as `after`. A page
-   * costs its length, however many streams the store has.
+   * Streams in the order of their names; by default all. For the next page, pass the last name as `after`. The
+   * embedded coordinator finds a page without a scan; PostgreSQL scans all names for each page.
    */
   async streams(options: ListStreamsOptions = {}): Promise<StreamDescription[]> {
     this.#check();

@@ -363,7 +363,22 @@ export class Stream {
     return lagToNewestRecord(this.#context, this.#description, consumers);
   }
 
-  /** The publisher of that name: appends through it are taken once each. One object a reference and stream. */
+  /**
+   * The publisher of that name, which stores each publishing id once. Calls with the same name return the same object.
+   *
+   * @example
+   * ```ts
+   * import { open } from 'millrace';
+   *
+   * const store = await open('./data');
+   * const till = (await store.stream('sales')).publisher('till-1');
+   * const id = ((await till.lastPublishingId()) ?? -1) + 1;
+   * await till.append(id, 'a sack of flour');
+   * const retry = await till.append(id, 'a sack of flour');
+   * console.log(retry.duplicate); // true: nothing was appended
+   * await store.close();
+   * ```
+   */
   publisher(reference: string): Publisher {
     this.#check();
     checkReference(reference);

@@ -21,11 +21,15 @@ export interface Page {
 }
 
 const SNIPPET = /^```(ts|js|sh)\n(.*?)^```/gms;
+const DOCSTRING_MARGIN = /^ +\*(?: |$)/gm;
+/** Source files with an example in a docstring. */
+const EXAMPLES = ['src/store/open/open.ts', 'src/store/store.ts', 'src/stream/stream.ts'];
 const FRAGMENT = /^(?:\/\/|#) fragment: \S/;
 const IMPORT = /^import (type )?\{ ([^}]*) \} from '([^']*)';$/gm;
 
 export function pageAt(path: string): Page {
-  const text = readFileSync(join(ROOT, path), 'utf8');
+  const file = readFileSync(join(ROOT, path), 'utf8');
+  const text = path.endsWith('.ts') ? file.replace(DOCSTRING_MARGIN, '') : file;
   const snippets = [...text.matchAll(SNIPPET)].map((match): Snippet => {
     const [, language, code] = match as unknown as [string, Language, string];
     const line = text.slice(0, match.index).split('\n').length;
@@ -44,7 +48,7 @@ export function runnablePages(): Page[] {
   const guides = join(ROOT, 'docs/guides');
   const paths = existsSync(guides) ? readdirSync(guides).map((name) => `docs/guides/${name}`) : [];
   const named = ['http', 'diagnostics'].map((name) => `docs/reference/${name}.md`);
-  return ['README.md', ...named, ...paths.sort()].map(pageAt);
+  return ['README.md', ...named, ...paths.sort(), ...EXAMPLES].map(pageAt);
 }
 
 /**

@@ -47,6 +47,17 @@ export function open(dir: string, options: Omit<OpenOptions, 'dir'> | undefined)
  * acknowledged data is damaged. `ERR_MILLRACE_DIRECTORY_UNUSABLE`, `ERR_MILLRACE_DISK_FULL`: the directory cannot hold
  * a store. `ERR_MILLRACE_FORMAT_TOO_NEW`: a newer millrace wrote it. `ERR_MILLRACE_UNAVAILABLE`: file descriptors were
  * short for 10 s.
+ *
+ * @example
+ * ```ts
+ * import { open } from 'millrace';
+ *
+ * const store = await open('./data');
+ * const orders = await store.stream('orders');
+ * const offset = await orders.append('a sack of flour'); // resolves when the record is durable
+ * for await (const record of orders.read({ from: offset })) console.log(String(record.value));
+ * await store.close();
+ * ```
  */
 export function open(options: string | OpenOptions): Promise<Store>;
 /** The form with one argument comes last, so that `dirs.map(open)` has its type. */
