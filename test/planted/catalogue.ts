@@ -4,11 +4,13 @@ import { BATCH_BUGS } from './bugs/batches.ts';
 import { COMPACTION_BUGS } from './bugs/compaction.ts';
 import { COMPRESSION_BUGS } from './bugs/compression.ts';
 import { COORDINATOR_BUGS } from './bugs/coordinator.ts';
+import { FENCING_BUGS } from './bugs/fencing.ts';
 import { FLUSH_BUGS } from './bugs/flush.ts';
 import { OBJECT_BUGS } from './bugs/objects.ts';
 import { OWNERSHIP_BUGS } from './bugs/ownership.ts';
 import { POSTGRES_BUGS } from './bugs/postgres.ts';
 import { PUBLISHER_BUGS } from './bugs/publishers.ts';
+import { RESERVE_BUGS } from './bugs/reserve.ts';
 import { RING_BUGS } from './bugs/ring.ts';
 import { SEGMENT_BUGS } from './bugs/segment.ts';
 import { SLOT_FILE_BUGS } from './bugs/slot-files.ts';
@@ -27,6 +29,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...OBJECT_BUGS,
   ...STORE_BUGS,
   ...OWNERSHIP_BUGS,
+  ...FENCING_BUGS,
+  ...RESERVE_BUGS,
   ...BATCH_BUGS,
   ...PUBLISHER_BUGS,
   ...POSTGRES_BUGS,

@@ -1,9 +1,13 @@
 /** Bugs of who may delete at an object location that copies of a store share. */
 import { type PlantedBug, test } from '../bug.ts';
 
+const GUARD = 'src/store/ownership/owner-guard.ts';
+const OBJECTS = 'src/store/ownership/guarded-objects.ts';
 const OWN = 'src/store/ownership/own-objects.ts';
 const OWNERSHIP = 'src/store/ownership/ownership.ts';
 const NON_OWNER = 'store/ownership/non-owner';
+const OWNER = 'store/ownership/ownership';
+const GUARDS = 'store/ownership/guards';
 const UNHARMED = 'a copy never deletes an object that its original needs';
 
 export const OWNERSHIP_BUGS: readonly PlantedBug[] = [
@@ -17,7 +21,7 @@ export const OWNERSHIP_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "original's later objects taken for the copy's own",
-    file: 'src/store/ownership/owner-guard.ts',
+    file: GUARD,
     source: `classes[index] !== 'unknown' && this.#own.has(key)`,
     replacement: `classes[index] !== undefined && this.#own.has(key)`,
     breaks: UNHARMED,
@@ -38,5 +42,77 @@ export const OWNERSHIP_BUGS: readonly PlantedBug[] = [
     replacement: `if (found !== undefined) this.#firstNumber`,
     breaks: UNHARMED,
     caughtBy: test(NON_OWNER, "is not taken for the original's, when the copy is refreshed in place"),
+  },
+  {
+    name: 'ownership checked only at open',
+    file: GUARD,
+    source: `(await this.#check()) !== 'free' || !deletes`,
+    replacement: `this.#atOpen !== 'free' || !deletes`,
+    breaks: UNHARMED,
+    caughtBy: test(OWNER, 'stops a former owner that still runs'),
+  },
+  {
+    name: 'ownership assumed of a silent location',
+    file: GUARD,
+    source: `if (this.#atOpen === undefined) throw unanswered();`,
+    replacement: ``,
+    breaks: UNHARMED,
+    caughtBy: test(GUARDS, 'an opening that cannot find out'),
+  },
+  {
+    name: 'ownership not claimed for a linked objects/',
+    file: GUARD,
+    source: `if (kind !== 'directory') return kind !== 'other';`,
+    replacement: `if (kind !== 'directory') return true;`,
+    breaks: UNHARMED,
+    caughtBy: test(OWNER, 'as a link, where an upload'),
+  },
+  {
+    name: 'ownership not claimed again after an outage',
+    file: GUARD,
+    source: `this.#claiming = undefined;\n        throw error;`,
+    replacement: `throw error;`,
+    breaks: 'a store goes on when an outage ends',
+    caughtBy: test(GUARDS, 'a claim that an outage has failed'),
+  },
+  {
+    name: 'ownership not claimed again before a deletion',
+    file: GUARD,
+    source: `fence?.check();\n    this.#claiming = undefined;`,
+    replacement: `fence?.check();`,
+    breaks: 'an owner deletes only under a claim, where the location takes one',
+    caughtBy: test(OWNER, 'that failed at open is made up for'),
+  },
+  {
+    name: 'ownership not claimed before a rewrite',
+    file: 'src/store/ownership/guarded-pool.ts',
+    source: `if (guard !== undefined) await guard.beforeJob();`,
+    replacement: ``,
+    breaks: 'a snapshot falls behind as soon as its original writes',
+    caughtBy: test(GUARDS, 'a rewrite is fenced'),
+  },
+  {
+    name: 'non-owner keeps no note of what it wrote',
+    file: GUARD,
+    source: `if (this.doubt === undefined) return call();`,
+    replacement: `if (this.doubt === undefined || this.#directory !== undefined) return call();`,
+    breaks: 'a non-owner deletes what it has written itself',
+    caughtBy: test(NON_OWNER, 'is still its own'),
+  },
+  {
+    name: 'non-owner sweeps uploads by their age',
+    file: OBJECTS,
+    source: `if (isAbandoned === undefined) throw doubt;`,
+    replacement: `if (isAbandoned === undefined) return this.#removeUnfinished(...which);`,
+    breaks: UNHARMED,
+    caughtBy: test(OWNER, 'stops a former owner that still runs'),
+  },
+  {
+    name: "non-owner sweeps its original's uploads",
+    file: OBJECTS,
+    source: `(await isOwn(key)) && isAbandoned(key)`,
+    replacement: `isAbandoned(key)`,
+    breaks: UNHARMED,
+    caughtBy: test(GUARDS, 'sweeps only its own'),
   },
 ];

@@ -41,3 +41,43 @@ test('a reserve that a crash left empty is written again', () => {
   keepReserve(disk, '/store');
   assert.equal(disk.statSync(PATH)?.size, 2 ** 20);
 });
+
+/** A reserve of `bytes` on a disk without a free byte. `isQuota`: only a failed write tells of that. */
+function onFullDisk(bytes = MIB, isQuota = false) {
+  const small = new SmallDisk(2 * MIB);
+  small.disk.makeDirectorySync('/store');
+  small.disk.put(PATH, new Uint8Array(bytes));
+  small.fill();
+  const reserve = new Reserve(small.disk, '/store', () => (isQuota ? Infinity : small.freeBytes()));
+  return { reserve, size: () => small.usedBytes(PATH) };
+}
+
+test('a loan stays, and the disk counts as full, until its last borrower is done', async () => {
+  const { reserve, size } = onFullDisk();
+  await reserve.lend(async () => {
+    await reserve.lend(() => Promise.resolve());
+    assert.equal(reserve.isFull(), true);
+    assert.equal(size(), 0.75 * MIB);
+  });
+  assert.equal(size(), MIB);
+});
+
+test('an exhausted quota counts as a full disk, although the file system reports free room', () => {
+  assert.equal(onFullDisk(MIB, true).reserve.isFull(), true);
+});
+
+test('a job gets no loan from the second half of the reserve', async () => {
+  const job = (): Promise<string> => Promise.resolve('done');
+  assert.equal(await onFullDisk(MIB / 2).reserve.lendToJob(job), 'done');
+  assert.equal(await onFullDisk(MIB / 4).reserve.lendToJob(job), undefined);
+});
+
+test('a job that fails gives its loan back', async () => {
+  const { reserve, size } = onFullDisk();
+  const failing = reserve.lendToJob(async () => {
+    assert.deepEqual([reserve.isLentToJob, size()], [true, MIB / 2]);
+    throw new Error('the job failed');
+  });
+  await assert.rejects(failing, /the job failed/);
+  assert.deepEqual([reserve.isLentToJob, size()], [false, MIB]);
+});
