@@ -5,6 +5,7 @@
  */
 import { ByteCollector } from './byte-collector.ts';
 import { isJson, type Warn } from './input-forms.ts';
+import { afterSpace } from './json-scanner.ts';
 
 const NEWLINE = 10;
 const CARRIAGE_RETURN = 13;
@@ -13,7 +14,10 @@ export interface CrOptions {
   readonly maxLineBytes: number;
   /** Whether each line has to be JSON. */
   readonly isParsed: boolean;
-  /** The sender has numbered the lines, and one more would take the number of the next: CR never ends one. */
+  /**
+   * The sender has numbered the lines, and one more would take the number of the next. CR then ends lines only in text
+   * that could not be stored otherwise.
+   */
   readonly isNumbered: boolean;
   /** Whether a CR at the end of a line is removed. */
   readonly crlf: boolean;
@@ -53,7 +57,7 @@ export class CrLines {
         rest = chunk.subarray(room);
       }
       const text = this.#held.take();
-      this.#lineEnd = !hasNewline && this.#mayEndLines(text) ? 'cr' : 'lf';
+      this.#lineEnd = !hasNewline && mayEndLines(text) && !this.#hasReturnInJson(text) ? 'cr' : 'lf';
       yield this.#translated(text);
     }
     const newline = this.#lineEnd === 'cr' ? rest.indexOf(NEWLINE) : -1;
@@ -68,23 +72,28 @@ export class CrLines {
   end(): Buffer {
     let text = this.#held.take();
     if (this.#lineEnd === 'unknown') {
-      this.#lineEnd = this.#mayEndLines(text) && !this.#isOneLine(text) ? 'cr' : 'lf';
+      this.#lineEnd = mayEndLines(text) && !this.#isOneLine(text) ? 'cr' : 'lf';
       const line = this.#options.crlf ? text.subarray(0, -1) : text;
       this.#keepsReturns = this.#lineEnd === 'lf' && line.includes(CARRIAGE_RETURN);
       text = this.#translated(text);
     }
-    if (this.#lineEnd === 'cr' && this.#lastByte !== CARRIAGE_RETURN) this.#warnOfSplit();
+    const isExpected = this.#lastByte === CARRIAGE_RETURN && !this.#options.isNumbered;
+    if (this.#lineEnd === 'cr' && !isExpected) this.#warnOfSplit();
     return text;
   }
 
-  #mayEndLines(text: Buffer): boolean {
-    return !this.#options.isNumbered && text.includes(CARRIAGE_RETURN) && !text.includes(0);
+  /** Of the beginning of a long input. A parsed line can be longer than its record, and have CR as white space. */
+  #hasReturnInJson(text: Buffer): boolean {
+    const end = text.indexOf(CARRIAGE_RETURN, afterSpace(text, 0));
+    return this.#options.isParsed && end >= 0 && !isJson(text.subarray(0, end));
   }
 
   /** Of a whole input with CR and without LF. In JSON, a CR can also be white space. */
   #isOneLine(text: Buffer): boolean {
-    if (this.#options.isParsed && text.indexOf(CARRIAGE_RETURN) < text.length - 1) return isJson(text);
-    return text.at(-1) !== CARRIAGE_RETURN && text.length <= this.#options.maxLineBytes;
+    const { isParsed, isNumbered, crlf, maxLineBytes } = this.#options;
+    if (isParsed && text.indexOf(CARRIAGE_RETURN) < text.length - 1) return isJson(text);
+    if (text.at(-1) !== CARRIAGE_RETURN) return text.length <= maxLineBytes;
+    return isNumbered && text.length - (crlf ? 1 : 0) <= maxLineBytes;
   }
 
   #translated(chunk: Buffer): Buffer {
@@ -104,6 +113,11 @@ export class CrLines {
   #warnOfSplit(): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
-    this.#options.warn('every CR is taken as a line end, because the first line could not be stored otherwise');
+    const ids = this.#options.isNumbered ? ': each of these lines takes a publishing id' : '';
+    this.#options.warn(`every CR is taken as a line end, because the first line could not be stored otherwise${ids}`);
   }
+}
+
+function mayEndLines(text: Buffer): boolean {
+  return text.includes(CARRIAGE_RETURN) && !text.includes(0);
 }

@@ -13,7 +13,7 @@ export interface LineInputOptions extends ReaderOptions {
   readonly raw: boolean;
   /** Of `\r\n` at the end of a line neither is part of it. */
   readonly crlf: boolean;
-  /** Each line gets a publishing id, so only LF ends one. */
+  /** Each line gets a publishing id, so CR ends lines only in text that could not be stored otherwise. */
   readonly isNumbered?: boolean;
   readonly maxLineBytes: number;
   /** Limits what gzip expands to. */

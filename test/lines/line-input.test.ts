@@ -145,8 +145,27 @@ suite('decoding', () => {
       const { values, warnings } = await read(text, options);
       assert.deepEqual([values, warnings.length], [expected, 1]);
       assert.match(warnings.join(), /every CR is taken as a line end/);
-      await refused(text, [], /line 1/, { ...options, isNumbered: true });
+      assert.deepEqual((await read(text, { ...options, isNumbered: true })).values, expected);
     }
+  });
+
+  test('numbered text that cannot be one line is split too, with a note about the ids', async () => {
+    for (const [text, options, expected] of [
+      ['{"value":"a"}\r{"value":"b"}\r', RECORDS, ['a', 'b']],
+      ['{"id":1}\r{"id":2}\r', KEYED, ['{"id":1}', '{"id":2}']],
+      ['ab\rcd\ref\r', { maxLineBytes: 4 }, ['ab', 'cd', 'ef']],
+      ['abcd\r', { maxLineBytes: 4 }, ['abcd']],
+    ] as const) {
+      const { values, warnings } = await read(text, { ...options, isNumbered: true });
+      assert.deepEqual(values, expected);
+      assert.match(warnings.join(), /each of these lines takes a publishing id/);
+    }
+  });
+
+  test('a CR is white space in JSON that is longer than a record, unless a whole value precedes it', async () => {
+    const options = { ...RECORDS, maxRecordBytes: 16 };
+    assert.deepEqual(await read('{\r"value":\r"0123456789"}\n', options), { values: ['0123456789'], warnings: [] });
+    assert.deepEqual(await read('\r{"value":"a"}\r{"value":"b"}\r', options), { values: ['a', 'b'], warnings: [] });
   });
 
   test('a line at the limit is taken with CRLF too', async () => {

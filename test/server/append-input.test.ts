@@ -86,6 +86,16 @@ test('a line of a publisher has one id, whatever CRs it holds and however lines 
   );
 });
 
+test("a publisher's JSON objects that are separated by CR are stored, each with an id", async (t) => {
+  const client = await served(t);
+  await client.store.stream('log');
+  const headers = { 'millrace-publisher': 'shipper', 'millrace-publishing-id': 0 };
+  const body = '{"value":"a"}\r{"value":"b"}\r';
+  const answer = (await client.ask('POST', '/v1/streams/log/records?format=records', { headers, body })).json();
+  assert.deepEqual([answer['records'], answer['nextPublishingId']], [2, 2]);
+  assert.match(String(answer['warnings']), /takes a publishing id/);
+});
+
 test('JSON lines that are sent as one JSON document get a warning, and a pretty-printed document none', async (t) => {
   const client = await served(t);
   const headers = { 'content-type': 'application/json' };
