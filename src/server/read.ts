@@ -108,16 +108,12 @@ function placeOf(exchange: Exchange, text: string): ReadFrom {
 }
 
 function placeInQuery(text: string): Place {
-  let failure: unknown;
-  for (const reading of [text, withPlusSigns(text)]) {
-    try {
-      return readPlace(reading);
-    } catch (error) {
-      failure ??= error;
-    }
+  try {
+    return readPlace(text, withPlusSigns(text));
+  } catch (error) {
+    const plus = text.includes(' ') ? '; a + in a query must be written as %2B' : '';
+    throw badRequest(400, `from cannot be ${quote(text)}: ${messageOf(error)}${plus}`);
   }
-  const plus = text.includes(' ') ? '; a + in a query must be written as %2B' : '';
-  throw badRequest(400, `from cannot be ${quote(text)}: ${messageOf(failure)}${plus}`);
 }
 
 function withPlusSigns(text: string): string {

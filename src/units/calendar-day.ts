@@ -6,7 +6,7 @@ export interface CalendarDay {
   /** From 1. */
   readonly month: number;
   readonly day: number;
-  /** Whether the text has other readings: by the order of its numbers, by its century, or by a word passed over. */
+  /** Whether the text has other readings: by the order of its numbers, or by its century. */
   readonly isAssumed?: boolean;
 }
 
@@ -47,13 +47,11 @@ const FORMS = [
   String.raw`(?<shortYear>3[2-9]|[4-9]\d)_${MONTH}_${DAY}`,
   `${DAY}_${NAME}_${SHORT_YEAR}`,
   `${NAME}_${DAY}_${SHORT_YEAR}`,
-  // Behind a first number that is no month, the last could be the day as well as the year.
-  String.raw`(?=(?:0?\d|1[0-2])\D)${EITHER}_${SHORT_YEAR}`,
+  // Behind a first number that is no month, the last could be the day as well as the year, except with dots.
+  String.raw`(?=(?:0?\d|1[0-2])\D|\d+\.)${EITHER}_${SHORT_YEAR}`,
 ].map(formOf);
 const YEARLESS = [`${NAME}_${DAY}`, `${DAY}_${NAME}`, `${DAY}_${MONTH}`].map(formOf);
 const UNCLEAR_YEAR = formOf(String.raw`${DAY}_${MONTH}_\d\d?`);
-/** In front of a date that names its month, as `date` prints the weekday in other languages. */
-const LEADING_WORD = /^ *\p{L}+[ ,.:]+(?=.*\p{L}{3})/u;
 /** As RFC 2822 reads two digits. */
 const SHORT_YEAR_PIVOT = 50;
 
@@ -69,16 +67,11 @@ export function notADate(reason?: string): Error {
   return invalid(reason === undefined ? help : `${reason}: ${help}`);
 }
 
-/**
- * `isMailDate`: a weekday, a time and a zone go with it, as in the obsolete mail and HTTP dates with short years.
- * `skipsWord`: whether an unknown word in front is passed over.
- */
-export function readCalendarDay(text: string, isMailDate: boolean, skipsWord: boolean): CalendarDay {
+/** `isMailDate`: a weekday, a time and a zone go with it, as in the obsolete mail and HTTP dates with short years. */
+export function readCalendarDay(text: string, isMailDate: boolean): CalendarDay {
   const day = dayOf(text, isMailDate);
-  if (day !== undefined) return day;
-  const behindWord = skipsWord ? dayOf(text.replace(LEADING_WORD, ''), isMailDate) : undefined;
-  if (behindWord === undefined) throw notADate(whyNot(text));
-  return { ...behindWord, isAssumed: true };
+  if (day === undefined) throw notADate(whyNot(text));
+  return day;
 }
 
 function dayOf(text: string, isMailDate: boolean): CalendarDay | undefined {
@@ -109,13 +102,12 @@ function whyNot(text: string): string | undefined {
   return UNCLEAR_YEAR.test(text) ? 'the year must have four digits' : undefined;
 }
 
-/** The month comes first, as for `Date.parse`. Who writes dots mostly means the day first, so those are refused. */
+/** The month comes first, as for `Date.parse`, except with dots: those who write them mean the day first. */
 function eitherOrder(year: number, one: number, other: number, text: string): CalendarDay {
   const [month, day] = [Math.min(one, other), Math.max(one, other)];
   if (day > MONTHS.length || month === day || month === 0) return { year, month, day };
-  if (!/\d\. ?\d/.test(text)) return { year, month: one, day: other, isAssumed: true };
-  const reading = (...parts: number[]): string => `@${year}-${parts.map(twoDigits).join('-')}`;
-  throw invalid(`the order of day and month is ambiguous: use ${reading(other, one)} or ${reading(one, other)}`);
+  const isDotted = /\d\. ?\d/.test(text);
+  return { year, month: isDotted ? other : one, day: isDotted ? one : other, isAssumed: true };
 }
 
 export function twoDigits(value: number): string {

@@ -1,7 +1,9 @@
 /**
  * Dates as people and programs write them. `Date.parse` guesses at what is ambiguous, carries over what is impossible
- * and skips words that it does not know, so it only gets the checked parts, in the one format that ECMAScript defines.
+ * and skips words that it does not know, so it gets the checked parts, in the one format that ECMAScript defines. Other
+ * text that it accepts is read with a warning, since programs rely on that.
  */
+import { messageOf } from '../base/any-error.ts';
 import { type CalendarDay, inWords, notADate, readCalendarDay, twoDigits } from './calendar-day.ts';
 
 /** Bounds the backtracking of the patterns. */
@@ -12,8 +14,14 @@ const ISO_DATE_ONLY = /^(\d{4}|[+-]\d{6})(-\d\d){0,2}$/;
 const ISO_YEAR = /^(\d{4}(t\d|z$| utc$| gmt$)|[+-]\d{6}(t\d|z?$))/;
 const ISO_BASIC = /^(\d{8}t\d\d)(\d\d)(\d\d)?(?!\d)/;
 
-/** Such a word may be a time zone, which must not be passed over. */
-const CAPITALS_FIRST = /^\s*[A-Z]{2}/;
+/** `Date.parse` carries such a day over into the next month. */
+const SHORT_MONTH = 'there is no such date, because the month is shorter';
+/** `Date.parse` puts a text without a year into 2001, of whichever time zone. */
+const [YEARLESS_FROM, YEARLESS_BELOW] = [Date.UTC(2000, 11, 31), Date.UTC(2002, 0, 2)];
+/** An earlier year is an offset from UTC that has lost its sign. */
+const GUESSED_FROM: number = Date.UTC(1500, 0);
+const DOTTED_DAY = /(?<![\d.:])([0-2]?\d|3[01])\. ?(0?\d|1[0-2])\. ?(?=\d\d)/;
+const NAME_BEHIND_OFFSET = /(?<=:\d\d.{0,12}[+-]\d\d:?\d\d) [A-Z]{3,5}\b/;
 
 const WEEKDAYS = ['sunday', 'monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday'];
 const WEEKDAY = /(?<!\p{L})(su|mo|tue?s?|we|weds|th|thu|thurs?|fr|sa|sun|mon|wed|fri|sat|\p{L}{3,6}day)(?!\p{L})\.?/u;
@@ -53,9 +61,26 @@ class Remainder {
 
 /**
  * Milliseconds since the epoch. Throws `ERR_MILLRACE_INVALID_ARGUMENT` with the reason and the accepted form. If the
- * day has several readings, `assumed` is called with the chosen one and the fix.
+ * text has several readings, `assumed` is called with the chosen one and the fix. `mended` is the text with what may
+ * have been lost on its way.
  */
-export function readDate(text: string, assumed?: (reading: string) => void): number {
+export function readDate(text: string, assumed?: (reading: string) => void, mended: string = text): number {
+  const failures: unknown[] = [];
+  for (const spelling of new Set([text, mended])) {
+    try {
+      return readCheckedDate(spelling, assumed);
+    } catch (error) {
+      failures.push(error);
+    }
+  }
+  const isImpossible = failures.some((error) => messageOf(error).startsWith(SHORT_MONTH));
+  const timestamp = isImpossible ? undefined : (guessDate(mended) ?? guessDate(text));
+  if (timestamp === undefined) throw failures[0];
+  assumed?.(`${new Date(timestamp).toISOString()}: write the time in this form to be sure`);
+  return timestamp;
+}
+
+function readCheckedDate(text: string, assumed?: (reading: string) => void): number {
   if (text.length > DATE_LENGTH_MAX || text.includes(MARK)) throw notADate();
   const plain = text.toLowerCase().replaceAll(/\s+/g, ' ').trim();
   const rest = new Remainder(plain.replace(ISO_BASIC, (_all, ...[a, b, c = '00']: string[]) => `${a}:${b}:${c}`));
@@ -71,12 +96,19 @@ export function readDate(text: string, assumed?: (reading: string) => void): num
   const isMailDate = weekday !== undefined && clock !== undefined && zone !== undefined;
   const date = dateOf(rest.text);
   if (/^\W*\d{4,6}\W*$/.test(date) && !ISO_YEAR.test(plain)) throw notADate();
-  const calendarDay = readCalendarDay(date, isMailDate, !CAPITALS_FIRST.test(text));
+  const calendarDay = readCalendarDay(date, isMailDate);
   const day = isoDay(calendarDay, weekday);
   const timestamp = Date.parse(`${day}T${clock ?? '00:00'}${zone ?? (ISO_DATE_ONLY.test(text) ? 'Z' : '')}`);
   if (Number.isNaN(timestamp)) throw notADate('it is out of range');
   if (calendarDay.isAssumed === true) assumed?.(`${inWords(calendarDay)}: write the day as ${day} to be sure`);
   return timestamp;
+}
+
+/** What `Date.parse` makes of a text, except that dots put the day first and an offset overrules a zone's name. */
+function guessDate(text: string): number | undefined {
+  const timestamp = Date.parse(text.replace(DOTTED_DAY, '$2/$1/').replace(NAME_BEHIND_OFFSET, ''));
+  const isYearless = timestamp >= YEARLESS_FROM && timestamp < YEARLESS_BELOW && !/200[0-2]/.test(text);
+  return timestamp >= GUESSED_FROM && !isYearless ? timestamp : undefined;
 }
 
 /** As `hh:mm:ss.sss`. */
@@ -117,7 +149,9 @@ function dateOf(text: string): string {
 function isoDay({ year, month, day }: CalendarDay, weekday: string | undefined): string {
   const date = new Date(0);
   date.setUTCFullYear(year, month - 1, day);
-  if (date.getUTCMonth() !== month - 1 || date.getUTCDate() !== day) throw notADate('there is no such date');
+  if (date.getUTCMonth() !== month - 1 || date.getUTCDate() !== day) {
+    throw notADate(day > 28 && day <= 31 && month >= 1 && month <= 12 ? SHORT_MONTH : 'there is no such date');
+  }
   const [iso = ''] = date.toISOString().split('T');
   const actual = WEEKDAYS[date.getUTCDay()] as string;
   if (weekday !== undefined && !actual.startsWith(weekday.replace('weds', 'wed'))) {

@@ -15,12 +15,12 @@ const WHOLE = /^\d+$/;
 /** Fewer milliseconds are of 1973 or earlier: somebody has a number of seconds in hand, or a year. */
 const SECONDS_BELOW = 1e11;
 
-/** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. */
-export function readPlace(text: string): Place {
+/** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. `mended`: see `readDate`. */
+export function readPlace(text: string, mended: string = text): Place {
   if (text === 'first' || text === 'last' || text === 'next') return { from: text };
   if (!text.startsWith('@')) return { from: wholeNumber(text) };
   const time = text.slice(1);
-  if (!WHOLE.test(time)) return datePlace(time);
+  if (!WHOLE.test(time)) return datePlace(time, mended.slice(1));
   // Up to 16 digits need not be exact: such a time only has to be later than every record.
   const timestamp = time.length > 16 ? wholeNumber(time) : Number(time);
   if (timestamp === 0 || timestamp >= SECONDS_BELOW) return { from: { timestamp } };
@@ -28,9 +28,9 @@ export function readPlace(text: string): Place {
   return { from: { timestamp }, doubt: means };
 }
 
-function datePlace(text: string): Place {
+function datePlace(text: string, mended: string): Place {
   let reading: string | undefined;
-  const timestamp = readDate(text, (assumed) => (reading = assumed));
+  const timestamp = readDate(text, (assumed) => (reading = assumed), mended);
   return { from: { timestamp }, reading };
 }
 

@@ -30,11 +30,13 @@ suite('times in a query', () => {
     const client = await served(t);
     await (await client.store.stream('s')).append('v');
     for (const path of [RECORDS, '/v1/streams/s/follow?limit=1&from=']) {
-      for (const time of ['01.12.2026', '2026-02-30', 'Dec+1+10:00', 'Dec+1+10:00+1000', '2026-12-01+25:00']) {
+      for (const time of ['2026-02-30', 'Dec+1+10:00', 'Dec+1+10:00+1000', '2026-12-01+25:00']) {
         const { status, code, text } = await client.get(`${path}@${time}`);
         assert.deepEqual({ status, code }, { status: 400, code: 'ERR_MILLRACE_BAD_REQUEST' }, time);
         assert.match(text, /@2026-01-/);
       }
+      const dotted = await client.get(`${path}@01.12.2020`);
+      assert.match(String(dotted.headers['millrace-warning']), /read as 1 December 2020/);
       const seconds = await client.get(`${path}@1798114164`);
       assert.match(seconds.text, /"offset":0/);
       assert.match(String(seconds.headers['millrace-warning']), /seconds, but means 1970-01-21T/);

@@ -86,7 +86,7 @@ suite('dates', () => {
       return named;
     };
     inZone('America/New_York', () => {
-      const days = '12/01/2026|12-1-2026|12 01 2026|Tue 12/1/26|1 Dec 26|01-Dec-26|Dec 1, 26|mar 1 dec 2026';
+      const days = '12/01/2026|12-1-2026|12 01 2026|Tue 12/1/26|1 Dec 26|01-Dec-26|Dec 1, 26';
       for (const text of days.split('|').flatMap((day) => [day, `${day} 10:00:05 PM`, `${day} 10:00 GMT`])) {
         assert.deepEqual(readings(text), ['1 December 2026: write the day as 2026-12-01 to be sure'], text);
       }
@@ -96,28 +96,56 @@ suite('dates', () => {
     });
   });
 
+  test('dots put the day first, and the reading is named', () => {
+    inZone('UTC', () => {
+      for (const text of ['01.12.2026', '1. 12. 2026', '01.12.26', '1.12.2026 00:00', 'Di 01.12.2026']) {
+        const named: string[] = [];
+        const timestamp = readDate(text, (reading) => named.push(reading));
+        assert.equal(timestamp, Date.UTC(2026, 11, 1), text);
+        assert.match(named.join(), /2026-12-01/, text);
+      }
+      assert.equal(iso('31.12.26'), '2026-12-31T00:00:00.000Z');
+      assert.equal(iso('12.31.26'), '2026-12-31T00:00:00.000Z');
+    });
+  });
+
+  test('any other date that Date.parse accepts means the same, and the time is named', () => {
+    inZone('Europe/London', () => {
+      for (const text of [
+        'Mon, 01 Dec 2026 10:00:00 GMT',
+        'mar 1 dec 2026',
+        'CET Dec 1 2026',
+        'on or after 2026-12-01 10:00',
+        'Jul 1 2026 10:00 (BST)',
+        '1 Decembar 2026',
+        '99/Mar/30',
+        '"2026-12-01"',
+        'Dec 1 2026 10:',
+        'since Dec 1 2001',
+      ]) {
+        const named: string[] = [];
+        const timestamp = readDate(text, (reading) => named.push(reading));
+        assert.equal(timestamp, Date.parse(text), text);
+        assert.deepEqual(named, [`${new Date(timestamp).toISOString()}: write the time in this form to be sure`]);
+      }
+    });
+  });
+
+  test('an offset overrules the name of a zone behind it', () => {
+    assert.equal(iso('2026-12-01 10:00:05.5 +0800 CST'), '2026-12-01T02:00:05.500Z');
+  });
+
   for (const [reason, ...texts] of [
-    ['use @2026-12-01 or @2026-01-12', '01.12.2026', '1. 12. 2026 10:00', '01.12.26'],
-    ['no year', 'Dec 1 10:00', '1 December', '12/31'],
+    ['no year', 'Dec 1 10:00', '1 December', '12/31', 'Jan 1 00:00 +1400', 'Dec 31 23:59 -1200'],
     ['four digits', '31/12/26', '26-12-01'],
     ['no such date', '2026-02-30', '2026-02-29T10:00Z', 'Apr 31 2026', '2026-13-01', '13/13/2026', '2026-12-00'],
     ['no such time', '2026-12-01 25:00', '2026-12-01T24:01', '2026-12-01T10:60', 'Dec 1 2026 13:00 PM'],
-    ['2026-12-01 is a Tuesday', 'Mon, 01 Dec 2026 10:00:00 GMT', 'Friday Dec 1 2026'],
-    ['give its offset', 'Tue Dec  1 10:00:00 CET 2026', '2026-12-01 10:00 IST', 'Dec 1 2026 10:00 (BST)'],
-    ['contradicts', '2026-12-01 10:00 +0100 EST'],
-    ['no such offset', '2026-12-01 10:00 +2500', '2026-12-01 10:00 +0160'],
+    ['2026-12-31 is a Thursday', 'Mon 20261231'],
+    ['give its offset', 'Tue Dec  1 10:00:00 CET 2026', '2026-12-01 10:00 IST'],
+    ['contradicts', '20261201T1000+01 EST'],
+    ['no such offset', '2026-12-01T10:00+25:00', '2026-12-01T10:00+01:60'],
     ['out of range', '+275760-09-13T00:00:01Z'],
-    [
-      'a time such as',
-      '',
-      'foo 1',
-      'CET Dec 1 2026',
-      'Junk 1 2026',
-      '2026-12-01 x',
-      '2026-12-01T10:00Z 5',
-      '-1',
-      '1.5',
-    ],
+    ['a time such as', '', 'foo 1', '2026-12-01 x', '2026-12-01T10:00Z 5', '-1', '1.5'],
     ['a time such as', '10:00', '1201 10:00', '2026-12-01-10:00', '2026-12 -03', '1'.repeat(9_999)],
   ] as const) {
     test(`refused, with "${reason}": ${texts[1] ?? texts[0]}`, () => {
