@@ -1,11 +1,10 @@
-/** Ctrl-C and SIGTERM end every command: at once, or after a limited time in which it finishes in order. */
+/** Ctrl-C and SIGTERM end every command: at once, or in order for as long as it makes progress. */
 import { constants } from 'node:os';
+import { LOOK_INTERVAL, StallWatch } from '../base/stall-watch.ts';
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 /** What shells report for a process that a signal ended. */
 const SIGNAL_EXIT_BASE = 128;
-/** Milliseconds to finish in. An object store, a server or a reader of the output may never answer. */
-const GRACE_DEFAULT = 30_000;
 
 /** Calls of `interruptible` that are running. */
 let listening = 0;
@@ -25,16 +24,13 @@ export function endOnSignals(): void {
 
 /**
  * Runs `work` with a signal that is aborted, with the name of the signal as its reason, when the user asks to stop. The
- * process is ended by a second signal, or if it is still there after `grace` milliseconds.
+ * process is ended by a second signal, or when it stalls after the first.
  */
-export async function interruptible<T>(
-  work: (signal: AbortSignal) => Promise<T>,
-  grace: number = GRACE_DEFAULT,
-): Promise<T> {
+export async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const controller = new AbortController();
   const interrupt = (name: NodeJS.Signals): void => {
     if (controller.signal.aborted) endBy(name);
-    setTimeout(endBy, grace, name).unref();
+    endWhenStalled(name);
     controller.abort(name);
   };
   for (const name of SIGNALS) process.on(name, interrupt);
@@ -45,6 +41,15 @@ export async function interruptible<T>(
     listening -= 1;
     for (const name of SIGNALS) process.off(name, interrupt);
   }
+}
+
+/** An object store, a server or a reader of the output may never answer. This lasts until the process ends. */
+function endWhenStalled(name: NodeJS.Signals): void {
+  const watch = new StallWatch();
+  setInterval(() => {
+    watch.look();
+    if (watch.isStalled) endBy(name);
+  }, LOOK_INTERVAL).unref();
 }
 
 function endBy(name: NodeJS.Signals): never {

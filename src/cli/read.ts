@@ -5,7 +5,7 @@ import type { Place } from '../units/place.ts';
 import { parseFrom, parseLimit, parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
-import { note, print, warn } from './output.ts';
+import { note, print, printInSlices, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingStream } from './store-access.ts';
 import { accessStore, storeArgument } from './store-location.ts';
@@ -19,9 +19,6 @@ interface ReadCommandOptions {
   readonly objects?: string;
   readonly json?: true;
 }
-
-/** A follower has nothing to finish but its output, whose reader may have stalled. In milliseconds. */
-const FOLLOW_GRACE = 5_000;
 
 export function readCommand(): Command {
   return new Command('read')
@@ -64,7 +61,7 @@ export function readCommand(): Command {
     )
     .action((store: string, stream: string, options: ReadCommandOptions) =>
       options.follow === true
-        ? interruptible((signal) => read(store, stream, options, signal), FOLLOW_GRACE)
+        ? interruptible((signal) => read(store, stream, options, signal))
         : read(store, stream, options),
     );
 }
@@ -92,7 +89,7 @@ async function read(location: string, name: string, options: ReadCommandOptions,
     };
     let printed = 0;
     for await (const { text, records } of stream.lines(request)) {
-      await print(text);
+      await (until === undefined ? print(text) : printInSlices(text));
       printed += records;
     }
     const wantsNewest = reverse ? from !== 'first' && typeof from !== 'number' : printed < (limit ?? Infinity);

@@ -1,4 +1,5 @@
 /** An object store that counts what goes through it: requests cost money and throttling shows here first. */
+import { noteProgress } from '../base/stall-watch.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { DeleteFailed, ObjectEntry, ObjectStore, ObjectWriter, StreamRead, WriterMemory } from './object-store.ts';
 import { RequestCounts, type RequestTally } from './request-tally.ts';
@@ -86,6 +87,7 @@ export class MeteredObjectStore implements ObjectStore {
     try {
       for await (const piece of pieces) {
         read.bytes += piece.byteLength;
+        noteProgress();
         yield piece;
       }
     } catch (error) {
@@ -103,6 +105,7 @@ export class MeteredObjectStore implements ObjectStore {
       () => this.#inner.read(key, position, length, signal, into),
       (bytes) => {
         read.bytes += bytes.byteLength;
+        noteProgress();
       },
     );
   }
@@ -198,12 +201,13 @@ class MeteredWriter implements ObjectWriter {
       () => this.#inner.write(bytes),
       () => {
         write.bytes += bytes.byteLength;
+        noteProgress();
       },
     );
   }
 
   commit(): Promise<number> {
-    return metered(this.#counters.commit, () => this.#inner.commit());
+    return metered(this.#counters.commit, () => this.#inner.commit(), noteProgress);
   }
 
   abort(): Promise<void> {

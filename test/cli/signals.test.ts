@@ -4,9 +4,12 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { text } from 'node:stream/consumers';
+import { test, type TestContext } from 'node:test';
+import { QUIET_LOOKS_MAX } from '../../src/base/stall-watch.ts';
 import type { LoadResult } from '../../src/cli/load/result.ts';
-import { type CliResult, finished, MAIN, runCli, startCli, succeed } from './cli-process.ts';
+import { atEnd } from '../support/at-end.ts';
+import { type CliProcess, type CliResult, finished, MAIN, runCli, succeed } from './cli-process.ts';
 import { type StoreFixture, storeWith, withStore } from './store-fixture.ts';
 
 /** When the process believes that it got the signal, as modules that see to it. `EMIT` stands for the signal. */
@@ -165,14 +168,62 @@ test('read --follow ends as it should: that is how one ends it', async () => {
   fixture.remove();
 });
 
-test('a follower ends although nobody reads its output', async () => {
-  const fixture = await storeWith({ orders: Array.from({ length: 40 }, () => 'x'.repeat(100_000)) });
-  const child = startCli('read', fixture.store, 'orders', '--follow');
-  await once(child.stdout, 'readable');
-  child.kill('SIGTERM');
-  assert.deepEqual(await once(child, 'exit'), [143, null]);
-  child.stdout.destroy();
-  fixture.remove();
+/** A follower that has had SIGTERM in the middle of its output. Its time passes only by `pass`. */
+async function signalledFollower(t: TestContext, lines: string[]) {
+  const fixture = await storeWith({ orders: lines });
+  const clock = `
+    process.on('message', (seconds) => {
+      if (seconds === 0) process.kill(process.pid, 'SIGTERM');
+      for (let second = 0; second < seconds; second += 1) look();
+      if (seconds > 0) process.send('passed');
+    }).channel.unref();
+    let look;
+    const { setInterval } = globalThis;
+    const manual = (action) => ((look = action), process.send('watching'), { unref() {} });
+    process.on('SIGTERM', () => (globalThis.setInterval = (action, ms) => (ms === 1000 ? manual : setInterval)(action, ms)));`;
+  const args = [
+    '--import',
+    `data:text/javascript,${encodeURIComponent(clock)}`,
+    MAIN,
+    'read',
+    fixture.store,
+    'orders',
+    '--json',
+  ];
+  const child = spawn(process.execPath, [...args, '--follow'], {
+    stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
+  }) as CliProcess;
+  atEnd(t, () => (child.kill('SIGKILL'), fixture.remove()));
+  // Node discards the output of a child that ends while nobody listens for it.
+  await new Promise((resolve) => child.stdout.on('readable', resolve));
+  const exited = once(child, 'exit');
+  const pass = (seconds: number) => (
+    child.send(seconds, () => undefined),
+    Promise.race([once(child, 'message'), exited])
+  );
+  await pass(0);
+  return { child, pass, exited };
+}
+
+test('a follower whose output nobody reads ends, behind a whole line', async (t) => {
+  const { child, pass, exited } = await signalledFollower(t, Array<string>(100_000).fill('x'));
+  while (child.exitCode === null) await pass(QUIET_LOOKS_MAX);
+  assert.deepEqual(await exited, [143, null]);
+  assert.match(await text(child.stdout), /"}\n$/);
+});
+
+test('a follower with a slow reader finishes, however long that takes', async (t) => {
+  const { child, pass, exited } = await signalledFollower(t, ['\0'.repeat(400_000)]);
+  let [unpaused, pauses] = [0, 0];
+  for await (const chunk of child.stdout) {
+    unpaused += (chunk as Buffer).length;
+    // More than the buffers hold, so the command has written since the last pause.
+    if (unpaused < 400_000) continue;
+    [unpaused, pauses] = [0, pauses + 1];
+    await pass(QUIET_LOOKS_MAX - 1);
+  }
+  assert.ok(pauses > 1, `${pauses} pauses`);
+  assert.deepEqual(await exited, [0, null]);
 });
 
 test('as the first process of a container, a command with nothing to finish ends at once', async () => {

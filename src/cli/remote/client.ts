@@ -5,6 +5,7 @@
 import { Agent, type ClientRequest, type IncomingMessage, request as httpRequest } from 'node:http';
 import { Agent as TlsAgent } from 'node:https';
 import { systemClock } from '../../base/clock.ts';
+import { noteProgress } from '../../base/stall-watch.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import { MIB } from '../../limits/limits.ts';
 import { HISTORY_HEADER, NO_HISTORY } from '../../server/history.ts';
@@ -97,6 +98,7 @@ export class Client {
     const response = await this.#respond(call);
     const { statusCode = 0 } = response;
     if (statusCode >= 300) throw answerFailure(this.url, response, await this.#objectOf(response, call));
+    noteProgress();
     const token = response.headers[HISTORY_HEADER]?.toString();
     // A token that goes on from the answer's says more, and still holds.
     if (call.history && call.history.token?.startsWith(`${token}.`) !== true) call.history.token = token;
