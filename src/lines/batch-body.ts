@@ -48,10 +48,10 @@ export interface Committed {
 }
 
 /**
- * Resolves when all of it is durable. It creates no stream, which a refusal could not take back. `signal` is asked at
- * the commit, for what withdraws the batch while it waits for room.
+ * Resolves when all of it is durable. It creates no stream, which a refusal could not take back. `signal` withdraws
+ * the batch while it waits for room.
  */
-export async function commitBatchBody(store: BatchStore, body: Buffer, signal?: () => AbortSignal): Promise<Committed> {
+export async function commitBatchBody(store: BatchStore, body: Buffer, signal?: AbortSignal): Promise<Committed> {
   const { appends, offsets } = partsOf(body);
   const streams = new Map<string, Stream>();
   for (const name of new Set([...appends, ...offsets].map(({ stream }) => stream))) {
@@ -66,7 +66,7 @@ export async function commitBatchBody(store: BatchStore, body: Buffer, signal?: 
   const batch = store.batch();
   const warnings = await addAppends(batch, appends, streamOf);
   for (const { stream, consumer, offset } of offsets) batch.storeOffset(streamOf(stream), consumer, offset);
-  return { firstOffsets: await batch.commit(signal && { signal: signal() }), ...(warnings.length > 0 && { warnings }) };
+  return { firstOffsets: await batch.commit(signal && { signal }), ...(warnings.length > 0 && { warnings }) };
 }
 
 /** Returns warnings about the first timestamp that looks like seconds, and the first field that is ignored. */

@@ -25,7 +25,7 @@ export interface PublisherPosition {
 
 export class AppendTally implements AppendTarget {
   readonly #stream: Stream;
-  readonly #withdrawal: () => AbortSignal;
+  readonly #withdrawal: AbortSignal;
   readonly #publisher: Publisher | undefined;
   #nextPublishingId: number;
   /** Id behind the last record that is durable. */
@@ -35,8 +35,8 @@ export class AppendTally implements AppendTarget {
   #records = 0;
   #duplicates = 0;
 
-  /** The signal from `withdrawal` withdraws the records that still wait for room. */
-  constructor(stream: Stream, withdrawal: () => AbortSignal, position?: PublisherPosition) {
+  /** `withdrawal` withdraws the records that still wait for room. */
+  constructor(stream: Stream, withdrawal: AbortSignal, position?: PublisherPosition) {
     this.#stream = stream;
     this.#withdrawal = withdrawal;
     this.#publisher = position?.publisher;
@@ -49,7 +49,7 @@ export class AppendTally implements AppendTarget {
     if (this.#publisher !== undefined) return this.#publish(this.#publisher, records);
     const { length } = records;
     const splits: GroupSplit[] = [];
-    return this.#stream.appendOrThrow(records, splits, this.#withdrawal()).then((firstOffset) => {
+    return this.#stream.appendOrThrow(records, splits, this.#withdrawal).then((firstOffset) => {
       for (const [part, { index, offset }] of [{ index: 0, offset: firstOffset }, ...splits].entries()) {
         this.#add(offset, (splits[part]?.index ?? length) - index);
       }
@@ -59,14 +59,14 @@ export class AppendTally implements AppendTarget {
 
   /** All of them from this offset on, or none. */
   async appendAt(expectedOffset: number, records: RecordSpool): Promise<void> {
-    await this.#stream.appendSpool(records, expectedOffset, this.#withdrawal());
+    await this.#stream.appendSpool(records, expectedOffset, this.#withdrawal);
     if (records.length > 0) this.#add(expectedOffset, records.length);
   }
 
   async #publish(publisher: Publisher, records: readonly RecordInput[] | PackedValues): Promise<number> {
     const list = records instanceof PackedValues ? records.values() : records;
     const published = await publisher.appendManyUntil(
-      this.#withdrawal(),
+      this.#withdrawal,
       list.map((record) => this.#withId(record)),
     );
     for (const { offset, duplicate } of published) {

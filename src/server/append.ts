@@ -52,7 +52,7 @@ export async function append(exchange: Exchange): Promise<void> {
     const appendBody = appenderOf(exchange);
     const stream = await targetOf(exchange);
     const publisher = stream.publisher(reference);
-    await exchange.patiently(turn.wait(publisher, exchange.gone));
+    await exchange.patiently(turn.wait(publisher, exchange.withdrawal));
     await appendBody(stream, { publisher, firstPublishingId, turn });
   } catch (error) {
     turn.failed(error);
@@ -133,7 +133,7 @@ async function appendOne(
     if (mediaTypeOf(exchange) === 'application/json' && isJsonLines(value)) {
       exchange.warn('the body looks like JSON lines, but is stored as one record: format=lines stores one per line');
     }
-    const signal = exchange.withdrawal();
+    const signal = exchange.withdrawal;
     return {
       answer:
         position?.publisher.appendUntil(signal, position.firstPublishingId, value, options) ??

@@ -13,7 +13,7 @@ const TOGETHER_BYTES: number = 256 * MIB;
 
 /** The room of one request. */
 export interface BodyRoom {
-  /** Resolves when the request may keep so many bytes, and take more; rejects with the reason of `gone`. */
+  /** Resolves when the request may keep so many bytes, and take more; rejects with the reason of `withdrawal`. */
   hold(bytes: number): Promise<void>;
   release(): void;
 }
@@ -29,7 +29,7 @@ export class BodyMemory {
     ];
   }
 
-  claim(client: { readonly gone: AbortSignal }): BodyRoom {
+  claim(client: { readonly withdrawal: AbortSignal }): BodyRoom {
     const taken = new Set<Places>();
     return {
       hold: async (bytes) => {
@@ -37,7 +37,7 @@ export class BodyMemory {
           if (bytes <= freeBytes) {
             if (taken.delete(places)) places.leave();
           } else if (!taken.has(places)) {
-            await places.enter(client.gone);
+            await places.enter(client.withdrawal);
             taken.add(places);
           }
         }

@@ -65,7 +65,9 @@ async function* sentChunks(request: IncomingMessage): AsyncGenerator<Buffer> {
   try {
     yield* request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
   } catch {
-    throw new ClientGone();
+    if (!request.complete) throw new ClientGone();
+    // The client went after it had sent everything, and the iterator leaves what is buffered behind.
+    for (let rest: unknown = request.read(); rest !== null; rest = request.read()) yield rest as Buffer;
   }
 }
 

@@ -1,6 +1,5 @@
 /** One request and its answer, as handlers see them. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { setImmediate } from '../base/event-loop.ts';
 import { ClientGone } from './connections.ts';
 import type { ServerContext } from './context.ts';
 import { badRequest } from './problem.ts';
@@ -24,6 +23,8 @@ export class Exchange {
   readonly parameters: Readonly<Record<string, string>>;
   /** Aborted when the client goes. */
   readonly gone: AbortSignal;
+  /** Ends the waits of a write: aborted once the client has gone and the store is in an outage. */
+  readonly withdrawal: AbortSignal;
   readonly #query: URLSearchParams;
   #warnings: string[] | undefined;
 
@@ -38,7 +39,9 @@ export class Exchange {
     this.response = response;
     this.context = context;
     this.parameters = parameters;
-    this.gone = context.connections.of(request.socket).gone;
+    const { gone, withdrawal } = context.connections.of(request.socket);
+    this.gone = gone;
+    this.withdrawal = withdrawal.signal;
     this.#query = query;
   }
 
@@ -46,14 +49,6 @@ export class Exchange {
   get leaving(): AbortSignal {
     return AbortSignal.any([this.gone, this.context.stopping]);
   }
-
-  /** For one append, at its call. Records that the ring has room for are stored although the client has gone. */
-  readonly withdrawal = (): AbortSignal => {
-    if (!this.gone.aborted) return this.gone;
-    const controller = new AbortController();
-    setImmediate(() => controller.abort(this.gone.reason));
-    return controller.signal;
-  };
 
   parameter(name: string): string {
     return this.parameters[name] ?? '';

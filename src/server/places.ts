@@ -1,4 +1,4 @@
-/** A limit on how many requests do something at once. The others wait in order, for as long as their clients do. */
+/** A limit on how many requests do something at once. The others wait in order, until they are withdrawn. */
 export class Places {
   #free: number;
   readonly #queue = new Set<() => void>();
@@ -7,24 +7,24 @@ export class Places {
     this.#free = places;
   }
 
-  /** Rejects with the reason of `gone`. */
-  enter(gone: AbortSignal): Promise<void> {
-    gone.throwIfAborted();
+  /** Rejects with the reason of `withdrawal`. */
+  enter(withdrawal: AbortSignal): Promise<void> {
+    withdrawal.throwIfAborted();
     if (this.#free > 0) {
       this.#free -= 1;
       return Promise.resolve();
     }
     return new Promise((resolve, reject) => {
       const enter = (): void => {
-        gone.removeEventListener('abort', give);
+        withdrawal.removeEventListener('abort', give);
         resolve();
       };
       const give = (): void => {
         this.#queue.delete(enter);
-        reject(gone.reason as Error);
+        reject(withdrawal.reason as Error);
       };
       this.#queue.add(enter);
-      gone.addEventListener('abort', give, { once: true });
+      withdrawal.addEventListener('abort', give, { once: true });
     });
   }
 

@@ -40,7 +40,7 @@ export async function conditionally<T>(
 ): Promise<T> {
   if (!isConditional(exchange)) return write();
   const turns = mustBeNew(exchange) ? exchange.context.creations : undefined;
-  if (turns !== undefined) await exchange.patiently(turns.enter(exchange.gone));
+  if (turns !== undefined) await exchange.patiently(turns.enter(exchange.withdrawal));
   try {
     if (await exists()) passes(exchange);
     else if (exchange.request.headers['if-match'] !== undefined) throw failed('If-Match', 'the target does not exist');

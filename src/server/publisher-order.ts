@@ -21,8 +21,8 @@ interface ActiveRequest {
 
 /** One request's place among those of its publisher. */
 export interface PublisherTurn {
-  /** Resolves when the request's ids cannot pass those of another active request. Rejects once `gone`. */
-  wait(publisher: Publisher, gone: AbortSignal): Promise<void>;
+  /** Resolves when the request's ids cannot pass those of another active request. Rejects on `withdrawal`. */
+  wait(publisher: Publisher, withdrawal: AbortSignal): Promise<void>;
   failed(error: unknown): void;
   /** The request sends no more ids. */
   end(): void;
@@ -49,12 +49,13 @@ export class PublisherOrder {
     const request = { firstId, lastId, end, waiting: new Set<() => void>() };
     this.#active.set(key, active.add(request));
     return {
-      wait: async (publisher, gone) => {
+      wait: async (publisher, withdrawal) => {
         for (let before = preceding(active, firstId); before !== undefined; before = preceding(active, firstId)) {
           if (firstId <= ((await publisher.lastPublishingId()) ?? -1) + 1) break;
-          if (active.has(before) && !gone.aborted) await endOf(before, gone);
+          if (active.has(before) && !withdrawal.aborted) await endOf(before, withdrawal);
           // Retryable, so that the requests behind it do not pass its ids.
-          if (gone.aborted) throw new MillraceError('ERR_MILLRACE_QUEUE_FULL', 'its sender gave up while it waited');
+          if (withdrawal.aborted)
+            throw new MillraceError('ERR_MILLRACE_QUEUE_FULL', 'its sender gave up while it waited');
         }
         // A retry replaces the requests before it, which may have stalled: later ones wait for the retry instead.
         for (const other of active) {
@@ -94,15 +95,15 @@ export class PublisherOrder {
   }
 }
 
-/** Resolves also when the client goes. */
-function endOf({ waiting }: ActiveRequest, gone: AbortSignal): Promise<void> {
+/** Resolves also when the request is withdrawn. */
+function endOf({ waiting }: ActiveRequest, withdrawal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const wake = (): void => {
       waiting.delete(wake);
       forget();
       resolve();
     };
-    const forget = onAbort(gone, wake);
+    const forget = onAbort(withdrawal, wake);
     waiting.add(wake);
   });
 }

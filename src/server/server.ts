@@ -76,9 +76,10 @@ export class StoreServer implements AsyncDisposable {
     // Those that are active become idle later. Node adds a second, in which a next request is still answered.
     this.#server.keepAliveTimeout = 1;
     const { shutdownGrace } = this.#context.settings;
-    if (await finishesWithin(closed, shutdownGrace, systemTimers, { keepAlive: true })) return;
-    this.#server.closeAllConnections();
+    const isInTime = await finishesWithin(closed, shutdownGrace, systemTimers, { keepAlive: true });
+    if (!isInTime) this.#server.closeAllConnections();
     await closed;
+    this.#context.connections.stop();
   }
 }
 
@@ -108,7 +109,7 @@ export async function serve(store: Store, options: ServeOptions = {}): Promise<S
     metrics: new RequestMetrics(),
     sampler: new Sampler(store, monotonic),
     layout: new Layout(store, monotonic),
-    connections: new Connections(),
+    connections: new Connections(store),
     bodyMemory: new BodyMemory(settings.maxLineBytes),
     publisherOrder: new PublisherOrder(),
     creations: new Places(1),
@@ -118,7 +119,10 @@ export async function serve(store: Store, options: ServeOptions = {}): Promise<S
   const access = new Access({ ...settings, loopback });
   const server = makeServer(settings, new Handler(context, access, new Router(ROUTES)));
   server.on('connection', (socket: Socket) => context.connections.add(socket));
-  await listen(server, settings.port, address);
+  await listen(server, settings.port, address).catch((error: unknown) => {
+    context.connections.stop();
+    throw error;
+  });
   context.sampler.start();
   const { port } = server.address() as AddressInfo;
   const host = family === 6 ? `[${address}]` : address;

@@ -1,22 +1,48 @@
 /** Requests whose clients go away while the ring is full. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { rmSync, writeFileSync } from 'node:fs';
 import { type ClientRequest, request as httpRequest } from 'node:http';
 import { connect } from 'node:net';
+import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { serve } from '../../src/server.ts';
-import { ABANDONED_MAX } from '../../src/server/connections.ts';
+import { ABANDONED_IN_OUTAGE_MAX, ABANDONED_MAX } from '../../src/server/connections.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
 import { storeBehindOutages } from '../support/full-ring.ts';
-import { openStore, texts } from '../support/test-store.ts';
+import { openStore, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
+import { heldUploads } from './held-uploads.ts';
 import { answerOf } from './server-fixture.ts';
 
 const RECORDS = '/v1/streams/s/records';
 const LINES = `${RECORDS}?format=lines`;
 const publishing = (id: number) => ({ 'millrace-publisher': 'p', 'millrace-publishing-id': id });
 
+/** Its uploads wait until `recover` is called, and none fails. */
+async function slowStore(t: TestContext) {
+  const folder = new StoreFolder(t);
+  const hold = join(folder.parent, 'hold');
+  const store = await folder.open({ wal: SMALL_WAL, objects: heldUploads(join(folder.parent, 'objects'), hold) });
+  const filler = await store.stream('filler');
+  const recover = (): void => rmSync(hold, { force: true });
+  atEnd(t, recover);
+  const queuedBytes = (): number => store.stats().ring?.queuedBytes ?? 0;
+  const fill = (): void => {
+    writeFileSync(hold, '');
+    while (queuedBytes() === 0) void filler.append('x'.repeat(10_000));
+  };
+  return { store, fill, recover, queuedBytes };
+}
+
 async function inOutage(t: TestContext, diskless = false) {
-  const { store, fill, recover, queuedBytes } = await storeBehindOutages(t, diskless);
+  return withFullRing(t, await storeBehindOutages(t, diskless));
+}
+
+async function withFullRing(
+  t: TestContext,
+  { store, fill, recover, queuedBytes }: Awaited<ReturnType<typeof slowStore>>,
+) {
   const stream = await store.stream('s');
   await stream.append('first');
   await stream.publisher('p').lastPublishingId();
@@ -50,12 +76,15 @@ async function inOutage(t: TestContext, diskless = false) {
     socket.write(requests);
     return socket;
   };
-  return { start, active, queued, stored, pipeline, recover, queuedBytes };
+  /** Resolves when the server has closed its side too. */
+  const sendAndLeave = (requests: string) => once(pipeline(requests).end().resume(), 'close');
+  return { sendAndLeave, start, active, queued, stored, pipeline, recover, queuedBytes };
 }
 
-function raw(method: string, path: string, body: string): string {
-  const headers = `Host: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`;
-  return `${method} ${path} HTTP/1.1\r\n${headers}\r\n\r\n${body}`;
+function raw(method: string, path: string, body: string, more: object = {}): string {
+  const headers = { host: '127.0.0.1', 'content-type': 'application/json', 'content-length': body.length, ...more };
+  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+  return `${method} ${path} HTTP/1.1\r\n${lines.join('')}\r\n${body}`;
 }
 
 for (const diskless of [false, true]) {
@@ -117,8 +146,10 @@ test('the ids of a publisher that gave up are not passed, and are no duplicates 
 
 test('writes that cannot be withdrawn are bounded, and the server takes more once they have ended', async (t) => {
   const { start, pipeline, active, recover } = await inOutage(t);
-  const socket = pipeline(raw('PUT', '/v1/streams/s/consumers/c?durable=true', '{"offset":0}').repeat(ABANDONED_MAX));
-  await active(ABANDONED_MAX);
+  const socket = pipeline(
+    raw('PUT', '/v1/streams/s/consumers/c?durable=true', '{"offset":0}').repeat(ABANDONED_IN_OUTAGE_MAX),
+  );
+  await active(ABANDONED_IN_OUTAGE_MAX);
   socket.destroy();
   const batch = () => answerOf(start('/v1/batch').end('no JSON'));
   await until('a refusal', async () => (await batch()).code === 'ERR_MILLRACE_QUEUE_FULL');
@@ -139,4 +170,37 @@ test('a batch that the ring has room for is stored, although its client went whi
   const socket = connect(Number(new URL(server.url).port), '127.0.0.1').resume();
   socket.end(raw('POST', '/v1/batch', JSON.stringify({ appends: [{ stream: 's', records }] })));
   await until('the batch to be stored', async () => (await stream.info()).records === records.length);
+});
+
+test('under backpressure, every route stores the request of a client that does not wait for the answer', async (t) => {
+  const { queued, sendAndLeave, active, stored, recover } = await withFullRing(t, await slowStore(t));
+  for (const [path, body, headers] of [
+    [`${RECORDS}?expectedOffset=1`, 'a'],
+    [`${LINES}&expectedOffset=2`, 'b\n'],
+    [RECORDS, 'c'],
+    [LINES, 'd\n'],
+    ['/v1/batch', '{"appends":[{"stream":"s","records":[{"value":"e"}]}]}'],
+    [LINES, 'f\n', publishing(0)],
+  ] as const) {
+    (await queued(path, body, headers)).destroy();
+  }
+  // These wait for their turn, with bodies that are not read yet.
+  await sendAndLeave(raw('POST', LINES, 'g\n', publishing(1)));
+  await sendAndLeave(raw('POST', RECORDS, 'h', publishing(2)));
+  await active(8);
+  recover();
+  await active(0);
+  assert.deepEqual(await stored(), ['first', ...'abcdefgh', 'last']);
+});
+
+test('under backpressure, the requests of departed clients are bounded, and none that was taken is lost', async (t) => {
+  const { sendAndLeave, start, active, stored, recover } = await withFullRing(t, await slowStore(t));
+  for (const count of [ABANDONED_IN_OUTAGE_MAX, ABANDONED_MAX - ABANDONED_IN_OUTAGE_MAX]) {
+    await sendAndLeave(raw('POST', RECORDS, 'one').repeat(count));
+  }
+  await active(ABANDONED_MAX);
+  assert.equal((await answerOf(start(RECORDS).end('more'))).code, 'ERR_MILLRACE_QUEUE_FULL');
+  recover();
+  await active(0);
+  assert.equal((await stored()).length, ABANDONED_MAX + 2);
 });

@@ -7,7 +7,7 @@ import { numbered, openStore, texts } from '../support/test-store.ts';
 test('the ranges of a request leave out the records of another process that came in between', async (t) => {
   const store = await openStore(t, await withRival(t, (rival) => rival.append('other')));
   const stream = await store.stream('s');
-  const tally = new AppendTally(stream, () => new AbortController().signal);
+  const tally = new AppendTally(stream, new AbortController().signal);
   const records = numbered(100, 'x'.repeat(3_000));
   await tally.appendOrThrow(records);
   const values = await texts(stream.read());

@@ -10,7 +10,7 @@ import { collectGarbage } from '../support/garbage.ts';
 import { answerOf, served } from './server-fixture.ts';
 
 const MIB = 1_048_576;
-const STAYING = { gone: new AbortController().signal };
+const STAYING = { withdrawal: new AbortController().signal };
 
 function heapBytes(): number {
   collectGarbage();
@@ -35,7 +35,9 @@ suite('bodies in memory', () => {
   test('so many huge ones grow at once as fit, and the others go on in turn, or not at all', async () => {
     const memory = new BodyMemory(128 * MIB);
     const gone = new AbortController();
-    const rooms = Array.from({ length: 5 }, (_, index) => memory.claim(index === 2 ? { gone: gone.signal } : STAYING));
+    const rooms = Array.from({ length: 5 }, (_, index) =>
+      memory.claim(index === 2 ? { withdrawal: gone.signal } : STAYING),
+    );
     const done: number[] = [];
     const waits = rooms.map((room, index) =>
       room.hold(33 * MIB).then(
