@@ -32,6 +32,9 @@ export class FollowPosition {
   #isNew = true;
   #progress: 'asked' | 'started' | 'skipped' = 'asked';
   #untoldEvents = '';
+  /** Of the record before `#next`, as it was looked up. */
+  #timestamp: number | undefined;
+  #hasDelivered = false;
   readonly #since: number | undefined;
 
   /** `takesTime`: whether the client may be given a time as an id. `given` counts if `lastId` has no token. */
@@ -65,6 +68,17 @@ export class FollowPosition {
 
   delivered(): void {
     this.#isChosen = false;
+    this.#hasDelivered = true;
+  }
+
+  /** Adds the timestamp of the record before the start to the id: a client without a record has no other evidence. */
+  async completeToken(): Promise<void> {
+    const next = this.#next;
+    if (next === undefined || this.#knownTimestamp() !== undefined) return;
+    const timestamp = await this.history?.timestampBefore(next);
+    if (timestamp === undefined || next !== this.#next || this.#hasDelivered) return;
+    this.#timestamp = timestamp;
+    this.#isNew = true;
   }
 
   /** A start by time gets no id: records before that time may still come, and the same query finds the same start. */
@@ -90,8 +104,10 @@ export class FollowPosition {
   }
 
   #startAt(offset: number): void {
-    this.#isNew ||= offset !== this.#next;
+    if (offset === this.#next) return;
+    this.#isNew = true;
     this.#next = offset;
+    this.#timestamp = undefined;
   }
 
   /**
@@ -104,10 +120,15 @@ export class FollowPosition {
     return this.#since === undefined ? `${RETRY}\n` : `${RETRY}id: @${this.#since}\n\n`;
   }
 
-  /** The client's own token knows its last record too, and is all there is while the stream cannot be looked at. */
+  /** The client's own token is all there is while the stream cannot be looked at. */
   #suffix(): string {
-    const own = this.token === NO_HISTORY ? undefined : this.token;
-    const token = this.#next === this.from ? (own ?? this.history?.token) : this.history?.token;
-    return token === undefined ? '' : `:${token}`;
+    if (this.history === undefined)
+      return this.token === undefined || this.token === NO_HISTORY ? '' : `:${this.token}`;
+    const timestamp = this.#knownTimestamp();
+    return `:${this.history.token}${timestamp === undefined ? '' : `.${timestamp}`}`;
+  }
+
+  #knownTimestamp(): number | undefined {
+    return (this.#next === this.from ? this.history?.seenTimestamp : undefined) ?? this.#timestamp;
   }
 }

@@ -157,7 +157,7 @@ interface Reading {
 }
 
 function startReading(stream: Stream, options: ReadOptions, position: FollowPosition, onStart?: () => void): Reading {
-  let resolve: () => void;
+  let resolve: (completed: Promise<void>) => void;
   const started = new Promise<void>((settle) => (resolve = settle));
   const batches = stream.readWatched(options, {
     begunAt: position.begunAt,
@@ -165,7 +165,7 @@ function startReading(stream: Stream, options: ReadOptions, position: FollowPosi
       position.history?.checkStart(start);
       position.start(start);
       onStart?.();
-      resolve();
+      resolve(position.completeToken().then(onStart));
     },
   });
   return { batches, first: batches.next(), started };

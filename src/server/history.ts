@@ -1,10 +1,11 @@
 /**
  * Tells a reader that comes back whether the records before its offset are still those that it has read. It brings a
- * token: `<store>-<stream id>.<epoch>`, and `.<timestamp>` of the record before its offset if it has read that one.
+ * token: `<store>-<stream id>.<epoch>`, and `.<timestamp>` of the record before its offset if there is one.
  */
-import { MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import type { CursorStart } from '../read/batch-cursor.ts';
+import type { StoredEnd } from '../read/stream-info.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { Exchange } from './exchange.ts';
@@ -18,10 +19,15 @@ const TOKEN = /^(?<identity>[\da-f]+-\d+)\.(?<epoch>\d{1,16})(?:\.(?<timestamp>-
 
 /** A stream as it was when a request looked. */
 export class History {
+  /** Of the record before the reader's offset, if its token had one. */
+  readonly seenTimestamp: number | undefined;
+  readonly #stream: Stream;
   readonly #identity: string;
   readonly #epoch: number;
 
-  constructor(identity: string, epoch: number) {
+  constructor(stream: Stream, identity: string, epoch: number, seenTimestamp: number | undefined) {
+    this.seenTimestamp = seenTimestamp;
+    this.#stream = stream;
     this.#identity = identity;
     this.#epoch = epoch;
   }
@@ -33,6 +39,16 @@ export class History {
   /** Of a reader that has had this record. It may have gone on past truncations that cut nothing which it had read. */
   tokenBehind(batch: RecordBatch, index: number): string {
     return `${this.#identity}.${Math.max(this.#epoch, batch.epoch(index))}.${batch.timestamp(index)}`;
+  }
+
+  /** `undefined` where there is no such record, or it cannot be read now: that must not keep a follower from starting. */
+  async timestampBefore(offset: number): Promise<number | undefined> {
+    try {
+      return offset === 0 ? undefined : (await this.#stream.get(offset - 1))?.timestamp;
+    } catch (error) {
+      if (isMillraceError(error)) return undefined;
+      throw error;
+    }
   }
 
   /** A reading notices truncations from its start on, so none may lie between the look and that. */
@@ -61,15 +77,18 @@ export async function checkedHistory(
   if (seen === undefined && token !== NO_HISTORY) {
     throw badRequest(400, `a history token must be ${NO_HISTORY} or one that the server sent, got ${quote(token)}`);
   }
-  const identity = `${exchange.context.store.id}-${stream.streamId}`;
+  const { store } = exchange.context;
+  const identity = `${store.id}-${stream.streamId}`;
   const { epoch, nextOffset } = await stream.info();
   if (seen !== undefined && seen['identity'] !== identity) throw replaced(stream.name);
+  const timestamp = seen?.['timestamp'] === undefined ? undefined : Number(seen['timestamp']);
   if (seen !== undefined && offset > 0) {
-    const place = { offset, epoch: Number(seen['epoch']), timestamp: seen['timestamp'] };
-    const isIntact = offset > nextOffset ? epoch === place.epoch : await isUnchanged(stream, epoch, place);
-    if (!isIntact) throw truncated(stream.name, offset);
+    const place = { offset, epoch: Number(seen['epoch']), timestamp };
+    // A read-only store may only lag behind the writer's, which has shown the record.
+    const isLost = offset > nextOffset && timestamp !== undefined && store.stats().appends !== undefined;
+    if (isLost || !(await isUnchanged(stream, { epoch, nextOffset }, place))) throw truncated(stream.name, offset);
   }
-  const history = new History(identity, epoch);
+  const history = new History(stream, identity, epoch, timestamp);
   exchange.response.setHeader(HISTORY_HEADER, history.token);
   return history;
 }
@@ -80,13 +99,14 @@ export async function checkedHistory(
  */
 async function isUnchanged(
   stream: Stream,
-  epoch: number,
-  seen: { readonly offset: number; readonly epoch: number; readonly timestamp: string | undefined },
+  { epoch, nextOffset }: StoredEnd,
+  seen: { readonly offset: number; readonly epoch: number; readonly timestamp: number | undefined },
 ): Promise<boolean> {
+  if (seen.offset > nextOffset) return epoch === seen.epoch;
   if (epoch === seen.epoch && seen.timestamp === undefined) return true;
   const last = seen.offset - 1;
   for await (const record of stream.read({ from: last, onTrimmed: 'skip', limit: 1 })) {
-    if (record.offset === last && seen.timestamp !== undefined && record.timestamp !== Number(seen.timestamp)) {
+    if (record.offset === last && seen.timestamp !== undefined && record.timestamp !== seen.timestamp) {
       return false;
     }
     if (record.epoch <= seen.epoch) return true;

@@ -1,10 +1,11 @@
 /** Followers that come back to a stream which has changed meanwhile. */
 import assert from 'node:assert/strict';
-import { cpSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import type { Stream } from '../../src/index.ts';
 import { FOLLOW } from './follower.ts';
-import { type Answer, served, type ServedStore } from './server-fixture.ts';
+import { type Answer, responseOf, served, type ServedStore } from './server-fixture.ts';
 
 const TRUNCATED = [409, 'ERR_MILLRACE_STREAM_TRUNCATED'];
 const REPLACED = [404, 'ERR_MILLRACE_STREAM_NOT_FOUND'];
@@ -68,23 +69,66 @@ test('a follower is refused by a stream of the same name, in this store or anoth
   }
 });
 
-test('a follower is refused by an older copy of its store that has grown again', async (t) => {
-  const { client } = await followed(t);
+/** Returns a function that takes the store back to now, in the same files, as the rollback of a volume does. */
+async function snapshot(client: ServedStore): Promise<() => Promise<Stream>> {
   const { dir } = client.folder;
   await client.store.close();
   cpSync(dir, `${dir}-copy`, { recursive: true });
   await client.reopen();
+  return async () => {
+    await client.store.close();
+    for (const name of readdirSync(dir).filter((name) => name !== 'STORE')) {
+      rmSync(join(dir, name), { recursive: true });
+      if (existsSync(join(`${dir}-copy`, name)))
+        cpSync(join(`${dir}-copy`, name), join(dir, name), { recursive: true });
+    }
+    await client.reopen();
+    return client.store.stream('orders');
+  };
+}
+
+/** Of a follower that has had no record. */
+async function startId(client: ServedStore, query: string): Promise<string> {
+  const response = await responseOf(client.start('GET', `${FOLLOW}?history=true&${query}`).end());
+  let text = '';
+  for await (const piece of response) {
+    text += String(piece);
+    const id = /^id: (.*:.*\..*\..*)\n/m.exec(text)?.[1];
+    if (id !== undefined) return id;
+  }
+  assert.fail(`no id with a timestamp in ${text}`);
+}
+
+test('a follower is refused by an older state of its store that has grown again', async (t) => {
+  const { client } = await followed(t);
+  const rollBack = await snapshot(client);
   await (await client.store.stream('orders')).append('f', { timestamp: 2 });
   const id = lastIdOf(await client.get(`${FOLLOW}?history=true&from=5&limit=1`));
-  await client.store.close();
-  rmSync(dir, { recursive: true });
-  cpSync(`${dir}-copy`, dir, { recursive: true });
-  rmSync(`${dir}-copy`, { recursive: true });
-  await client.reopen();
-  await append(await client.store.stream('orders'), 'F', 'G');
+  await append(await rollBack(), 'F', 'G');
   const { status, code } = await resume(client, id);
   assert.deepEqual([status, code], TRUNCATED);
 });
+
+for (const query of ['from=next', 'from=7', 'consumer=c']) {
+  test(`a follower without a record is refused after a rollback, and not after a trim: ${query}`, async (t) => {
+    const { client } = await followed(t);
+    const rollBack = await snapshot(client);
+    const before = await client.store.stream('orders');
+    await before.appendMany(['f', 'g']);
+    await before.storeOffset('c', 6, { durable: true });
+    const id = await startId(client, query);
+    await before.append('h');
+    await before.trim(7);
+    assert.match((await resume(client, id)).text, /"value":"h"/);
+    const orders = await rollBack();
+    // The stream ends before the follower's offset, at it, and behind it.
+    for (const value of ['F', 'G', 'H']) {
+      await append(orders, value);
+      const { status, code } = await resume(client, id);
+      assert.deepEqual([status, code], TRUNCATED, value);
+    }
+  });
+}
 
 test('an EventSource is told by an event, and keeps its id, also through an outage', async (t) => {
   const { client, orders, id } = await followed(t);
