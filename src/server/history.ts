@@ -41,7 +41,7 @@ export class History {
     return `${this.#identity}.${Math.max(this.#epoch, batch.epoch(index))}.${batch.timestamp(index)}`;
   }
 
-  /** `undefined` where there is no such record, or it cannot be read now: that must not keep a follower from starting. */
+  /** `undefined` where there is no such record, or it cannot be read now: a follower must start all the same. */
   async timestampBefore(offset: number): Promise<number | undefined> {
     try {
       return offset === 0 ? undefined : (await this.#stream.get(offset - 1))?.timestamp;

@@ -180,7 +180,8 @@ async function signalledFollower(t: TestContext, lines: string[]) {
     let look;
     const { setInterval } = globalThis;
     const manual = (action) => ((look = action), process.send('watching'), { unref() {} });
-    process.on('SIGTERM', () => (globalThis.setInterval = (action, ms) => (ms === 1000 ? manual : setInterval)(action, ms)));`;
+    const replacement = (action, ms) => (ms === 1000 ? manual : setInterval)(action, ms);
+    process.on('SIGTERM', () => (globalThis.setInterval = replacement));`;
   const args = [
     '--import',
     `data:text/javascript,${encodeURIComponent(clock)}`,
@@ -193,7 +194,8 @@ async function signalledFollower(t: TestContext, lines: string[]) {
   const child = spawn(process.execPath, [...args, '--follow'], {
     stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
   }) as CliProcess;
-  atEnd(t, () => (child.kill('SIGKILL'), fixture.remove()));
+  atEnd(t, () => fixture.remove());
+  atEnd(t, () => child.kill('SIGKILL'));
   // Node discards the output of a child that ends while nobody listens for it.
   await new Promise((resolve) => child.stdout.on('readable', resolve));
   const exited = once(child, 'exit');

@@ -190,7 +190,7 @@ test('under backpressure, every route stores the request of a client that does n
   await active(8);
   recover();
   await active(0);
-  assert.deepEqual(await stored(), ['first', ...'abcdefgh', 'last']);
+  assert.deepEqual(await stored(), ['first', 'a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'last']);
 });
 
 test('under backpressure, the requests of departed clients are bounded, and none that was taken is lost', async (t) => {
