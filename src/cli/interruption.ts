@@ -1,6 +1,7 @@
 /** Ctrl-C and SIGTERM end every command: at once, or in order for as long as it makes progress. */
 import { constants } from 'node:os';
-import { LOOK_INTERVAL, StallWatch } from '../base/stall-watch.ts';
+import { LOOK_INTERVAL, noteProgress, StallWatch } from '../base/stall-watch.ts';
+import { unwrittenBytes } from './output.ts';
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 /** What shells report for a process that a signal ended. */
@@ -46,7 +47,10 @@ export async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>
 /** An object store, a server or a reader of the output may never answer. This lasts until the process ends. */
 function endWhenStalled(name: NodeJS.Signals): void {
   const watch = new StallWatch();
+  let unwritten = unwrittenBytes();
   setInterval(() => {
+    if (unwrittenBytes() !== unwritten) noteProgress();
+    unwritten = unwrittenBytes();
     watch.look();
     if (watch.isStalled) endBy(name);
   }, LOOK_INTERVAL).unref();

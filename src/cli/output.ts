@@ -1,12 +1,7 @@
 /** Standard output: every write waits for the reader, and a reader that has gone ends the command quietly. */
-import { noteProgress } from '../base/stall-watch.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { printable } from '../errors/quote.ts';
-
-/** A pipe takes a write of up to this size whole or not at all (`PIPE_BUF` on Linux). */
-const SLICE_BYTES = 4_096;
-const NEWLINE = 10;
 
 /** Whoever read the output has seen enough (`| head`): nothing is left to do, and nothing went wrong. */
 export class BrokenPipe extends Error {
@@ -29,16 +24,11 @@ export function print(text: string | Uint8Array): Promise<void> {
 }
 
 /**
- * As `print`, for a command that is ended if its reader stalls. Each slice shows that a slow reader is still reading,
- * and ends with a whole line unless that is too long.
+ * What the reader has yet to take of the write under way. Only the handle knows of a write that is partly done, and
+ * Node's own socket timeouts ask it in the same way. A file has no handle, and is written at once.
  */
-export async function printInSlices(text: string | Uint8Array): Promise<void> {
-  for (let rest = typeof text === 'string' ? Buffer.from(text) : text; rest.length > 0;) {
-    const end = rest.subarray(0, SLICE_BYTES).lastIndexOf(NEWLINE) + 1 || SLICE_BYTES;
-    await print(rest.subarray(0, end));
-    noteProgress();
-    rest = rest.subarray(end);
-  }
+export function unwrittenBytes(): number {
+  return (process.stdout as { _handle?: { writeQueueSize?: number } | null })._handle?.writeQueueSize ?? 0;
 }
 
 function outputFailure(cause: Error): MillraceError {

@@ -5,7 +5,7 @@ import type { Place } from '../units/place.ts';
 import { parseFrom, parseLimit, parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
-import { note, print, printInSlices, warn } from './output.ts';
+import { note, print, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingStream } from './store-access.ts';
 import { accessStore, storeArgument } from './store-location.ts';
@@ -89,7 +89,7 @@ async function read(location: string, name: string, options: ReadCommandOptions,
     };
     let printed = 0;
     for await (const { text, records } of stream.lines(request)) {
-      await (until === undefined ? print(text) : printInSlices(text));
+      await print(text);
       printed += records;
     }
     const wantsNewest = reverse ? from !== 'first' && typeof from !== 'number' : printed < (limit ?? Infinity);

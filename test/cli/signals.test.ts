@@ -4,7 +4,6 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { test, type TestContext } from 'node:test';
 import { QUIET_LOOKS_MAX } from '../../src/base/stall-watch.ts';
 import type { LoadResult } from '../../src/cli/load/result.ts';
@@ -169,8 +168,8 @@ test('read --follow ends as it should: that is how one ends it', async () => {
 });
 
 /** A follower that has had SIGTERM in the middle of its output. Its time passes only by `pass`. */
-async function signalledFollower(t: TestContext, lines: string[]) {
-  const fixture = await storeWith({ orders: lines });
+async function signalledFollower(t: TestContext) {
+  const fixture = await storeWith({ orders: ['\0'.repeat(400_000)] });
   const clock = `
     process.on('message', (seconds) => {
       if (seconds === 0) process.kill(process.pid, 'SIGTERM');
@@ -207,15 +206,14 @@ async function signalledFollower(t: TestContext, lines: string[]) {
   return { child, pass, exited };
 }
 
-test('a follower whose output nobody reads ends, behind a whole line', async (t) => {
-  const { child, pass, exited } = await signalledFollower(t, Array<string>(100_000).fill('x'));
+test('a follower ends although nobody reads its output', async (t) => {
+  const { child, pass, exited } = await signalledFollower(t);
   while (child.exitCode === null) await pass(QUIET_LOOKS_MAX);
   assert.deepEqual(await exited, [143, null]);
-  assert.match(await text(child.stdout), /"}\n$/);
 });
 
 test('a follower with a slow reader finishes, however long that takes', async (t) => {
-  const { child, pass, exited } = await signalledFollower(t, ['\0'.repeat(400_000)]);
+  const { child, pass, exited } = await signalledFollower(t);
   let [unpaused, pauses] = [0, 0];
   for await (const chunk of child.stdout) {
     unpaused += (chunk as Buffer).length;
