@@ -110,7 +110,7 @@ export class SimulatedStore {
         this.#flush.add({ lane: LANE, ring, geometry: GEOMETRY }, [slot], Promise.resolve(), snapshots);
       },
     });
-    this.#memtable = new Memtable(ring, GEOMETRY);
+    this.#memtable = new Memtable(ring, this.#producer.positions);
     this.#appender = new FrameAppender(ring, this.#producer, this.#memtable);
     this.#flush = this.#makeFlush();
     this.tracker = this.#makeTracker();

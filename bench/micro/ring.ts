@@ -1,5 +1,6 @@
 /** Putting records into the ring and finding them there. */
-import { CONTROL_BYTES, allocateRing, logPosition, type RingGeometry } from '../../src/ring/geometry.ts';
+import { CONTROL_BYTES, allocateRing, type RingGeometry } from '../../src/ring/geometry.ts';
+import { LogPositions } from '../../src/ring/log-positions.ts';
 import { allocateDoorbell, Doorbell } from '../../src/ring/doorbell.ts';
 import { type SealedSlot, RingProducer } from '../../src/ring/producer.ts';
 import { SLOT_BYTES_DEFAULT, SLOTS_DEFAULT } from '../../src/limits/limits.ts';
@@ -56,7 +57,6 @@ export const memtableFind: Workload = micro({
 function appendToRing(arena?: StagingArena): () => void {
   const pool = recordPool(RECORD_BYTES);
   const ring = allocateRing(GEOMETRY);
-  const memtable = new Memtable(ring, GEOMETRY);
   const stream: WritableStreamState = { streamId: 1, nextOffset: 0, epoch: 0, userBytes: 0, trackingBytes: 0 };
   const full: SealedSlot[] = [];
   const producer = new RingProducer(
@@ -75,6 +75,7 @@ function appendToRing(arena?: StagingArena): () => void {
     },
   );
   producer.words.reset(0);
+  const memtable = new Memtable(ring, producer.positions);
   const appender = new FrameAppender(ring, producer, memtable);
   const release = (): void => {
     for (const { slotSequence } of full.splice(0)) {
@@ -111,14 +112,16 @@ function copyToMemory(): () => void {
 }
 
 function addToMemtable(): () => void {
-  const memtable = new Memtable(allocateRing({ slots: 2, slotBytes: 65_536 }), GEOMETRY);
+  const positions = new LogPositions(GEOMETRY, 0);
+  const memtable = new Memtable(allocateRing({ slots: 2, slotBytes: 65_536 }), positions);
   let slotSequence = 0;
   let offset = 0;
   return () => {
     for (let frame = 0; frame < FRAMES; frame += 1) {
-      memtable.add(frame % STREAMS, offset, logPosition(slotSequence, 4_096 + frame * 64));
+      memtable.add(frame % STREAMS, offset, positions.of(slotSequence, 4_096 + frame * 64));
       offset += 1;
     }
+    positions.endFilling(4_096 + FRAMES * 64);
     memtable.dropThrough(slotSequence);
     slotSequence += 1;
   };

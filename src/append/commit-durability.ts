@@ -6,7 +6,6 @@
 import { assert, AssertionError } from '../base/assert.ts';
 import { capture, capturedReject, capturedResolve } from '../base/promise-ends.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { logPosition } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import { type Durability, type DurabilityObserver, DurableWaits, type GroupSplit } from './durability.ts';
 
@@ -40,15 +39,14 @@ export class CommitDurability implements Durability {
   readonly #waits = new DurableWaits();
   /** Of the filling that is open. */
   #open: Entry[] = [];
-  readonly #sealed = new Map<number, readonly Entry[]>();
+  readonly #sealed = new Map<number, { readonly entries: readonly Entry[]; readonly logEnd: number }>();
   #lastSealed = -1;
   /** Of the last commits, newest first: an append that is spread over several begins in an earlier one. */
   readonly #outcomes: RunOutcomes[] = [];
-  #durableEnd: number;
+  #durableEnd = 0;
   #failure: Error | undefined;
 
-  constructor(logEnd: number, observer: DurabilityObserver) {
-    this.#durableEnd = logEnd;
+  constructor(observer: DurabilityObserver) {
     this.#observer = observer;
   }
 
@@ -77,11 +75,11 @@ export class CommitDurability implements Durability {
     // A closed block is still in memory only: nothing becomes durable before its filling is committed.
   }
 
-  /** The open filling ended: its entries wait for its commit. */
-  sealed(slotSequence: number): void {
+  /** The open filling ended at `logEnd`: its entries wait for its commit. */
+  sealed(slotSequence: number, logEnd: number): void {
     assert(slotSequence > this.#lastSealed, 'fillings are sealed in log order');
     this.#lastSealed = slotSequence;
-    this.#sealed.set(slotSequence, this.#open);
+    this.#sealed.set(slotSequence, { entries: this.#open, logEnd });
     this.#open = [];
   }
 
@@ -89,11 +87,12 @@ export class CommitDurability implements Durability {
   committed(slot: SealedSlot, outcomes: RunOutcomes): void {
     // A commit that was under way at the failure may still succeed. Its appends were rejected then.
     if (this.#failure !== undefined) return;
-    const entries = this.#sealed.get(slot.slotSequence);
-    assert(entries !== undefined, 'a filling is sealed before it is committed');
+    const sealed = this.#sealed.get(slot.slotSequence);
+    assert(sealed !== undefined, 'a filling is sealed before it is committed');
     assert(this.#sealed.keys().next().value === slot.slotSequence, 'fillings are committed in log order');
     this.#sealed.delete(slot.slotSequence);
-    this.#durableEnd = logPosition(slot.slotSequence, slot.endPosition);
+    const { entries, logEnd } = sealed;
+    this.#durableEnd = logEnd;
     this.#outcomes.unshift(outcomes);
     for (const entry of entries) settle(entry, this.#outcomeOf(entry));
     // Appends enter the ring one after the other: once one has ended in this slot, none that waits began before it.
@@ -125,7 +124,7 @@ export class CommitDurability implements Durability {
   fail(error: Error): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
-    const entries = [...[...this.#sealed.values()].flat(), ...this.#open];
+    const entries = [...[...this.#sealed.values()].flatMap((sealed) => sealed.entries), ...this.#open];
     this.#sealed.clear();
     this.#open = [];
     for (const { reject } of entries) reject(error);

@@ -13,7 +13,7 @@ import { HELD_STREAMS_MAX, MIB } from '../limits/limits.ts';
 import type { LatencyHistogram } from '../metrics/latency-histogram.ts';
 import { Memtable } from '../memtable/memtable.ts';
 import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
-import { blockPayloadMax, logPosition, slotBase } from '../ring/geometry.ts';
+import { blockPayloadMax, slotBase } from '../ring/geometry.ts';
 import { RingProducer, type SealedSlot } from '../ring/producer.ts';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, RECORD_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import type { FrameHeader } from '../record/frame-reader.ts';
@@ -70,7 +70,6 @@ export class Lane {
     this.maxRecordBytes = options.maxRecordBytes;
     this.#observer = observer;
     this.#latency = new AppendLatency(options.clock, this.#settleDurable);
-    this.memtable = new Memtable(options.ring, options.geometry, options.followed);
     const announcer = new Announcer(options.identity.storeId);
     this.producer = new RingProducer(
       options.ring,
@@ -100,9 +99,10 @@ export class Lane {
       },
     );
     this.producer.words.reset(options.start.blockSequence);
+    this.memtable = new Memtable(options.ring, this.producer.positions, options.followed);
     this.holds = new UnflushedHolds(this.producer);
     this.#appender = new FrameAppender(options.ring, this.producer, this.memtable);
-    this.#closedEnd = logPosition(options.start.slotSequence, 0);
+    this.#closedEnd = this.producer.logEnd;
     const durabilityObserver = {
       durable: (): void => {
         observer.durable();
@@ -284,7 +284,7 @@ export class Lane {
 
   /** Takes over a frame that recovery found in the ring. Recovered frames are durable. */
   recover(header: FrameHeader, slotSequence: number, at: number): void {
-    const position = logPosition(slotSequence, at - slotBase(this.#options.geometry, slotSequence));
+    const position = this.producer.positions.of(slotSequence, at - slotBase(this.#options.geometry, slotSequence));
     indexRecovered(this.memtable, header, position);
   }
 

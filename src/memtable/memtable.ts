@@ -3,7 +3,7 @@
  * once, in the ring. Owned and written by the thread that owns the lane; it outlives every slot, and flushed entries
  * are deleted from it.
  */
-import { ringPosition, type RingGeometry, SLOT_SPAN } from '../ring/geometry.ts';
+import type { LogPositions } from '../ring/log-positions.ts';
 import { viewOf } from '../base/bytes.ts';
 import { cutFrame } from '../record/frame-cut.ts';
 import { frameTimestamps, readFrameHeader } from '../record/frame-reader.ts';
@@ -21,7 +21,7 @@ const NOBODY: Followed = new Set<number>();
 const RECENT_FRAMES_MAX = 8_192;
 
 export class Memtable {
-  readonly #geometry: RingGeometry;
+  readonly #positions: LogPositions;
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   readonly #streams = new Map<number, StreamIndex>();
@@ -36,9 +36,9 @@ export class Memtable {
   readonly #recent = new Float64Array(3 * RECENT_FRAMES_MAX);
   #recentEnd = 0;
 
-  constructor(ring: SharedArrayBuffer, geometry: RingGeometry, followed: Followed = NOBODY) {
+  constructor(ring: SharedArrayBuffer, positions: LogPositions, followed: Followed = NOBODY) {
     this.#followed = followed;
-    this.#geometry = geometry;
+    this.#positions = positions;
     this.#bytes = new Uint8Array(ring);
     this.#view = new DataView(ring);
   }
@@ -96,7 +96,7 @@ export class Memtable {
   /** The stream goes on at `nextOffset`; the frame that says so lies at `position`. */
   truncate(streamId: number, nextOffset: number, position: number): void {
     this.#indexOf(streamId)?.truncate(nextOffset);
-    this.#truncated.set(streamId, slotOf(position));
+    this.#truncated.set(streamId, this.#positions.slotOf(position));
   }
 
   /** The stream starts at `firstOffset`, which no frame that is added later lies below. */
@@ -135,7 +135,7 @@ export class Memtable {
         this.#streams.set(streamId, index);
       }
       index.add(recent[at + 1] as number, position);
-      const slotSequence = slotOf(position);
+      const slotSequence = this.#positions.slotOf(position);
       if (index.latestSlot !== slotSequence) this.#enlist(index, slotSequence);
     }
   }
@@ -150,10 +150,11 @@ export class Memtable {
   /** The filling is in a segment: forgets its frames, and those of any older one. */
   dropThrough(slotSequence: number): void {
     this.#indexRecent();
+    const end = this.#positions.of(slotSequence + 1, 0);
     for (const [sequence, members] of this.#slots) {
       if (sequence > slotSequence) continue;
       for (const index of members) {
-        index.dropThrough(slotSequence);
+        index.dropBefore(end);
         if (index.length > 0) continue;
         // One that a truncation emptied may have been replaced since, while a later filling still lists it.
         if (this.#streams.get(index.streamId) === index) this.#streams.delete(index.streamId);
@@ -185,7 +186,7 @@ export class Memtable {
     if (index === undefined) return undefined;
     const count = index.countBefore(durableEnd);
     if (count === 0) return undefined;
-    const header = readFrameHeader(this.#view, ringPosition(this.#geometry, index.position(count - 1)));
+    const header = readFrameHeader(this.#view, this.#positions.inRing(index.position(count - 1)));
     return Math.min(header.firstOffset + header.offsetSpan, index.cutAt(count - 1));
   }
 
@@ -252,7 +253,7 @@ export class Memtable {
 
   /** Where a frame's bytes are: in the ring, or in a copy that ends where a truncation cut it. */
   #frame(index: StreamIndex, frame: number): { bytes: Uint8Array; view: DataView; at: number } {
-    const at = ringPosition(this.#geometry, index.position(frame));
+    const at = this.#positions.inRing(index.position(frame));
     const cut = index.cutAt(frame);
     if (cut === Infinity) return { bytes: this.#bytes, view: this.#view, at };
     const bytes = cutFrame(this.#bytes, at, cut);
@@ -268,7 +269,7 @@ export class Memtable {
     if (index === undefined) return undefined;
     const durable = index.countBefore(durableEnd);
     for (let frame = 0; frame < durable; frame += 1) {
-      const start = ringPosition(this.#geometry, index.position(frame));
+      const start = this.#positions.inRing(index.position(frame));
       const header = readFrameHeader(this.#view, start);
       const times = frameTimestamps(this.#view, start, header);
       if (times !== undefined && times.last >= timestamp) return header.firstOffset;
@@ -286,8 +287,4 @@ function joined(frames: readonly Uint8Array[], total: number): Uint8Array | unde
     at += frame.length;
   }
   return copy;
-}
-
-function slotOf(position: number): number {
-  return Math.floor(position / SLOT_SPAN);
 }

@@ -3,7 +3,6 @@
  * objects: a busy stream adds a frame per append. They hold little more than the frames: there may be many streams.
  */
 import { assert } from '../base/assert.ts';
-import { SLOT_SPAN } from '../ring/geometry.ts';
 
 /** Arrays are given back when they have room for more than this, and for four times the frames that are left. */
 const ROOM_KEPT = 64;
@@ -101,9 +100,8 @@ export class StreamIndex {
     return low - this.#start;
   }
 
-  /** Forgets the frames of all fillings up to `slotSequence`. */
-  dropThrough(slotSequence: number): void {
-    const end = (slotSequence + 1) * SLOT_SPAN;
+  /** Forgets the frames before a log position. */
+  dropBefore(end: number): void {
     if (this.#cuts !== undefined) {
       for (const position of this.#cuts.keys()) if (position < end) this.#cuts.delete(position);
     }

@@ -20,12 +20,6 @@ export const CONTROL_BYTES: number = MEMORY_PAGE_BYTES;
 /** Position of the first block in a slot: behind the page that holds the file's header. */
 export const FIRST_BLOCK_POSITION: number = PAGE_BYTES;
 
-/**
- * A log position is `slotSequence * SLOT_SPAN + position`: one number that orders every byte a lane ever wrote, with
- * room for 2^24 fillings of the largest slot.
- */
-export const SLOT_SPAN: number = SLOT_BYTES_MAX;
-
 /** What keeps a geometry from being used; `undefined` when nothing does. */
 export function geometryProblem({ slots, slotBytes }: RingGeometry): string | undefined {
   if (!Number.isInteger(slots) || slots < SLOTS_MIN || slots > SLOTS_MAX)
@@ -71,14 +65,4 @@ export function slotBase(geometry: RingGeometry, slotSequence: number): number {
 /** The largest payload that one block can carry. */
 export function blockPayloadMax(geometry: RingGeometry, blockHeaderBytes: number): number {
   return geometry.slotBytes - FIRST_BLOCK_POSITION - blockHeaderBytes;
-}
-
-export function logPosition(slotSequence: number, position: number): number {
-  return slotSequence * SLOT_SPAN + position;
-}
-
-/** Where the byte at a log position lies in the ring's memory. */
-export function ringPosition(geometry: RingGeometry, log: number): number {
-  const slotSequence = Math.floor(log / SLOT_SPAN);
-  return slotBase(geometry, slotSequence) + (log - slotSequence * SLOT_SPAN);
 }

@@ -9,8 +9,9 @@ import { alignUp, PAGE_BYTES } from '../base/bytes.ts';
 import { BLOCK_BYTES_OFFERED, BLOCK_BYTES_TARGET } from '../limits/limits.ts';
 import { BLOCK_HEADER_BYTES, writeBlockHeader } from './block-format.ts';
 import type { Doorbell } from './doorbell.ts';
-import { FIRST_BLOCK_POSITION, logPosition, type RingGeometry, slotBase, slotIndexOf } from './geometry.ts';
+import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase, slotIndexOf } from './geometry.ts';
 import { LaneWords } from './lane-words.ts';
+import { LogPositions } from './log-positions.ts';
 
 /** Where a lane goes on: after recovery, or 0 and 0 in a new store. */
 export interface LaneStart {
@@ -50,6 +51,7 @@ export class RingProducer {
   readonly bytes: Uint8Array;
   readonly view: DataView;
   readonly words: LaneWords;
+  readonly positions: LogPositions;
 
   readonly #identity: LaneIdentity;
   readonly #doorbell: Pick<Doorbell, 'ring'>;
@@ -60,6 +62,8 @@ export class RingProducer {
   /** Whether the current slot has been opened; otherwise its memory may still hold an unreleased filling. */
   #slotOpen = false;
   #base = 0;
+  /** Log position at which the current filling begins. */
+  #logStart = 0;
   #slotLimit = 0;
   #blockSequence: number;
   #blockStart = NO_BLOCK;
@@ -84,6 +88,7 @@ export class RingProducer {
     this.bytes = new Uint8Array(ring);
     this.view = new DataView(ring);
     this.words = new LaneWords(ring);
+    this.positions = new LogPositions(geometry, start.slotSequence);
     this.#identity = identity;
     this.#doorbell = doorbell;
     this.#observer = observer;
@@ -160,12 +165,12 @@ export class RingProducer {
 
   /** Log position of an index handed out for the current filling. */
   logPositionOf(index: number): number {
-    return logPosition(this.#slotSequence, index - this.#base);
+    return this.#logStart + (index - this.#base);
   }
 
   /** Log position one past the last closed or open byte. */
   get logEnd(): number {
-    return logPosition(this.#slotSequence, this.#slotOpen ? this.#position - this.#base : 0);
+    return this.#logStart + this.slotUsedBytes;
   }
 
   /**
@@ -225,6 +230,8 @@ export class RingProducer {
     this.#doorbell.ring();
     this.#slotOpen = false;
     this.#slotSequence += 1;
+    this.positions.endFilling(sealed.endPosition);
+    this.#logStart = this.positions.of(this.#slotSequence, 0);
     this.#observer.sealed(sealed);
     return sealed;
   }

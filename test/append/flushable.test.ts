@@ -5,7 +5,6 @@ import { before, test } from 'node:test';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { MIB } from '../../src/limits/limits.ts';
-import { logPosition } from '../../src/ring/geometry.ts';
 import { openIn } from '../../src/store/open/open.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
@@ -25,7 +24,7 @@ async function filled(records: number): Promise<{ wal: SteppedWal; flushable: Pr
   append(wal, records);
   await wal.turn();
   const first = wal.sealed[0]!;
-  const flushable = wal.lane.whenFlushable(logPosition(first.slotSequence, first.endPosition));
+  const flushable = wal.lane.whenFlushable(wal.lane.producer.positions.of(first.slotSequence, first.endPosition));
   assert.equal(await stateOf(flushable), 'pending', 'it is not durable');
   assert.ok(wal.writer.step() > RECORD.length);
   await wal.turn();

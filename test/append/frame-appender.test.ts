@@ -3,7 +3,7 @@ import { beforeEach, describe, it } from 'node:test';
 import { FRAME_BYTES_TARGET, MIB } from '../../src/limits/limits.ts';
 import { Memtable } from '../../src/memtable/memtable.ts';
 import { allocateDoorbell, Doorbell } from '../../src/ring/doorbell.ts';
-import { allocateRing, logPosition, type RingGeometry } from '../../src/ring/geometry.ts';
+import { allocateRing, type RingGeometry } from '../../src/ring/geometry.ts';
 import { RingProducer } from '../../src/ring/producer.ts';
 import { FRAME_KIND } from '../../src/record/frame-format.ts';
 import { type FrameHeader, walkFrames } from '../../src/record/frame-reader.ts';
@@ -33,7 +33,7 @@ function open(geometry: RingGeometry): void {
   });
   producer.words.reset(0);
   consumer = new RingConsumer(ring, geometry, BIRTH);
-  memtable = new Memtable(ring, geometry);
+  memtable = new Memtable(ring, producer.positions);
   appender = new FrameAppender(ring, producer, memtable);
 }
 
@@ -186,7 +186,7 @@ describe('an appender of frames', () => {
     append(stream, 'a');
     closedFrames();
     assert.equal(memtable.firstOffset(7), 0);
-    assert.equal(memtable.durableNextOffset(7, logPosition(1, 0)), 1);
+    assert.equal(memtable.durableNextOffset(7, producer.logEnd), 1);
   });
 
   it('writes the epoch that the stream has', () => {

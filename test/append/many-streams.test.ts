@@ -23,7 +23,7 @@ test('a filling ends with the tick in which it has very many streams, although i
       clock: new ManualClock(),
       maxRecordBytes: MIB,
       maxQueuedBytes: MIB,
-      durability: (observer) => new CommitDurability(0, observer),
+      durability: (observer) => new CommitDurability(observer),
     },
     { sealed: () => void (sealed += 1), durable: () => undefined, pending: () => undefined },
   );

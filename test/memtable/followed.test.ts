@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { Memtable } from '../../src/memtable/memtable.ts';
-import { allocateRing, logPosition } from '../../src/ring/geometry.ts';
+import { allocateRing } from '../../src/ring/geometry.ts';
+import { LogPositions } from '../../src/ring/log-positions.ts';
 import { anyShare } from '../support/any-share.ts';
 
 const GEOMETRY = { slots: 2, slotBytes: 64 * 1024 };
@@ -28,7 +29,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 /** A lane whose frames all have the same size, and its followers, who look at once when they are told. */
 class Model {
   readonly #followed = new Set<number>();
-  readonly #memtable = new Memtable(allocateRing(GEOMETRY), GEOMETRY, this.#followed);
+  readonly #memtable = new Memtable(allocateRing(GEOMETRY), new LogPositions(GEOMETRY, 0), this.#followed);
   readonly #frames = new Map<number, number[]>();
   #frameCount = 0;
   #durableFrames = 0;
@@ -65,7 +66,7 @@ class Model {
 
 /** Log position behind so many frames. */
 function end(frames: number): number {
-  return logPosition(0, 4_096 + frames * FRAME_BYTES);
+  return 4_096 + frames * FRAME_BYTES;
 }
 
 test('a followed stream is told once of each time that more of it is durable, and of nothing else', () => {

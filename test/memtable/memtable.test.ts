@@ -4,7 +4,6 @@ import { before, describe, it } from 'node:test';
 import fc from 'fast-check';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
-import { logPosition } from '../../src/ring/geometry.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { DIRECTORY, SMALL_RING, SteppedLane } from '../support/stepped-lane.ts';
 
@@ -18,6 +17,13 @@ interface Entry {
 type Step =
   | { readonly do: 'append'; readonly streamId: number; readonly bytes: number; readonly timestamp: number }
   | { readonly do: 'close' | 'write' | 'seal' | 'flush' };
+
+/** An empty memtable of a lane that has sealed two fillings. */
+async function inThirdFilling() {
+  const { memtable, producer } = await SteppedLane.open(new SimulatedDisk({ directories: [DIRECTORY] }));
+  for (let filling = 0; filling < 2; filling += 1) producer.positions.endFilling(SMALL_RING.slotBytes);
+  return { memtable, logPosition: producer.positions.of.bind(producer.positions) };
+}
 
 /** All records of each stream, from offset 0 on, and how far they are durable and flushed. */
 class Model {
@@ -196,7 +202,7 @@ describe('a memtable', () => {
   });
 
   it('keeps what a stream appends after a truncation took all it had, while older fillings are flushed', async () => {
-    const { memtable } = await SteppedLane.open(new SimulatedDisk({ directories: [DIRECTORY] }));
+    const { memtable, logPosition } = await inThirdFilling();
     memtable.add(1, 0, logPosition(0, 4_096));
     memtable.add(1, 1, logPosition(1, 4_096));
     memtable.truncate(1, 0, logPosition(1, 8_192));
@@ -209,7 +215,7 @@ describe('a memtable', () => {
   });
 
   it('ends where a truncation says, and knows of it until the last one of the stream is flushed', async () => {
-    const { memtable } = await SteppedLane.open(new SimulatedDisk({ directories: [DIRECTORY] }));
+    const { memtable, logPosition } = await inThirdFilling();
     assert.equal(memtable.hasTruncations(), false);
     memtable.truncate(1, 2, logPosition(0, 4_096));
     memtable.truncate(1, 1, logPosition(1, 4_096));

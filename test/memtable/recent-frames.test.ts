@@ -2,16 +2,19 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { Memtable } from '../../src/memtable/memtable.ts';
-import { allocateRing, logPosition } from '../../src/ring/geometry.ts';
+import { allocateRing } from '../../src/ring/geometry.ts';
+import { LogPositions } from '../../src/ring/log-positions.ts';
 import { SMALL_RING } from '../support/stepped-lane.ts';
 
 const STREAMS = 7;
 
 /** Frames of one record each, round-robin, in the first filling. */
 function filled(frames: number): Memtable {
-  const memtable = new Memtable(allocateRing(SMALL_RING), SMALL_RING);
+  const positions = new LogPositions(SMALL_RING, 0);
+  positions.endFilling(SMALL_RING.slotBytes);
+  const memtable = new Memtable(allocateRing(SMALL_RING), positions);
   for (let frame = 0; frame < frames; frame += 1) {
-    memtable.add(1 + (frame % STREAMS), Math.floor(frame / STREAMS), logPosition(0, frame));
+    memtable.add(1 + (frame % STREAMS), Math.floor(frame / STREAMS), frame);
   }
   return memtable;
 }
@@ -20,7 +23,7 @@ it('every frame is found after several batches without a lookup', () => {
   const frames = 20_000;
   const memtable = filled(frames);
   for (let frame = 0; frame < frames; frame += 1) {
-    assert.equal(memtable.positionOf(1 + (frame % STREAMS), Math.floor(frame / STREAMS)), logPosition(0, frame));
+    assert.equal(memtable.positionOf(1 + (frame % STREAMS), Math.floor(frame / STREAMS)), frame);
   }
 });
 

@@ -2,8 +2,10 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { StreamIndex } from '../../src/memtable/stream-index.ts';
-import { logPosition } from '../../src/ring/geometry.ts';
 import { anyShare } from '../support/any-share.ts';
+
+/** Of fillings that are all of one size. */
+const logPosition = (slotSequence: number, position: number): number => slotSequence * 2 ** 20 + position;
 
 interface Frame {
   readonly firstOffset: number;
@@ -25,7 +27,7 @@ describe('the index of a stream', () => {
   it('finds the frame that holds an offset, before and after frames were dropped', () => {
     for (const dropped of [-1, 0, 3]) {
       const { index, frames } = indexOf(50, 10);
-      index.dropThrough(dropped);
+      index.dropBefore(logPosition(dropped + 1, 0));
       const left = frames.slice((dropped + 1) * 10);
       assert.equal(index.length, left.length);
       for (let offset = 0; offset < 160; offset += 1) {
@@ -50,7 +52,7 @@ describe('the index of a stream', () => {
   it('keeps its answers when thousands of frames were dropped bit by bit', () => {
     const { index, frames } = indexOf(10_000, 100);
     for (let slot = 0; slot < 100; slot += 1) {
-      index.dropThrough(slot);
+      index.dropBefore(logPosition(slot + 1, 0));
       const left = frames.slice((slot + 1) * 100);
       assert.equal(index.length, left.length);
       if (left.length === 0) break;
@@ -86,7 +88,7 @@ describe('the index of a stream', () => {
               offset += 3;
             }
           } else if ('drop' in step) {
-            index.dropThrough(slot - step.drop);
+            index.dropBefore(logPosition(slot - step.drop + 1, 0));
             frames = frames.filter(({ position }) => position >= logPosition(slot - step.drop + 1, 0));
           } else if (frames.length > 0) {
             const first = frames[0]!.firstOffset;

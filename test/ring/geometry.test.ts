@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import { GIB, KIB, MIB, SLOT_BYTES_MAX } from '../../src/limits/limits.ts';
 import { BLOCK_HEADER_BYTES } from '../../src/ring/block-format.ts';
@@ -10,8 +9,6 @@ import {
   checkGeometry,
   CONTROL_BYTES,
   FIRST_BLOCK_POSITION,
-  logPosition,
-  ringPosition,
   slotBase,
   slotIndexOf,
 } from '../../src/ring/geometry.ts';
@@ -56,36 +53,5 @@ describe('the geometry of a ring', () => {
     for (const shape of shapes) assert.throws(() => checkGeometry(shape), { name: 'AssertionError' });
     checkGeometry({ slots: 2, slotBytes: SLOT_BYTES_MAX });
     checkGeometry({ slots: 64, slotBytes: (2 * GIB) / 64 });
-  });
-});
-
-describe('a log position', () => {
-  const sequence = fc.integer({ min: 0, max: 2 ** 24 - 1 });
-  const position = fc.integer({ min: 0, max: SLOT_BYTES_MAX - 1 });
-
-  it('orders all bytes that a lane ever wrote', () => {
-    fc.assert(
-      fc.property(sequence, position, sequence, position, (sequenceA, positionA, sequenceB, positionB) => {
-        const left = logPosition(sequenceA, positionA);
-        const right = logPosition(sequenceB, positionB);
-        const order = sequenceA - sequenceB || positionA - positionB;
-        assert.equal(Math.sign(left - right), Math.sign(order));
-      }),
-    );
-  });
-
-  it('leads back to the byte in the ring', () => {
-    fc.assert(
-      fc.property(sequence, fc.nat(GEOMETRY.slotBytes - 1), (filling, at) => {
-        assert.equal(ringPosition(GEOMETRY, logPosition(filling, at)), slotBase(GEOMETRY, filling) + at);
-      }),
-    );
-  });
-
-  it('stays exact for frames, which are 8 bytes apart, eight times as long', () => {
-    const last = 2 ** 27 - 1;
-    const positions = [0, 8, SLOT_BYTES_MAX - 8].map((at) => logPosition(last, at));
-    assert.equal(new Set(positions).size, 3);
-    assert.equal(logPosition(last, SLOT_BYTES_MAX - 8) - logPosition(last, 0), SLOT_BYTES_MAX - 8);
   });
 });

@@ -9,7 +9,6 @@ import {
   allocateRing,
   blockPayloadMax,
   FIRST_BLOCK_POSITION,
-  logPosition,
   type RingGeometry,
   slotBase,
 } from '../../src/ring/geometry.ts';
@@ -323,7 +322,7 @@ class Model {
     const [earlier, last] = closed.slice(-2);
     if (last !== undefined && earlier !== undefined) assert.ok(last.logEnd > earlier.logEnd);
     if (last !== undefined) assert.equal(last.nextBlock, count);
-    assert.ok(producer.logEnd >= logPosition(producer.slotSequence, 0));
+    assert.ok(producer.logEnd >= producer.positions.of(producer.slotSequence, 0));
   }
 }
 

@@ -33,7 +33,7 @@ export async function exampleSlot(): Promise<Uint8Array> {
     sealed: () => undefined,
   });
   producer.words.reset(start.blockSequence);
-  const appender = new FrameAppender(ring, producer, new Memtable(ring, geometry));
+  const appender = new FrameAppender(ring, producer, new Memtable(ring, producer.positions));
   const stream = { ...newStream(7), nextOffset: 42 };
   appender.append(stream, Buffer.from('k'), 'hello', 15, 1_700_000_000_000);
   producer.closeBlock();

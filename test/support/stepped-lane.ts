@@ -153,7 +153,7 @@ export class SteppedLane {
       sealed: (slot) => this.sealed.push(slot),
     });
     this.producer.words.reset(recovered.start.blockSequence);
-    this.memtable = new Memtable(ring, geometry);
+    this.memtable = new Memtable(ring, this.producer.positions);
     this.#appender = new FrameAppender(ring, this.producer, this.memtable);
     for (const [streamId, nextOffset] of settings.nextOffsets) this.stream(streamId).nextOffset = nextOffset;
     for (const [streamId, epoch] of settings.epochs) this.stream(streamId).epoch = epoch;

@@ -39,7 +39,7 @@ async function laneWith(lane: number, values: readonly string[], streamId = 1): 
     sealed: () => undefined,
   });
   producer.words.reset(0);
-  const appender = new FrameAppender(ring, producer, new Memtable(ring, SMALL_RING));
+  const appender = new FrameAppender(ring, producer, new Memtable(ring, producer.positions));
   const stream = newStream(streamId);
   for (const value of values) appender.append(stream, null, value, value.length * 3, 0);
   producer.closeBlock();

@@ -9,8 +9,9 @@ import { type Followed, Memtable } from '../../memtable/memtable.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
 import { type FrameHeader, walkFrames } from '../../record/frame-reader.ts';
 import { BLOCK_HEADER_BYTES, blockBytes, payloadBytesAt } from '../../ring/block-format.ts';
-import { FIRST_BLOCK_POSITION, logPosition, type RingGeometry, slotBase, slotIndexOf } from '../../ring/geometry.ts';
+import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase, slotIndexOf } from '../../ring/geometry.ts';
 import { LaneWords, NOT_ENDED, RECYCLED } from '../../ring/lane-words.ts';
+import { LogPositions } from '../../ring/log-positions.ts';
 import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 
 export interface LaneViewObserver {
@@ -24,6 +25,7 @@ export class LaneView {
   readonly memtable: Memtable;
   readonly words: LaneWords;
   readonly #geometry: RingGeometry;
+  readonly #positions: LogPositions;
   readonly #view: DataView;
   readonly #observer: LaneViewObserver;
   #slotSequence: number;
@@ -37,7 +39,8 @@ export class LaneView {
     followed: Followed,
     observer: LaneViewObserver,
   ) {
-    this.memtable = new Memtable(ring, geometry, followed);
+    this.#positions = new LogPositions(geometry, start.slotSequence);
+    this.memtable = new Memtable(ring, this.#positions, followed);
     this.words = new LaneWords(ring);
     this.#geometry = geometry;
     this.#view = new DataView(ring);
@@ -48,7 +51,7 @@ export class LaneView {
 
   /** Log position up to which everything was seen. */
   get durableEnd(): number {
-    return logPosition(this.#slotSequence, this.#position);
+    return this.#positions.of(this.#slotSequence, this.#position);
   }
 
   /** One past the last block that was seen. */
@@ -105,7 +108,7 @@ export class LaneView {
     walkFrames(this.#view, from, from + payloadBytes, unreadable, (header, frameAt) => {
       if (header.kind === FRAME_KIND.records) {
         const position = this.#position + (frameAt - at);
-        this.memtable.add(header.streamId, header.firstOffset, logPosition(this.#slotSequence, position));
+        this.memtable.add(header.streamId, header.firstOffset, this.#positions.of(this.#slotSequence, position));
       }
       this.#observer.frame(header, this.#view, frameAt);
     });
@@ -115,6 +118,7 @@ export class LaneView {
 
   #nextFilling(): void {
     const ended = { slotSequence: this.#slotSequence, endPosition: this.#position, lastBlock: this.#nextBlock - 1 };
+    this.#positions.endFilling(this.#position);
     this.#slotSequence += 1;
     this.#position = FIRST_BLOCK_POSITION;
     this.#observer.ended(ended);

@@ -1,7 +1,8 @@
 /** Lanes of producers whose records find no room in segments. They stay in the WAL, and are read from their rings. */
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import { Memtable } from '../../memtable/memtable.ts';
-import { logPosition, slotBase } from '../../ring/geometry.ts';
+import { slotBase } from '../../ring/geometry.ts';
+import { LogPositions } from '../../ring/log-positions.ts';
 import type { OpenedLog } from './open-log.ts';
 import { type RecoveredStream, recoveredStreams } from './recovered-streams.ts';
 
@@ -21,12 +22,13 @@ export interface Stranded {
 export function strand(log: OpenedLog, failure: MillraceError, others: Stranded | undefined): Stranded {
   const { ring, geometry } = log;
   const { frames, start } = log.recovered;
-  const memtable = new Memtable(ring, geometry);
+  const positions = new LogPositions(geometry, start.slotSequence);
+  const memtable = new Memtable(ring, positions);
   for (const { header, slotSequence, at } of frames) {
-    const position = logPosition(slotSequence, at - slotBase(geometry, slotSequence));
+    const position = positions.of(slotSequence, at - slotBase(geometry, slotSequence));
     if (header.offsetSpan > 0) memtable.add(header.streamId, header.firstOffset, position);
   }
-  const durableEnd = logPosition(start.slotSequence, 0);
+  const durableEnd = positions.of(start.slotSequence, 0);
   const streams = new Map(others?.streams);
   for (const [streamId, recovered] of recoveredStreams(ring, frames)) {
     streams.set(streamId, { recovered, memtable, durableEnd });

@@ -11,7 +11,6 @@ import type { FlushScheduler } from '../../flush/scheduler.ts';
 import type { Compression } from '../../record/stream-config.ts';
 import type { Followers } from '../../read/followers.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
-import { logPosition } from '../../ring/geometry.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
 import type { SealedSlot } from '../../ring/producer.ts';
 import { CommitDurability, type RunOutcome } from '../../append/commit-durability.ts';
@@ -79,7 +78,7 @@ export class DisklessWriter implements StoreWriter {
         usualSlotBytes: diskless.slotBytes,
         maxQueuedBytes: diskless.maxQueuedBytes,
         followed: options.followers,
-        durability: (observer) => (made.durability = new CommitDurability(logPosition(0, 0), observer)),
+        durability: (observer) => (made.durability = new CommitDurability(observer)),
       },
       {
         sealed: (slot) => {
@@ -160,8 +159,8 @@ export class DisklessWriter implements StoreWriter {
   #sealed(slot: SealedSlot): void {
     this.#age.stop();
     this.#notes.set(slot.slotSequence, this.#filling.take());
-    this.#durability.sealed(slot.slotSequence);
-    const { geometry } = this.lane.producer;
+    const { geometry, logEnd } = this.lane.producer;
+    this.#durability.sealed(slot.slotSequence, logEnd);
     this.flush.add({ lane: LANE, ring: this.#ring, geometry }, [slot], Promise.resolve());
   }
 

@@ -13,7 +13,7 @@ import { HeldFillings } from '../../flush/held-fillings.ts';
 import type { FlushJob } from '../../flush/flush-job.ts';
 import type { FlushScheduler } from '../../flush/scheduler.ts';
 import { CompressedAreas } from '../../ring/compressed-areas.ts';
-import { logPosition, type RingGeometry } from '../../ring/geometry.ts';
+import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 import type { Compression } from '../../record/stream-config.ts';
 import { type AgingFilling, FillingAge } from '../../append/filling-age.ts';
@@ -422,7 +422,7 @@ export class LocalWriter implements WalStoreWriter {
   }
 
   #sealed(slot: SealedSlot): void {
-    this.#sealedEnd = logPosition(slot.slotSequence, slot.endPosition);
+    this.#sealedEnd = this.lane.producer.logEnd;
     const snapshots = this.trackers.takeSnapshots();
     const waits = this.#held.add(slot, this.lane.memtable.streamsIn(slot.slotSequence));
     // Snapshots are as of the end of this filling: it has to be the last of its segment.
