@@ -66,6 +66,8 @@ function storeOf(descriptor: ObjectStoreDescriptor): Promise<MeteredObjectStore>
   if (store === undefined) {
     store = openDescriptor(descriptor).then((opened) => new MeteredObjectStore(opened));
     stores.set(name, store);
+    // The next job tries again: the service may have been down only for a moment.
+    store.catch(() => stores.delete(name));
   }
   return store;
 }
