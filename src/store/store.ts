@@ -370,9 +370,10 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   /**
    * Flushes, releases everything, and lets another process in. Appends still waiting are made durable first. With a
-   * WAL, an object store that cannot be reached holds nothing up: what the WAL holds is flushed by the next opening,
-   * and appends that found no room in it are refused with `ERR_MILLRACE_UNAVAILABLE`. Without one, closing waits for
-   * it. Unless compaction is off or paused, it does what is due for up to five seconds.
+   * WAL, closing makes one last attempt to reach the object store, which can take minutes if it never answers. If that
+   * fails, the next opening flushes what the WAL holds, and appends that found no room in it are refused with
+   * `ERR_MILLRACE_UNAVAILABLE`. Without a WAL, closing waits for an outage to end. Unless compaction is off or paused,
+   * it does what is due for up to five seconds.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -409,7 +410,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   async #closeWriter(writer: StoreWriter): Promise<void> {
     const { order } = this.#context;
     if (!order.isIdle) {
-      // They may wait for room in the ring, and with a WAL no outage holds up closing.
+      // They may wait for room in the ring, and with a WAL closing does not wait for an outage to end.
       this.#parts.wal?.flush.hurry();
       await order.settled();
     }
