@@ -13,9 +13,14 @@ import { runNode } from './run-command.mjs';
 
 /** Holds the fingerprint of the sources of the last build that succeeded. */
 const STAMP = 'dist/.fingerprint';
+/** Compiled side by side. Only the product needs declarations, and so only it has its imports resolved. */
+const PROJECTS = ['scripts/tsconfig.product.json', 'scripts/tsconfig.tests.json'];
+/** What tsc remembers of each project between builds. */
+const BUILD_RECORDS = ['dist/.tsbuildinfo', 'dist/.tests.tsbuildinfo'];
 /** Everything outside the source folders that decides what tsc emits. */
 const CONFIGURATION = [
   'tsconfig.json',
+  ...PROJECTS,
   'package.json',
   'package-lock.json',
   'scripts/build.mjs',
@@ -56,7 +61,7 @@ async function build(fingerprint) {
   let code = await compile();
   if (code === 0 && lacksOutput()) {
     // tsc believes its own record of what it wrote before, even where the output was deleted since.
-    rmSync(join(ROOT, 'dist/.tsbuildinfo'), { force: true });
+    for (const file of BUILD_RECORDS) rmSync(join(ROOT, file), { force: true });
     code = await compile();
   }
   copyAssets();
@@ -67,8 +72,9 @@ async function build(fingerprint) {
 }
 
 /** Emits only: `npm run types` is the type check. */
-function compile() {
-  return runNode([join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', 'tsconfig.json', '--noCheck']);
+async function compile() {
+  const tsc = join(ROOT, 'node_modules/typescript/bin/tsc');
+  return Math.max(...(await Promise.all(PROJECTS.map((project) => runNode([tsc, '-p', project])))));
 }
 
 /** Removes what earlier builds left for sources that are gone. */
