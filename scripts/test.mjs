@@ -3,6 +3,7 @@
  * those that `suites.mjs` lists. `--system` or `--disks` runs that suite instead.
  *
  * A filter is a part of a test file's path, such as `wal` or `test/ring/ring.test.ts`, and matches in every suite.
+ * In `npm test`, the files of a directory share a process, unless `--isolate` is given.
  * Other options go to node as they are (`--test-name-pattern=recovery`).
  */
 import { join } from 'node:path';
@@ -11,21 +12,23 @@ import { filesBelow, ROOT } from './paths.mjs';
 import { prepare } from './prepare.mjs';
 import { runNode } from './run-command.mjs';
 import { testSeed } from './seed.mjs';
+import { withSharedProcesses } from './shared-processes.mjs';
 import { staleEntries, suiteOf, SUITES } from './suites.mjs';
 
-/** Test files are processes. Many wait for a disk or a server: one more than there are cores fills the gaps. */
+/** Processes at a time. Many wait for a disk or a server: one more than there are cores fills the gaps. */
 const CONCURRENCY = 3;
-/** Far above what any file needs on a busy machine, so that only a hang meets it. Tests have no bounds of their own. */
+/** Far above what a process needs on a busy machine: only a hang meets it. Tests have no bounds of their own. */
 const TIMEOUT_MS = 900_000;
 
-/** In the process of each test file. */
+/** In each test process. */
 const PRELOADED = ['dist/test/support/published-workers.js', 'dist/test/support/property-settings.js'];
 
-const USAGE = 'usage: [MILLRACE_SEED=n] npm test -- [--system | --disks] [part of a path...] [--node-option=value...]';
+const USAGE =
+  'usage: [MILLRACE_SEED=n] npm test -- [--system | --disks] [--isolate] [path part...] [--node-option=value...]';
 
 const args = process.argv.slice(2);
 const suite = Object.keys(SUITES).find((name) => args.includes(`--${name}`));
-const options = args.filter((arg) => arg.startsWith('-') && arg !== `--${suite}`);
+const options = args.filter((arg) => arg.startsWith('-') && arg !== `--${suite}` && arg !== '--isolate');
 const filters = args.filter((arg) => !arg.startsWith('-')).map(compiledName);
 
 if (options.includes('--help') || options.includes('-h')) {
@@ -51,18 +54,32 @@ if (unmatched.length > 0) {
 
 const banner = `millrace: test files: ${chosen.length}, MILLRACE_SEED=${await testSeed()}`;
 console.log(banner);
-process.exitCode = await runNode([
-  '--enable-source-maps',
-  ...PRELOADED.map((file) => `--import=${pathToFileURL(join(ROOT, file))}`),
-  '--test-reporter=spec',
-  `--test-concurrency=${CONCURRENCY}`,
-  `--test-timeout=${TIMEOUT_MS}`,
-  ...options,
-  // Last, so that node refuses an option without `=value` instead of taking the first file as its value.
-  '--test',
-  ...chosen,
-]);
+const isolated = chosen.filter((file) => args.includes('--isolate') || suiteOf(file) !== undefined);
+const others = chosen.filter((file) => !isolated.includes(file));
+process.exitCode = await withSharedProcesses(others, (entries) => runTests([...entries, ...isolated]));
 console.log(banner);
+
+function runTests(entries) {
+  const flags = [
+    '--enable-source-maps',
+    ...PRELOADED.map((file) => `--import=${pathToFileURL(join(ROOT, file))}`),
+    '--test-reporter=spec',
+    `--test-concurrency=${CONCURRENCY}`,
+    `--test-timeout=${TIMEOUT_MS}`,
+    ...options,
+  ];
+  // `--test` is last, so that node refuses an option without `=value` instead of taking the first file as its value.
+  return runNode([...flags, '--test', ...entries], { env: environment() });
+}
+
+/**
+ * With `NODE_EXTRA_CA_CERTS`, Node parses all its root certificates at startup, which doubles the time that a process
+ * needs to start. Tests start thousands, and only the one that installs from the npm registry needs the certificates.
+ */
+function environment() {
+  const { NODE_EXTRA_CA_CERTS, ...rest } = process.env;
+  return { ...rest, MILLRACE_REGISTRY_CA_CERTS: NODE_EXTRA_CA_CERTS };
+}
 
 function compiledName(filter) {
   return filter.replaceAll('\\', '/').replace(/^\.\//, '').replace(/\.ts$/, '.js');

@@ -25,7 +25,9 @@ before(() => {
   });
   writeFileSync(join(project.path, 'package.json'), '{}');
   const install = ['install', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline', ...oldest];
-  execFileSync('npm', ['--prefix', project.path, ...install], { stdio: 'pipe', timeout: RUN_MS_MAX });
+  // `scripts/test.mjs` passes the certificates on under another name.
+  const env = { NODE_EXTRA_CA_CERTS: process.env['MILLRACE_REGISTRY_CA_CERTS'], ...process.env };
+  execFileSync('npm', ['--prefix', project.path, ...install], { env, stdio: 'pipe', timeout: RUN_MS_MAX });
   const installed = join(project.path, 'node_modules/millrace');
   for (const path of ['package.json', 'dist/bundle'])
     cpSync(join(ROOT, path), join(installed, path), { recursive: true });

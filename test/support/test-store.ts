@@ -3,14 +3,9 @@ import assert from 'node:assert/strict';
 import { cpSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import {
-  type ErrorCode,
-  isMillraceError,
-  open,
-  type OpenOptions,
-  type Store,
-  type WalOptions,
-} from '../../src/index.ts';
+import { type ErrorCode, isMillraceError, type OpenOptions, type Store, type WalOptions } from '../../src/index.ts';
+import { type StoreEnvironment, systemEnvironment } from '../../src/store/config/environment.ts';
+import { openIn } from '../../src/store/open/open.ts';
 import { atEnd } from './at-end.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
 
@@ -27,8 +22,10 @@ export class StoreFolder {
   /** The directory around it. */
   readonly parent: string;
   readonly #stores: Store[] = [];
+  readonly #environment: StoreEnvironment;
 
-  constructor(t: TestContext) {
+  constructor(t: TestContext, environment: StoreEnvironment = systemEnvironment) {
+    this.#environment = environment;
     const directory = temporaryDirectory();
     this.parent = directory.path;
     this.dir = join(directory.path, 'store');
@@ -40,7 +37,7 @@ export class StoreFolder {
   }
 
   async open(options: Partial<OpenOptions> = {}): Promise<Store> {
-    const store = await open({ dir: this.dir, wal: SMALL_WAL, ...options });
+    const store = await openIn(this.#environment, { dir: this.dir, wal: SMALL_WAL, ...options });
     this.#stores.push(store);
     return store;
   }

@@ -5,7 +5,8 @@ import { suite, test } from 'node:test';
 import { open, type OpenOptions, type OvertakenMessage, type Store } from '../../src/index.ts';
 import { atEnd } from '../support/at-end.ts';
 import { checkOvertaken, overtake, resumed } from '../support/consumer-gaps.ts';
-import { coded, collect, flushesSettled, numbered, openStore, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
+import { openInThread, SINGLE_THREAD } from '../support/single-thread.ts';
+import { coded, collect, flushesSettled, numbered, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
 
 const DAY = 86_400_000;
 const KINDS: Record<string, Partial<OpenOptions>> = {
@@ -16,7 +17,7 @@ const KINDS: Record<string, Partial<OpenOptions>> = {
 for (const [kind, options] of Object.entries(KINDS)) {
   suite(kind, () => {
     test('offsets below the log start last through a merge and a reopening, also read-only', async (t) => {
-      const folder = new StoreFolder(t);
+      const folder = new StoreFolder(t, SINGLE_THREAD);
       const store = await folder.open({ ...options, compaction: false });
       await overtake(store);
       await checkOvertaken(store);
@@ -31,7 +32,7 @@ for (const [kind, options] of Object.entries(KINDS)) {
     });
 
     test('a consumer that has read everything keeps its offset when all expires, and stores it again', async (t) => {
-      const store = await openStore(t, options);
+      const store = await openInThread(t, options);
       const stream = await store.stream('orders', { retention: { maxAge: DAY } });
       await stream.appendMany(numbered(3).map((value) => ({ value, timestamp: Date.now() - 2 * DAY })));
       await stream.storeOffset('billing', 2, { durable: true });
@@ -46,7 +47,7 @@ for (const [kind, options] of Object.entries(KINDS)) {
     });
 
     test('the store tells of a gap, until the consumer is deleted', async (t) => {
-      const store = await openStore(t, options);
+      const store = await openInThread(t, options);
       await overtake(store);
       const stream = await store.stream('orders');
       const told = once(store, 'overtaken') as Promise<[OvertakenMessage]>;
@@ -58,16 +59,18 @@ for (const [kind, options] of Object.entries(KINDS)) {
     });
 
     test('the week of an overtaken consumer runs across processes', async (t) => {
-      const folder = new StoreFolder(t);
+      const folder = new StoreFolder(t, SINGLE_THREAD);
       let store: Store = await folder.open(options);
       await overtake(store);
       const start = Date.now();
+      // Mocked once: the runner would restore a second mock to the first.
+      const now = t.mock.method(Date, 'now');
       for (const [days, gaps] of [
         [6, [[5, 10]]],
         [9, []],
       ] as const) {
         await store.close();
-        t.mock.method(Date, 'now', () => start + days * DAY);
+        now.mock.mockImplementation(() => start + days * DAY);
         store = await folder.open(options);
         const stream = await store.stream('orders');
         await stream.storeOffset('active', 14, { durable: true });
@@ -79,7 +82,7 @@ for (const [kind, options] of Object.entries(KINDS)) {
 }
 
 test('offsets below the log start are recovered from the WAL, also behind a truncation', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   const store = await folder.open({ compaction: false });
   await overtake(store);
   const stream = await store.stream('orders');
@@ -90,7 +93,7 @@ test('offsets below the log start are recovered from the WAL, also behind a trun
 });
 
 test('a truncation to the log start leaves its consumers caught up', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   await overtake(store);
   const stream = await store.stream('orders');
   await stream.storeOffset('done', 14);
@@ -100,7 +103,7 @@ test('a truncation to the log start leaves its consumers caught up', async (t) =
 });
 
 test('once a consumer has received a record, onTrimmed decides', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   await overtake(store);
   const stream = await store.stream('orders');
   const batches = stream.readBatches({ from: { reference: 'slow' } });
@@ -111,7 +114,7 @@ test('once a consumer has received a record, onTrimmed decides', async (t) => {
 });
 
 test('the last record and the lag are those of the records that exist', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   let store = await folder.open();
   let stream = await store.stream('state', { cleanup: 'compact' });
   await stream.appendMany(['a', 'b', 'c'].map((key) => ({ key, value: key })));

@@ -1,0 +1,20 @@
+/**
+ * Real files, locks and time, with the WAL and the pool in the test's own thread. Starting their threads is most of
+ * what it costs to open a small store, so this suits tests that open hundreds and do not depend on the threads.
+ */
+import type { TestContext } from 'node:test';
+import type { OpenOptions, Store } from '../../src/index.ts';
+import { type StoreEnvironment, systemEnvironment } from '../../src/store/config/environment.ts';
+import { InProcessPool } from '../../src/testing/in-process-pool.ts';
+import { InProcessWal } from '../../src/testing/in-process-wal.ts';
+import { StoreFolder } from './test-store.ts';
+
+export const SINGLE_THREAD: StoreEnvironment = {
+  ...systemEnvironment,
+  makeWal: () => new InProcessWal(systemEnvironment.fileSystem, systemEnvironment.clock, setImmediate),
+  makePool: () => new InProcessPool(systemEnvironment),
+};
+
+export function openInThread(t: TestContext, options: Partial<OpenOptions> = {}): Promise<Store> {
+  return new StoreFolder(t, SINGLE_THREAD).open(options);
+}
