@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import type { Stream } from '../../src/index.ts';
+import { SINGLE_THREAD } from '../support/single-thread.ts';
 import { collect, StoreFolder } from '../support/test-store.ts';
 import { LoopShare } from '../../src/base/loop-share.ts';
 
@@ -22,7 +23,7 @@ async function offsetsFrom(stream: Stream, from: number): Promise<number[]> {
 }
 
 test('a read that begins where no record is left goes on at the next one', async (t) => {
-  const store = await new StoreFolder(t).open({ wal: WAL, compaction: false });
+  const store = await new StoreFolder(t, SINGLE_THREAD).open({ wal: WAL, compaction: false });
   let number = 0;
   await fc.assert(
     fc.asyncProperty(records, async (values) => {
@@ -49,7 +50,7 @@ test('a read that begins where no record is left goes on at the next one', async
 });
 
 test('a read from the last record finds it where compaction has taken away what was behind it', async (t) => {
-  const store = await new StoreFolder(t).open({ wal: WAL, compaction: false });
+  const store = await new StoreFolder(t, SINGLE_THREAD).open({ wal: WAL, compaction: false });
   let number = 0;
   await fc.assert(
     fc.asyncProperty(records, fc.nat(), async (values, cut) => {
@@ -75,7 +76,7 @@ for (const [what, change, expected] of [
   ['a truncation', (stream: Stream) => stream.truncate({ after: 2 }), [0]],
 ] as const) {
   test(`a read from the last record misses nothing when ${what} overtakes its search`, async (t) => {
-    const store = await new StoreFolder(t).open({ wal: WAL, compaction: false });
+    const store = await new StoreFolder(t, SINGLE_THREAD).open({ wal: WAL, compaction: false });
     const stream = await store.stream('s', { cleanup: 'compact' });
     for (const key of 'abbbbc') await stream.append(key, { key });
     await store.flush();

@@ -14,6 +14,7 @@ import { verifySegment } from '../../src/segment/verify.ts';
 import { FACTS, MemorySource, recordsChunk, writeSegment } from '../segment/fixture.ts';
 import { encodeFrame } from '../support/frames.ts';
 import { checkContent, type Content, mixedRecords } from '../support/headers.ts';
+import { SINGLE_THREAD } from '../support/single-thread.ts';
 import { collect, StoreFolder, SMALL_WAL } from '../support/test-store.ts';
 
 const WAL = { ...SMALL_WAL, slotBytes: 1024 * 1024 };
@@ -54,7 +55,7 @@ suite('headers', () => {
     ['always', [2, 4, 2]],
   ] as const) {
     test(`raise the version of only their own block and chunk, and survive a kill (${compression})`, async (t) => {
-      const folder = new StoreFolder(t);
+      const folder = new StoreFolder(t, SINGLE_THREAD);
       const store = await folder.open({ wal: { ...WAL, compression } });
       const [plain, stream] = [await store.stream('plain'), await store.stream('s')];
       const records = mixedRecords(24, 2_000);
@@ -69,7 +70,7 @@ suite('headers', () => {
   }
 
   test('survive a salvage of the block in front of them', async (t) => {
-    const folder = new StoreFolder(t);
+    const folder = new StoreFolder(t, SINGLE_THREAD);
     const stream = await (await folder.open({ wal: { ...WAL, compression: 'never' } })).stream('s');
     const records = mixedRecords(12);
     await stream.appendMany(records);
@@ -81,7 +82,7 @@ suite('headers', () => {
   });
 
   test('survive a truncation inside their frame', async (t) => {
-    const store = await new StoreFolder(t).open();
+    const store = await new StoreFolder(t, SINGLE_THREAD).open();
     const stream = await store.stream('s');
     await stream.appendMany(mixedRecords(12));
     await stream.truncate({ after: 6 });
@@ -94,7 +95,7 @@ suite('headers', () => {
   };
   for (const [mode, options] of Object.entries(MODES)) {
     test(`survive a merge of small and large chunks, a backup and a restore (${mode})`, async (t) => {
-      const folder = new StoreFolder(t);
+      const folder = new StoreFolder(t, SINGLE_THREAD);
       const store = await folder.open(options);
       const stream = await store.stream('s');
       const groups = [mixedRecords(12), mixedRecords(12), mixedRecords(12, 5_000), mixedRecords(12)];
@@ -113,7 +114,7 @@ suite('headers', () => {
   }
 
   test("are no part of a key's identity, and stay with what key compaction keeps", async (t) => {
-    const store = await new StoreFolder(t).open();
+    const store = await new StoreFolder(t, SINGLE_THREAD).open();
     const stream = await store.stream('s', { cleanup: 'compact' });
     const record = (key: string | null, value: string | null, ...names: string[]): Content => ({
       key: key === null ? null : Buffer.from(key),
@@ -162,7 +163,7 @@ suite('headers', () => {
   });
 
   test('count for retention', async (t) => {
-    const store = await new StoreFolder(t).open();
+    const store = await new StoreFolder(t, SINGLE_THREAD).open();
     const stream = await store.stream('s');
     for (let index = 0; index < 3; index += 1) {
       await stream.append('', { headers: [['h', Buffer.alloc(999)]] });

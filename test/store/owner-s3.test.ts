@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { after, before, suite, test } from 'node:test';
 import { s3 } from '../../src/s3/index.ts';
+import { systemEnvironment } from '../../src/store/config/environment.ts';
 import { BUCKET, freshOptions } from '../object/s3/s3-fixture.ts';
 import { type S3Server, startCeph, whyNoCeph } from '../support/ceph-server.ts';
 import { assertNotOwner, assertWhole, deleteAll, fill, owns, Site } from './ownership/ownership-site.ts';
@@ -17,7 +18,7 @@ suite('the owner of a bucket prefix', { skip: whyNoCeph() ?? false }, () => {
 
   for (const hasClaims of [true, false]) {
     test(`${hasClaims ? 'with' : 'without'} claims, a copy deletes only its own until it takes over`, async (t) => {
-      const site = new Site(t);
+      const site = new Site(t, systemEnvironment);
       const objects = s3(freshOptions(server));
       const bucket = await objects.open();
       t.after(() => bucket.close());

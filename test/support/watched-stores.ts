@@ -2,11 +2,13 @@
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
-import { open, type OpenOptions, type Store } from '../../src/index.ts';
+import type { OpenOptions, Store } from '../../src/index.ts';
+import { openIn } from '../../src/store/open/open.ts';
 import { type Coordinator, SimulatedDisk } from '../../src/testing/index.ts';
 import { atEnd } from './at-end.ts';
 import { until } from './child-processes.ts';
 import { behindOutages } from './outage-object-store.ts';
+import { SINGLE_THREAD } from './single-thread.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
 
 type Method = (...values: unknown[]) => Promise<unknown>;
@@ -40,7 +42,7 @@ export async function watchedStores(
   const openWith = (heard: (name: string) => unknown, options: Partial<OpenOptions>): Promise<Store> => {
     const coordinator = { open: async () => overheard(inner, heard, hidden) };
     const diskless = { slots: 2, slotBytes: 64 * 1024, interval: 1 };
-    return open({ wal: false, compaction: false, diskless, objects: root, coordinator, ...options });
+    return openIn(SINGLE_THREAD, { wal: false, compaction: false, diskless, objects: root, coordinator, ...options });
   };
   const writer = await openWith(() => undefined, {});
   const heard = (name: string): unknown => {

@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpenOptions, Store, Stream } from '../../src/index.ts';
 import { until } from '../support/child-processes.ts';
-import { coded, collect, numbered, openStore, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
+import { openInThread, SINGLE_THREAD } from '../support/single-thread.ts';
+import { coded, collect, numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
 async function filled(store: Store, records: number, name = 'a'): Promise<Stream> {
   const stream = await store.stream(name);
@@ -12,7 +13,7 @@ async function filled(store: Store, records: number, name = 'a'): Promise<Stream
 }
 
 test('the last offset stored is the one that is found, forwards or backwards', async (t) => {
-  const stream = await filled(await openStore(t), 10);
+  const stream = await filled(await openInThread(t), 10);
   assert.equal(await stream.queryOffset('billing'), undefined);
   for (const offset of [3, 9, 0, 4]) {
     await stream.storeOffset('billing', offset);
@@ -21,7 +22,7 @@ test('the last offset stored is the one that is found, forwards or backwards', a
 });
 
 test('offsets are listed by reference, with the records that are still to come', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const stream = await filled(store, 10);
   assert.deepEqual(await stream.offsets(), []);
   await stream.storeOffset('b', 9);
@@ -38,7 +39,7 @@ test('offsets are listed by reference, with the records that are still to come',
 });
 
 test('a deleted reference is gone, and deleting it again says so', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   let store = await folder.open();
   let stream = await filled(store, 3);
   await stream.storeOffset('a', 1, { durable: true });
@@ -52,7 +53,7 @@ test('a deleted reference is gone, and deleting it again says so', async (t) => 
 });
 
 test('stored offsets survive flushes and openings, whether they were flushed alone or beside records', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   const expected = new Map<string, number>();
   for (let round = 0; round < 6; round += 1) {
     const store = await folder.open();
@@ -76,7 +77,7 @@ test('stored offsets survive flushes and openings, whether they were flushed alo
 });
 
 test('a reader starts behind the offset stored for its reference, or at the first record without one', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const stream = await filled(store, 6);
   await stream.storeOffset('half', 2);
   await stream.storeOffset('done', 5);
@@ -89,7 +90,7 @@ test('a reader starts behind the offset stored for its reference, or at the firs
 });
 
 test('tracking consumes no offset, counts as no record, and is no record to a reader', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const stream = await store.stream('a');
   for (let round = 0; round < 5; round += 1) {
     assert.equal(await stream.append(`record ${round}`), round);
@@ -101,7 +102,7 @@ test('tracking consumes no offset, counts as no record, and is no record to a re
 });
 
 test('a stream that holds only tracking opens, flushes, trims and keeps its tracking', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   let store = await folder.open();
   let stream = await filled(store, 4);
   await stream.storeOffset('a', 3, { durable: true });
@@ -140,7 +141,7 @@ for (const [log, options] of [
   ['none', { wal: false, diskless: { interval: 1 } }],
 ] as const) {
   test(`with ${log}, an overtaken consumer is not listed, whenever it was stored`, async (t) => {
-    const folder = new StoreFolder(t);
+    const folder = new StoreFolder(t, SINGLE_THREAD);
     const store = await folder.open(options);
     const stream = await filled(store, 10);
     await stream.storeOffset('before the trim', 3);
@@ -159,7 +160,7 @@ for (const [log, options] of [
 
 for (const offset of [10, 11, Number.MAX_SAFE_INTEGER, -1, 0.5, NaN, Infinity, 2 ** 53]) {
   test(`offset ${offset} is refused, and what was stored stays`, async (t) => {
-    const stream = await filled(await openStore(t), 10);
+    const stream = await filled(await openInThread(t), 10);
     await stream.storeOffset('a', 9);
     await assert.rejects(stream.storeOffset('a', offset), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE', String(offset)));
     assert.equal(await stream.queryOffset('a'), 9);
@@ -179,7 +180,7 @@ const REFUSED: readonly (readonly [string, unknown])[] = [
 ];
 for (const [what, reference] of REFUSED) {
   test(`a reference of ${what} is refused everywhere`, async (t) => {
-    const stream = await filled(await openStore(t), 1);
+    const stream = await filled(await openInThread(t), 1);
     const name = reference as string;
     const refused = coded('ERR_MILLRACE_INVALID_REFERENCE');
     await assert.rejects(stream.storeOffset(name, 0), refused);
@@ -191,7 +192,7 @@ for (const [what, reference] of REFUSED) {
 }
 
 test('references of 255 bytes and of any script are taken', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   let store = await folder.open();
   let stream = await filled(store, 1);
   const references = ['x'.repeat(255), '\u00e9'.repeat(127), '\u{1f33e}'.repeat(63), ' ', '__proto__', 'a/b\\c'];
@@ -203,7 +204,7 @@ test('references of 255 bytes and of any script are taken', async (t) => {
 });
 
 test('10,000 references pass through a ring of small slots, and the next opening finds them all', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   let store = await folder.open();
   let stream = await filled(store, 100);
   for (let index = 0; index < 10_000; index += 1) await stream.storeOffset(`consumer number ${index}`, index % 100);
@@ -221,7 +222,7 @@ test('10,000 references pass through a ring of small slots, and the next opening
 });
 
 test('consumers that a trim has overtaken are not listed, also after a reopening', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   let store = await folder.open();
   let stream = await filled(store, 10);
   await stream.storeOffset('behind', 3, { durable: true });
@@ -242,7 +243,7 @@ test('consumers that a trim has overtaken are not listed, also after a reopening
 });
 
 test('records below the log start do not stay for the tracking beside them', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const stream = await store.stream('a');
   await stream.appendMany(Array.from({ length: 20 }, () => Buffer.alloc(2_000, 'x')));
   await stream.storeOffset('a', 19);
@@ -261,7 +262,7 @@ test('records below the log start do not stay for the tracking beside them', asy
 });
 
 test('what is stored without `durable` is in the log after the interval', async (t) => {
-  const store = await openStore(t, { tracking: { maxInterval: 20 } });
+  const store = await openInThread(t, { tracking: { maxInterval: 20 } });
   const stream = await filled(store, 2);
   await stream.storeOffset('a', 1);
   const bytes = async (): Promise<number> => store.stats().tracking?.bytes ?? 0;
@@ -274,7 +275,7 @@ test('what is stored without `durable` is in the log after the interval', async 
 });
 
 test('a read-only store takes no offsets', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   const store = await folder.open();
   await filled(store, 2);
   await store.close();
@@ -295,7 +296,7 @@ for (const tracking of [
 ]) {
   test(`tracking options ${JSON.stringify(tracking)} are refused by name`, async (t) => {
     await assert.rejects(
-      openStore(t, { tracking, wal: SMALL_WAL }),
+      openInThread(t, { tracking, wal: SMALL_WAL }),
       coded('ERR_MILLRACE_INVALID_ARGUMENT', 'tracking.'),
     );
   });
@@ -315,7 +316,7 @@ const AFTER_A_CUT: Readonly<Record<string, (folder: StoreFolder, store: Store) =
 };
 for (const [when, end] of Object.entries(AFTER_A_CUT)) {
   test(`a truncation leaves the consumers and publishers below it as they were, ${when}`, async (t) => {
-    const folder = new StoreFolder(t);
+    const folder = new StoreFolder(t, SINGLE_THREAD);
     const store = await folder.open();
     const stream = await filled(store, 1);
     await stream.publisher('till').append(7, 'sold');

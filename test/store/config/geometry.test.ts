@@ -4,6 +4,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSyn
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Store } from '../../../src/index.ts';
+import { SINGLE_THREAD } from '../../support/single-thread.ts';
 import { coded, numbered, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
 const SLOT = 64 * 1024;
@@ -38,7 +39,7 @@ function walFiles(folder: StoreFolder): number[] {
 }
 
 test('the WAL files take the geometry that is asked for, and nothing in them is lost', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   await killedStore(folder);
   for (const [slots, slotBytes] of [
     [3, SLOT],
@@ -63,7 +64,7 @@ test('the WAL files take the geometry that is asked for, and nothing in them is 
 });
 
 test('without a geometry the one of the files stays', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   await killedStore(folder);
   for (const wal of [undefined, {}, { slots: 2 }, { slotBytes: SLOT }, { flushInterval: 1_000 }]) {
     const store = await folder.open(wal === undefined ? {} : { wal });
@@ -74,7 +75,7 @@ test('without a geometry the one of the files stays', async (t) => {
 });
 
 test('the largest record is bound by the ring that there is, whatever the options say', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   await (await folder.open()).close();
   const store = await folder.open({ wal: {} });
   const refused = coded('ERR_MILLRACE_RECORD_TOO_LARGE', 'maxRecordBytes');
@@ -87,7 +88,7 @@ test('the largest record is bound by the ring that there is, whatever the option
 });
 
 test('files of the log that were never finished are gone once the store was opened, strangers stay', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   await (await folder.open()).close();
   const names = [
     'lane-000-slot-001.wal.tmp',
@@ -105,7 +106,7 @@ test('files of the log that were never finished are gone once the store was open
 });
 
 test('a geometry that no ring can have is refused before anything is touched', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   for (const wal of [
     { slots: 1 },
     { slots: 65 },
@@ -121,7 +122,7 @@ test('a geometry that no ring can have is refused before anything is touched', a
 });
 
 test('a crash at any step of the change leaves a store that opens whole, and with what is asked for', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   await killedStore(folder);
   const { dir } = folder;
   const whole = join(folder.parent, 'whole');

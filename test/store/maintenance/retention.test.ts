@@ -3,11 +3,13 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { open, type Retention, type Store, type Stream } from '../../../src/index.ts';
+import type { Retention, Store, Stream } from '../../../src/index.ts';
+import { openIn } from '../../../src/store/open/open.ts';
 import { anyShare } from '../../support/any-share.ts';
 import { until } from '../../support/child-processes.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
-import { coded, collect, numbered, openStore, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
+import { openInThread, SINGLE_THREAD } from '../../support/single-thread.ts';
+import { coded, collect, numbered, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
 const HOUR = 3_600_000;
 
@@ -29,7 +31,7 @@ async function fill(store: Store, stream: Stream, runs: number, timestamp?: numb
 }
 
 test('by bytes: every flush lets go the runs that the rest does not need to hold the limit', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const stream = await store.stream('a', { retention: { maxBytes: 2_500 } });
   await fill(store, stream, 7);
   // Three runs hold 3,000 bytes, and two would hold less than the limit.
@@ -41,7 +43,7 @@ test('by bytes: every flush lets go the runs that the rest does not need to hold
 });
 
 test('only user bytes count: tracking pushes nothing out, however much there is', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const stream = await store.stream('a', { retention: { maxBytes: 5_000 } });
   await fill(store, stream, 4);
   for (let round = 0; round < 20; round += 1) {
@@ -59,7 +61,7 @@ test('only user bytes count: tracking pushes nothing out, however much there is'
 });
 
 test('by age: what is older goes on demand, though nothing is written any more', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const stream = await store.stream('a');
   await fill(store, stream, 3, Date.now() - 2 * HOUR);
   await fill(store, stream, 2);
@@ -70,7 +72,7 @@ test('by age: what is older goes on demand, though nothing is written any more',
 });
 
 test('an idle stream ages to its end, and its bytes go whatever tracking lies beside them', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   const store = await folder.open();
   const stream = await store.stream('a');
   await fill(store, stream, 2, Date.now() - 2 * HOUR);
@@ -93,7 +95,7 @@ test('an idle stream ages to its end, and its bytes go whatever tracking lies be
 });
 
 test('records that an earlier process left held go once their stream is opened again', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   let store = await folder.open();
   let stream = await store.stream('a', { retention: { maxAge: HOUR } });
   await fill(store, stream, 1, Date.now() - 2 * HOUR);
@@ -112,7 +114,7 @@ test('records that an earlier process left held go once their stream is opened a
 });
 
 test('limits smaller than a single record keep the newest run, and end', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const stream = await store.stream('a', { retention: { maxBytes: 1 } });
   for (let round = 0; round < 5; round += 1) {
     await stream.append(Buffer.alloc(40_000, `${round}`));
@@ -132,7 +134,7 @@ for (const retention of [
   { maxBytes: Infinity },
 ]) {
   test(`a limit of ${JSON.stringify(retention)} is refused by name, and the stream keeps its own`, async (t) => {
-    const store = await openStore(t);
+    const store = await openInThread(t);
     const stream = await store.stream('a', { retention: { maxBytes: 5 } });
     const [name = ''] = Object.keys(retention);
     await assert.rejects(stream.configure({ retention }), coded('ERR_MILLRACE_INVALID_ARGUMENT', `retention.${name}`));
@@ -142,7 +144,7 @@ for (const retention of [
 }
 
 test('limits can be changed and lifted, and survive openings', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   let store = await folder.open();
   let stream = await store.stream('a', { retention: { maxBytes: 100, maxAge: HOUR } });
   await stream.configure({ retention: { maxAge: 5 } });
@@ -157,7 +159,7 @@ test('limits can be changed and lifted, and survive openings', async (t) => {
 });
 
 test('a stream of tracking alone neither stops retention nor loses its tracking', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const options = { retention: { maxBytes: 1, maxAge: HOUR } };
   const empty = await store.stream('empty', options);
   const full = await store.stream('full', options);
@@ -176,7 +178,7 @@ test('a stream of tracking alone neither stops retention nor loses its tracking'
 });
 
 test('references that retention overtakes are not listed, and what lay beside them goes', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const stream = await store.stream('a', { retention: { maxBytes: 1_000 } });
   await fill(store, stream, 1);
   await stream.storeOffset('slow', 3);
@@ -195,7 +197,7 @@ test('references that retention overtakes are not listed, and what lay beside th
 });
 
 test('a reader that retention overtakes gets an error, or goes on at the first record left and is told of the gap', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const stream = await store.stream('a');
   await fill(store, stream, 6);
   const gaps: [number, number][] = [];
@@ -221,7 +223,7 @@ test('a reader that retention overtakes gets an error, or goes on at the first r
 });
 
 test('a follower that sleeps while retention passes it is told where it goes on', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const stream = await store.stream('a', { retention: { maxBytes: 1_000 } });
   await fill(store, stream, 1);
   const gaps: [number, number][] = [];
@@ -258,7 +260,7 @@ test('info counts exactly after any mixture of appends, flushes, trims and limit
     fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 25 }), async (steps) => {
       const directory = temporaryDirectory();
       const wal = { ...SMALL_WAL, slots: 4 };
-      const store = await open({ dir: join(directory.path, 'store'), wal, compaction: false });
+      const store = await openIn(SINGLE_THREAD, { dir: join(directory.path, 'store'), wal, compaction: false });
       try {
         const stream = await store.stream('a');
         const bytes: number[] = [];
@@ -287,7 +289,7 @@ test('info counts exactly after any mixture of appends, flushes, trims and limit
 });
 
 test('texts of a trimmed stream start where it does', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const stream = await store.stream('a');
   await stream.appendMany(numbered(5));
   await stream.trim(2);
@@ -301,7 +303,7 @@ test('texts of a trimmed stream start where it does', async (t) => {
 
 for (const before of [6, -1, 0.5, NaN]) {
   test(`a trim before ${before} is refused, and trims nothing`, async (t) => {
-    const store = await openStore(t);
+    const store = await openInThread(t);
     const stream = await store.stream('a');
     await stream.appendMany(numbered(5));
     await assert.rejects(stream.trim(before), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE', String(before)));

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import type { OpenOptions, Store } from '../../../src/index.ts';
 import { filesBelow } from '../../golden/fixtures.ts';
+import { SINGLE_THREAD } from '../../support/single-thread.ts';
 import { coded, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 
 export type Options = Partial<OpenOptions>;
@@ -14,6 +15,10 @@ export const NOT_OWNER = coded('ERR_MILLRACE_NOT_OWNER', 'takeOver');
 
 export class Site extends StoreFolder {
   readonly objects: string = this.beside('tier');
+
+  constructor(t: TestContext, environment = SINGLE_THREAD) {
+    super(t, environment);
+  }
 
   beside(name: string): string {
     return join(this.parent, name);

@@ -4,6 +4,7 @@ import { closeSync, cpSync, openSync, renameSync, rmSync, truncateSync, writeSyn
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Store } from '../../../src/index.ts';
+import { SINGLE_THREAD } from '../../support/single-thread.ts';
 import { coded, collect, numbered, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
 const WAL = { ...SMALL_WAL, slots: 3 };
@@ -40,7 +41,7 @@ function overwrite(path: string, position: number, bytes: Uint8Array): void {
 }
 
 test('a damaged block is refused by name, skipped by a salvage, and its offsets are never given out again', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   await killedStore(folder);
   // The second filling lies in slot 1; its fourth block holds record 8 of both streams.
   const path = folder.path('wal', 'lane-000-slot-001.wal');
@@ -78,7 +79,7 @@ test('a damaged block is refused by name, skipped by a salvage, and its offsets 
 });
 
 test('a stream whose truncation is lost goes on where its next record says, and says so', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   await killedAfter(folder, async (store) => {
     const stream = await store.stream('a');
     await stream.appendMany(numbered(3));
@@ -115,7 +116,7 @@ const FILE_HARMS: Readonly<Record<string, (path: string) => void>> = {
 
 for (const [what, harm] of Object.entries(FILE_HARMS)) {
   test(`a WAL file that is ${what} is made anew by a salvage, which keeps what can be read`, async (t) => {
-    const folder = new StoreFolder(t);
+    const folder = new StoreFolder(t, SINGLE_THREAD);
     await killedStore(folder);
     for (const slot of [0, 1, 2]) harm(folder.path('wal', SLOT_0.replace('slot-000', `slot-00${slot}`)));
     await assert.rejects(folder.open({ wal: WAL }), coded('ERR_MILLRACE_WAL_CORRUPT', 'slot-000', 'salvage: true'));
@@ -133,7 +134,7 @@ for (const [what, harm] of Object.entries(FILE_HARMS)) {
 }
 
 test('a salvage of an undamaged store is an ordinary opening', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   await killedStore(folder);
   const store = await folder.open({ wal: WAL, salvage: true });
   const { recovery } = store.stats();
@@ -142,7 +143,7 @@ test('a salvage of an undamaged store is an ordinary opening', async (t) => {
 });
 
 test('a salvage and another geometry in one go lose no more than the damage', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   await killedStore(folder);
   overwrite(folder.path('wal', 'lane-000-slot-001.wal'), 4 * 4096 + 100, Buffer.alloc(8, 0xee));
   const store = await folder.open({ wal: { ...WAL, slots: 5, slotBytes: 128 * 1024 }, salvage: true });
@@ -153,7 +154,7 @@ test('a salvage and another geometry in one go lose no more than the damage', as
 });
 
 test('a manifest out of an older backup is called older than the log, and nothing is called damaged or a bug', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   const stale = join(folder.parent, 'stale');
   await killedAfter(folder, async (store) => {
     const stream = await store.stream('a');
@@ -180,7 +181,7 @@ test('a manifest out of an older backup is called older than the log, and nothin
 });
 
 test('a backward read goes on behind salvaged offsets that are in no segment yet', async (t) => {
-  const folder = new StoreFolder(t);
+  const folder = new StoreFolder(t, SINGLE_THREAD);
   await killedAfter(folder, async (store) => {
     const stream = await store.stream('a');
     for (let offset = 0; offset < 4; offset += 1) await stream.append(Buffer.alloc(6_000));
