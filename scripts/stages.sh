@@ -27,6 +27,26 @@ stage() {
   printf '=== %s\n' "${ran[-1]}"
 }
 
+# start_stage NAME COMMAND...: runs a stage beside the following ones. Only one may run this way at a time.
+start_stage() {
+  background_name=$1
+  (
+    ran=()
+    failed=()
+    stage "$@" >"$logs/$1.report"
+    echo "${ran[0]}" >"$logs/$1.result"
+    ((${#failed[@]} == 0))
+  ) &
+  background_pid=$!
+}
+
+# Waits for the stage that `start_stage` began, and prints its output.
+finish_stage() {
+  wait "$background_pid" || failed+=("$background_name")
+  cat "$logs/$background_name.report"
+  ran+=("$(cat "$logs/$background_name.result")")
+}
+
 # Prints the summary. Fails if a stage failed.
 summarize() {
   local name joined
