@@ -1,12 +1,16 @@
 /**
  * Tells a reader that comes back whether the records before its offset are still those that it has read. It brings a
- * token: `<store>-<stream id>.<epoch>`, and `.<timestamp>` of the record before its offset if there is one.
+ * token: `<store>-<stream id>.<epoch>-<copy>`, and `.<timestamp>` of the record before its offset if there is one.
  */
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+import { fileIdentity } from '../base/node-file-system.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import type { CursorStart } from '../read/batch-cursor.ts';
-import type { StoredEnd } from '../read/stream-info.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
+import { STORE_FILE } from '../store/directory/identity.ts';
+import type { Store } from '../store/store.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { Exchange } from './exchange.ts';
 import { badRequest } from './problem.ts';
@@ -15,7 +19,14 @@ export const HISTORY_HEADER = 'millrace-history';
 /** In place of a token, from a reader that wants one. */
 export const NO_HISTORY = 'new';
 
-const TOKEN = /^(?<identity>[\da-f]+-\d+)\.(?<epoch>\d{1,16})(?:\.(?<timestamp>-?\d{1,16}))?$/;
+const COPY_DIGITS = 8;
+const TOKEN = /^(?<identity>[\da-f]+-\d+)\.(?<epoch>\d{1,16})-(?<copy>[\da-f]+)(?:\.(?<timestamp>-?\d{1,16}))?$/;
+
+/** As long as neither changes, no record is replaced. */
+interface Version {
+  readonly epoch: number;
+  readonly copy: string;
+}
 
 /** A stream as it was when a request looked. */
 export class History {
@@ -24,21 +35,23 @@ export class History {
   readonly #stream: Stream;
   readonly #identity: string;
   readonly #epoch: number;
+  readonly #copy: string;
 
-  constructor(stream: Stream, identity: string, epoch: number, seenTimestamp: number | undefined) {
+  constructor(stream: Stream, identity: string, { epoch, copy }: Version, seenTimestamp: number | undefined) {
     this.seenTimestamp = seenTimestamp;
     this.#stream = stream;
     this.#identity = identity;
     this.#epoch = epoch;
+    this.#copy = copy;
   }
 
   get token(): string {
-    return `${this.#identity}.${this.#epoch}`;
+    return `${this.#identity}.${this.#epoch}-${this.#copy}`;
   }
 
   /** Of a reader that has had this record. It may have gone on past truncations that cut nothing which it had read. */
   tokenBehind(batch: RecordBatch, index: number): string {
-    return `${this.#identity}.${Math.max(this.#epoch, batch.epoch(index))}.${batch.timestamp(index)}`;
+    return `${this.#identity}.${Math.max(this.#epoch, batch.epoch(index))}-${this.#copy}.${batch.timestamp(index)}`;
   }
 
   /** `undefined` where there is no such record, or it cannot be read now: a follower must start all the same. */
@@ -81,37 +94,45 @@ export async function checkedHistory(
   const identity = `${store.id}-${stream.streamId}`;
   const { epoch, nextOffset } = await stream.info();
   if (seen !== undefined && seen['identity'] !== identity) throw replaced(stream.name);
+  const now = { epoch, copy: copyOf(store), nextOffset };
   const timestamp = seen?.['timestamp'] === undefined ? undefined : Number(seen['timestamp']);
   if (seen !== undefined && offset > 0) {
-    const place = { offset, epoch: Number(seen['epoch']), timestamp };
+    const place = { offset, epoch: Number(seen['epoch']), copy: String(seen['copy']), timestamp };
     // A read-only store may only lag behind the writer's, which has shown the record.
     const isLost = offset > nextOffset && timestamp !== undefined && store.stats().appends !== undefined;
-    if (isLost || !(await isUnchanged(stream, { epoch, nextOffset }, place))) throw truncated(stream.name, offset);
+    if (isLost || !(await isUnchanged(stream, now, place))) throw truncated(stream.name, offset);
   }
-  const history = new History(stream, identity, epoch, timestamp);
+  const history = new History(stream, identity, now, timestamp);
   exchange.response.setHeader(HISTORY_HEADER, history.token);
   return history;
 }
 
+/** Tells a store's directory from a restore or a copy of it, which have the same id. A restart or a rename keeps it. */
+function copyOf({ directory }: Store): string {
+  const facts = directory === undefined ? {} : fileIdentity(join(directory, STORE_FILE));
+  return createHash('sha256').update(JSON.stringify(facts)).digest('hex').slice(0, COPY_DIGITS);
+}
+
 /**
  * A record of the reader's epoch or an earlier one proves that no later truncation has reached it, or any before it.
- * Its timestamp gives away a history that was rolled back without one, as by a restore.
+ * A rollback, as by a restore, leaves the epoch as it is. The timestamp of the reader's last record gives it away, and
+ * without that record, no other copy of the store can be trusted.
  */
 async function isUnchanged(
   stream: Stream,
-  { epoch, nextOffset }: StoredEnd,
-  seen: { readonly offset: number; readonly epoch: number; readonly timestamp: number | undefined },
+  now: Version & { readonly nextOffset: number },
+  seen: Version & { readonly offset: number; readonly timestamp: number | undefined },
 ): Promise<boolean> {
-  if (seen.offset > nextOffset) return epoch === seen.epoch;
-  if (epoch === seen.epoch && seen.timestamp === undefined) return true;
+  const [isSameCopy, isSameEpoch] = [now.copy === seen.copy, now.epoch === seen.epoch];
+  if (seen.offset > now.nextOffset || (isSameEpoch && seen.timestamp === undefined)) return isSameCopy && isSameEpoch;
   const last = seen.offset - 1;
   for await (const record of stream.read({ from: last, onTrimmed: 'skip', limit: 1 })) {
-    if (record.offset === last && seen.timestamp !== undefined && record.timestamp !== seen.timestamp) {
-      return false;
-    }
-    if (record.epoch <= seen.epoch) return true;
+    const isComparable = record.offset === last && seen.timestamp !== undefined;
+    return (
+      (isComparable ? record.timestamp === seen.timestamp : isSameCopy) && (isSameEpoch || record.epoch <= seen.epoch)
+    );
   }
-  return epoch === seen.epoch;
+  return isSameCopy && isSameEpoch;
 }
 
 function replaced(name: string): MillraceError {

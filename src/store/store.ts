@@ -1,5 +1,6 @@
 /** A store as users hold it. */
 import { EventEmitter } from 'node:events';
+import { resolve } from 'node:path';
 import { inspect } from 'node:util';
 import { SteadyTime } from '../base/clock.ts';
 import { assert, required } from '../base/assert.ts';
@@ -56,6 +57,7 @@ const VERIFY_OPTIONS: ReadonlySet<string> = new Set(['signal', 'progress']);
  */
 export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable {
   readonly #parts: StoreParts;
+  readonly #directory: string | undefined;
   readonly #gauge: CatalogueGauge;
   readonly #lags: LagGauge;
   readonly #streams: OpenStreams;
@@ -81,6 +83,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   constructor(parts: StoreParts) {
     super();
     this.#parts = parts;
+    const { dir, coordinator } = parts.settings;
+    this.#directory = dir === undefined || coordinator !== undefined ? undefined : resolve(dir);
     emitMessages(this, parts.announcer);
     this.#steadyTime = new SteadyTime(parts.clock);
     this.#gauge = new CatalogueGauge(parts.coordinator);
@@ -132,6 +136,11 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   /** @internal In hexadecimal digits. */
   get id(): string {
     return Buffer.from(this.#parts.storeId).toString('hex');
+  }
+
+  /** @internal Where its metadata is; `undefined` where a service keeps that. */
+  get directory(): string | undefined {
+    return this.#directory;
   }
 
   /**

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import type { Stream } from '../../src/index.ts';
+import { restore, type Stream } from '../../src/index.ts';
 import { FOLLOW } from './follower.ts';
 import { type Answer, responseOf, served, type ServedStore } from './server-fixture.ts';
 
@@ -129,6 +129,43 @@ for (const query of ['from=next', 'from=7', 'consumer=c']) {
     }
   });
 }
+
+/** Puts a `sameStore` restore of the backup in the place of the store. */
+async function restoreOver(client: ServedStore, target: string): Promise<Stream> {
+  await client.store.close();
+  rmSync(client.folder.dir, { recursive: true });
+  await restore(target, { dir: client.folder.dir, sameStore: true });
+  await client.reopen();
+  return client.store.stream('orders');
+}
+
+for (const appended of [['F'], ['F', 'G']]) {
+  test(`a follower whose last record was trimmed is refused by a restored store with ${appended.join()}`, async (t) => {
+    const { client, orders } = await followed(t);
+    const target = join(client.folder.parent, 'backup');
+    await client.store.backup(target);
+    await orders.appendMany(['f', 'g']);
+    const id = lastIdOf(await client.get(`${FOLLOW}?history=true&from=5&limit=1`));
+    await orders.trim(6);
+    await client.reopen();
+    assert.match((await resume(client, id)).text, /"value":"g"/);
+    const restored = await restoreOver(client, target);
+    await append(restored, ...appended);
+    await restored.trim(6);
+    const { status, code } = await resume(client, id);
+    assert.deepEqual([status, code], TRUNCATED);
+  });
+}
+
+test('a follower goes on in a restored store that has its last record, also after a later trim', async (t) => {
+  const { client, id } = await followed(t);
+  const target = join(client.folder.parent, 'backup');
+  await client.store.backup(target);
+  const restored = await restoreOver(client, target);
+  const [, renewed = ''] = /^id: (2:.*)$/m.exec((await resume(client, id)).text) ?? [];
+  await restored.trim(3);
+  assert.match((await resume(client, renewed)).text, /"value":"d"/);
+});
 
 test('an EventSource is told by an event, and keeps its id, also through an outage', async (t) => {
   const { client, orders, id } = await followed(t);
