@@ -74,9 +74,9 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
   {
     name: 'ack before commit, without a WAL',
     file: DISKLESS,
-    source: `    this.#sealed.set(slotSequence, this.#open);`,
+    source: `    this.#sealed.set(slotSequence, { entries: this.#open, logEnd });`,
     replacement: `    for (const { resolve, offset } of this.#open) resolve(offset);
-    this.#sealed.set(slotSequence, this.#open);`,
+    this.#sealed.set(slotSequence, { entries: this.#open, logEnd });`,
     breaks: 'without a WAL an append is acknowledged when its object is committed',
     caughtBy: test(
       'append/commit-durability',
