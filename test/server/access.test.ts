@@ -1,5 +1,7 @@
 /** Who may ask a server: by name, by origin, by token. */
 import assert from 'node:assert/strict';
+import dns from 'node:dns/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { connect } from 'node:net';
 import { suite, test } from 'node:test';
 import { text } from 'node:stream/consumers';
@@ -118,7 +120,15 @@ suite('tokens', () => {
     await using server = await serve(store, { port: 0 });
     const port = Number(new URL(server.url).port);
     await assert.rejects(serve(store, { port }), coded('ERR_MILLRACE_UNAVAILABLE', String(port)));
-    await assert.rejects(serve(store, { host: 'no-such-host.invalid' }), coded('ERR_MILLRACE_UNAVAILABLE'));
+    // No resolver is asked: the test stays on this machine.
+    const unknown = Object.assign(new Error('getaddrinfo ENOTFOUND'), { code: 'ENOTFOUND', syscall: 'getaddrinfo' });
+    const lookup = t.mock.method(dns, 'lookup', () => Promise.reject(unknown));
+    syncBuiltinESMExports();
+    await assert.rejects(serve(store, { host: 'localhost' }), coded('ERR_MILLRACE_UNAVAILABLE')).finally(() => {
+      lookup.mock.restore();
+      syncBuiltinESMExports();
+    });
+    assert.equal(lookup.mock.callCount(), 1);
   });
 });
 
