@@ -5,7 +5,8 @@ import fc from 'fast-check';
 import type { ReadFrom, ReadOptions, Store, Stream, StreamRecord } from '../../src/index.ts';
 import { SegmentAccess } from '../../src/read/segment-access.ts';
 import { until } from '../support/child-processes.ts';
-import { coded, collect, numbered, openStore, StoreFolder } from '../support/test-store.ts';
+import { openInThread, SINGLE_THREAD } from '../support/single-thread.ts';
+import { coded, collect, numbered, StoreFolder } from '../support/test-store.ts';
 import { watchedStores } from '../support/watched-stores.ts';
 
 const WAL = { slots: 2, slotBytes: 2 * 1024 * 1024, flushInterval: 3_600_000 };
@@ -29,7 +30,7 @@ interface World {
 
 const WORLDS: Record<string, (t: TestContext) => Promise<World>> = {
   local: async (t) => {
-    const store = await openStore(t, { wal: WAL, compaction: false });
+    const store = await openInThread(t, { wal: WAL, compaction: false });
     return { writer: store, reader: store };
   },
   diskless: (t) => watchedStores(t),
@@ -131,7 +132,7 @@ for (const [name, openWorld] of Object.entries(WORLDS)) {
 }
 
 test('read, readable and json() start at the newest record, across the memtable and segments', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const stream = await store.stream('s');
   assert.deepEqual(await offsetsBack(stream), []);
   await stream.appendMany(numbered(3, ''));
@@ -147,7 +148,7 @@ test('read, readable and json() start at the newest record, across the memtable 
 });
 
 test('places that a stream does not have, and options without a meaning backwards, are refused', async (t) => {
-  const stream = await (await openStore(t)).stream('s');
+  const stream = await (await openInThread(t)).stream('s');
   await stream.appendMany(numbered(5));
   await stream.trim(2);
   for (const from of [-2, 1.5, 6]) {
@@ -168,7 +169,7 @@ test('places that a stream does not have, and options without a meaning backward
 });
 
 test('every member of a batch goes by its order', async (t) => {
-  const store = await openStore(t);
+  const store = await openInThread(t);
   const stream = await store.stream('s', { cleanup: 'compact' });
   await stream.appendMany(
     ['a', 'b', 'b', 'c', 'd', 'd'].map((key, offset) => {
@@ -219,7 +220,7 @@ for (const [code, end] of [
   ['ERR_MILLRACE_STREAM_NOT_FOUND', (store: Store) => store.deleteStream('s')],
 ] as const) {
   test(`an open read ends with ${code}`, async (t) => {
-    const store = await openStore(t);
+    const store = await openInThread(t);
     const abort = new AbortController();
     const batches = (await inRuns(store)).readBatches({ reverse: true, signal: abort.signal });
     await batches.next();
@@ -230,7 +231,7 @@ for (const [code, end] of [
 }
 
 test('a trim ends an open read at the new log start, also inside a run that it has looked up', async (t) => {
-  const stream = await inRuns(await openStore(t));
+  const stream = await inRuns(await openInThread(t));
   const batches = stream.readBatches({ reverse: true });
   await batches.next();
   await batches.next();
@@ -275,7 +276,7 @@ for (const [name, worldOf] of Object.entries(OVERTAKEN)) {
 }
 
 test('only the offsets that were not returned count as skipped', async (t) => {
-  const stream = await inRuns(await openStore(t));
+  const stream = await inRuns(await openInThread(t));
   const gaps: number[][] = [];
   const batches = stream.readBatches({ reverse: true, skipped: (from, to) => gaps.push([from, to]) });
   const lowest = [...(await batches.next()).value!].at(-1)?.offset;
@@ -284,7 +285,7 @@ test('only the offsets that were not returned count as skipped', async (t) => {
 });
 
 test('it goes on in merged objects when those that it has looked up are gone', async (t) => {
-  const store = await openStore(t, { compaction: { deleteGrace: 0 } });
+  const store = await openInThread(t, { compaction: { deleteGrace: 0 } });
   const batches = (await inRuns(store)).readBatches({ reverse: true });
   await batches.next();
   await batches.next();
@@ -294,7 +295,7 @@ test('it goes on in merged objects when those that it has looked up are gone', a
 });
 
 test('a truncation before the first record is returned moves the start', async (t) => {
-  const stream = await inRuns(await openStore(t));
+  const stream = await inRuns(await openInThread(t));
   const read = t.mock.method(SegmentAccess.prototype, 'chunks');
   read.mock.mockImplementationOnce(async function (this: SegmentAccess, run, span) {
     await stream.truncate({ after: 2 });
@@ -306,7 +307,7 @@ test('a truncation before the first record is returned moves the start', async (
 
 for (const after of [7, 14]) {
   test(`a read-only store learns whether a truncation after ${after} cut what it has returned`, async (t) => {
-    const folder = new StoreFolder(t);
+    const folder = new StoreFolder(t, SINGLE_THREAD);
     const store = await folder.open();
     const stream = await inRuns(store);
     const reader = await folder.open({ readOnly: true });
