@@ -7,6 +7,7 @@ export const SUITES = {
    * length. Every component of the engine keeps tests in `npm test`.
    */
   system: [
+    'append/caller-model.',
     'append/withdrawal.',
     'backup/',
     'bench/heat-death.',
@@ -22,6 +23,7 @@ export const SUITES = {
     'coordinator/postgres/',
     'deletion/embedded.',
     'deletion/postgres.',
+    'docs/custom-backends.',
     'docs/raft-log.',
     'docs/snippets.',
     'examples/',
@@ -32,15 +34,18 @@ export const SUITES = {
     'object/s3/real-server.',
     'object/s3/slow-link.',
     'package/',
+    'read/reading-backwards.',
     'server/',
     'store/attaching.',
     'store/descriptors.',
     'store/directory/lock-methods.',
+    'store/directory/lock.',
     'store/model.',
     'store/no-room.',
     'store/open-limit.',
     'store/owner-s3.',
     'store/ownership/fencing.',
+    'store/ownership/non-owner.',
     'store/producers/kill.',
     'store/producers/producers.',
     'store/producers/unconfirmed-tracking.',
@@ -55,6 +60,7 @@ export const SUITES = {
     'support/services.',
     'tracking/exit-flush.',
     'tracking/publishers.',
+    'tracking/tracking-policy.',
     'wal/history.',
   ],
 };
