@@ -57,7 +57,8 @@ export function loadCommand(): Command {
       'Sends records at a fixed rate without waiting for acknowledgements. Reports the latency from each ' +
         "record's scheduled time until it is durable, and until a follower has read it. Creates the store and " +
         'keeps it for further tests. The verdict is "did not keep up" below 95 % of the asked rate, above 1 s of ' +
-        'latency at p99, or with a growing backlog. Exit code 1 only if a record was rejected, never sent or never acknowledged.',
+        'latency at p99, or with a growing backlog. Exit code 1 only if a record was rejected, never sent or ' +
+        'never acknowledged.',
     )
     .argument('<dir>', 'directory of the store, on the disk to test', parseDirectory)
     .addOption(
