@@ -53,12 +53,15 @@ const REFUSALS = {
 /** Wrap a timed coordinator, not the reverse: metrics then name the methods that the coordinator really has. */
 export function completeCoordinator<Inner extends Coordinator>(inner: Inner): Inner & CompleteCoordinator {
   const completion = completionOf(inner);
+  // A method may use private fields, which a proxy does not have. It is bound once: point reads pass through here.
+  const bound = new WeakMap<object, unknown>();
   return new Proxy(inner as Inner & CompleteCoordinator, {
     get(target, name): unknown {
       if (Object.hasOwn(completion, name)) return Reflect.get(completion, name);
       const member: unknown = Reflect.get(target, name);
-      // The method may use private fields, which a proxy does not have.
-      return typeof member === 'function' ? member.bind(target) : member;
+      if (typeof member !== 'function') return member;
+      if (!bound.has(member)) bound.set(member, member.bind(target));
+      return bound.get(member);
     },
   });
 }

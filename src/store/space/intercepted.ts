@@ -12,13 +12,17 @@ export type Interceptors = {
   ) => ReturnType<Methods[Name]>;
 };
 
+/** The entry for a method that is not intercepted. */
+export const direct = <T>(call: () => Promise<T>): Promise<T> => call();
+
 /** The coordinator with some of its calls intercepted. Its methods must be bound, as those of a timed one are. */
 export function intercepted<Inner extends Coordinator>(inner: Inner, interceptors: Interceptors): Inner {
+  const active = new Map<PropertyKey, unknown>(Object.entries(interceptors).filter(([, entry]) => entry !== direct));
   return new Proxy(inner, {
     get(target, name): unknown {
       const method = Reflect.get(target, name) as Method | undefined;
-      if (method === undefined || !Object.hasOwn(interceptors, name)) return method;
-      const interceptor = Reflect.get(interceptors, name) as (call: Method, ...given: never[]) => unknown;
+      const interceptor = active.get(name) as ((call: Method, ...given: never[]) => unknown) | undefined;
+      if (method === undefined || interceptor === undefined) return method;
       return (...given: never[]) => interceptor(() => method(...given), ...given);
     },
   });

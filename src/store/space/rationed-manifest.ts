@@ -7,13 +7,11 @@ import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator
 import { isDiskFull, ROOM_REMEDY } from '../../errors/write-failure.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { metadataTextOf } from '../../record/stream-config.ts';
-import { intercepted, type Interceptors } from './intercepted.ts';
+import { direct, intercepted, type Interceptors } from './intercepted.ts';
 import type { Reserve } from './reserve.ts';
 
 /** More than a run takes in the manifest's log. */
 const RUN_BYTES = 128;
-
-const direct = <T>(call: () => Promise<T>): Promise<T> => call();
 
 /** Methods that never write to the manifest's log. */
 const UNRATIONED = {
