@@ -14,6 +14,7 @@ import { openIn } from '../../../src/store/open/open.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { MillraceError } from '../../../src/errors/millrace-error.ts';
 import { MemoryObjectStore } from '../../../src/object/memory-object-store.ts';
+import { SINGLE_THREAD } from '../../support/single-thread.ts';
 import { steered } from '../../support/steered-object-store.ts';
 import { numbered, texts } from '../../support/test-store.ts';
 import { assertNotOwner, assertWhole, deleteAll, fill, filled, NOT_OWNER, owns, Site } from './ownership-site.ts';
@@ -44,7 +45,11 @@ suite('a copy deletes all that it wrote, and nothing else', () => {
     for (const hasClaims of [true, false]) {
       test(`${kind}, ${hasClaims ? 'with' : 'without'} claims, beside the running original`, async (t) => {
         warningsOf(t);
-        const site = new Site(t);
+        // On a slow machine, the original's own round would sweep the unfinished object away.
+        const site = new Site(t, {
+          ...SINGLE_THREAD,
+          timers: { ...SINGLE_THREAD.timers, every: () => () => undefined },
+        });
         const options = optionsOf(site);
         await fill(site.open(options));
         if (!hasClaims) site.unclaim();
