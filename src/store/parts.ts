@@ -18,6 +18,7 @@ import type { StoreLock } from './directory/lock.ts';
 import type { Collector } from './maintenance/collector.ts';
 import type { Settings } from './config/options.ts';
 import type { RecoveredStream } from './recovery/recovered-streams.ts';
+import type { GarbageWatch } from './space/garbage-watch.ts';
 import type { StoreWriter, WalStoreWriter } from './writer/store-writer.ts';
 
 /** Counts that only `stats()` looks at. */
@@ -49,7 +50,7 @@ export interface StoreParts {
   /** Other processes write to the store too: what they do comes unannounced. */
   readonly shared: boolean;
   readonly lock: StoreLock | undefined;
-  readonly room: Room;
+  readonly room: Room & Pick<GarbageWatch, 'canFlush'>;
   readonly closePool: () => Promise<void>;
   /** Absent in a read-only store. */
   readonly compaction: CompactionAgent | undefined;

@@ -30,6 +30,7 @@ type Parts = Pick<
   | 'coordinator'
   | 'writer'
   | 'wal'
+  | 'room'
   | 'followers'
   | 'compression'
   | 'recovered'
@@ -86,8 +87,8 @@ export function streamContext(
 
 /** The one place where a store's streams are given their mode. */
 function tailOf(parts: Parts, trimming: () => Trimming): StreamTail {
-  const { coordinator, writer, wal, followers, recovered, timers } = parts;
-  if (wal !== undefined) return new WalTail(wal, { followers, recovered, timers, trimming });
+  const { coordinator, writer, wal, followers, recovered, timers, room } = parts;
+  if (wal !== undefined) return new WalTail(wal, { followers, recovered, timers, room, trimming });
   return committedTail({ coordinator, uncommitted: writer?.lane.memtable, trimming });
 }
 

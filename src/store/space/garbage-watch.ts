@@ -105,6 +105,13 @@ export class GarbageWatch implements Room {
     return isDiskFull(this.#writer?.lane.failure) || reserve.isShortForJob();
   }
 
+  /** Whether that many bytes of segments can be flushed without freeing room first. */
+  canFlush(bytes: number): boolean {
+    const { environment, descriptor } = this.#parts;
+    if (descriptor.module !== DIRECTORY_MODULE) return true;
+    return (environment.freeBytes?.(String(descriptor.options['root'])) ?? Infinity) >= bytes;
+  }
+
   async lend<T>(job: () => Promise<T>): Promise<T | undefined> {
     return this.#parts.reserve?.lendToJob(job);
   }

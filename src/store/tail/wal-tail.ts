@@ -12,6 +12,7 @@ import type { StreamDescription } from '../../record/stream-config.ts';
 import type { StreamState, StreamTail, Truncation } from '../../stream/tail.ts';
 import type { Trimming } from '../maintenance/trimming.ts';
 import type { RecoveredStream } from '../recovery/recovered-streams.ts';
+import type { GarbageWatch } from '../space/garbage-watch.ts';
 import type { WalStoreWriter } from '../writer/store-writer.ts';
 
 /** Milliseconds for which a full ring may stand still before a trim stops waiting for it. */
@@ -19,6 +20,7 @@ export const STALL_PATIENCE = 5_000;
 
 export interface WalTailParts {
   readonly timers: Timers;
+  readonly room: Pick<GarbageWatch, 'canFlush'>;
   readonly followers: Followers;
   readonly recovered: ReadonlyMap<number, RecoveredStream>;
   trimming(): Trimming;
@@ -88,7 +90,7 @@ export class WalTail implements StreamTail {
       if (beforeOffset > stream.nextOffset) throw outOfRange(stream.name, beforeOffset, stream.nextOffset);
     };
     check();
-    const earlier = this.#writer.lane.hasQueue ? this.#queuedAppends() : undefined;
+    const earlier = this.#followsQueue(stream) ? this.#queuedAppends() : undefined;
     await this.#parts.trimming().trim(stream.streamId, async () => {
       if (earlier !== undefined) await earlier;
       check();
@@ -135,6 +137,15 @@ export class WalTail implements StreamTail {
     });
     // A trim of nothing stays pending, with its time, until the truncation is committed: that starts the deadline.
     if (config().deletionDeadline !== undefined) await unlessGone(this.#trimUnflushed(stream, 0), undefined);
+  }
+
+  /** A trim follows the stream's appends that wait for room, unless they may need the disk space that it frees. */
+  #followsQueue(stream: StreamState): boolean {
+    const { lane, rings } = this.#writer;
+    if (lane.queuedRecordsOf(stream) === 0) return false;
+    const { slots, slotBytes } = lane.producer.geometry;
+    // The files of the WAL may still grow, and then all of it is flushed.
+    return this.#parts.room.canFlush(lane.queuedBytes + 2 * rings.size * slots * slotBytes);
   }
 
   /** Resolves when the appends that wait for room are in the ring, or an outage keeps them out. Trims work in one. */
