@@ -134,6 +134,7 @@ async function measure(settings: LoadSettings, { report, json }: LoadOptions): P
     runLoad(settings, {
       command: ['millrace', ...process.argv.slice(2)].join(' '),
       signal,
+      foundDiskless: () => warnOfWalOptions(settings, json),
       sampled: (sample, records) => {
         acknowledged += records;
         progress.update(acknowledged * recordBytes, sampleText(sample));
@@ -154,6 +155,13 @@ function warnOfIgnored(dir: string, { profile, lowRate, remove, json }: LoadOpti
   if (lowRate !== undefined && profile === 'steady') warnIgnored('--low-rate', 'without --profile ramp or burst', json);
   if (hasPeriod && profile !== 'burst') warnIgnored('--period', 'without --profile burst', json);
   if (remove === true && existsSync(dir)) warnIgnored('--remove', 'because the directory exists already', json);
+}
+
+function warnOfWalOptions({ slots, slotBytes, preallocate }: LoadSettings, json: true | undefined): void {
+  const reason = 'because the store is diskless';
+  if (slots !== undefined) warnIgnored('--slots', reason, json);
+  if (slotBytes !== undefined) warnIgnored('--slot-bytes', reason, json);
+  if (preallocate) warnIgnored('--preallocate', reason, json);
 }
 
 /** What no single option can tell. */

@@ -14,9 +14,10 @@ object with --json.
 ingest, batch, configure, trim, recover, compact, gc, take-over, load, serve,
 and offsets with --set or --delete require exclusive access to the store;
 compact --pause and --resume, gc --dry-run and serve --read-only do not. The
-other commands work while another process has the store open, and see only
-flushed records. A writer flushes when a slot of its write-ahead log is full,
-every 10 seconds, and when it closes. After a crash, run millrace recover.
+other commands work while another process has the store open. read, ls, info
+and offsets then see only flushed records, while backup and verify also cover
+the write-ahead log. A writer flushes when a slot of that log is full, every
+10 seconds, and when it closes. After a crash, run millrace recover.
 
 ingest, batch, read, ls, info, offsets, configure and trim also take the URL of
 the store's server in place of the directory, with the token in MILLRACE_TOKEN.

@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
 import type { LoadResult } from '../../src/cli/load/result.ts';
+import { open } from '../../src/index.ts';
 import { runCli, succeed } from './cli-process.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { storeWith } from './store-fixture.ts';
@@ -85,6 +86,17 @@ suite('millrace load', () => {
       /ERR_MILLRACE_INVALID_ARGUMENT: the report cannot be written .*ENOENT.*: pass a writable file/,
     );
     assert.ok(!existsSync(dir));
+  });
+
+  test('a diskless store is detected and stays diskless', async () => {
+    const dir = join(folder, 'diskless');
+    await (await open({ dir, wal: false })).close();
+    const { code, stdout, stderr } = await runCli(['load', dir, ...short, '--json']);
+    assert.equal(code, 0, stderr);
+    const result = JSON.parse(stdout) as LoadResult;
+    assert.deepEqual([result.acknowledged, result.received], [500, 500]);
+    assert.match(stderr, /--slots is ignored .*diskless.*\n.*--slot-bytes is ignored .*diskless/);
+    await (await open({ dir, wal: false })).close();
   });
 
   for (const other of ['audit', 'orders']) {

@@ -1,6 +1,9 @@
 /** Runs a load test on a store: streams, followers, senders and samples, from the first record to the last answer. */
+import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { open } from '../engine.ts';
+import { NodeFileSystem } from '../../base/node-file-system.ts';
+import { hasLog } from '../../store/directory/identity.ts';
+import { openOrMake } from '../open-existing.ts';
 import type { CompactionOptions } from '../../compaction/settings.ts';
 import type { OpenOptions } from '../../store/config/options.ts';
 import type { Store } from '../../store/store.ts';
@@ -42,6 +45,8 @@ export interface LoadObserver {
   /** How the test is repeated. */
   readonly command: string;
   readonly signal: AbortSignal;
+  /** Called before the test if the store has no WAL. */
+  foundDiskless(): void;
   /** `records`: acknowledged since the sample before. */
   sampled(sample: LoadSample, records: number): void;
 }
@@ -49,16 +54,23 @@ export interface LoadObserver {
 /** Makes the store where there is none. An aborted test ends early, with what it found until then. */
 export async function runLoad(settings: LoadSettings, observer: LoadObserver): Promise<LoadResult> {
   const { dir } = settings;
-  const store = await open(openOptionsOf(settings));
+  const store = await openOrMake(openOptionsOf(settings));
   try {
     await refuseOthers(store, dir);
+    if (!hasLog(new NodeFileSystem(), resolve(dir))) observer.foundDiskless();
     return await test(store, settings, observer);
   } finally {
     await store.close();
   }
 }
 
-function openOptionsOf({ dir, eagerCompaction, slots, slotBytes, preallocate }: LoadSettings): OpenOptions {
+function openOptionsOf({
+  dir,
+  eagerCompaction,
+  slots,
+  slotBytes,
+  preallocate,
+}: LoadSettings): OpenOptions & { dir: string } {
   const wal = { ...(slots === undefined ? {} : { slots }), ...(slotBytes === undefined ? {} : { slotBytes }) };
   return { dir, wal: { ...wal, preallocate }, ...(eagerCompaction ? { compaction: EAGER_COMPACTION } : {}) };
 }
