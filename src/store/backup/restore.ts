@@ -44,6 +44,7 @@ import type { Fence } from '../../base/fence.ts';
 import { fencedFileSystem } from '../../base/fenced-file-system.ts';
 import { LOST_AND_FOUND } from '../../base/volume.ts';
 import { fencedDescriptor, GuardedObjectStore } from '../ownership/guarded-objects.ts';
+import { OBJECTS_EXPECTED } from '../config/options.ts';
 
 /** What is restored, and where to. */
 export interface RestoreOptions extends CopyOptions {
@@ -98,7 +99,7 @@ function checked(options: RestoreOptions): { backup: number | undefined; sameSto
   if (!isDirectoryPath(dir)) throw invalid('option dir must be a directory path, not a URL');
   const { objects } = options;
   if (objects !== undefined && !isDirectoryPath(objects)) {
-    checkComponent('option objects must be a directory path or the result of `s3(...)` from `millrace/s3`', objects);
+    checkComponent(OBJECTS_EXPECTED, objects);
   }
   checkProgress(options);
   const backup = optional('backup', options.backup, 1, Number.MAX_SAFE_INTEGER);

@@ -87,7 +87,10 @@ export interface OpenOptions {
   readonly wal?: WalOptions | false;
   /** How appends become objects where there is no WAL. */
   readonly diskless?: DisklessOptions;
-  /** Where segments are kept: `s3(...)` of `millrace/s3`, or a directory. Default: the store's directory. */
+  /**
+   * Where segments are kept: a directory, `s3(...)` of `millrace/s3`, or a custom object store. Default: the store's
+   * directory.
+   */
   readonly objects?: ObjectStoreComponent | string;
   /**
    * Who keeps the store's metadata: `postgres(...)` of `millrace/postgres`, for stores without a WAL that any number of
@@ -160,6 +163,14 @@ const WAL_OPTION_NAMES = new Set([
   'preallocate',
 ]);
 
+/** The error message for a wrong value of `objects`. */
+export const OBJECTS_EXPECTED: string =
+  'option objects must be a directory path, the result of `s3(...)` from `millrace/s3`, ' +
+  'or a custom object store as `{ descriptor, open }`';
+
+/** One `open` may check its options several times. */
+const warnedOfModule = new WeakSet<ObjectStoreComponent>();
+
 /** Checks options; throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option and its range. */
 export function settingsOf(input: string | OpenOptions): Settings {
   if ((input as unknown) instanceof URL) {
@@ -226,13 +237,28 @@ function directoryGiven({ dir, objects, coordinator }: OpenOptions): string | un
 
 function objectsGiven(objects: OpenOptions['objects'], readOnly: boolean): ObjectStoreComponent | undefined {
   if (isDirectoryPath(objects)) return describeDirectory(objects, readOnly);
-  if (objects !== undefined)
-    checkComponent('option objects must be a directory path or the result of `s3(...)` from `millrace/s3`', objects);
+  if (objects === undefined) return undefined;
+  checkComponent(OBJECTS_EXPECTED, objects);
+  warnOfModule(objects);
   return objects;
 }
 
+/** Only a warning: a store that starts no job, such as a read-only one, never imports the module. */
+function warnOfModule(objects: ObjectStoreComponent): void {
+  const module: unknown = (objects as Partial<ObjectStoreComponent>).descriptor?.module;
+  if ((typeof module === 'string' && URL.canParse(module)) || warnedOfModule.has(objects)) return;
+  warnedOfModule.add(objects);
+  process.emitWarning(
+    'option objects: descriptor.module must be an absolute URL as a string, such as import.meta.url, ' +
+      `got ${shown(module)}. Flushes, compaction and backups fail if worker threads cannot import it.`,
+    { code: 'MILLRACE_INVALID_DESCRIPTOR' },
+  );
+}
+
 function coordinatorGiven(coordinator: OpenOptions['coordinator']): CoordinatorComponent | undefined {
-  const what = 'option coordinator must be the result of `postgres(...)` from `millrace/postgres`';
+  const what =
+    'option coordinator must be the result of `postgres(...)` from `millrace/postgres`, ' +
+    'or a custom coordinator as `{ open }`';
   if (coordinator !== undefined) checkComponent(what, coordinator);
   return coordinator;
 }
