@@ -9,7 +9,10 @@ export type {
   ObjectStoreComponent,
   ObjectStoreDescriptor,
   ObjectWriter,
+  StreamRead,
+  WriterMemory,
 } from './object/object-store.ts';
+export type { RequestTally } from './object/request-tally.ts';
 export { CachingObjectStore } from './object/caching-object-store.ts';
 export { MemoryObjectStore } from './object/memory-object-store.ts';
 export { MeteredObjectStore } from './object/metered-object-store.ts';

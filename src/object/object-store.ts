@@ -32,9 +32,11 @@ export interface ObjectEntry {
   readonly modifiedAt: number;
 }
 
-/** What a writer holds, in bytes, of what it was handed: at least, and where memory is of no concern. */
+/** How many bytes a writer buffers. */
 export interface WriterMemory {
+  /** The smallest buffer that it works with. */
   readonly least: number;
+  /** The buffer that it uses when memory is plentiful. */
   readonly ample: number;
   /** An object that fits its memory is one request up to this size. */
   readonly single: number;

@@ -16,10 +16,10 @@ export interface OpenedStore {
 }
 
 /** Passes for errors with this code, for `assert.rejects`. */
-export function withCode(code: ErrorCode): (error: unknown) => boolean {
+export function withCode(code: ErrorCode, subject = 'the call'): (error: unknown) => boolean {
   return (error) => {
-    assert.ok(isMillraceError(error), `a coded error, not ${String(error)}`);
-    assert.equal(error.code, code);
+    assert.ok(isMillraceError(error), `${subject}: expected a coded error, not ${String(error)}`);
+    assert.equal(error.code, code, `${subject}: expected ${code}, not ${error.code} (${error.message})`);
     return true;
   };
 }
@@ -214,7 +214,7 @@ function reading(store: () => ObjectStore, { test }: TestFunctions): void {
     assert.equal((await store().read('short', 100, 0)).length, 0);
   });
 
-  test('a range that is none is refused', async () => {
+  test('an invalid range is refused', async () => {
     await putObject(store(), 'k', patternBytes(10));
     for (const [position, length] of [
       [-1, 1],
@@ -224,7 +224,12 @@ function reading(store: () => ObjectStore, { test }: TestFunctions): void {
       [0, NaN],
       [2 ** 53, 1],
     ] as const) {
-      await assert.rejects(store().read('k', position, length), withCode('ERR_MILLRACE_INVALID_ARGUMENT'));
+      const range = `position ${position}, length ${length}`;
+      await assert.rejects(
+        store().read('k', position, length),
+        withCode('ERR_MILLRACE_INVALID_ARGUMENT', range),
+        range,
+      );
     }
   });
 
