@@ -295,9 +295,10 @@ export class Stream {
   }
 
   /**
-   * Ends the stream behind `after` (-1 empties it): later appends take the offsets that follow, under a higher epoch
-   * that their records carry. For those who keep a Raft log. Readers that have delivered cut records get
-   * `ERR_MILLRACE_STREAM_TRUNCATED`. Resolves when durable. Later calls on the stream take effect after it.
+   * Removes the records after `after`, as a Raft log needs. To remove all records, pass `firstOffset - 1`, which is -1
+   * if the stream was never trimmed. Later appends reuse the offsets, and their records have a higher epoch. Readers
+   * that have returned a removed record fail with `ERR_MILLRACE_STREAM_TRUNCATED`. Resolves when the truncation is
+   * durable. Later calls on the stream take effect after it.
    */
   async truncate(options: { readonly after: number }): Promise<void> {
     this.#writer();

@@ -38,7 +38,8 @@ const RETRY_MAX = 500;
 
 /**
  * As `open({ dir, ...options })`: `open('./data', { readOnly: true })`. An unknown or invalid option is ignored
- * with a process warning. So are all but `readOnly` if the store was created without one of them.
+ * with a process warning. With two or more invalid options, or `wal: false` on a store that has a WAL, even the valid
+ * options are ignored, except `readOnly`.
  */
 export function open(dir: string, options: Omit<OpenOptions, 'dir'> | undefined): Promise<Store>;
 /**
