@@ -1,5 +1,5 @@
 /** An object store that counts what goes through it: requests cost money and throttling shows here first. */
-import { noteProgress } from '../base/stall-watch.ts';
+import { noteProgress, noteUpload } from '../base/stall-watch.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { DeleteFailed, ObjectEntry, ObjectStore, ObjectWriter, StreamRead, WriterMemory } from './object-store.ts';
 import { RequestCounts, type RequestTally } from './request-tally.ts';
@@ -201,13 +201,13 @@ class MeteredWriter implements ObjectWriter {
       () => this.#inner.write(bytes),
       () => {
         write.bytes += bytes.byteLength;
-        noteProgress();
+        noteUpload();
       },
     );
   }
 
   commit(): Promise<number> {
-    return metered(this.#counters.commit, () => this.#inner.commit(), noteProgress);
+    return metered(this.#counters.commit, () => this.#inner.commit(), noteUpload);
   }
 
   abort(): Promise<void> {

@@ -6,6 +6,7 @@ import { type ClientRequest, request as httpRequest } from 'node:http';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { QUIET_LOOKS_MAX, StallWatch } from '../../src/base/stall-watch.ts';
 import { serve } from '../../src/server.ts';
 import { ABANDONED_IN_OUTAGE_MAX, ABANDONED_MAX } from '../../src/server/connections.ts';
 import { atEnd } from '../support/at-end.ts';
@@ -107,6 +108,33 @@ for (const diskless of [false, true]) {
     assert.deepEqual(await stored(), ['first', 'last']);
   });
 }
+
+test('uploads that hang are an outage, although reads succeed', async (t) => {
+  const slow = await slowStore(t);
+  const old = await slow.store.stream('old');
+  for (let segment = 0; segment < QUIET_LOOKS_MAX; segment += 1) {
+    await old.append('a');
+    await slow.store.flush();
+  }
+  // The test takes the server's watch, and looks in place of its timer.
+  const timed = t.mock.method(StallWatch.prototype, 'look', () => undefined);
+  const { active, queued, stored, queuedBytes } = await withFullRing(t, slow);
+  await until('the first look', async () => timed.mock.callCount() > 0);
+  const watch = timed.mock.calls[0]?.this as StallWatch;
+  const before = queuedBytes();
+  const request = await queued(RECORDS, 'gone');
+  timed.mock.restore();
+  watch.look();
+  for (let offset = 0; offset < QUIET_LOOKS_MAX; offset += 1) {
+    await old.get(offset);
+    watch.look();
+  }
+  assert.equal(watch.isStalled, true);
+  request.destroy();
+  await active(0);
+  assert.equal(queuedBytes(), before);
+  assert.deepEqual(await stored(), ['first', 'last']);
+});
 
 test('pipelined requests are all withdrawn', async (t) => {
   const { pipeline, active, stored } = await inOutage(t);

@@ -1,7 +1,7 @@
 /** Ends one attempt of a request when it makes no progress. */
 import { systemClock } from '../../base/clock.ts';
 import { clearTimeout, setTimeout } from '../../base/event-loop.ts';
-import { noteProgress } from '../../base/stall-watch.ts';
+import { noteProgress, noteUpload } from '../../base/stall-watch.ts';
 import type { Patience } from './patience.ts';
 
 /** Milliseconds, stretched like the limit of small requests: a dead address should not take a whole timeout. */
@@ -92,7 +92,7 @@ export class Watch {
   /** In either direction. */
   moved(bytes: number): void {
     this.#movedBytes += bytes;
-    if (this.#movedBytes >= this.#patience.stepBytes) noteProgress();
+    if (this.#movedBytes >= this.#patience.stepBytes) (this.#bodyBytes > 0 ? noteUpload : noteProgress)();
     if (this.#movedBytes >= this.#patience.stepBytes || systemClock.monotonic() < this.#busyUntil) this.progressed();
   }
 
