@@ -9,6 +9,8 @@ const SIGNAL_EXIT_BASE = 128;
 
 /** Calls of `interruptible` that are running. */
 let listening = 0;
+/** Calls of `awaitOutcome` that are running. */
+let awaited = 0;
 
 /**
  * The first process of a container is not ended by signals that it does not handle. Others are left to the system,
@@ -44,12 +46,22 @@ export async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>
   }
 }
 
+/** For work that has its own time limit, and whose outcome is unknown if it is cut off: it never counts as a stall. */
+export async function awaitOutcome<T>(work: Promise<T>): Promise<T> {
+  awaited += 1;
+  try {
+    return await work;
+  } finally {
+    awaited -= 1;
+  }
+}
+
 /** An object store, a server or a reader of the output may never answer. This lasts until the process ends. */
 function endWhenStalled(name: NodeJS.Signals): void {
   const watch = new StallWatch();
   let unwritten = unwrittenBytes();
   setInterval(() => {
-    if (unwrittenBytes() !== unwritten) noteProgress();
+    if (awaited > 0 || unwrittenBytes() !== unwritten) noteProgress();
     unwritten = unwrittenBytes();
     watch.look();
     if (watch.isStalled) endBy(name);

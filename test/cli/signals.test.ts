@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { QUIET_LOOKS_MAX } from '../../src/base/stall-watch.ts';
@@ -167,9 +169,8 @@ test('read --follow ends as it should: that is how one ends it', async () => {
   fixture.remove();
 });
 
-/** A follower that has had SIGTERM in the middle of its output. Its time passes only by `pass`. */
-async function signalledFollower(t: TestContext) {
-  const fixture = await storeWith({ orders: ['\0'.repeat(400_000)] });
+/** `pass(0)` sends the command SIGTERM. From then on, its time passes only by `pass`. */
+function withManualTime(t: TestContext, ...args: string[]) {
   const clock = `
     process.on('message', (seconds) => {
       if (seconds === 0) process.kill(process.pid, 'SIGTERM');
@@ -181,30 +182,52 @@ async function signalledFollower(t: TestContext) {
     const manual = (action) => ((look = action), process.send('watching'), { unref() {} });
     const replacement = (action, ms) => (ms === 1000 ? manual : setInterval)(action, ms);
     process.on('SIGTERM', () => (globalThis.setInterval = replacement));`;
-  const args = [
-    '--import',
-    `data:text/javascript,${encodeURIComponent(clock)}`,
-    MAIN,
-    'read',
-    fixture.store,
-    'orders',
-    '--json',
-  ];
-  const child = spawn(process.execPath, [...args, '--follow'], {
-    stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
-  }) as CliProcess;
-  atEnd(t, () => fixture.remove());
+  const child = spawn(
+    process.execPath,
+    ['--import', `data:text/javascript,${encodeURIComponent(clock)}`, MAIN, ...args],
+    {
+      stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
+    },
+  ) as CliProcess;
   atEnd(t, () => child.kill('SIGKILL'));
-  // Node discards the output of a child that ends while nobody listens for it.
-  await new Promise((resolve) => child.stdout.on('readable', resolve));
   const exited = once(child, 'exit');
   const pass = (seconds: number) => (
     child.send(seconds, () => undefined),
     Promise.race([once(child, 'message'), exited])
   );
-  await pass(0);
   return { child, pass, exited };
 }
+
+/** A follower that has had SIGTERM in the middle of its output. */
+async function signalledFollower(t: TestContext) {
+  const fixture = await storeWith({ orders: ['\0'.repeat(400_000)] });
+  atEnd(t, () => fixture.remove());
+  const command = withManualTime(t, 'read', fixture.store, 'orders', '--json', '--follow');
+  // Node discards the output of a child that ends while nobody listens for it.
+  await new Promise((resolve) => command.child.stdout.on('readable', resolve));
+  await command.pass(0);
+  return command;
+}
+
+test('a change is awaited while its server is slow to take it and to answer', async (t) => {
+  const server = createServer().listen(0, '127.0.0.1');
+  atEnd(t, () => server.close());
+  await once(server, 'listening');
+  const { child, pass, exited } = withManualTime(
+    t,
+    'batch',
+    `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+  );
+  child.stdin.end(JSON.stringify({ appends: [{ stream: 's', records: [{ value: 'x'.repeat(8_000_000) }] }] }));
+  const [request, response] = (await once(server, 'request')) as [IncomingMessage, ServerResponse];
+  await pass(0);
+  await pass(2 * QUIET_LOOKS_MAX);
+  assert.equal(child.exitCode, null);
+  await once(request.resume(), 'end');
+  await pass(2 * QUIET_LOOKS_MAX);
+  response.writeHead(200, { 'content-type': 'application/json' }).end('{"firstOffsets":[0]}');
+  assert.deepEqual(await exited, [0, null]);
+});
 
 test('a follower ends although nobody reads its output', async (t) => {
   const { child, pass, exited } = await signalledFollower(t);

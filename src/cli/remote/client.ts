@@ -10,6 +10,7 @@ import { throwIfAborted } from '../../errors/aborted.ts';
 import { MIB } from '../../limits/limits.ts';
 import { HISTORY_HEADER, NO_HISTORY } from '../../server/history.ts';
 import { usageError } from '../failure.ts';
+import { awaitOutcome } from '../interruption.ts';
 import { answerFailure, ConnectionLost, connectionFailure, notMillrace, type Stage } from './failures.ts';
 
 /** The value of `Millrace-History`; `undefined` before an answer, and after one of a server that has none. */
@@ -95,7 +96,8 @@ export class Client {
 
   /** Resolves with a successful answer, before its body. */
   async #send(call: Call): Promise<IncomingMessage> {
-    const response = await this.#respond(call);
+    const responding = this.#respond(call);
+    const response = await (call.method === undefined ? responding : awaitOutcome(responding));
     const { statusCode = 0 } = response;
     if (statusCode >= 300) throw answerFailure(this.url, response, await this.#objectOf(response, call));
     noteProgress();
