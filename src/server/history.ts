@@ -8,7 +8,7 @@ import { fileIdentity } from '../base/node-file-system.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import type { CursorStart } from '../read/batch-cursor.ts';
-import type { RecordBatch } from '../record/record-batch.ts';
+import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
 import { STORE_FILE } from '../store/directory/identity.ts';
 import type { Store } from '../store/store.ts';
 import type { Stream } from '../stream/stream.ts';
@@ -36,8 +36,16 @@ export class History {
   readonly #identity: string;
   readonly #epoch: number;
   readonly #copy: string;
+  readonly #signal: AbortSignal;
 
-  constructor(stream: Stream, identity: string, { epoch, copy }: Version, seenTimestamp: number | undefined) {
+  constructor(
+    stream: Stream,
+    identity: string,
+    { epoch, copy }: Version,
+    seenTimestamp: number | undefined,
+    signal: AbortSignal,
+  ) {
+    this.#signal = signal;
     this.seenTimestamp = seenTimestamp;
     this.#stream = stream;
     this.#identity = identity;
@@ -56,8 +64,10 @@ export class History {
 
   /** `undefined` where there is no such record, or it cannot be read now: a follower must start all the same. */
   async timestampBefore(offset: number): Promise<number | undefined> {
+    if (offset === 0) return undefined;
     try {
-      return offset === 0 ? undefined : (await this.#stream.get(offset - 1))?.timestamp;
+      const record = await firstRecord(this.#stream, offset - 1, this.#signal);
+      return record?.offset === offset - 1 ? record.timestamp : undefined;
     } catch (error) {
       if (isMillraceError(error)) return undefined;
       throw error;
@@ -94,17 +104,30 @@ export async function checkedHistory(
   const identity = `${store.id}-${stream.streamId}`;
   const { epoch, nextOffset } = await stream.info();
   if (seen !== undefined && seen['identity'] !== identity) throw replaced(stream.name);
+  const signal = endOf(exchange);
   const now = { epoch, copy: copyOf(store), nextOffset };
   const timestamp = seen?.['timestamp'] === undefined ? undefined : Number(seen['timestamp']);
   if (seen !== undefined && offset > 0) {
     const place = { offset, epoch: Number(seen['epoch']), copy: String(seen['copy']), timestamp };
     // A read-only store may only lag behind the writer's, which has shown the record.
     const isLost = offset > nextOffset && timestamp !== undefined && store.stats().appends !== undefined;
-    if (isLost || !(await isUnchanged(stream, now, place))) throw truncated(stream.name, offset);
+    if (isLost || !(await isUnchanged(stream, now, place, signal))) throw truncated(stream.name, offset);
   }
-  const history = new History(stream, identity, now, timestamp);
+  const history = new History(stream, identity, now, timestamp, signal);
   exchange.response.setHeader(HISTORY_HEADER, history.token);
   return history;
+}
+
+/** Aborted when the client has gone or has its answer: in an outage, a read would wait long beyond that. */
+function endOf({ gone, response }: Exchange): AbortSignal {
+  const answered = new AbortController();
+  response.once('close', () => answered.abort());
+  return AbortSignal.any([gone, answered.signal]);
+}
+
+async function firstRecord(stream: Stream, from: number, signal: AbortSignal): Promise<StreamRecord | undefined> {
+  for await (const record of stream.read({ from, onTrimmed: 'skip', limit: 1, signal })) return record;
+  return undefined;
 }
 
 /** Tells a store's directory from a restore or a copy of it, which have the same id. A restart or a rename keeps it. */
@@ -122,17 +145,17 @@ async function isUnchanged(
   stream: Stream,
   now: Version & { readonly nextOffset: number },
   seen: Version & { readonly offset: number; readonly timestamp: number | undefined },
+  signal: AbortSignal,
 ): Promise<boolean> {
   const [isSameCopy, isSameEpoch] = [now.copy === seen.copy, now.epoch === seen.epoch];
   if (seen.offset > now.nextOffset || (isSameEpoch && seen.timestamp === undefined)) return isSameCopy && isSameEpoch;
   const last = seen.offset - 1;
-  for await (const record of stream.read({ from: last, onTrimmed: 'skip', limit: 1 })) {
-    const isComparable = record.offset === last && seen.timestamp !== undefined;
-    return (
-      (isComparable ? record.timestamp === seen.timestamp : isSameCopy) && (isSameEpoch || record.epoch <= seen.epoch)
-    );
-  }
-  return isSameCopy && isSameEpoch;
+  const record = await firstRecord(stream, last, signal);
+  if (record === undefined) return isSameCopy && isSameEpoch;
+  const isComparable = record.offset === last && seen.timestamp !== undefined;
+  return (
+    (isComparable ? record.timestamp === seen.timestamp : isSameCopy) && (isSameEpoch || record.epoch <= seen.epoch)
+  );
 }
 
 function replaced(name: string): MillraceError {

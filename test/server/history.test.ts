@@ -1,9 +1,11 @@
 /** Followers that come back to a stream which has changed meanwhile. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { restore, type Stream } from '../../src/index.ts';
+import { restore, type ReadOptions, type Stream } from '../../src/index.ts';
+import { until } from '../support/child-processes.ts';
 import { FOLLOW } from './follower.ts';
 import { type Answer, responseOf, served, type ServedStore } from './server-fixture.ts';
 
@@ -182,4 +184,29 @@ test('an EventSource is told by an event, and keeps its id, also through an outa
 test('a token that the server did not send is a 400', async (t) => {
   const { client } = await followed(t);
   assert.equal((await resume(client, '2:nonsense')).status, 400);
+});
+
+test('the lookup of the record before the start ends when the follower goes or has its answer', async (t) => {
+  const { client, orders, id } = await followed(t);
+  let waiting = 0;
+  const read = orders.read.bind(orders);
+  // As in an outage, a read ends only by its signal.
+  t.mock.method(orders, 'read', async function* (options: ReadOptions) {
+    waiting += 1;
+    await once(options.signal ?? new EventTarget(), 'abort');
+    waiting -= 1;
+    yield* read(options);
+  });
+  for (const headers of [{}, { 'last-event-id': id }]) {
+    const request = client
+      .start('GET', `${FOLLOW}?history=true`, headers)
+      .on('error', () => undefined)
+      .end();
+    await until('the lookup', async () => waiting === 1);
+    request.destroy();
+    await until('the end of the lookup', async () => waiting === 0);
+  }
+  const kept = await client.get(`${FOLLOW}?history=true&from=1&limit=1`, { connection: 'keep-alive' });
+  assert.match(kept.text, /^id: 0:[^.]+\.[^.]+$/m);
+  await until('the end of the lookup', async () => waiting === 0);
 });
