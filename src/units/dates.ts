@@ -3,7 +3,6 @@
  * and skips words that it does not know, so it gets the checked parts, in the one format that ECMAScript defines. Other
  * text that it accepts is read with a warning, since programs rely on that.
  */
-import { messageOf } from '../base/any-error.ts';
 import { type CalendarDay, inWords, notADate, readCalendarDay, twoDigits } from './calendar-day.ts';
 
 /** Bounds the backtracking of the patterns. */
@@ -14,12 +13,15 @@ const ISO_DATE_ONLY = /^(\d{4}|[+-]\d{6})(-\d\d){0,2}$/;
 const ISO_YEAR = /^(\d{4}(t\d|z$| utc$| gmt$)|[+-]\d{6}(t\d|z?$))/;
 const ISO_BASIC = /^(\d{8}t\d\d)(\d\d)(\d\d)?(?!\d)/;
 
-/** `Date.parse` carries such a day over into the next month. */
-const SHORT_MONTH = 'there is no such date, because the month is shorter';
+const NO_SUCH_DATE = 'there is no such date';
+const LATE_DAY = /(?<!\d)(29|30|31)(?!\d)/g;
+const DAY_MILLISECONDS = 86_400_000;
 /** `Date.parse` puts a text without a year into 2001, of whichever time zone. */
 const [YEARLESS_FROM, YEARLESS_BELOW] = [Date.UTC(2000, 11, 31), Date.UTC(2002, 0, 2)];
 /** An earlier year is an offset from UTC that has lost its sign. */
 const GUESSED_FROM: number = Date.UTC(1500, 0);
+/** A higher number on its own, as in `now-3600`, is no year. */
+const LONE_YEAR_BELOW: number = Date.UTC(2200, 0);
 const DOTTED_DAY = /(?<![\d.:])([0-2]?\d|3[01])\. ?(0?\d|1[0-2])\. ?(?=\d\d)/;
 const NAME_BEHIND_OFFSET = /(?<=:\d\d.{0,12}[+-]\d\d:?\d\d) [A-Z]{3,5}\b/;
 
@@ -73,8 +75,7 @@ export function readDate(text: string, assumed?: (reading: string) => void, mend
       failures.push(error);
     }
   }
-  const isImpossible = failures.some((error) => messageOf(error).startsWith(SHORT_MONTH));
-  const timestamp = isImpossible ? undefined : (guessDate(mended) ?? guessDate(text));
+  const timestamp = guessDate(mended) ?? guessDate(text);
   if (timestamp === undefined) throw failures[0];
   assumed?.(`${new Date(timestamp).toISOString()}: write the time in this form to be sure`);
   return timestamp;
@@ -106,9 +107,26 @@ function readCheckedDate(text: string, assumed?: (reading: string) => void): num
 
 /** What `Date.parse` makes of a text, except that dots put the day first and an offset overrules a zone's name. */
 function guessDate(text: string): number | undefined {
-  const timestamp = Date.parse(text.replace(DOTTED_DAY, '$2/$1/').replace(NAME_BEHIND_OFFSET, ''));
+  const parsed = text.replace(DOTTED_DAY, '$2/$1/').replace(NAME_BEHIND_OFFSET, '');
+  const timestamp = Date.parse(parsed);
+  if (isCarriedOver(parsed, timestamp)) throw notADate(NO_SUCH_DATE);
   const isYearless = timestamp >= YEARLESS_FROM && timestamp < YEARLESS_BELOW && !/200[0-2]/.test(text);
-  return timestamp >= GUESSED_FROM && !isYearless ? timestamp : undefined;
+  const isNoYear = timestamp >= LONE_YEAR_BELOW && !/\d\D+\d/.test(text);
+  return timestamp >= GUESSED_FROM && !isYearless && !isNoYear ? timestamp : undefined;
+}
+
+/**
+ * `Date.parse` carries a day that its month lacks over into the next. Putting 15 in a number's place shows whether that
+ * number is the day, and gives the month in any time zone.
+ */
+function isCarriedOver(text: string, timestamp: number): boolean {
+  return [...text.slice(0, DATE_LENGTH_MAX).matchAll(LATE_DAY)].some(({ 0: digits, index }) => {
+    const day = Number(digits);
+    const date = new Date(`${text.slice(0, index)}15${text.slice(index + 2)}`);
+    const isDay = Math.round((timestamp - date.getTime()) / DAY_MILLISECONDS) === day - 15;
+    date.setUTCDate(day);
+    return isDay && date.getUTCDate() !== day;
+  });
 }
 
 /** As `hh:mm:ss.sss`. */
@@ -150,7 +168,7 @@ function isoDay({ year, month, day }: CalendarDay, weekday: string | undefined):
   const date = new Date(0);
   date.setUTCFullYear(year, month - 1, day);
   if (date.getUTCMonth() !== month - 1 || date.getUTCDate() !== day) {
-    throw notADate(day > 28 && day <= 31 && month >= 1 && month <= 12 ? SHORT_MONTH : 'there is no such date');
+    throw notADate(NO_SUCH_DATE);
   }
   const [iso = ''] = date.toISOString().split('T');
   const actual = WEEKDAYS[date.getUTCDay()] as string;

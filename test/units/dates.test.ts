@@ -122,6 +122,10 @@ suite('dates', () => {
         '"2026-12-01"',
         'Dec 1 2026 10:',
         'since Dec 1 2001',
+        'until Dec 31 9999',
+        'since Jan 31 2026 23:30 -1200',
+        'since Feb 29 2028 00:30 +1400',
+        'since Feb 1 30 10:31',
       ]) {
         const named: string[] = [];
         const timestamp = readDate(text, (reading) => named.push(reading));
@@ -139,6 +143,9 @@ suite('dates', () => {
     ['no year', 'Dec 1 10:00', '1 December', '12/31', 'Jan 1 00:00 +1400', 'Dec 31 23:59 -1200'],
     ['four digits', '31/12/26', '26-12-01'],
     ['no such date', '2026-02-30', '2026-02-29T10:00Z', 'Apr 31 2026', '2026-13-01', '13/13/2026', '2026-12-00'],
+    ['no such date', '2026-02-30 10:00 (CET)', 'Feb 30 2026 10:00 +0800 CST', 'Di 30.02.2026', 'Di 30.02.30'],
+    ['no such date', 'x Feb 29 2026 00:30 +1400', 'x Apr 31 2026 23:30 -1200'],
+    ['a time such as', '-3600', 'now-3600', 'now-86400'],
     ['no such time', '2026-12-01 25:00', '2026-12-01T24:01', '2026-12-01T10:60', 'Dec 1 2026 13:00 PM'],
     ['2026-12-31 is a Thursday', 'Mon 20261231'],
     ['give its offset', 'Tue Dec  1 10:00:00 CET 2026', '2026-12-01 10:00 IST'],
