@@ -58,7 +58,7 @@ test('types and bounds are those of the code', () => {
 test('the guide names the defaults and bounds of the code', () => {
   const { budget, maxInterval } = TRACKING_SETTINGS_DEFAULT;
   for (const fact of [
-    `${budget} of user bytes`,
+    `The default, ${budget}, allows ${budget * 100} bytes`,
     `${maxInterval.toLocaleString('en-US')} ms by default`,
     `1 to ${REFERENCE_BYTES_MAX} bytes`,
     `| consumers of a stream | ${REFERENCES_MAX.toLocaleString('en-US')} |`,

@@ -234,7 +234,7 @@ describe('the page of recovery', () => {
     const words: Record<string, string> = {
       'too-new': 'refused as too new',
       foreign: 'refused as foreign',
-      'filling-ends': 'the filling ends',
+      'filling-ends': 'the generation ends',
       'log-ends': 'the log ends',
     };
     const decisions = [...FILE_TABLE, ...BLOCK_TABLE].map(({ label, then }) => [label, words[then] ?? then]);
