@@ -42,6 +42,6 @@ export const BATCH_BUGS: readonly PlantedBug[] = [
     source: `const reason = REFUSAL_REASONS[code - 1];`,
     replacement: `const reason = undefined;`,
     breaks: ONE_WINS,
-    caughtBy: test('faults/campaign', 'keep their total in a shared store whose requests are lost and repeated'),
+    caughtBy: test('coordinator/embedded-coordinator', 'gives the first answer and changes nothing'),
   },
 ];

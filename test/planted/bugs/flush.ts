@@ -120,7 +120,10 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
     source: `return isTrusted && now - clock.now() <= CLOCK_TOLERANCE;`,
     replacement: 'return isTrusted || now - clock.now() > CLOCK_TOLERANCE;',
     breaks: 'no record goes before its time by the coordinator, whatever the clock of the machine does',
-    caughtBy: test('store/maintenance/trimming', 'a clock that jumps a day ahead and back expires nothing'),
+    caughtBy: test(
+      'store/maintenance/trimming',
+      'a clock that goes back by less than a minute makes no new record look old',
+    ),
   },
   {
     name: 'group of records spread over two blocks',

@@ -76,6 +76,22 @@ export const STORE_BUGS: readonly PlantedBug[] = [
     caughtBy: test('backup/instants', "the writer's backup has the records that its trims and deletions rest on"),
   },
   {
+    name: 'trim overtakes an append that waits for room',
+    file: 'src/store/tail/wal-tail.ts',
+    source: `if (lane.queuedRecordsOf(stream) === 0) return false;`,
+    replacement: `if (lane.queuedRecordsOf(stream) >= 0) return false;`,
+    breaks: 'calls on a stream take effect in call order',
+    caughtBy: test('stream/call-order', 'a trim follows the append that replaces its records'),
+  },
+  {
+    name: 'trim waits for appends that need its room',
+    file: 'src/store/space/garbage-watch.ts',
+    source: `?? Infinity) >= bytes;`,
+    replacement: `?? Infinity) >= 0;`,
+    breaks: 'a trim frees room on a disk that is nearly full',
+    caughtBy: test('stream/call-order', 'a trim frees the room that the appends before it need'),
+  },
+  {
     name: 'append overtakes a truncation',
     file: 'src/stream/removal.ts',
     source: `context.order.hold(stream, affects)`,

@@ -98,7 +98,7 @@ export const WAL_BUGS: readonly PlantedBug[] = [
     source: `const filling = blocks.filter((block) => block.slotSequence === youngest);`,
     replacement: `const filling = [...blocks];`,
     breaks: 'what an earlier filling left in a file never comes back',
-    caughtBy: test('wal/recovery', 'does not revive blocks of older fillings in a recycled slot'),
+    caughtBy: test('wal/log-walk', 'blocks that an older filling left in a slot neither come back'),
   },
   {
     name: 'blocks behind a torn write revived',

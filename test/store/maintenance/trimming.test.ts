@@ -92,6 +92,19 @@ test('a clock that jumps a day ahead and back expires nothing', async () => {
   assert.equal(await bench.first(streamId), 30);
 });
 
+test('a clock that goes back by less than a minute makes no new record look old', async () => {
+  const bench = await Bench.open();
+  await bench.commit(await bench.stream('other', {}));
+  const streamId = await bench.stream('a', { maxAge: 30_000 });
+  bench.clock.jump(START - 50_000);
+  await bench.commit(streamId);
+  await bench.trimming.enforce();
+  assert.equal(await bench.first(streamId), 0);
+  bench.clock.advance(50_000);
+  await bench.trimming.enforce();
+  assert.equal(await bench.first(streamId), 10);
+});
+
 test('a jump that lasts is believed after ten minutes', async () => {
   const bench = await Bench.open();
   const streamId = await bench.stream('a', { maxAge: HOUR });
