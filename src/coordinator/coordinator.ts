@@ -12,7 +12,7 @@
  */
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { BatchAnswer, BatchPart } from './batches.ts';
-import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan } from './job.ts';
+import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan, SteppedJobs } from './job.ts';
 import type { CommitRun, CutRun, FoundRun, PublisherMark } from './runs.ts';
 
 export type { CommitRun, CutRun, FoundRun, PublisherClaim, PublisherMark, RunReference } from './runs.ts';
@@ -309,7 +309,7 @@ export interface CoordinatorStats {
 }
 
 /** The source of truth. Its contract is a suite: `coordinatorContract` of `millrace/testing`. */
-export interface Coordinator {
+export interface Coordinator extends SteppedJobs {
   /** 16 bytes that every object of the store carries: the same for all who share the coordinator. */
   readonly storeId: Uint8Array;
   /**

@@ -69,6 +69,7 @@ import {
   listObjects,
   objectsToDelete,
   runsOfObject,
+  runsOfObjectFrom,
   statsOf,
 } from './queries/object-queries.ts';
 import {
@@ -132,6 +133,7 @@ export async function openEmbeddedCoordinator(options: EmbeddedCoordinatorOption
 export class EmbeddedCoordinator implements Coordinator {
   readonly storeId: Uint8Array;
   readonly storesMetadata: boolean = true;
+  readonly takesStreamRanges: boolean = true;
   readonly #ledger: Ledger;
   readonly #random: Random;
   readonly #times: CoordinatorTimes;
@@ -297,6 +299,10 @@ export class EmbeddedCoordinator implements Coordinator {
 
   objectRuns(key: string): Promise<FoundRun[]> {
     return this.#ledger.read((state) => runsOfObject(state, state.findObject(key)));
+  }
+
+  objectRunsFrom(key: string, fromByte: number, maxRuns: number): Promise<FoundRun[]> {
+    return this.#ledger.read((state) => runsOfObjectFrom(state, key, fromByte, maxRuns));
   }
 
   cutRuns(): Promise<CutRun[]> {

@@ -9,12 +9,34 @@ export type JobKind = (typeof JOB_KINDS)[number];
 /** What a planner tells the executor beside the inputs; the coordinator hands it on unread and does not keep it. */
 export type JobHints = Readonly<Record<string, string | number | boolean>>;
 
+/** The streams with ids from `from` up to, but not including, `to`. */
+export interface StreamRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** What lets a coordinator's store compact objects of any number of runs. */
+export interface SteppedJobs {
+  /**
+   * Says that `claimJob` and `commitJob` honour `range`. Optional: without it, a job takes whole objects, and objects
+   * are merged only if they have at most 65,536 runs together.
+   */
+  readonly takesStreamRanges?: boolean;
+  /**
+   * As `objectRuns`, but only the first `maxRuns` runs that begin at `fromByte` or later. Optional: without it, all
+   * runs of an object are on the heap at once.
+   */
+  objectRunsFrom?(key: string, fromByte: number, maxRuns: number): Promise<FoundRun[]>;
+}
+
 /** What a planner wants done. */
 export interface JobPlan {
   readonly kind: JobKind;
   /** Distinct keys of committed objects. */
   readonly inputKeys: readonly string[];
   readonly hints: JobHints;
+  /** The job leases whole inputs, but is given only the runs of these streams. Default all. */
+  readonly range?: StreamRange | undefined;
 }
 
 /** One object to rewrite, as it was at the claim. */
@@ -33,6 +55,11 @@ export interface JobStream {
   /** Log start: records below it need not be copied. */
   readonly firstOffset: number;
   readonly nextOffset: number;
+  /**
+   * For a job with a range, where runs without offsets leave the order open: the job's runs of this stream in order,
+   * as lists of runs that follow each other directly. May be left out.
+   */
+  readonly stretches?: readonly (readonly RunReference[])[];
 }
 
 export interface Job {
@@ -83,6 +110,8 @@ export interface CommitJob {
   readonly outputs: readonly JobOutput[];
   /** Input runs that no output continues. Only runs that cover no readable offset may be dropped. */
   readonly dropped: readonly RunReference[];
+  /** That of the plan. Runs of other streams stay in the inputs, which are deleted only when they have none left. */
+  readonly range?: StreamRange | undefined;
 }
 
 export interface JobAnswer {

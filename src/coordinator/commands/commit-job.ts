@@ -1,18 +1,19 @@
 /** The commit of a job: ownership, coverage, and the swap as one event. */
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { RunReference } from '../coordinator.ts';
-import type { CommitJob, JobAnswer, JobOutput } from '../job.ts';
+import type { CommitJob, JobAnswer, JobOutput, StreamRange } from '../job.ts';
 import { parseObjectKey } from '../object-key.ts';
 import { planJob } from '../state/apply-job.ts';
 import type { ReplacingObject, RunKey } from '../state/event.ts';
-import { endOfReplacement, layOutStretch, RowFinder, rowsOf, type StreamReplacement } from '../state/replace-runs.ts';
+import { rowsOf } from '../state/object-rows.ts';
+import { endOfReplacement, layOutStretch, RowFinder, type StreamReplacement } from '../state/replace-runs.ts';
 import type { JobRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import { keyOf, type State } from '../state/state.ts';
 import { checkContent, checkInteger } from './checks.ts';
 import { placedRun } from './commit-object.ts';
 import { conflict, decide, type Decision } from './decision.ts';
-import { findJob } from './job-commands.ts';
+import { checkRange, findJob } from './job-commands.ts';
 import { checkReserved } from './object-commands.ts';
 
 export function commitJob(state: State, commit: CommitJob): Decision<JobAnswer> {
@@ -24,15 +25,19 @@ export function commitJob(state: State, commit: CommitJob): Decision<JobAnswer> 
       details: { jobId },
     });
   }
-  const parents = new Parents(state, job);
+  const range = checkRange(commit.range);
+  const parents = new Parents(state, job, range);
   const outputs = commit.outputs.map((output) => placeOutput(state, output, parents));
   if (new Set(outputs.map(({ objectNumber }) => objectNumber)).size !== outputs.length) {
     throw conflict(`job ${jobId} names an output twice`, { jobId });
   }
   const dropped = parents.takeAll(commit.dropped);
-  parents.checkCoverage();
+  const leavesRuns = parents.checkCoverage();
   for (const key of dropped) checkDroppable(state, parents, key);
   for (const plan of planJob(state, { outputs, dropped }, parents.finder).values()) checkContinuity(state, plan);
+  if (range !== undefined && leavesRuns) {
+    return decide({ replayed: false }, { type: 'rangeCommitted', jobId, range, outputs, dropped });
+  }
   return decide({ replayed: false }, { type: 'jobCommitted', jobId, outputs, dropped });
 }
 
@@ -43,6 +48,7 @@ function placeOutput(state: State, output: JobOutput, parents: Parents): Replaci
   const { bytes, checksum, generation } = output;
   const runs = output.runs.map((run) => {
     if (run.streamId >= state.nextStreamId) throw conflict(`stream ${run.streamId} was never created`);
+    if (!parents.includes(run.streamId)) throw conflict(`stream ${run.streamId} is outside the range of its job`);
     if (run.parents.length === 0) throw conflict(`a run of ${output.key} at ${run.byteOffset} has no parent`);
     return Object.assign(placedRun(run, 0), { parents: parents.takeAll(run.parents, run.streamId) });
   });
@@ -54,17 +60,23 @@ class Parents {
   readonly #state: State;
   readonly #job: JobRow;
   readonly #inputs: ReadonlySet<number>;
+  readonly #range: StreamRange | undefined;
   readonly finder: RowFinder;
   /** Places of runs by the number of their object. A job has tens of thousands: as names they take 3 MiB. */
   readonly #taken: Map<number, Set<number>> = new Map();
   /** Numbers by key: there are few objects, and many runs of each. */
   readonly #numbers: Map<string, number> = new Map();
 
-  constructor(state: State, job: JobRow) {
+  constructor(state: State, job: JobRow, range: StreamRange | undefined) {
     this.#state = state;
     this.#job = job;
     this.#inputs = new Set(job.inputs);
-    this.finder = new RowFinder(state);
+    this.#range = range;
+    this.finder = new RowFinder(state, range);
+  }
+
+  includes(streamId: number): boolean {
+    return this.#range === undefined || (streamId >= this.#range.from && streamId < this.#range.to);
   }
 
   row(key: RunKey): number | undefined {
@@ -110,18 +122,23 @@ class Parents {
     return objectNumber;
   }
 
-  checkCoverage(): void {
+  /** Returns whether an input has live runs outside the range. */
+  checkCoverage(): boolean {
+    let leavesRuns = false;
     for (const objectNumber of this.#job.inputs) {
       const object = this.#state.objects.get(objectNumber);
       if (object === undefined) continue;
       const taken = this.#taken.get(objectNumber);
-      for (const row of rowsOf(this.#state, object)) {
+      const rows = rowsOf(this.#state, object, this.#range);
+      leavesRuns ||= rows.length < object.liveRuns;
+      for (const row of rows) {
         const byteOffset = this.#state.runs.get(row, RUN.byteOffset);
         if (taken?.has(byteOffset) === true) continue;
         const key = keyOf(object);
         throw conflict(`the live run at ${byteOffset} of ${key} is not accounted for`, { key, byteOffset });
       }
     }
+    return leavesRuns;
   }
 }
 

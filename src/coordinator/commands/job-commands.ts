@@ -1,12 +1,15 @@
 import { invalid } from '../../errors/argument-checks.ts';
-import { JOB_KINDS, type Job, type JobInput, type JobPlan, type JobStream } from '../job.ts';
+import { JOB_KINDS, type Job, type JobInput, type JobPlan, type JobStream, type StreamRange } from '../job.ts';
 import { runsOfObject } from '../queries/object-queries.ts';
 import { describeSettings } from '../queries/stream-queries.ts';
+import type { RunReference } from '../runs.ts';
 import type { StateEvent } from '../state/event.ts';
-import type { JobRow } from '../state/rows.ts';
+import type { JobRow, StreamRow } from '../state/rows.ts';
+import { RUN } from '../state/run-table.ts';
 import { keyOf, type State } from '../state/state.ts';
 import { checkInteger, checkLabel } from './checks.ts';
 import { decide, type Decision } from './decision.ts';
+import { coversOffsets } from './retention.ts';
 
 /** Inputs of one job: more would hold too much of the store in one lease. */
 const INPUTS_MAX = 10_000;
@@ -22,6 +25,7 @@ export function claimJob(
   checkLabel(worker, 'the name of a worker');
   checkInteger(leaseMs, 'a lease', 1, LEASE_MAX);
   checkPlan(plan);
+  const range = checkRange(plan.range);
   const events: StateEvent[] = [];
   const ended = new Set<number>();
   const inputs: JobInput[] = [];
@@ -36,14 +40,16 @@ export function claimJob(
       events.push({ type: 'jobEnded', jobId: holder.jobId });
     }
     const { bytes, checksum, generation } = object;
-    inputs.push({ key: keyOf(object), bytes, checksum, generation, runs: runsOfObject(state, object) });
+    inputs.push({ key: keyOf(object), bytes, checksum, generation, runs: runsOfObject(state, object, range) });
     inputNumbers.push(object.number);
   }
   const { kind, hints } = plan;
   const jobId = state.nextJobId;
   const leaseUntil = state.now + leaseMs;
   events.push({ type: 'jobClaimed', jobId, token, kind, worker, leaseUntil, inputs: inputNumbers });
-  return decide({ jobId, token, kind, leaseUntil, inputs, streams: streamsOf(state, inputs), hints }, ...events);
+  const keys = new Map(inputNumbers.map((number, index) => [number, plan.inputKeys[index] as string]));
+  const streams = streamsOf(state, inputs, range && keys);
+  return decide({ jobId, token, kind, leaseUntil, inputs, streams, hints }, ...events);
 }
 
 function checkPlan(plan: JobPlan): void {
@@ -53,15 +59,56 @@ function checkPlan(plan: JobPlan): void {
   if (new Set(plan.inputKeys).size !== length) throw invalid('a job names an input twice');
 }
 
-function streamsOf(state: State, inputs: readonly JobInput[]): JobStream[] {
+/** Returns a copy to keep. */
+export function checkRange(range: StreamRange | undefined): StreamRange | undefined {
+  if (range === undefined) return undefined;
+  const { from, to } = range;
+  checkInteger(from, 'the start of a range of streams');
+  checkInteger(to, 'the end of a range of streams', from + 1);
+  return { from, to };
+}
+
+/** `keys`: those of the inputs by number, if the job is to be told its stretches. */
+function streamsOf(
+  state: State,
+  inputs: readonly JobInput[],
+  keys: ReadonlyMap<number, string> | undefined,
+): JobStream[] {
   const ids = new Set<number>();
   for (const { runs } of inputs) for (const run of runs) ids.add(run.streamId);
   return [...ids]
     .sort((left, right) => left - right)
     .map((streamId) => {
       const row = state.stream(streamId);
-      return { stream: describeSettings(row), firstOffset: row.firstOffset, nextOffset: row.nextOffset };
+      const stream = { stream: describeSettings(row), firstOffset: row.firstOffset, nextOffset: row.nextOffset };
+      return keys !== undefined && hasEmptyRun(state, row)
+        ? { ...stream, stretches: stretchesOf(state, row, keys) }
+        : stream;
     });
+}
+
+function hasEmptyRun(state: State, stream: StreamRow): boolean {
+  // Only tracking and truncations make runs without offsets.
+  if (stream.trackingRuns === 0 && stream.snapshotRuns === 0 && stream.epoch === 0) return false;
+  for (let index = 0; index < stream.runs.length; index += 1) {
+    if (!coversOffsets(state, stream.runs.at(index))) return true;
+  }
+  return false;
+}
+
+function stretchesOf({ runs }: State, stream: StreamRow, keys: ReadonlyMap<number, string>): RunReference[][] {
+  const stretches: RunReference[][] = [];
+  let follows = false;
+  for (let index = 0; index < stream.runs.length; index += 1) {
+    const row = stream.runs.at(index);
+    const objectKey = keys.get(runs.get(row, RUN.objectNumber));
+    if (objectKey !== undefined) {
+      if (!follows) stretches.push([]);
+      stretches.at(-1)?.push({ objectKey, byteOffset: runs.get(row, RUN.byteOffset) });
+    }
+    follows = objectKey !== undefined;
+  }
+  return stretches;
 }
 
 /** The job, when the token is current and the lease has not ended. */

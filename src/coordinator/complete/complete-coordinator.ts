@@ -3,22 +3,27 @@
  * it supplies a fallback for each, or refuses the feature that needs it.
  */
 import type { Clock } from '../../base/clock.ts';
+import type { Slicer } from '../../base/slices.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import { CLOCK_LEAD_MAX, type Coordinator, type FoundRuns } from '../coordinator.ts';
+import { CLOCK_LEAD_MAX, type Coordinator, type FoundRun, type FoundRuns } from '../coordinator.ts';
 import { findEachAlone } from '../many-runs.ts';
 import { BackwardSearch } from './backward-search.ts';
 import { type ConfigChanges, ConfigWatch, streamsWithRetention } from './configs.ts';
 import { findCutRuns } from './cut-runs.ts';
+import { runPages } from './run-pages.ts';
 import { BatchedLookups, SharedLookups } from './shared-lookups.ts';
 
 /** What no fallback can supply. */
 export type Feature = keyof typeof REFUSALS;
 
 /**
- * A coordinator in which nothing is optional. `findRunsBefore` and `streamRules` are replaced by `lookBackwards` and
- * `watchConfigs`, because their fallbacks are cheap only if they remember a caller's previous call.
+ * A coordinator in which nothing is optional. `findRunsBefore`, `streamRules` and `objectRunsFrom` are replaced by
+ * `lookBackwards`, `watchConfigs` and `runPages`, because their fallbacks are cheap only if they remember a caller's
+ * previous call.
  */
-export interface CompleteCoordinator extends Required<Omit<Coordinator, 'findRunsBefore' | 'streamRules'>> {
+export interface CompleteCoordinator extends Required<
+  Omit<Coordinator, 'findRunsBefore' | 'streamRules' | 'objectRunsFrom'>
+> {
   /** Without one, `identity` gives no facts, and the store does not claim its object location. */
   readonly hasIdentity: boolean;
   /** Throws `ERR_MILLRACE_UNSUPPORTED` if the coordinator lacks what the feature needs. */
@@ -28,6 +33,8 @@ export interface CompleteCoordinator extends Required<Omit<Coordinator, 'findRun
    * empty only when no record is left below `beforeOffset`.
    */
   lookBackwards(streamId: number): (beforeOffset: number, maxRuns: number) => Promise<FoundRuns>;
+  /** The live runs of an object in byte order. Runs may die between two pages. */
+  runPages(key: string, slicer: Slicer): AsyncIterable<FoundRun[]>;
   /** Returns a function that sums up the configs of all streams, and what has changed since its previous call. */
   watchConfigs(): () => Promise<ConfigChanges>;
   /** The shortest deletion deadline of any stream; `Infinity` without one. */
@@ -81,6 +88,9 @@ function completionOf(inner: Coordinator): Completion {
     get storesMetadata() {
       return inner.storesMetadata === true;
     },
+    get takesStreamRanges() {
+      return inner.takesStreamRanges === true;
+    },
     get hasIdentity() {
       return typeof inner.identity === 'function';
     },
@@ -107,6 +117,7 @@ function completionOf(inner: Coordinator): Completion {
       const search = new BackwardSearch(inner, streamId);
       return (before, maxRuns) => inner.findRunsBefore?.(streamId, before, maxRuns) ?? search.find(before, maxRuns);
     },
+    runPages: (key, slicer) => runPages(inner, key, slicer),
     watchConfigs,
     shortestDeadline: async () => (await watchConfigs()()).shortestDeadline,
   };

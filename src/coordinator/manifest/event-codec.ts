@@ -1,6 +1,6 @@
 /** Events as the log's blocks hold them. Tags are never reused; a new event is a new tag and a new version. */
 import { RESERVATION_COUNT_MAX } from '../../limits/limits.ts';
-import { JOB_KINDS } from '../job.ts';
+import { JOB_KINDS, type StreamRange } from '../job.ts';
 import type {
   ConsumerOffset,
   MarkedPublisher,
@@ -37,6 +37,7 @@ import {
 
 const runKey: Codec<RunKey> = fields<RunKey>({ objectNumber: unsigned, byteOffset: unsigned });
 const runKeys = list(runKey);
+const streamRange: Codec<StreamRange> = fields<StreamRange>({ from: unsigned, to: unsigned });
 
 /** One more than the number: a deleted stream has -1. */
 const answered: Codec<number> = {
@@ -110,6 +111,11 @@ export const stateEvent: VariantCodec<StateEvent> = variants<StateEvent>({
   jobRenewed: { tag: 12, codec: fields({ jobId: unsigned, leaseUntil: unsigned }) },
   jobEnded: { tag: 13, codec: fields({ jobId: unsigned }) },
   jobCommitted: { tag: 14, codec: fields({ jobId: unsigned, outputs: list(replacingObject), dropped: runKeys }) },
+  rangeCommitted: {
+    tag: 22,
+    version: 7,
+    codec: fields({ jobId: unsigned, range: streamRange, outputs: list(replacingObject), dropped: runKeys }),
+  },
   tombstonesForgotten: { tag: 15, codec: fields({ objectNumbers: list(unsigned), jobIds: list(unsigned) }) },
   offsetsStored: {
     tag: 16,

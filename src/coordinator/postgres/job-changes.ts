@@ -1,16 +1,17 @@
 /** Jobs: claimed, kept alive, committed. */
 import { invalid } from '../../errors/argument-checks.ts';
 import { commitJob } from '../commands/commit-job.ts';
-import { claimJob, releaseJob, renewJob } from '../commands/job-commands.ts';
-import type { CommitJob, Job, JobAnswer, JobPlan } from '../job.ts';
+import { checkRange, claimJob, releaseJob, renewJob } from '../commands/job-commands.ts';
+import type { CommitJob, Job, JobAnswer, JobPlan, StreamRange } from '../job.ts';
 import type { Random } from '../../base/random.ts';
 import { change, maintain } from './change.ts';
 import type { Database } from './database.ts';
-import type { Loader } from './loader.ts';
+import { FAR, type Loader } from './loader.ts';
 import { numbersOf } from './object-changes.ts';
 import { isStorable } from './records.ts';
 
 const TOKEN_BYTES = 16;
+const ALL_STREAMS: StreamRange = { from: 0, to: FAR };
 
 export async function claim(
   database: Database,
@@ -23,13 +24,13 @@ export async function claim(
   const token = Buffer.from(random.bytes(TOKEN_BYTES)).toString('hex');
   return maintain(
     database,
-    (loader) => loadForClaim(loader, plan.inputKeys, token),
+    (loader) => loadForClaim(loader, plan, token),
     (state) => claimJob(state, worker, plan, leaseMs, token),
   );
 }
 
 /** Objects that somebody else is changing or claiming just now cannot be claimed: nobody waits for them. */
-async function loadForClaim(loader: Loader, inputKeys: readonly string[], token: string): Promise<void> {
+async function loadForClaim(loader: Loader, { inputKeys, range }: JobPlan, token: string): Promise<void> {
   const { session, tables, excerpt } = loader;
   await loader.lockObjects(numbersOf(inputKeys), true);
   const numbers = [...excerpt.lockedObjects];
@@ -41,7 +42,7 @@ async function loadForClaim(loader: Loader, inputKeys: readonly string[], token:
     [numbers],
   );
   await loader.lockJobs(holders.map(({ job_id }) => job_id));
-  await loader.loadRunsOf(numbers);
+  await loader.loadRunsOf(numbers, checkRange(range) ?? ALL_STREAMS);
   await loader.readStreams(excerpt.streamIds());
   await loader.lockCounter('job');
 }
@@ -80,12 +81,13 @@ interface Span {
  * Of every stream with runs in the inputs, the list from the first of them to the last: their replacement has to
  * continue it. Runs of other objects in between stay as they are, and those objects are not locked.
  */
-async function loadForFinish(loader: Loader, { jobId, outputs }: CommitJob): Promise<void> {
+async function loadForFinish(loader: Loader, { jobId, outputs, range }: CommitJob): Promise<void> {
   const { excerpt } = loader;
   const inputs = await inputsOf(loader, jobId);
+  const streams = checkRange(range) ?? ALL_STREAMS;
   // Streams are locked first, and only then can no run of the inputs die any more: what was found before may be less.
-  await loader.lockStreams((await spansOf(loader, inputs)).map(({ stream_id }) => stream_id));
-  for (const { stream_id, first, last } of await spansOf(loader, inputs)) {
+  await loader.lockStreams((await spansOf(loader, inputs, streams)).map(({ stream_id }) => stream_id));
+  for (const { stream_id, first, last } of await spansOf(loader, inputs, streams)) {
     await loader.loadList(stream_id, first, last);
   }
   const outputNumbers = numbersOf(outputs.map(({ key }) => key));
@@ -106,10 +108,11 @@ async function inputsOf({ session, tables }: Loader, jobId: number): Promise<num
   return rows.map(({ object_number }) => object_number);
 }
 
-function spansOf({ session, tables }: Loader, inputs: readonly number[]): Promise<Span[]> {
+function spansOf({ session, tables }: Loader, inputs: readonly number[], { from, to }: StreamRange): Promise<Span[]> {
   return session.rows<Span>(
     `SELECT stream_id, min(position) AS first, max(position) AS last FROM ${tables.runs}
-      WHERE object_number = ANY ($1::bigint[]) GROUP BY stream_id ORDER BY stream_id`,
-    [inputs],
+      WHERE object_number = ANY ($1::bigint[]) AND stream_id >= $2 AND stream_id < $3
+      GROUP BY stream_id ORDER BY stream_id`,
+    [inputs, from, to],
   );
 }

@@ -1,6 +1,7 @@
 /** Fills an excerpt from the tables, taking the locks on the way. */
 import { assert } from '../../base/assert.ts';
 import { PUBLISHERS_MAX } from '../../limits/limits.ts';
+import type { StreamRange } from '../job.ts';
 import type { JobRow } from '../state/rows.ts';
 import { Excerpt } from './excerpt.ts';
 import {
@@ -125,10 +126,11 @@ export class Loader {
     }
   }
 
-  /** Loads all live runs of locked objects. */
-  async loadRunsOf(numbers: Iterable<number>): Promise<void> {
-    const text = `SELECT * FROM ${this.tables.runs} WHERE object_number = ANY ($1::bigint[])`;
-    this.excerpt.addRuns(await this.session.rows<RunRecord>(text, [storable(numbers)]));
+  /** Loads the live runs that locked objects hold of a range of streams. */
+  async loadRunsOf(numbers: Iterable<number>, { from, to }: StreamRange): Promise<void> {
+    const text = `SELECT * FROM ${this.tables.runs}
+      WHERE object_number = ANY ($1::bigint[]) AND stream_id >= $2 AND stream_id < $3`;
+    this.excerpt.addRuns(await this.session.rows<RunRecord>(text, [storable(numbers), from, to]));
   }
 
   /** Locks jobs with their inputs; with `skipLocked`, those that nobody else is changing. */

@@ -68,14 +68,19 @@ function most(value: number): number {
   return Math.max(-FAR, Math.min(FAR, Math.floor(value)));
 }
 
-export async function runsOfObject(database: Database, key: string): Promise<FoundRun[]> {
+export async function runsOfObject(
+  database: Database,
+  key: string,
+  fromByte: number = 0,
+  maxRuns: number | null = null,
+): Promise<FoundRun[]> {
   const { runs, objects } = database.tables;
   const text = `
     SELECT run.*, key FROM ${objects} JOIN ${runs} AS run ON object_number = number
-    WHERE number = ANY ($1::bigint[]) AND key = $2 ORDER BY byte_offset`;
+    WHERE number = $1 AND key = $2 AND byte_offset >= $3 ORDER BY byte_offset LIMIT $4`;
   const numbers = numbersOf([key]);
   if (numbers.length === 0) return [];
-  const rows = await database.read((session) => session.rows<KeyedRun>(text, [numbers, key]));
+  const rows = await database.read((session) => session.rows<KeyedRun>(text, [numbers[0], key, fromByte, maxRuns]));
   return rows.map(toFoundRun);
 }
 

@@ -109,6 +109,7 @@ export async function openPostgresCoordinator(
 export class PostgresCoordinator implements Coordinator {
   readonly storeId: Uint8Array;
   readonly storesMetadata: boolean = true;
+  readonly takesStreamRanges: boolean = true;
   readonly #database: Database;
   readonly #random: Random;
   readonly #times: CoordinatorTimes;
@@ -222,6 +223,10 @@ export class PostgresCoordinator implements Coordinator {
 
   objectRuns(key: string): Promise<FoundRun[]> {
     return runsOfObject(this.#database, key);
+  }
+
+  objectRunsFrom(key: string, fromByte: number, maxRuns: number): Promise<FoundRun[]> {
+    return runsOfObject(this.#database, key, fromByte, maxRuns);
   }
 
   cutRuns(): Promise<CutRun[]> {

@@ -8,10 +8,11 @@ import type {
   ObjectDescription,
   ObjectFilter,
 } from '../coordinator.ts';
-import type { JobDescription } from '../job.ts';
+import type { JobDescription, StreamRange } from '../job.ts';
 import { parseObjectKey } from '../object-key.ts';
+import { pageOfRows, rowsOf } from '../state/object-rows.ts';
 import type { ObjectRow, StreamRow } from '../state/rows.ts';
-import { NO_ROW, RUN } from '../state/run-table.ts';
+import { RUN } from '../state/run-table.ts';
 import { keyOf, type State } from '../state/state.ts';
 import { indexBy } from '../state/stream-index.ts';
 import { foundRun } from './stream-queries.ts';
@@ -57,14 +58,17 @@ function passes(object: ObjectRow, filter: ObjectFilter): boolean {
 }
 
 /** Live runs in the order of their bytes. */
-export function runsOfObject(state: State, object: ObjectRow | undefined): FoundRun[] {
-  const found: FoundRun[] = [];
-  if (object === undefined) return found;
+export function runsOfObject(state: State, object: ObjectRow | undefined, range?: StreamRange): FoundRun[] {
+  if (object === undefined) return [];
   const key = keyOf(object);
-  for (let row = object.firstRun; row !== NO_ROW; row = state.runs.get(row, RUN.nextInObject)) {
-    found.push(foundRun(state, row, key));
-  }
+  const found = rowsOf(state, object, range).map((row) => foundRun(state, row, key));
   return found.sort((left, right) => left.byteOffset - right.byteOffset);
+}
+
+export function runsOfObjectFrom(state: State, key: string, fromByte: number, maxRuns: number): FoundRun[] {
+  const object = state.findObject(key);
+  if (object === undefined) return [];
+  return pageOfRows(state, object, fromByte, maxRuns).map((row) => foundRun(state, row, key));
 }
 
 export function cutRuns(state: State): CutRun[] {

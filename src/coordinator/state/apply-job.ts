@@ -1,13 +1,13 @@
 /** Applies a committed job: outputs take the place of what is still live of the inputs. */
 import { assert, required } from '../../base/assert.ts';
-import type { JobCommitted } from './event.ts';
+import type { JobCommitted, RangeCommitted } from './event.ts';
 import { endJob, markCommitted, settleObject } from './object-changes.ts';
+import { rowsOf } from './object-rows.ts';
 import {
   endOfReplacement,
   layOutStretch,
   replaceStretch,
   RowFinder,
-  rowsOf,
   type Replacement,
   type StreamReplacement,
 } from './replace-runs.ts';
@@ -16,6 +16,7 @@ import { addRun } from './run-links.ts';
 import { RUN } from './run-table.ts';
 import type { State } from './state.ts';
 import { reindex } from './stream-index.ts';
+import { wantObjectRewrite } from './stream-runs.ts';
 
 interface MutablePlan extends StreamReplacement {
   readonly stream: StreamRow;
@@ -27,7 +28,7 @@ interface MutablePlan extends StreamReplacement {
 export function planJob(
   state: State,
   event: Pick<JobCommitted, 'outputs' | 'dropped'>,
-  finder: RowFinder = new RowFinder(state),
+  finder: RowFinder,
 ): Map<number, StreamReplacement> {
   const plans = new Map<number, MutablePlan>();
   const planOf = (streamId: number): MutablePlan => {
@@ -55,11 +56,13 @@ export function planJob(
   return plans;
 }
 
-export function applyJobCommitted(state: State, event: JobCommitted): void {
+export function applyJobCommitted(state: State, event: JobCommitted | RangeCommitted): void {
   const job = state.job(event.jobId);
   const inputs = job.inputs.map((number) => state.objects.get(number)).filter((object) => object !== undefined);
   const rewriteBy = inputs.reduce((least, object) => Math.min(least, object.rewriteBy ?? Infinity), Infinity);
-  const plans = planJob(state, event);
+  const range = event.type === 'rangeCommitted' ? event.range : undefined;
+  const plans = planJob(state, event, new RowFinder(state, range));
+  if (range !== undefined) for (const plan of plans.values()) dateCopies(state, plan);
   const stretches = [...plans.values()].map((plan) => ({ plan, stretch: layOutStretch(state, plan) }));
   const rows = makeRows(state, event, plans);
   for (const { plan, stretch } of stretches) {
@@ -73,16 +76,26 @@ export function applyJobCommitted(state: State, event: JobCommitted): void {
     if (rewriteBy !== Infinity && mayHoldDeadBytes(state, object, output)) object.rewriteBy = rewriteBy;
     settleObject(state, object);
   }
-  for (const object of inputs) assert(object.liveBytes === 0, 'a job covers every live run of its inputs');
+  for (const object of inputs) {
+    assert(range !== undefined || object.liveBytes === 0, 'a job covers every live run of its inputs');
+  }
   reindex(state, plans.keys());
   endJob(state, event.jobId);
   state.finishedJobs.set(job.jobId, { jobId: job.jobId, token: job.token, finishedAt: state.now });
 }
 
+/** An input that stays keeps copies of the records that have moved, and a later deletion no longer leads to it. */
+function dateCopies(state: State, { stream, replacements }: StreamReplacement): void {
+  if (stream.config.deletionDeadline === undefined) return;
+  for (const { parents } of replacements) {
+    for (const row of parents) wantObjectRewrite(state, stream, state.object(state.runs.get(row, RUN.objectNumber)));
+  }
+}
+
 /** Commits the outputs and makes the rows of those runs that replace a live one, in the order of their bytes. */
 function makeRows(
   state: State,
-  event: JobCommitted,
+  event: Pick<JobCommitted, 'outputs'>,
   plans: ReadonlyMap<number, StreamReplacement>,
 ): Map<object, number> {
   const ends = new Map<object, number>();

@@ -35,6 +35,7 @@ const CHANGES: { readonly [Type in StateEvent['type']]: (state: State, event: Ev
   jobRenewed: (state, { jobId, leaseUntil }) => (state.job(jobId).leaseUntil = leaseUntil),
   jobEnded: (state, { jobId }) => endJob(state, jobId),
   jobCommitted: applyJobCommitted,
+  rangeCommitted: applyJobCommitted,
   tombstonesForgotten: forgetTombstones,
 };
 

@@ -3,7 +3,7 @@
  * randomness and no judgement, and two readers that apply the same events hold the same state.
  */
 import type { CommitRun, FlushedSlot, PublisherMark, Truncation } from '../coordinator.ts';
-import type { JobKind } from '../job.ts';
+import type { JobKind, StreamRange } from '../job.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 
 /** A run by the number of its object and its place in it. */
@@ -174,6 +174,12 @@ export interface JobCommitted {
   readonly dropped: readonly RunKey[];
 }
 
+/** A job on a range of streams, after which some input still has live runs. */
+export interface RangeCommitted extends Omit<JobCommitted, 'type'> {
+  readonly type: 'rangeCommitted';
+  readonly range: StreamRange;
+}
+
 export interface ObjectsGone {
   readonly type: 'objectsGone';
   readonly objectNumbers: readonly number[];
@@ -205,5 +211,6 @@ export type StateEvent =
   | JobRenewed
   | JobEnded
   | JobCommitted
+  | RangeCommitted
   | ObjectsGone
   | TombstonesForgotten;

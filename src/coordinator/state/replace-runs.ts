@@ -3,10 +3,12 @@
  * that the same plan first decides whether a commit is sound and then carries it out.
  */
 import { small } from '../../record/run-columns.ts';
+import type { StreamRange } from '../job.ts';
 import type { ReplacingRun, RunKey } from './event.ts';
+import { rowsOf } from './object-rows.ts';
 import type { ObjectRow, StreamRow } from './rows.ts';
 import { countTracking, countVisible, isBelow, killRun } from './run-links.ts';
-import { NO_ROW, RUN } from './run-table.ts';
+import { RUN } from './run-table.ts';
 import type { State } from './state.ts';
 import { indexOf, releaseHeld } from './stream-runs.ts';
 
@@ -33,14 +35,9 @@ export interface Stretch {
   readonly items: readonly StretchItem[];
 }
 
-/** The live runs of an object, in the order of their bytes. */
-export function* rowsOf(state: State, object: ObjectRow): Generator<number> {
-  for (let row = object.firstRun; row !== NO_ROW; row = state.runs.get(row, RUN.nextInObject)) yield row;
-}
-
-function rowsByPlace(state: State, object: ObjectRow): Map<number, number> {
+function rowsByPlace(state: State, object: ObjectRow, range: StreamRange | undefined): Map<number, number> {
   const rows = new Map<number, number>();
-  for (const row of rowsOf(state, object)) rows.set(small(state.runs.get(row, RUN.byteOffset)), small(row));
+  for (const row of rowsOf(state, object, range)) rows.set(small(state.runs.get(row, RUN.byteOffset)), small(row));
   return rows;
 }
 
@@ -48,8 +45,11 @@ function rowsByPlace(state: State, object: ObjectRow): Map<number, number> {
 export class RowFinder {
   readonly #state: State;
   readonly #objects: Map<number, Map<number, number>> = new Map();
+  readonly #range: StreamRange | undefined;
 
-  constructor(state: State) {
+  /** Runs of streams outside `range` are not found. */
+  constructor(state: State, range: StreamRange | undefined) {
+    this.#range = range;
     this.#state = state;
   }
 
@@ -58,7 +58,7 @@ export class RowFinder {
     let rows = this.#objects.get(key.objectNumber);
     if (rows === undefined) {
       const object = this.#state.objects.get(key.objectNumber);
-      rows = object === undefined ? new Map<number, number>() : rowsByPlace(this.#state, object);
+      rows = object === undefined ? new Map<number, number>() : rowsByPlace(this.#state, object, this.#range);
       this.#objects.set(key.objectNumber, rows);
     }
     return rows.get(key.byteOffset);

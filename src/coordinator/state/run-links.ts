@@ -5,6 +5,7 @@
 import { assert } from '../../base/assert.ts';
 import type { CommitRun } from '../coordinator.ts';
 import { settleObject } from './object-changes.ts';
+import { noteOrder } from './object-rows.ts';
 import type { ObjectRow, StreamRow } from './rows.ts';
 import { NO_ROW, RUN } from './run-table.ts';
 import type { State } from './state.ts';
@@ -35,6 +36,7 @@ function linkToObject(state: State, object: ObjectRow, row: number): void {
   const { runs } = state;
   const byteLength = runs.get(row, RUN.byteLength);
   assert(byteLength > 0, 'a live run has bytes, or its object would count as dead');
+  noteOrder(state, object, row);
   runs.set(row, RUN.objectNumber, object.number);
   runs.set(row, RUN.nextInObject, NO_ROW);
   runs.set(row, RUN.previousInObject, object.lastRun);

@@ -33,6 +33,7 @@ const UNRATIONED = {
   watermarks: direct,
   listObjects: direct,
   objectRuns: direct,
+  objectRunsFrom: direct,
   cutRuns: direct,
   jobs: direct,
   objectsToDelete: direct,

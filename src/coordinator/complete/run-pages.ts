@@ -1,0 +1,19 @@
+/** The runs of an object in pages: a segment can hold a million, which would exhaust the heap as one answer. */
+import type { Slicer } from '../../base/slices.ts';
+import type { Coordinator, FoundRun } from '../coordinator.ts';
+
+export const PAGE_RUNS = 2048;
+/** Of making a run's description and looking at it. */
+const RUN_WORK = 2;
+
+export async function* runPages(coordinator: Coordinator, key: string, slicer: Slicer): AsyncGenerator<FoundRun[]> {
+  for (let fromByte = 0; ;) {
+    const page = await coordinator.objectRunsFrom?.(key, fromByte, PAGE_RUNS);
+    const runs = page ?? (await coordinator.objectRuns(key));
+    yield runs;
+    await slicer.spend(RUN_WORK * runs.length);
+    const last = page?.[PAGE_RUNS - 1];
+    if (last === undefined) return;
+    fromByte = last.byteOffset + 1;
+  }
+}
