@@ -24,7 +24,7 @@ export class FleetView {
     // Objects enter the set at their commit, so that it is in the order that planners want.
     for (const object of this.#state.byState.committed) known.set(object.number, this.#factsOf(object));
     this.#known = known;
-    return { now: this.#state.now, objects: [...known.values()] };
+    return { now: this.#state.now, objects: [...known.values()], streams: this.#state.streams.size };
   }
 
   #factsOf(object: ObjectRow): ObjectFacts {

@@ -15,8 +15,9 @@ import { countJob, type CompactionCounters, newCounters } from './counters.ts';
 import { JobCeiling } from './job-ceiling.ts';
 import { type JobEnvironment, type JobReport, runPlan } from './job-run.ts';
 import { planJobs } from './plan.ts';
-import { planReclaim, planShare, type Room } from './plan-share.ts';
+import { planShare, type Room } from './plan-share.ts';
 import { JOB_RUNS_MAX, liveBytesOf, type PlanRequest } from './plan-groups.ts';
+import { reclaimOnce } from './reclaim.ts';
 import { RestingInputs } from './resting-inputs.ts';
 import type { CompactionSettings } from './settings.ts';
 import { surveyOf } from './survey.ts';
@@ -158,9 +159,9 @@ export class CompactionAgent {
   async reclaim(room: Room, signal: AbortSignal = this.#stopping.signal): Promise<void> {
     const step = async (): Promise<boolean> => {
       const view = this.#resting.without(await this.#views.load());
-      const plan = planReclaim({ view, settings: this.#settings }, room.outputBytes);
-      const round = plan && (await room.lend(() => this.#runAll([plan], view, signal)));
-      return round?.reports.length === 1;
+      const run = async (plan: JobPlan): Promise<boolean> =>
+        (await this.#runAll([plan], view, signal)).reports.length > 0;
+      return reclaimOnce({ view, settings: this.#settings }, room, run);
     };
     while (!signal.aborted && room.isFull()) if (!(await this.#turns.take(step))) return;
   }

@@ -5,7 +5,8 @@ import type { DeadOf } from './dead-records.ts';
 import type { PlanRequest } from './plan-groups.ts';
 import type { CompactionSettings } from './settings.ts';
 import { COMPACTED_GENERATION } from './stream-class.ts';
-import type { KeyedPart, ObjectFacts } from './view.ts';
+import type { StreamPart } from './stream-parts.ts';
+import type { ObjectFacts } from './view.ts';
 
 /** How often objects whose grace has passed are deleted, at the latest. */
 export const CLEANER_INTERVAL = 120_000;
@@ -52,7 +53,7 @@ export function rewriteByOf(
  * When the values that a part's records may replace must be gone; `Infinity` without a deadline. A record is no younger
  * than its object, and its timestamp outlasts the merges that renew that.
  */
-function replacedBy({ generation, committedAt }: ObjectFacts, part: KeyedPart): number {
+function replacedBy({ generation, committedAt }: ObjectFacts, part: StreamPart): number {
   if (generation >= COMPACTED_GENERATION || part.records === 0) return Infinity;
   return Math.min(committedAt, part.firstTimestamp) + (part.deletionDeadline ?? Infinity);
 }
@@ -63,7 +64,7 @@ function replacedBy({ generation, committedAt }: ObjectFacts, part: KeyedPart): 
  */
 export function keyDeadlineStart(
   object: ObjectFacts,
-  part: KeyedPart,
+  part: StreamPart,
   compactedAt: number,
   settings: CompactionSettings,
 ): number {
@@ -73,11 +74,9 @@ export function keyDeadlineStart(
 }
 
 /** The earliest deadline that the object carries; `Infinity` without any. */
-export function deadlineOf(object: ObjectFacts): number {
-  let earliest = object.rewriteBy ?? Infinity;
-  if (object.generation >= COMPACTED_GENERATION) return earliest;
-  for (const part of object.keyedParts) earliest = Math.min(earliest, replacedBy(object, part));
-  return earliest;
+export function deadlineOf({ rewriteBy = Infinity, generation, committedAt, keyedParts }: ObjectFacts): number {
+  if (generation >= COMPACTED_GENERATION) return rewriteBy;
+  return Math.min(rewriteBy, keyedParts.earliestDue, committedAt + keyedParts.shortestDeadline);
 }
 
 /**

@@ -8,14 +8,15 @@ import { hasWaited, keyDeadlineStart } from './deadlines.ts';
 import { JOB_RUNS_MAX, planOf, type PlanContext } from './plan-groups.ts';
 import { hasOutlastedTombstones } from './plan-tombstones.ts';
 import { COMPACTED_GENERATION } from './stream-class.ts';
-import type { KeyedPart, ObjectFacts } from './view.ts';
+import type { StreamPart } from './stream-parts.ts';
+import type { ObjectFacts } from './view.ts';
 
 /** Objects of one job: their read buffers share a fixed amount of memory. */
 export const KEYED_INPUTS_MAX = 128;
 /** Records of one stream in one job: each takes a bit of memory. */
 export const KEYED_RECORDS_MAX: number = 2 ** 27;
 
-interface Part extends KeyedPart {
+interface Part extends StreamPart {
   readonly object: ObjectFacts;
 }
 
@@ -69,7 +70,7 @@ function isSettled({ generation, committedAt }: ObjectFacts, { force, view, sett
 function partsByStream(
   { view, streamId }: PlanContext,
   usable: ReadonlySet<ObjectFacts>,
-  wanted: (part: KeyedPart) => boolean,
+  wanted: (part: StreamPart) => boolean,
 ): Map<number, Part[]> {
   const dirty = new Set<number>();
   for (const object of usable) {

@@ -16,7 +16,7 @@ export function planTombstones({ available, view, settings }: PlanContext): JobP
   const dirtyFrom = firstDirtyOffsets(view.objects);
   return due
     .filter(({ keyedParts }) =>
-      keyedParts.every((part) => part.endOffset <= (dirtyFrom.get(part.streamId) ?? Infinity)),
+      [...keyedParts].every((part) => part.endOffset <= (dirtyFrom.get(part.streamId) ?? Infinity)),
     )
     .map((object) => {
       const plan = planOf('keyCompaction', 'expired tombstones', [object]);

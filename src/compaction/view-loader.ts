@@ -12,8 +12,9 @@ import { type DeadPart, DeadRecords, type FooterReader } from './dead-records.ts
 import { rewriteByOf } from './deadlines.ts';
 import type { CompactionSettings } from './settings.ts';
 import { classOf } from './stream-class.ts';
+import { StreamParts } from './stream-parts.ts';
 import { type Superseded, SupersededTracking } from './superseded-tracking.ts';
-import { cleanBytesOf, type CompactionView, type KeyedPart, type ObjectFacts } from './view.ts';
+import { cleanBytesOf, type CompactionView, type ObjectFacts } from './view.ts';
 
 /** What an object's runs say, as long as none of them dies and no config changes. */
 interface RunFacts extends Pick<ObjectFacts, 'cleanBytes' | 'className' | 'keyedParts' | 'streamIds'> {
@@ -47,7 +48,7 @@ export class ViewLoader {
   /** `thorough`: read as many footers as it takes. `signal` ends the wait for them. `withStreams`: of every object. */
   async load(force = false, thorough = false, signal?: AbortSignal, withStreams = false): Promise<CompactionView> {
     const objects = await this.#coordinator.listObjects({ state: 'committed' });
-    const { now } = await this.#coordinator.stats();
+    const { now, streams } = await this.#coordinator.stats();
     const changes = await this.#configChanges();
     const { shortestDeadline, changed } = changes;
     this.#forget(changed);
@@ -72,7 +73,7 @@ export class ViewLoader {
       return withFacts({ ...object, rewriteBy }, facts, deadParts.get(object.key) ?? [], supersededBytes);
     });
     loaded.sort((left, right) => left.committedAt - right.committedAt);
-    return { now, objects: loaded, shortestDeadline };
+    return { now, objects: loaded, shortestDeadline, streams };
   }
 
   /** Forgets what depends on a config that has changed. */
@@ -137,7 +138,7 @@ function evidentFacts(
   // A run of tracking alone has no timestamp.
   if (className !== classOf(shared, liveTrackingBytes > 0 ? 0 : firstTimestamp, expiryBucket)) return undefined;
   if (cleanBytesOf(liveBytes, liveRuns, liveRuns) !== bytes) return undefined;
-  return { cleanBytes: bytes, chunks: liveRuns, className, keyedParts: [], streamIds: undefined };
+  return { cleanBytes: bytes, chunks: liveRuns, className, keyedParts: new StreamParts(), streamIds: undefined };
 }
 
 function withFacts(
@@ -157,7 +158,7 @@ function withFacts(
 /** Sums runs up by class and, for keyed streams, by stream. */
 export function runFacts(runs: readonly FoundRun[], configs: ConfigLookup, expiryBucket: number): RunFacts {
   const classes = new Map<string, number>();
-  const keyed = new Map<number, KeyedPart>();
+  const keyedParts = new StreamParts();
   const streamIds = new Set<number>();
   let runBytes = 0;
   let chunks = 0;
@@ -169,31 +170,14 @@ export function runFacts(runs: readonly FoundRun[], configs: ConfigLookup, expir
     if (config === undefined) continue;
     const className = classOf(config, run.lastTimestamp, expiryBucket);
     classes.set(className, (classes.get(className) ?? 0) + run.byteLength);
-    if (config.cleanup === 'compact') keyed.set(run.streamId, joined(keyed.get(run.streamId), run, config));
+    if (config.cleanup === 'compact') keyedParts.add(run, config.deletionDeadline);
   }
   const [largest] = [...classes].sort(([, left], [, right]) => right - left);
   return {
     cleanBytes: cleanBytesOf(runBytes, runs.length, chunks),
     chunks,
     className: largest?.[0] ?? '',
-    keyedParts: [...keyed.values()],
+    keyedParts,
     streamIds: Uint32Array.from(streamIds),
-  };
-}
-
-function joined(part: KeyedPart | undefined, run: FoundRun, { deletionDeadline }: StreamConfig): KeyedPart {
-  const { streamId, firstOffset, endOffset, byteLength, records } = run;
-  const firstTimestamp = records === 0 ? Infinity : run.firstTimestamp;
-  if (part === undefined) {
-    return { streamId, firstOffset, endOffset, bytes: byteLength, records, firstTimestamp, deletionDeadline };
-  }
-  return {
-    streamId,
-    firstOffset: Math.min(part.firstOffset, firstOffset),
-    endOffset: Math.max(part.endOffset, endOffset),
-    bytes: part.bytes + byteLength,
-    records: part.records + records,
-    firstTimestamp: Math.min(part.firstTimestamp, firstTimestamp),
-    deletionDeadline,
   };
 }

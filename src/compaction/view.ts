@@ -8,20 +8,7 @@ import {
   SEGMENT_HEADER_BYTES,
   TAIL_BYTES,
 } from '../segment/format.ts';
-
-/** What an object holds of a stream whose keys are compacted. */
-export interface KeyedPart {
-  readonly streamId: number;
-  /** Offsets from the first live run of the stream there to the last; other objects may hold some in between. */
-  readonly firstOffset: number;
-  readonly endOffset: number;
-  readonly bytes: number;
-  readonly records: number;
-  /** Smallest timestamp of its records; `Infinity` without any. */
-  readonly firstTimestamp: number;
-  /** Of its stream. */
-  readonly deletionDeadline: number | undefined;
-}
+import type { StreamParts } from './stream-parts.ts';
 
 export interface ObjectFacts {
   readonly key: string;
@@ -42,7 +29,8 @@ export interface ObjectFacts {
   readonly className: string;
   /** Tracking of live runs that later snapshots replace. */
   readonly supersededBytes: number;
-  readonly keyedParts: readonly KeyedPart[];
+  /** Of the streams whose keys are compacted. The same instance for as long as they do not change. */
+  readonly keyedParts: StreamParts;
   /** Streams with live runs, ascending. A view may lack them unless it was asked for them. */
   readonly streamIds: Uint32Array | undefined;
 }
@@ -54,6 +42,8 @@ export interface CompactionView {
   readonly objects: readonly ObjectFacts[];
   /** The shortest `deletionDeadline` of any stream. */
   readonly shortestDeadline?: number;
+  /** How many streams the store has. */
+  readonly streams: number;
 }
 
 /** The size of an object that holds these runs and nothing else. */
