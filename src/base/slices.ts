@@ -34,3 +34,35 @@ export async function inSlices<Result>(work: Sliced<Result>, slicer: Slicer = ne
 export function atOnce<Result>(work: Sliced<Result>): Result {
   for (let step = work.next(); ; step = work.next()) if (step.done === true) return step.value;
 }
+
+/** Yielding costs as much as a small item, so the work of several is yielded together. */
+const YIELD_WORK = 256;
+
+/** Calls `action` for each item. `work`: what one call costs. */
+export function* visit<Item>(
+  items: Iterable<Item>,
+  work: number | ((item: Item) => number),
+  action: (item: Item, index: number) => unknown,
+): Sliced<void> {
+  let index = 0;
+  let done = 0;
+  for (const item of items) {
+    done += typeof work === 'number' ? work : work(item);
+    action(item, index++);
+    if (done < YIELD_WORK) continue;
+    yield done;
+    done = 0;
+  }
+  if (done > 0) yield done;
+}
+
+/** As `visit`, and returns the results. */
+export function* mapped<Item, Result>(
+  items: Iterable<Item>,
+  work: number | ((item: Item) => number),
+  map: (item: Item, index: number) => Result,
+): Sliced<Result[]> {
+  const results: Result[] = [];
+  yield* visit(items, work, (item, index) => results.push(map(item, index)));
+  return results;
+}

@@ -1,4 +1,5 @@
 /** Judges the batches of one commit in order, each against the state and those before it. It changes no state. */
+import { mapped, type Sliced, visit } from '../../base/slices.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { REFERENCES_MAX } from '../../limits/limits.ts';
 import { type BatchAnswer, type BatchPart, type BatchRefusal, REFUSAL_REASONS } from '../batches.ts';
@@ -6,7 +7,7 @@ import type { CommitRun, RunAnswer } from '../coordinator.ts';
 import type { StateEvent } from '../state/event.ts';
 import type { StreamRow } from '../state/rows.ts';
 import type { State } from '../state/state.ts';
-import { Watermarks } from './commit-object.ts';
+import { placingWork, Watermarks } from './commit-object.ts';
 import { storeOffsets } from './offset-commands.ts';
 
 interface PlacedRun {
@@ -57,29 +58,32 @@ export class BatchPlacement {
     this.#watermarks = new Watermarks(state);
   }
 
-  judge(parts: readonly BatchPart[]): BatchAnswer {
-    const nextOffsets = parts.map(({ streamId }) => this.#watermarks.nextOffset(streamId));
-    const refusal = firstRefusal(parts.map((part, index) => this.#reasonAgainst(part, nextOffsets[index])));
-    for (const { streamId, run, offsets } of parts) {
+  *judge(parts: readonly BatchPart[]): Sliced<BatchAnswer> {
+    const nextOffsets = yield* mapped(parts, 1, ({ streamId }) => this.#watermarks.nextOffset(streamId));
+    const refusal = firstRefusal(
+      yield* mapped(parts, partWork, (part, index) => this.#reasonAgainst(part, nextOffsets[index])),
+    );
+    yield* visit(parts, partWork, ({ streamId, run, offsets }) => {
       if (run !== undefined) this.#place(run, refusal !== undefined);
       if (refusal === undefined && offsets !== undefined && offsets.size > 0) this.#staged(streamId).store(offsets);
-    }
+    });
     return refusal === undefined ? { nextOffsets } : { nextOffsets, refusal };
   }
 
   /** Places the runs that no batch has named, and returns all in their order. */
-  finish(): readonly PlacedRun[] {
-    return this.#runs.map((_, index) => this.#placed[index] ?? this.#place(index, false));
+  finish(): Sliced<PlacedRun[]> {
+    return mapped(this.#runs, placingWork, (_, index) => this.#placed[index] ?? this.#place(index, false));
   }
 
   /** What changes about publishers and consumers. */
-  referenceEvents(): StateEvent[] {
-    const stored = [...this.#consumers].flatMap(([streamId, { changes }]) =>
-      changes.size === 0
-        ? []
-        : storeOffsets(this.#state, streamId, changes, this.#watermarks.nextOffset(streamId)).events,
-    );
-    return [...this.#watermarks.publisherEvents(), ...stored];
+  *referenceEvents(): Sliced<StateEvent[]> {
+    const events = yield* this.#watermarks.publisherEvents();
+    for (const [streamId, { changes }] of this.#consumers) {
+      if (changes.size === 0) continue;
+      events.push(...storeOffsets(this.#state, streamId, changes, this.#watermarks.nextOffset(streamId)).events);
+      yield 4 * changes.size;
+    }
+    return events;
   }
 
   #reasonAgainst(part: BatchPart, nextOffset: number | undefined): BatchRefusal['reason'] | undefined {
@@ -115,4 +119,8 @@ export class BatchPlacement {
 function firstRefusal(reasons: readonly (BatchRefusal['reason'] | undefined)[]): BatchRefusal | undefined {
   const reason = REFUSAL_REASONS.find((candidate) => reasons.includes(candidate));
   return reason === undefined ? undefined : { reason, part: reasons.indexOf(reason) };
+}
+
+export function partWork({ offsets }: BatchPart): number {
+  return 2 + 2 * (offsets?.size ?? 0);
 }

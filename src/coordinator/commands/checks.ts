@@ -1,4 +1,5 @@
 /** Arguments of commands, checked before they meet the state: what passes here can be written and read back exactly. */
+import { type Sliced, visit } from '../../base/slices.ts';
 import { invalid, shown } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { OBJECT_BYTES_MAX, REFERENCE_BYTES_MAX, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
@@ -79,17 +80,17 @@ export interface ObjectContent {
 }
 
 /** Checks an object's facts, and that its runs lie one after the other inside it. */
-export function checkContent(object: ObjectContent, bytesMin: number = 1): void {
+export function* checkContent(object: ObjectContent, bytesMin: number = 1): Sliced<void> {
   checkInteger(object.bytes, 'the bytes of an object', bytesMin, OBJECT_BYTES_MAX);
   if (!CHECKSUM_PATTERN.test(object.checksum)) {
     throw invalid(`the checksum of ${object.key} is not 16 lower-case hexadecimal digits`);
   }
   let end = 0;
-  for (const run of object.runs) {
+  yield* visit(object.runs, 0.5, (run) => {
     checkRun(run);
     if (run.byteOffset < end) throw invalid(`runs of ${object.key} overlap or are out of order at ${run.byteOffset}`);
     end = run.byteOffset + run.byteLength;
-  }
+  });
   if (end > object.bytes) throw invalid(`runs of ${object.key} end at ${end}, beyond its ${object.bytes} bytes`);
 }
 

@@ -3,28 +3,44 @@
  * the runs, for each batch the reason of its refusal from 1 (0: applied), the refused part, and each part's high
  * watermark.
  */
+import { atOnce, mapped, type Sliced, visit } from '../../base/slices.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { type BatchAnswer, type BatchPart, REFUSAL_REASONS } from '../batches.ts';
 import type { BatchCommit, BatchCommitAnswer } from '../coordinator.ts';
 import type { StateEvent } from '../state/event.ts';
 import { ANSWER_DELETED, type ObjectRow } from '../state/rows.ts';
 import type { State } from '../state/state.ts';
-import { BatchPlacement } from './batch-placement.ts';
+import { BatchPlacement, partWork } from './batch-placement.ts';
 import { checkContent, checkInteger, checkTrackingReference } from './checks.ts';
 import { replayedAnswer } from './commit-object.ts';
 import { conflict, decide, type Decision } from './decision.ts';
 import { checkReserved, checkSameContent } from './object-commands.ts';
 
 export function commitBatches(state: State, commit: BatchCommit): Decision<BatchCommitAnswer> {
+  return atOnce(commitBatchesSliced(state, commit));
+}
+
+export function* commitBatchesSliced(state: State, commit: BatchCommit): Sliced<Decision<BatchCommitAnswer>> {
   const { key, bytes, checksum } = commit;
-  checkContent(commit, commit.runs.length === 0 ? 0 : 1);
-  for (const parts of commit.batches) checkBatch(parts, commit);
+  yield* checkContent(commit, commit.runs.length === 0 ? 0 : 1);
+  for (const parts of commit.batches) yield* checkBatch(parts, commit);
   const found = state.findObject(key);
-  if (found !== undefined && found.committedAt > 0) return decide(storedAnswer(found, commit));
+  if (found !== undefined && found.committedAt > 0) return decide(yield* storedAnswer(found, commit));
   const objectNumber = checkReserved(state, found, key).number;
   const placement = new BatchPlacement(state, commit.runs);
-  const batches = commit.batches.map((parts) => placement.judge(parts));
-  const placed = placement.finish();
+  const batches: BatchAnswer[] = [];
+  const packed: number[] = [];
+  for (const parts of commit.batches) {
+    const answer = yield* placement.judge(parts);
+    batches.push(answer);
+    for (const number of packAnswer(answer)) packed.push(number);
+  }
+  const placed = yield* placement.finish();
+  const refused: number[] = [];
+  const runs = yield* mapped(placed, 0.2, ({ answer }, index) => {
+    if (answer.refused === true) refused.push(index);
+    return answer;
+  });
   const events: StateEvent[] = [
     {
       type: 'objectCommitted',
@@ -34,19 +50,19 @@ export function commitBatches(state: State, commit: BatchCommit): Decision<Batch
       generation: 0,
       relative: true,
       truncations: [],
-      runs: placed.map(({ run }) => run),
-      refused: [...placed.keys()].filter((index) => placed[index]?.answer.refused === true),
+      runs: yield* mapped(placed, 0.2, ({ run }) => run),
+      refused,
       wal: undefined,
     },
-    { type: 'batchesJudged', objectNumber, answer: batches.flatMap(packAnswer) },
-    ...placement.referenceEvents(),
+    { type: 'batchesJudged', objectNumber, answer: packed },
+    ...(yield* placement.referenceEvents()),
   ];
-  return { events, answer: { runs: placed.map(({ answer }) => answer), batches, replayed: false } };
+  return { events, answer: { runs, batches, replayed: false } };
 }
 
-function checkBatch(parts: readonly BatchPart[], { runs }: BatchCommit): void {
+function* checkBatch(parts: readonly BatchPart[], { runs }: BatchCommit): Sliced<void> {
   const seen = new Set<number>();
-  for (const { streamId, expectedOffset, run, offsets } of parts) {
+  yield* visit(parts, partWork, ({ streamId, expectedOffset, run, offsets }) => {
     checkInteger(streamId, 'a stream id', 1);
     if (seen.has(streamId)) throw invalid(`a batch names stream ${streamId} twice`);
     seen.add(streamId);
@@ -58,7 +74,7 @@ function checkBatch(parts: readonly BatchPart[], { runs }: BatchCommit): void {
       checkTrackingReference(reference);
       checkInteger(offset, "a consumer's offset");
     }
-  }
+  });
 }
 
 function packAnswer({ nextOffsets, refusal }: BatchAnswer): number[] {
@@ -67,11 +83,11 @@ function packAnswer({ nextOffsets, refusal }: BatchAnswer): number[] {
 }
 
 /** What the first commit under the key answered. */
-function storedAnswer(object: ObjectRow, commit: BatchCommit): BatchCommitAnswer {
+function* storedAnswer(object: ObjectRow, commit: BatchCommit): Sliced<BatchCommitAnswer> {
   checkSameContent(object, commit);
   const { answer = [] } = object;
   let at = commit.runs.length;
-  const batches = commit.batches.map((parts): BatchAnswer => {
+  const batches = yield* mapped(commit.batches, 2, (parts): BatchAnswer => {
     const [code = 0, part = 0, ...offsets] = answer.slice(at, at + 2 + parts.length);
     at += 2 + parts.length;
     const nextOffsets = offsets.map((offset) => (offset === ANSWER_DELETED ? undefined : offset));
@@ -81,5 +97,5 @@ function storedAnswer(object: ObjectRow, commit: BatchCommit): BatchCommitAnswer
   if (at !== answer.length) {
     throw conflict(`object ${commit.key} is already committed with other batches`, { key: commit.key });
   }
-  return { ...replayedAnswer(commit, answer.slice(0, commit.runs.length)), batches };
+  return { ...(yield* replayedAnswer(commit, answer.slice(0, commit.runs.length))), batches };
 }

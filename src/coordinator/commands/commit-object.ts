@@ -1,4 +1,5 @@
 /** The commit of an object made of appends. */
+import { atOnce, mapped, type Sliced, visit } from '../../base/slices.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { CommitAnswer, CommitRun, ObjectCommit, RunAnswer, Truncation } from '../coordinator.ts';
@@ -14,52 +15,67 @@ import { checkTruncation } from './stream-commands.ts';
 const GENERATION_MAX = 2 ** 16 - 1;
 
 export function commitObject(state: State, commit: ObjectCommit): Decision<CommitAnswer> {
-  checkContent(commit);
+  return atOnce(commitObjectSliced(state, commit));
+}
+
+export function* commitObjectSliced(state: State, commit: ObjectCommit): Sliced<Decision<CommitAnswer>> {
+  yield* checkContent(commit);
   const { key, bytes, checksum, generation = 0, relative = false, wal } = commit;
   checkInteger(generation, 'a generation', 0, GENERATION_MAX);
   const found = state.findObject(key);
-  if (found !== undefined && found.committedAt > 0) return decide(storedAnswer(found, commit));
+  if (found !== undefined && found.committedAt > 0) return decide(yield* storedAnswer(found, commit));
   const object = checkReserved(state, found, key);
   if (wal !== undefined) checkLane(state, wal);
   const watermarks = new Watermarks(state);
-  const truncations = (commit.truncations ?? []).filter((truncation) => watermarks.truncate(truncation));
+  const truncations: Truncation[] = [];
+  yield* visit(commit.truncations ?? [], 1, (truncation) => {
+    if (watermarks.truncate(truncation)) truncations.push(truncation);
+  });
+  let ascends = true;
+  yield* visit(
+    commit.runs,
+    0.1,
+    ({ streamId }, index) => (ascends &&= streamId <= (commit.runs[index + 1]?.streamId ?? Infinity)),
+  );
   const runs: CommitRun[] = [];
   const answers: RunAnswer[] = [];
   const refused: number[] = [];
-  for (const asked of commit.runs) {
+  yield* visit(commit.runs, placingWork, (asked, index) => {
     const { run, answer } = watermarks.place(asked, relative);
     // The flush was under way as the stream was deleted. Its deadline is unknown by now, so the bytes are due at once.
     const isErased = wal !== undefined && answer.firstOffset === undefined && state.hasErasedStream;
     if (answer.refused === true || isErased) refused.push(runs.length);
     runs.push(run);
     answers.push(answer);
-  }
-  return decide(
-    { runs: answers, replayed: false },
-    {
-      type: 'objectCommitted',
-      objectNumber: object.number,
-      bytes,
-      checksum,
-      generation,
-      relative,
-      truncations,
-      runs,
-      refused,
-      wal: wal === undefined ? undefined : copySlot(wal),
-    },
-    ...watermarks.publisherEvents(),
-  );
+    if (ascends && commit.runs[index + 1]?.streamId !== run.streamId) watermarks.finish(run.streamId);
+  });
+  const committed: StateEvent = {
+    type: 'objectCommitted',
+    objectNumber: object.number,
+    bytes,
+    checksum,
+    generation,
+    relative,
+    truncations,
+    runs,
+    refused,
+    wal: wal === undefined ? undefined : copySlot(wal),
+  };
+  return { answer: { runs: answers, replayed: false }, events: [committed, ...(yield* watermarks.publisherEvents())] };
+}
+
+export function placingWork({ publishers }: CommitRun): number {
+  return 1 + 4 * (publishers?.length ?? 0);
 }
 
 /** What the first commit under the key answered. */
-function storedAnswer(object: ObjectRow, commit: ObjectCommit): CommitAnswer {
+function storedAnswer(object: ObjectRow, commit: ObjectCommit): Sliced<CommitAnswer> {
   checkSameContent(object, commit);
   return replayedAnswer(commit, object.answer ?? commit.runs.map((run) => run.firstOffset));
 }
 
 /** `offsets`: what the object's row holds for its runs. */
-export function replayedAnswer(commit: ObjectCommit, offsets: readonly number[]): CommitAnswer {
+export function* replayedAnswer(commit: ObjectCommit, offsets: readonly number[]): Sliced<CommitAnswer> {
   if (offsets.length !== commit.runs.length) {
     throw conflict(`object ${commit.key} is committed with ${offsets.length} runs, not ${commit.runs.length}`, {
       key: commit.key,
@@ -67,7 +83,7 @@ export function replayedAnswer(commit: ObjectCommit, offsets: readonly number[])
       actual: commit.runs.length,
     });
   }
-  const runs = commit.runs.map(({ streamId }, index): RunAnswer => {
+  const runs = yield* mapped(commit.runs, 0.5, ({ streamId }, index): RunAnswer => {
     const offset = offsets[index] as number;
     if (offset === ANSWER_REFUSED) return { streamId, firstOffset: undefined, refused: true };
     return { streamId, firstOffset: offset < 0 ? undefined : offset };
@@ -167,11 +183,15 @@ export class Watermarks {
     return { run: placed, answer: { streamId, firstOffset: placed.firstOffset } };
   }
 
+  /** No further run of the stream follows. A flush has too many streams to remember them all. */
+  finish(streamId: number): void {
+    if (this.#streams.get(streamId)?.publishers === undefined) this.#streams.delete(streamId);
+  }
+
   /** What the runs placed so far change about publishers. */
-  publisherEvents(): StateEvent[] {
+  *publisherEvents(): Sliced<StateEvent[]> {
     const events: StateEvent[] = [];
-    for (const { publishers } of this.#streams.values())
-      if (publishers !== undefined) events.push(...publishers.events());
+    yield* visit(this.#streams.values(), 3, ({ publishers }) => events.push(...(publishers?.events() ?? [])));
     return events;
   }
 

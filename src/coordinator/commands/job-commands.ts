@@ -1,9 +1,10 @@
+import { atOnce, mapped, type Sliced, visit } from '../../base/slices.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { JOB_KINDS, type Job, type JobInput, type JobPlan, type JobStream, type StreamRange } from '../job.ts';
-import { runsOfObject } from '../queries/object-queries.ts';
-import { describeSettings } from '../queries/stream-queries.ts';
+import { describeSettings, foundRun } from '../queries/stream-queries.ts';
 import type { RunReference } from '../runs.ts';
 import type { StateEvent } from '../state/event.ts';
+import { rowsOfSliced } from '../state/object-rows.ts';
 import type { JobRow, StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import { keyOf, type State } from '../state/state.ts';
@@ -15,13 +16,17 @@ import { coversOffsets } from './retention.ts';
 const INPUTS_MAX = 10_000;
 const LEASE_MAX = 24 * 3_600_000;
 
-export function claimJob(
+export function claimJob(...claim: Parameters<typeof claimJobSliced>): Decision<Job | undefined> {
+  return atOnce(claimJobSliced(...claim));
+}
+
+export function* claimJobSliced(
   state: State,
   worker: string,
   plan: JobPlan,
   leaseMs: number,
   token: string,
-): Decision<Job | undefined> {
+): Sliced<Decision<Job | undefined>> {
   checkLabel(worker, 'the name of a worker');
   checkInteger(leaseMs, 'a lease', 1, LEASE_MAX);
   checkPlan(plan);
@@ -40,7 +45,10 @@ export function claimJob(
       events.push({ type: 'jobEnded', jobId: holder.jobId });
     }
     const { bytes, checksum, generation } = object;
-    inputs.push({ key: keyOf(object), bytes, checksum, generation, runs: runsOfObject(state, object, range) });
+    const objectKey = keyOf(object);
+    const runs = yield* mapped(yield* rowsOfSliced(state, object, range), 2, (row) => foundRun(state, row, objectKey));
+    inputs.push({ key: objectKey, bytes, checksum, generation, runs });
+    yield 4;
     inputNumbers.push(object.number);
   }
   const { kind, hints } = plan;
@@ -48,7 +56,7 @@ export function claimJob(
   const leaseUntil = state.now + leaseMs;
   events.push({ type: 'jobClaimed', jobId, token, kind, worker, leaseUntil, inputs: inputNumbers });
   const keys = new Map(inputNumbers.map((number, index) => [number, plan.inputKeys[index] as string]));
-  const streams = streamsOf(state, inputs, range && keys);
+  const streams = yield* streamsOf(state, inputs, range && keys);
   return decide({ jobId, token, kind, leaseUntil, inputs, streams, hints }, ...events);
 }
 
@@ -69,22 +77,21 @@ export function checkRange(range: StreamRange | undefined): StreamRange | undefi
 }
 
 /** `keys`: those of the inputs by number, if the job is to be told its stretches. */
-function streamsOf(
+function* streamsOf(
   state: State,
   inputs: readonly JobInput[],
   keys: ReadonlyMap<number, string> | undefined,
-): JobStream[] {
+): Sliced<JobStream[]> {
   const ids = new Set<number>();
-  for (const { runs } of inputs) for (const run of runs) ids.add(run.streamId);
-  return [...ids]
-    .sort((left, right) => left - right)
-    .map((streamId) => {
-      const row = state.stream(streamId);
-      const stream = { stream: describeSettings(row), firstOffset: row.firstOffset, nextOffset: row.nextOffset };
-      return keys !== undefined && hasEmptyRun(state, row)
-        ? { ...stream, stretches: stretchesOf(state, row, keys) }
-        : stream;
-    });
+  for (const { runs } of inputs) yield* visit(runs, 0.2, (run) => ids.add(run.streamId));
+  const work = (streamId: number): number => 2 + state.stream(streamId).runs.length / 16;
+  return yield* mapped(Float64Array.from(ids).sort(), work, (streamId) => {
+    const row = state.stream(streamId);
+    const stream = { stream: describeSettings(row), firstOffset: row.firstOffset, nextOffset: row.nextOffset };
+    return keys !== undefined && hasEmptyRun(state, row)
+      ? { ...stream, stretches: stretchesOf(state, row, keys) }
+      : stream;
+  });
 }
 
 function hasEmptyRun(state: State, stream: StreamRow): boolean {

@@ -1,19 +1,21 @@
 /** Applies a committed job: outputs take the place of what is still live of the inputs. */
-import { assert, required } from '../../base/assert.ts';
+import { assert } from '../../base/assert.ts';
+import { type Sliced, visit } from '../../base/slices.ts';
 import type { JobCommitted, RangeCommitted } from './event.ts';
+import { findRow, type JobRows, rowsOfJob } from './input-rows.ts';
 import { endJob, markCommitted, settleObject } from './object-changes.ts';
 import { rowsOf } from './object-rows.ts';
 import {
   endOfReplacement,
   layOutStretch,
+  planWork,
   replaceStretch,
-  RowFinder,
   type Replacement,
   type StreamReplacement,
 } from './replace-runs.ts';
 import type { ObjectRow, StreamRow } from './rows.ts';
 import { addRun } from './run-links.ts';
-import { RUN } from './run-table.ts';
+import { NO_ROW, RUN } from './run-table.ts';
 import type { State } from './state.ts';
 import { reindex } from './stream-index.ts';
 import { wantObjectRewrite } from './stream-runs.ts';
@@ -24,62 +26,84 @@ interface MutablePlan extends StreamReplacement {
   readonly dropped: number[];
 }
 
-/** Groups the parts of a job by stream. Keys whose runs have died are left out. */
-export function planJob(
-  state: State,
-  event: Pick<JobCommitted, 'outputs' | 'dropped'>,
-  finder: RowFinder,
-): Map<number, StreamReplacement> {
-  const plans = new Map<number, MutablePlan>();
-  const planOf = (streamId: number): MutablePlan => {
-    let plan = plans.get(streamId);
-    if (plan === undefined) {
-      plan = { stream: state.stream(streamId), replacements: [], dropped: [] };
-      plans.set(streamId, plan);
-    }
-    return plan;
-  };
-  for (const output of event.outputs) {
-    for (const run of output.runs) {
-      const parents: number[] = [];
-      for (const key of run.parents) {
-        const row = finder.find(key);
-        if (row !== undefined) parents.push(row);
-      }
-      if (parents.length > 0) planOf(run.streamId).replacements.push({ run, parents });
-    }
-  }
-  for (const key of event.dropped) {
-    const row = finder.find(key);
-    if (row !== undefined) planOf(state.runs.get(row, RUN.streamId)).dropped.push(row);
-  }
-  return plans;
+interface PlannedJob {
+  /** By stream id. */
+  readonly plans: ReadonlyMap<number, StreamReplacement>;
+  /** For each output, those of its runs that replace a live one, in the order of their bytes. */
+  readonly outputs: readonly (readonly Replacement[])[];
 }
 
-export function applyJobCommitted(state: State, event: JobCommitted | RangeCommitted): void {
+/** For slicing: what it costs to look up the parents of a run. */
+export function parentsWork({ parents }: { readonly parents: readonly unknown[] }): number {
+  return 2 + parents.length / 2;
+}
+
+/** Groups the parts of a job by stream. Keys whose runs have died are left out. */
+export function* planJob(
+  state: State,
+  event: Pick<JobCommitted, 'outputs' | 'dropped'>,
+  inputs: JobRows,
+): Sliced<PlannedJob> {
+  const plans = new Map<number, MutablePlan>();
+  const outputs: Replacement[][] = [];
+  for (const output of event.outputs) {
+    const replacements: Replacement[] = [];
+    outputs.push(replacements);
+    yield* visit(output.runs, parentsWork, (run) => {
+      const rows = run.parents.map((key) => findRow(inputs, key) ?? NO_ROW);
+      const parents = rows.includes(NO_ROW) ? rows.filter((row) => row !== NO_ROW) : rows;
+      if (parents.length === 0) return;
+      const replacement = { run, parents, row: NO_ROW };
+      replacements.push(replacement);
+      const plan = plans.get(run.streamId);
+      if (plan !== undefined) plan.replacements.push(replacement);
+      else plans.set(run.streamId, { stream: state.stream(run.streamId), replacements: [replacement], dropped: [] });
+    });
+  }
+  yield* visit(event.dropped, 1, (key) => {
+    const row = findRow(inputs, key);
+    if (row === undefined) return;
+    const stream = state.stream(state.runs.get(row, RUN.streamId));
+    const plan = plans.get(stream.streamId);
+    if (plan !== undefined) plan.dropped.push(row);
+    else plans.set(stream.streamId, { stream, replacements: [], dropped: [row] });
+  });
+  return { plans, outputs };
+}
+
+export function* applyJobCommitted(state: State, event: JobCommitted | RangeCommitted): Sliced<void> {
   const job = state.job(event.jobId);
   const inputs = job.inputs.map((number) => state.objects.get(number)).filter((object) => object !== undefined);
   const rewriteBy = inputs.reduce((least, object) => Math.min(least, object.rewriteBy ?? Infinity), Infinity);
   const range = event.type === 'rangeCommitted' ? event.range : undefined;
-  const plans = planJob(state, event, new RowFinder(state, range));
-  if (range !== undefined) for (const plan of plans.values()) dateCopies(state, plan);
-  const stretches = [...plans.values()].map((plan) => ({ plan, stretch: layOutStretch(state, plan) }));
-  const rows = makeRows(state, event, plans);
-  for (const { plan, stretch } of stretches) {
-    assert(typeof stretch !== 'string', 'a committed job leaves no gap');
-    replaceStretch(state, plan, stretch, (replacement) => {
-      return required(rows.get(replacement.run), 'every replacing run has a row');
+  const { plans, outputs } = yield* planJob(state, event, yield* rowsOfJob(state, job, range));
+  for (const [index, output] of event.outputs.entries()) {
+    const object = state.object(output.objectNumber);
+    yield* markCommitted(state, object, output);
+    yield* visit(outputs[index] ?? [], 1, (replacement) => {
+      replacement.row = addRun(state, object, replacement.run, endOfReplacement(state, replacement));
     });
   }
+  yield* visit(
+    plans.values(),
+    (plan) => 2 * planWork(plan),
+    (plan) => {
+      if (range !== undefined) dateCopies(state, plan);
+      const stretch = layOutStretch(state, plan);
+      assert(typeof stretch !== 'string', 'a committed job leaves no gap');
+      replaceStretch(state, plan, stretch);
+      reindex(state, plan.stream.streamId);
+    },
+  );
   for (const output of event.outputs) {
     const object = state.object(output.objectNumber);
     if (rewriteBy !== Infinity && mayHoldDeadBytes(state, object, output)) object.rewriteBy = rewriteBy;
     settleObject(state, object);
+    yield output.runs.length / 4;
   }
   for (const object of inputs) {
     assert(range !== undefined || object.liveBytes === 0, 'a job covers every live run of its inputs');
   }
-  reindex(state, plans.keys());
   endJob(state, event.jobId);
   state.finishedJobs.set(job.jobId, { jobId: job.jobId, token: job.token, finishedAt: state.now });
 }
@@ -90,28 +114,6 @@ function dateCopies(state: State, { stream, replacements }: StreamReplacement): 
   for (const { parents } of replacements) {
     for (const row of parents) wantObjectRewrite(state, stream, state.object(state.runs.get(row, RUN.objectNumber)));
   }
-}
-
-/** Commits the outputs and makes the rows of those runs that replace a live one, in the order of their bytes. */
-function makeRows(
-  state: State,
-  event: Pick<JobCommitted, 'outputs'>,
-  plans: ReadonlyMap<number, StreamReplacement>,
-): Map<object, number> {
-  const ends = new Map<object, number>();
-  for (const plan of plans.values()) {
-    for (const replacement of plan.replacements) ends.set(replacement.run, endOfReplacement(state, replacement));
-  }
-  const rows = new Map<object, number>();
-  for (const output of event.outputs) {
-    const object = state.object(output.objectNumber);
-    markCommitted(state, object, output);
-    for (const run of output.runs) {
-      const endOffset = ends.get(run);
-      if (endOffset !== undefined) rows.set(run, addRun(state, object, run, endOffset));
-    }
-  }
-  return rows;
 }
 
 /** Some of the output died between the claim and the commit, or is cut by a log start or a truncation. */

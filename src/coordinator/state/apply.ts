@@ -1,5 +1,6 @@
 /** Applies events. What can be wrong with an event was judged before it was written: here are asserts only. */
 import { assert, required } from '../../base/assert.ts';
+import { atOnce, type Sliced, visit } from '../../base/slices.ts';
 import type { FlushedSlot, Truncation } from '../coordinator.ts';
 import { applyJobCommitted } from './apply-job.ts';
 import type { StateEvent } from './event.ts';
@@ -9,12 +10,14 @@ import { ANSWER_DELETED, ANSWER_REFUSED, newObjectRow } from './rows.ts';
 import { addRun } from './run-links.ts';
 import type { State } from './state.ts';
 import { markPublishers, storeOffsets } from './references.ts';
-import { reindexAfter } from './stream-index.ts';
+import { reindex } from './stream-index.ts';
 import { appendRun, dropRuns, trimRuns, truncateRuns, wantObjectRewrite } from './stream-runs.ts';
 
 type EventOf<Type extends StateEvent['type']> = Extract<StateEvent, { readonly type: Type }>;
 
-const CHANGES: { readonly [Type in StateEvent['type']]: (state: State, event: EventOf<Type>) => void } = {
+type SmallType = Exclude<StateEvent['type'], 'objectCommitted' | 'jobCommitted' | 'rangeCommitted'>;
+
+const CHANGES: { readonly [Type in SmallType]: (state: State, event: EventOf<Type>) => void } = {
   streamCreated: createStream,
   streamConfigured: (state, { streamId, config }) => state.setConfig(state.stream(streamId), config),
   metadataSet: (state, { streamId, metadata }) => state.setMetadata(state.stream(streamId), metadata),
@@ -24,7 +27,6 @@ const CHANGES: { readonly [Type in StateEvent['type']]: (state: State, event: Ev
   trimsDropped: (state, { streamId }) => state.endPendingTrims(state.stream(streamId), Infinity),
   streamTruncated: truncateStream,
   objectsReserved: reserveObjects,
-  objectCommitted: commitObject,
   batchesJudged: keepBatchAnswers,
   offsetsStored: (state, event) => storeOffsets(state.stream(event.streamId), event),
   publishersMarked: (state, event) => markPublishers(state.stream(event.streamId), event),
@@ -34,17 +36,27 @@ const CHANGES: { readonly [Type in StateEvent['type']]: (state: State, event: Ev
   jobClaimed: claimJob,
   jobRenewed: (state, { jobId, leaseUntil }) => (state.job(jobId).leaseUntil = leaseUntil),
   jobEnded: (state, { jobId }) => endJob(state, jobId),
-  jobCommitted: applyJobCommitted,
-  rangeCommitted: applyJobCommitted,
   tombstonesForgotten: forgetTombstones,
 };
 
 /** Changes `state` by one event. Events of one moment share `state.now`, which `advanceTime` has set. */
 export function apply(state: State, event: StateEvent): void {
+  atOnce(applySliced(state, event));
+}
+
+/** Between its slices the state is inconsistent, and nobody may look at it. */
+export function* applySliced(state: State, event: StateEvent): Sliced<void> {
+  if (event.type === 'objectCommitted') return yield* commitObject(state, event);
+  if (event.type === 'jobCommitted' || event.type === 'rangeCommitted') return yield* applyJobCommitted(state, event);
+  const runsBefore = state.runs.count;
   const change = CHANGES[event.type] as (state: State, event: StateEvent) => void;
   change(state, event);
-  if ('streamId' in event) state.edits += 1;
-  reindexAfter(state, event);
+  if (event.type === 'streamConfigured') state.reconfigurations += 1;
+  if ('streamId' in event) {
+    state.edits += 1;
+    reindex(state, event.streamId);
+  }
+  yield 3 + runsBefore - state.runs.count;
 }
 
 /** Sets the time of the events that follow. */
@@ -75,40 +87,41 @@ function reserveObjects(state: State, event: EventOf<'objectsReserved'>): void {
   state.nextObjectNumber = event.firstNumber + event.count;
 }
 
-function commitObject(state: State, event: EventOf<'objectCommitted'>): void {
+function* commitObject(state: State, event: EventOf<'objectCommitted'>): Sliced<void> {
   const object = state.object(event.objectNumber);
-  markCommitted(state, object, event);
-  for (const truncation of event.truncations) {
-    truncateStream(state, truncation);
-  }
+  yield* markCommitted(state, object, event);
+  yield* visit(event.truncations, 4, (truncation) => truncateStream(state, truncation));
   let asAsked = !event.relative && event.refused.length === 0;
   const refused = new Set(event.refused);
   const answer: number[] = [];
-  for (const [index, run] of event.runs.entries()) {
+  yield* visit(event.runs, 1.5, (run, index) => {
     const stream = state.streams.get(run.streamId);
     if (stream === undefined) {
       assert(run.streamId < state.nextStreamId, 'a run of an unknown stream is of a deleted one');
       asAsked = false;
       answer.push(ANSWER_DELETED);
       if (refused.has(index)) object.rewriteBy = state.now;
-      continue;
+      return;
     }
     if (refused.has(index)) {
       answer.push(ANSWER_REFUSED);
       wantObjectRewrite(state, stream, object);
-      continue;
+      return;
     }
     answer.push(run.firstOffset);
     appendRun(state, stream, addRun(state, object, run, run.nextOffset));
-  }
+  });
   // Only now: the death of its only run so far would make the object deleting.
-  for (const { streamId } of state.trimming.size > 0 ? event.runs : []) {
+  yield* visit(state.trimming.size > 0 ? event.runs : [], 1, ({ streamId }) => {
     const stream = state.streams.get(streamId);
     if (stream !== undefined) applyPendingTrims(state, stream);
-  }
+  });
   if (!asAsked) object.answer = answer;
   if (event.wal !== undefined) advanceLane(state, event.wal);
   settleObject(state, object);
+  for (const parts of state.indexes.size > 0 ? [event.truncations, event.runs] : []) {
+    yield* visit(parts, 1, ({ streamId }) => reindex(state, streamId));
+  }
 }
 
 function keepBatchAnswers(state: State, { objectNumber, answer }: EventOf<'batchesJudged'>): void {

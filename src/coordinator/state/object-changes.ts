@@ -1,16 +1,17 @@
 /** Changes of an object's state, with the totals that follow them. */
 import { assert } from '../../base/assert.ts';
+import { type Sliced, visit } from '../../base/slices.ts';
 import type { ObjectState } from '../coordinator.ts';
 import type { ObjectCommitted } from './event.ts';
 import type { ObjectRow } from './rows.ts';
 import type { State } from './state.ts';
 
 /** A reserved object becomes committed, before its runs are added. */
-export function markCommitted(
+export function* markCommitted(
   state: State,
   object: ObjectRow,
   facts: Pick<ObjectCommitted, 'bytes' | 'checksum' | 'generation' | 'runs'>,
-): void {
+): Sliced<void> {
   assert(object.state === 'reserved', 'an object is committed once');
   object.bytes = facts.bytes;
   object.checksum = facts.checksum;
@@ -18,11 +19,11 @@ export function markCommitted(
   object.committedAt = state.now;
   let first = Infinity;
   let last = -Infinity;
-  for (const run of facts.runs) {
-    if (run.records === 0) continue;
+  yield* visit(facts.runs, 0.2, (run) => {
+    if (run.records === 0) return;
     first = Math.min(first, run.firstTimestamp);
     last = Math.max(last, run.lastTimestamp);
-  }
+  });
   object.firstTimestamp = first === Infinity ? 0 : first;
   object.lastTimestamp = last === -Infinity ? 0 : last;
   moveObject(state, object, 'committed', state.now);

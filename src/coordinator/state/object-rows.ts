@@ -1,4 +1,6 @@
 /** Walks the live runs of an object. Segments are sorted by stream, so a walk over some streams can end early. */
+import { atOnce, type Sliced } from '../../base/slices.ts';
+import { small } from '../../record/run-columns.ts';
 import type { StreamRange } from '../job.ts';
 import type { ObjectRow } from './rows.ts';
 import { NO_ROW, RUN } from './run-table.ts';
@@ -19,16 +21,24 @@ export function noteOrder({ runs }: State, object: ObjectRow, row: number): void
   if (!ascends) unsorted.add(object);
 }
 
-/** The live runs of the streams in `range`, by default of all. */
-export function rowsOf({ runs }: State, object: ObjectRow, range?: StreamRange): number[] {
+/** The live runs of the streams in `range`, by default of all, in the order of their bytes. */
+export function rowsOf(state: State, object: ObjectRow, range?: StreamRange): number[] {
+  return atOnce(rowsOfSliced(state, object, range));
+}
+
+export function* rowsOfSliced({ runs }: State, object: ObjectRow, range?: StreamRange): Sliced<number[]> {
   const { from, to } = range ?? { from: 0, to: Infinity };
   const end = unsorted.has(object) ? Infinity : to;
   const rows: number[] = [];
+  let walked = 0;
   for (let row = object.firstRun; row !== NO_ROW; row = runs.get(row, RUN.nextInObject)) {
     const streamId = runs.get(row, RUN.streamId);
     if (streamId >= end) break;
-    if (streamId >= from && streamId < to) rows.push(row);
+    if (streamId >= from && streamId < to) rows.push(small(row));
+    if (++walked % 64 === 0) yield 16;
   }
+  if (unsorted.has(object))
+    rows.sort((left, right) => runs.get(left, RUN.byteOffset) - runs.get(right, RUN.byteOffset));
   return rows;
 }
 
@@ -38,7 +48,7 @@ export function pageOfRows(state: State, object: ObjectRow, fromByte: number, co
   const byteOf = (row: number): number => runs.get(row, RUN.byteOffset);
   if (unsorted.has(object)) {
     const rest = rowsOf(state, object).filter((row) => byteOf(row) >= fromByte);
-    return rest.sort((left, right) => byteOf(left) - byteOf(right)).slice(0, count);
+    return rest.slice(0, count);
   }
   const end = pageEnds.get(object);
   // The row may have been freed, or given to another run.

@@ -2,7 +2,7 @@
  * Finds the streams whose time has come without visiting the others. An index is built in one pass when it is first
  * asked for, and follows the events from then on.
  */
-import type { StateEvent } from './event.ts';
+import { atOnce, type Sliced, visit } from '../../base/slices.ts';
 import type { StreamRow } from './rows.ts';
 
 /** What an index orders by; `Infinity` leaves the stream out. Only an event of the stream may change it. */
@@ -12,7 +12,6 @@ export type StreamKey<State = never> = (state: State, stream: StreamRow) => numb
 interface Indexed {
   readonly streams: Pick<ReadonlyMap<number, StreamRow>, 'get'> & { values(): Iterable<StreamRow> };
   readonly indexes: Map<StreamKey, StreamIndex>;
-  reconfigurations: number;
 }
 
 const BLOCK_STREAMS = 256;
@@ -74,37 +73,30 @@ export function indexBy<State extends Indexed>(
   keyOf: StreamKey<State>,
   keyed?: Iterable<StreamRow>,
 ): StreamIndex {
-  let index = state.indexes.get(keyOf);
-  if (index !== undefined) return index;
-  index = new StreamIndex();
-  for (const stream of keyed ?? state.streams.values()) {
+  return state.indexes.get(keyOf) ?? atOnce(buildIndex(state, keyOf, keyed));
+}
+
+/** Makes sure that `indexBy` has nothing to build. */
+export function* buildIndex<State extends Indexed>(
+  state: State,
+  keyOf: StreamKey<State>,
+  keyed?: Iterable<StreamRow>,
+): Sliced<StreamIndex> {
+  const known = state.indexes.get(keyOf);
+  if (known !== undefined) return known;
+  const index = new StreamIndex();
+  yield* visit(keyed ?? state.streams.values(), 1, (stream) => {
     const key = keyOf(state, stream);
     if (key < Infinity) index.set(stream.streamId, key);
-  }
+  });
   state.indexes.set(keyOf, index);
   return index;
 }
 
-/** Brings the indexes up to date with streams that have changed, or were deleted. */
-export function reindex(state: Indexed, streamIds: Iterable<number>): void {
-  for (const streamId of streamIds) {
-    const stream = state.streams.get(streamId);
-    for (const [keyOf, index] of state.indexes) {
-      index.set(streamId, stream === undefined ? Infinity : (keyOf as StreamKey<Indexed>)(state, stream));
-    }
-  }
-}
-
-/** After an event was applied. A job reindexes its streams itself, since its event does not name them all. */
-export function reindexAfter(state: Indexed, event: StateEvent): void {
-  if (event.type === 'streamConfigured') state.reconfigurations += 1;
-  if (state.indexes.size === 0) return;
-  if ('streamId' in event) reindex(state, [event.streamId]);
-  if (event.type !== 'objectCommitted') return;
-  for (const parts of [event.truncations, event.runs]) {
-    reindex(
-      state,
-      parts.map(({ streamId }) => streamId),
-    );
+/** Brings the indexes up to date with a stream that has changed, or was deleted. */
+export function reindex(state: Indexed, streamId: number): void {
+  const stream = state.streams.get(streamId);
+  for (const [keyOf, index] of state.indexes) {
+    index.set(streamId, stream === undefined ? Infinity : (keyOf as StreamKey<Indexed>)(state, stream));
   }
 }
