@@ -31,6 +31,15 @@ const MANY = `CREATE TABLE IF NOT EXISTS records
   (id INTEGER PRIMARY KEY, stream INTEGER NOT NULL, sequence INTEGER NOT NULL, value BLOB NOT NULL,
   UNIQUE (stream, sequence))`;
 
+export function openDatabase(dir: string, table: string = MANY): Database {
+  const Database = loadPackage<Sqlite>('better-sqlite3');
+  const database = new Database(join(dir, 'log.sqlite'));
+  database.pragma('journal_mode = WAL');
+  database.pragma('synchronous = FULL');
+  database.exec(table);
+  return database;
+}
+
 export const betterSqlite3: Peer = {
   name: 'better-sqlite3',
   packages: ['better-sqlite3'],
@@ -41,11 +50,7 @@ export const betterSqlite3: Peer = {
   // The writer numbers the records, and the unique index refuses a number that is taken.
   conditions: true,
   open: async ({ dir, streams, acknowledged }) => {
-    const Database = loadPackage<Sqlite>('better-sqlite3');
-    const database = new Database(join(dir, 'log.sqlite'));
-    database.pragma('journal_mode = WAL');
-    database.pragma('synchronous = FULL');
-    database.exec(streams === 1 ? SINGLE : MANY);
+    const database = openDatabase(dir, streams === 1 ? SINGLE : MANY);
     const insert = database.prepare(
       streams === 1
         ? 'INSERT INTO records (sequence, value) VALUES (?, ?)'

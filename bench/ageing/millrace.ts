@@ -1,0 +1,79 @@
+/** millrace with its default options. */
+import { pathToFileURL } from 'node:url';
+import type * as Millrace from '../../src/index.ts';
+import { MIB } from '../../src/limits/limits.ts';
+import { entryIn } from '../peers/adapters/millrace.ts';
+import { type Engine, KEYS, type Reader, type Reading, type Scenario, type Writer } from './scenario.ts';
+
+const APPENDS_AT_ONCE = 1_000;
+/** Beyond this many streams, an application would not keep a handle for each. */
+const HANDLES_MAX = 100_000;
+const PEAK_FACTOR = 3;
+
+export async function millraceEngine(scenario: Scenario): Promise<Engine> {
+  const { checkout, dir } = scenario;
+  const { open } = (await import(pathToFileURL(entryIn(checkout)).href)) as typeof Millrace;
+  return {
+    writer: async () => writerOf(await open({ dir }), scenario),
+    reader: async () => readerOf(await open({ dir, readOnly: true })),
+  };
+}
+
+/** The runs of the store, and how many it may have at rest. */
+function runsOf(store: Millrace.Store): { runs: number; bound: number } {
+  const { runs, streams, committedBytes } = store.stats().objects;
+  return { runs, bound: 100_000 + 6 * streams + Math.floor(committedBytes / MIB) };
+}
+
+function writerOf(store: Millrace.Store, { shape, streams }: Scenario): Writer {
+  const handles = new Map<number, Millrace.Stream>();
+  const appendTo = (handle: Millrace.Stream, { sequence, value }: Reading): Promise<number> =>
+    shape === 'keyed' ? handle.append(value, { key: `sensor-${sequence % KEYS}` }) : handle.append(value);
+  const openAndAppend = async (reading: Reading): Promise<number> => {
+    const handle = await store.stream(`device-${reading.stream}`, shape === 'keyed' ? { cleanup: 'compact' } : {});
+    if (streams <= HANDLES_MAX) handles.set(reading.stream, handle);
+    return appendTo(handle, reading);
+  };
+  let peak = runsOf(store);
+  return {
+    async round(readings) {
+      const pending: Promise<number>[] = [];
+      for (const reading of readings) {
+        const handle = handles.get(reading.stream);
+        pending.push(handle === undefined ? openAndAppend(reading) : appendTo(handle, reading));
+        if (pending.length === APPENDS_AT_ONCE) await Promise.all(pending.splice(0));
+      }
+      await Promise.all(pending);
+      await store.flush();
+      const now = runsOf(store);
+      if (now.runs > peak.runs) peak = now;
+    },
+    async maintain() {
+      await store.compact();
+    },
+    async close() {
+      const rest = runsOf(store);
+      const { flush, compaction } = store.stats();
+      await store.close();
+      return {
+        restRuns: rest.runs,
+        restBound: rest.bound,
+        peakRuns: peak.runs,
+        peakBound: PEAK_FACTOR * peak.bound,
+        writeAmplification: 1 + compaction!.writtenBytes / flush!.storedBytes,
+      };
+    },
+  };
+}
+
+function readerOf(store: Millrace.Store): Reader {
+  return {
+    async read(stream) {
+      const handle = await store.stream(`device-${stream}`);
+      let bytes = 0;
+      for await (const { value } of handle.read({ from: 'first' })) bytes += value?.length ?? 0;
+      return bytes;
+    },
+    close: () => store.close(),
+  };
+}

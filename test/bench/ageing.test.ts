@@ -1,0 +1,26 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { measure } from '../../bench/ageing/measure.ts';
+import { parseAgeingOptions } from '../../bench/ageing/options.ts';
+import { ageingText } from '../../bench/ageing/output.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
+
+test('the ageing benchmark lets time pass, counts runs, and judges the oldest store', async (t) => {
+  const directory = temporaryDirectory();
+  t.after(() => directory.remove());
+  const options = parseAgeingOptions(['--streams', '20', '--dir', directory.path]);
+  const result = await measure({ ...options, engine: 'millrace', readings: 3 });
+  assert.deepEqual([result.peakRuns, result.restRuns, result.restBound], [60, 20, 100_120]);
+  assert.ok(result.writeAmplification! > 1);
+  const older = { ...result, readings: 30, restRuns: 100_121, firstRead: 3 * result.firstRead };
+  const text = ageingText([result, older, { ...older, engine: 'sqlite', diskBytes: 1 }]);
+  for (const row of ['runs at rest', 'open and', 'disk']) assert.match(text, new RegExp(`${row}.* missed`));
+  for (const row of ['runs at the peak', 'memory', 'read one']) assert.match(text, new RegExp(`${row}.* met`));
+  assert.doesNotMatch(ageingText([result]), /SQLite|2x/);
+});
+
+test('the ageing benchmark names a wrong option', () => {
+  for (const option of ['--shape', '--engines', '--readings', '--streams', '--per-round']) {
+    assert.throws(() => parseAgeingOptions([option, 'x']), new RegExp(`${option} must be`));
+  }
+});
