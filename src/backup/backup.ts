@@ -6,12 +6,11 @@
 import type { Clock } from '../base/clock.ts';
 import { bytesEqual } from '../base/bytes.ts';
 import type { ImageObject, StateFacts, StateImage } from '../coordinator/manifest/image.ts';
-import { factsOf } from '../coordinator/manifest/image.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { checkedDelete } from '../object/checked-delete.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
 import { SegmentReader } from '../segment/reader.ts';
-import { type BackupPlace, listBackups, readHead, readState } from './catalogue.ts';
+import { type BackupPlace, listBackups, readHead, readKeys } from './catalogue.ts';
 import { type CopyOptions, copyAll } from './copier.ts';
 import type { CopyJob, CopyRunner } from './copy-job.ts';
 import { BACKUP_HEAD_BYTES, backupKey, type BackupHead, encodeHead, SEGMENT_PREFIX } from './format.ts';
@@ -177,7 +176,7 @@ async function findPresent(
   if (latest !== undefined) {
     const head = await readHead(place, latest);
     if (!bytesEqual(head.storeId, storeId)) throw foreignTarget(head.storeId, storeId);
-    for (const { key } of factsOf(await readState(target, head)).objects) named.add(key);
+    for (const key of await readKeys(target, head)) named.add(key);
   }
   const present = new Map<string, Trust>();
   for await (const { key, bytes } of target.list(SEGMENT_PREFIX)) present.set(key, { bytes, named: named.has(key) });
@@ -221,7 +220,7 @@ async function removeOld(
   if (heads.error !== undefined) return { removedBackups: heads.gone.length, deletionError: heads.error };
   const named = new Set(latest.objects.map(({ key }) => key));
   for (const number of numbers.slice(old.length, -1)) {
-    for (const { key } of factsOf(await readState(target, await readHead(place, number))).objects) named.add(key);
+    for (const key of await readKeys(target, await readHead(place, number))) named.add(key);
   }
   const unnamed: string[] = [];
   for await (const { key } of target.list(SEGMENT_PREFIX)) if (!named.has(key)) unnamed.push(key);

@@ -1,7 +1,7 @@
 /** The backups in a target: found, read, and held against their checksums. */
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
-import { decodeImage } from '../coordinator/manifest/image.ts';
+import { decodeImage, decodeImageKeys } from '../coordinator/manifest/image.ts';
 import type { WindowSource } from '../coordinator/manifest/file-window.ts';
 import type { State } from '../coordinator/state/state.ts';
 import { BACKUP_HEAD_BYTES, BACKUP_PREFIX, backupKey, type BackupHead, decodeHead, parseBackupKey } from './format.ts';
@@ -41,6 +41,12 @@ export async function readState(target: ObjectStore, { number, storeId, imageByt
   const key = backupKey(number);
   const size = BACKUP_HEAD_BYTES + imageBytes;
   return decodeImage(asFile(target, key), size, { storeId, number, position: BACKUP_HEAD_BYTES });
+}
+
+/** The keys of the segments that a backup needs. */
+export function readKeys(target: ObjectStore, { number, storeId, imageBytes }: BackupHead): Promise<string[]> {
+  const place = { storeId, number, position: BACKUP_HEAD_BYTES };
+  return decodeImageKeys(asFile(target, backupKey(number)), BACKUP_HEAD_BYTES + imageBytes, place);
 }
 
 function asFile(target: ObjectStore, key: string): WindowSource {

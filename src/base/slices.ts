@@ -66,3 +66,35 @@ export function* mapped<Item, Result>(
   yield* visit(items, work, (item, index) => results.push(map(item, index)));
   return results;
 }
+
+/** Hands the result to `done`: before it returns if one slice is enough, and otherwise before its promise resolves. */
+export function startSlices<Result>(work: Sliced<Result>, done: (result: Result) => void): Promise<void> | undefined {
+  const slicer = new Slicer();
+  for (let step = work.next(); ; step = work.next()) {
+    if (step.done === true) {
+      done(step.value);
+      return undefined;
+    }
+    const pause = slicer.spend(step.value);
+    if (pause !== undefined) return pause.then(() => inSlices(work)).then(done);
+  }
+}
+
+/** A stable merge sort. Returns a new array. */
+export function* sorted<Item>(items: readonly Item[], compare: (left: Item, right: Item) => number): Sliced<Item[]> {
+  if (items.length <= YIELD_WORK) {
+    yield items.length;
+    return items.toSorted(compare);
+  }
+  const left = yield* sorted(items.slice(0, items.length >>> 1), compare);
+  const right = yield* sorted(items.slice(left.length), compare);
+  const merged = left.concat(right);
+  yield merged.length / 64;
+  if (compare(left.at(-1) as Item, right[0] as Item) <= 0) return merged;
+  for (let low = 0, high = 0, at = 0; low < left.length; at += 1) {
+    const takesLeft = high === right.length || compare(left[low] as Item, right[high] as Item) <= 0;
+    merged[at] = (takesLeft ? left[low++] : right[high++]) as Item;
+    if (at % YIELD_WORK === 0) yield YIELD_WORK / 4;
+  }
+  return merged;
+}

@@ -5,17 +5,18 @@
 import { systemClock, type Clock } from '../base/clock.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { systemRandom, type Random } from '../base/random.ts';
+import { mapped } from '../base/slices.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
-import { commitBatches } from './commands/commit-batches.ts';
-import { commitJob } from './commands/commit-job.ts';
-import { commitObject } from './commands/commit-object.ts';
+import { commitBatchesSliced } from './commands/commit-batches.ts';
+import { commitJobSliced } from './commands/commit-job.ts';
+import { commitObjectSliced } from './commands/commit-object.ts';
 import type { Decision } from './commands/decision.ts';
 import { findStreamRow } from './commands/decision.ts';
-import { claimJob, releaseJob, renewJob } from './commands/job-commands.ts';
+import { claimJobSliced, releaseJob, renewJob } from './commands/job-commands.ts';
 import { abortObject, advanceFlushed, confirmDeleted, expire, reserveObjects } from './commands/object-commands.ts';
 import { storeOffsets, trackedOffsets } from './commands/offset-commands.ts';
-import { enforceRetention, streamsWithExcessRuns } from './commands/retention.ts';
+import { enforceRetentionSliced, streamsWithExcessRuns } from './commands/retention.ts';
 import {
   configureStream,
   createStream,
@@ -83,7 +84,7 @@ import {
   streamTotals,
 } from './queries/stream-queries.ts';
 import { answerTo } from './many-runs.ts';
-import { violations } from './state/invariants.ts';
+import { violationsSliced } from './state/invariants.ts';
 import type { PendingTrim } from './state/rows.ts';
 import type { State } from './state/state.ts';
 import { WritingLedger } from './writing-ledger.ts';
@@ -167,7 +168,7 @@ export class EmbeddedCoordinator implements Coordinator {
   }
 
   streams(filter: StreamFilter = {}): Promise<StreamDescription[]> {
-    return this.#ledger.read((state) => listStreams(state, filter));
+    return this.#ledger.scan((state) => listStreams(state, filter));
   }
 
   reserveObjects(count: number): Promise<Reservation> {
@@ -175,11 +176,11 @@ export class EmbeddedCoordinator implements Coordinator {
   }
 
   commitObject(commit: ObjectCommit): Promise<CommitAnswer> {
-    return this.#ledger.change((state) => commitObject(state, commit));
+    return this.#ledger.change((state) => commitObjectSliced(state, commit));
   }
 
   commitBatches(commit: BatchCommit): Promise<BatchCommitAnswer> {
-    return this.#ledger.change((state) => commitBatches(state, commit));
+    return this.#ledger.change((state) => commitBatchesSliced(state, commit));
   }
 
   abortObject(key: string): Promise<boolean> {
@@ -262,13 +263,14 @@ export class EmbeddedCoordinator implements Coordinator {
   }
 
   enforceRetention(streamId?: number, limits: { readonly maxRuns?: number } = {}): Promise<RetentionResult> {
-    return this.#ledger.change((state) => enforceRetention(state, streamId, limits));
+    return this.#ledger.change((state) => enforceRetentionSliced(state, streamId, limits));
   }
 
   dueStreams(unit: 'runs' | 'records'): Promise<number[]> {
-    return this.#ledger.read((state, now) =>
-      unit === 'runs' ? [...streamsWithExcessRuns(state, now)] : streamsWithExpiredRecords(state, now),
-    );
+    return this.#ledger.scan(function* (state, now) {
+      const due = unit === 'runs' ? yield* streamsWithExcessRuns(state, now) : streamsWithExpiredRecords(state, now);
+      return yield* mapped(due, 0.2, (streamId) => streamId);
+    });
   }
 
   streamRules(): Promise<StreamRules> {
@@ -310,7 +312,7 @@ export class EmbeddedCoordinator implements Coordinator {
   }
 
   claimJob(worker: string, plan: JobPlan, leaseMs: number): Promise<Job | undefined> {
-    return this.#ledger.change((state) => claimJob(state, worker, plan, leaseMs, this.#token()));
+    return this.#ledger.change((state) => claimJobSliced(state, worker, plan, leaseMs, this.#token()));
   }
 
   renewJob(jobId: number, token: string, leaseMs: number): Promise<boolean> {
@@ -318,7 +320,7 @@ export class EmbeddedCoordinator implements Coordinator {
   }
 
   commitJob(commit: CommitJob): Promise<JobAnswer> {
-    return this.#ledger.change((state) => commitJob(state, commit));
+    return this.#ledger.change((state) => commitJobSliced(state, commit));
   }
 
   releaseJob(jobId: number, token: string): Promise<boolean> {
@@ -364,7 +366,7 @@ export class EmbeddedCoordinator implements Coordinator {
   /** The durable state at this instant, as the image of that number which begins at `position` of what holds it. */
   image(number: number, position: number): Promise<StateImage> {
     const { storeId } = this;
-    return this.#ledger.read((state) => imageOf(state, { storeId, number, position }));
+    return this.#ledger.scan((state) => imageOf(state, { storeId, number, position }));
   }
 
   /** For backups: whether the catalogue changes beside the flushes, and what a copy of it takes. */
@@ -385,7 +387,7 @@ export class EmbeddedCoordinator implements Coordinator {
   }
 
   verify(): Promise<string[]> {
-    return this.#ledger.read(violations);
+    return this.#ledger.scan(violationsSliced);
   }
 
   close(): Promise<void> {

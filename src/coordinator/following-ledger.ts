@@ -1,15 +1,21 @@
 /** Follows the manifest of another process, without writing or truncating anything. */
 import type { Clock } from '../base/clock.ts';
 import { Turns } from '../base/turns.ts';
+import type { Sliced } from '../base/slices.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { Ledger, Query } from './ledger.ts';
 import { loadManifest, readCurrent, type LoadedManifest } from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
+import { StateGate } from './state-gate.ts';
+import { fitsTwice } from './state/stream-limit.ts';
 
 export class FollowingLedger implements Ledger {
   readonly #place: ManifestPlace;
   readonly #clock: Clock;
-  #loaded: LoadedManifest;
+  /** Absent while it makes room for its successor, and after that has failed to load. */
+  #loaded: LoadedManifest | undefined;
+  #loadFailure: unknown;
+  readonly #gate: StateGate = new StateGate();
   #closed = false;
   readonly #refreshes = new Turns();
   /** The refresh that has not started yet, shared by the callers that came too late for the one under way. */
@@ -38,6 +44,16 @@ export class FollowingLedger implements Ledger {
 
   async read<Answer>(query: Query<Answer>): Promise<Answer> {
     this.#refuseClosed();
+    return this.#gate.read(() => this.#ask(query));
+  }
+
+  async scan<Answer>(query: Query<Sliced<Answer>>): Promise<Answer> {
+    this.#refuseClosed();
+    return this.#gate.scan(() => this.#ask(query));
+  }
+
+  #ask<Answer>(query: Query<Answer>): Answer {
+    if (this.#loaded === undefined) throw this.#loadFailure;
     const { state } = this.#loaded;
     return query(state, Math.max(state.now, Math.floor(this.#clock.now())));
   }
@@ -55,24 +71,37 @@ export class FollowingLedger implements Ledger {
     if (this.#closed) return;
     this.#closed = true;
     await this.#refreshes.settled();
-    await this.#loaded.logHandle.close();
+    await this.#loaded?.logHandle.close();
   }
 
   async #follow(): Promise<void> {
     const current = await readCurrent(this.#place);
-    if (current?.fileNumber !== this.#loaded.fileNumber) {
-      const before = this.#loaded;
-      this.#loaded = await loadManifest(this.#place, 'read');
-      await before.logHandle.close();
-      return;
-    }
+    if (this.#loaded === undefined || current?.fileNumber !== this.#loaded.fileNumber) return this.#reload();
     const { replay } = this.#loaded;
     try {
-      await replay.advance(Infinity);
+      await replay.advance(Infinity, this.#gate);
     } catch (error) {
       if (!isMillraceError(error, 'ERR_MILLRACE_MANIFEST_CORRUPT')) throw error;
       // A block caught half written looks damaged once its successor is there; by now it is whole, or it is damaged.
-      await replay.advance(Infinity);
+      await replay.advance(Infinity, this.#gate);
+    }
+  }
+
+  /** Reads go on with the old state meanwhile, if the heap has room for both. */
+  async #reload(): Promise<void> {
+    const logHandle = this.#loaded?.logHandle;
+    if (this.#loaded === undefined || !fitsTwice(this.#loaded.state)) {
+      await this.#gate.shut();
+      this.#loaded = undefined;
+    }
+    try {
+      this.#loaded = await loadManifest(this.#place, 'read');
+    } catch (error) {
+      this.#loadFailure = error;
+      throw error;
+    } finally {
+      await this.#gate.open();
+      if (this.#loaded?.logHandle !== logHandle) await logHandle?.close();
     }
   }
 

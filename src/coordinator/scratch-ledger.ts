@@ -1,18 +1,23 @@
 /** A ledger of a private copy of the state. Nothing of it is written anywhere, and its time stands still. */
-import type { Command } from './commands/decision.ts';
-import type { Ledger, Query } from './ledger.ts';
-import { apply } from './state/apply.ts';
+import { inSlices, type Sliced } from '../base/slices.ts';
+import { Turns } from '../base/turns.ts';
+import { judging, type SlicedCommand } from './commands/decision.ts';
+import type { Ledger } from './ledger.ts';
+import { applySliced } from './state/apply.ts';
 import type { State } from './state/state.ts';
 
 export function scratchLedger(state: State): Ledger {
   const nothing = (): Promise<void> => Promise.resolve();
+  const turns = new Turns();
+  function* change<Answer>(command: SlicedCommand<Answer>): Sliced<Answer> {
+    const { events, answer } = yield* judging(state, command);
+    for (const event of events) yield* applySliced(state, event);
+    return answer;
+  }
   return {
-    change: async <Answer>(command: Command<Answer>): Promise<Answer> => {
-      const { events, answer } = command(state);
-      for (const event of events) apply(state, event);
-      return answer;
-    },
-    read: async <Answer>(query: Query<Answer>): Promise<Answer> => query(state, state.now),
+    change: (command) => turns.take(() => inSlices(change(command))),
+    read: (query) => turns.take(async () => query(state, state.now)),
+    scan: (query) => turns.take(() => inSlices(query(state, state.now))),
     refresh: nothing,
     correctClock: nothing,
     close: nothing,

@@ -1,4 +1,5 @@
 /** What a `StreamFilter` means, for any coordinator. */
+import { atOnce, inSlices, type Sliced, sorted, visit } from '../base/slices.ts';
 import { STREAM_CONFIG_DEFAULT, type StreamConfig, type StreamDescription } from '../record/stream-config.ts';
 import type { Coordinator, StreamFilter } from './coordinator.ts';
 
@@ -7,7 +8,7 @@ export async function selectStreams(
   coordinator: Pick<Coordinator, 'streams'>,
   filter: StreamFilter,
 ): Promise<StreamDescription[]> {
-  return applyFilter(await coordinator.streams(filter), filter);
+  return inSlices(applyFilterSliced(await coordinator.streams(filter), filter));
 }
 
 /** Those of `streams` that pass, in the order that the filter asks for. */
@@ -15,16 +16,33 @@ export function applyFilter<Stream extends StreamDescription>(
   streams: Iterable<Stream>,
   filter: StreamFilter,
 ): Stream[] {
+  return atOnce(applyFilterSliced(streams, filter));
+}
+
+export function* applyFilterSliced<Stream extends StreamDescription>(
+  streams: Iterable<Stream>,
+  filter: StreamFilter,
+): Sliced<Stream[]> {
   const { prefix = '', after, limit = Infinity, streamIds, configured } = filter;
-  const ids = streamIds === undefined ? undefined : new Set(streamIds);
+  const ids = streamIds === undefined ? undefined : yield* distinctIds(streamIds);
   const found: Stream[] = [];
-  for (const stream of streams) {
-    if (!stream.name.startsWith(prefix) || (after !== undefined && stream.name <= after)) continue;
-    if (ids?.has(stream.streamId) === false || (configured === true && !isConfigured(stream.config))) continue;
+  yield* visit(streams, 0.5, (stream) => {
+    if (!stream.name.startsWith(prefix) || (after !== undefined && stream.name <= after)) return;
+    if (ids?.has(stream.streamId) === false || (configured === true && !isConfigured(stream.config))) return;
     found.push(stream);
-  }
-  if (!isByName(filter)) return found.sort((left, right) => left.streamId - right.streamId);
-  return found.sort((left, right) => (left.name < right.name ? -1 : 1)).slice(0, Math.max(0, limit));
+  });
+  if (!isByName(filter)) return yield* sorted(found, (left, right) => left.streamId - right.streamId);
+  return (yield* sortedByName(found)).slice(0, Math.max(0, limit));
+}
+
+export function sortedByName<Stream extends StreamDescription>(streams: readonly Stream[]): Sliced<Stream[]> {
+  return sorted(streams, (left, right) => (left.name < right.name ? -1 : 1));
+}
+
+export function* distinctIds(streamIds: readonly number[]): Sliced<Set<number>> {
+  const ids = new Set<number>();
+  yield* visit(streamIds, 0.5, (streamId) => ids.add(streamId));
+  return ids;
 }
 
 /** Whether the answer is in name order. */

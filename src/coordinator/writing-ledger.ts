@@ -8,9 +8,10 @@
 import { join } from 'node:path';
 import { isError } from '../base/any-error.ts';
 import type { Clock } from '../base/clock.ts';
+import { inSlices, type Sliced } from '../base/slices.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { isDiskFull, writeFailure } from '../errors/write-failure.ts';
-import { type Command, decide, type Decision } from './commands/decision.ts';
+import { decide, type Decision, judging, type SlicedCommand } from './commands/decision.ts';
 import { CLOCK_LEAD_MAX } from './coordinator.ts';
 import type { Ledger, Query } from './ledger.ts';
 import { writeCloseMark } from './manifest/close-mark.ts';
@@ -18,8 +19,8 @@ import { manifestFileName } from './manifest/format.ts';
 import type { LogWriter } from './manifest/log-writer.ts';
 import { loadManifest, openManifest, removeOthers, swapGeneration, type Generation } from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
-import { advanceTime, apply } from './state/apply.ts';
-import type { StateEvent } from './state/event.ts';
+import { advanceTime, applySliced } from './state/apply.ts';
+import { callAll, StateGate } from './state-gate.ts';
 import { setTimeBack } from './state/set-time-back.ts';
 import type { State } from './state/state.ts';
 import { isShortage, shortageError, withDescriptor } from '../base/descriptors.ts';
@@ -27,6 +28,10 @@ import { isRefusal } from './manifest/failures.ts';
 
 /** A batch takes no further command once it holds this much. */
 const BATCH_BYTES_TARGET = 4 * 1024 * 1024;
+/** About what a run takes in a snapshot or a log. */
+const RUN_BYTES: number = 32;
+/** A snapshot that only saves space, and could not be written, is tried again after this. */
+const SHRINK_PAUSE: number = 60_000;
 
 export interface LedgerOptions extends ManifestPlace {
   readonly clock: Clock;
@@ -38,12 +43,7 @@ export interface LedgerOptions extends ManifestPlace {
 
 interface Waiting {
   /** Judges the command and applies its events; returns what to do once they are durable. */
-  readonly decide: () => () => void;
-  readonly reject: (error: unknown) => void;
-}
-
-interface WaitingRead {
-  readonly run: () => void;
+  readonly decide: () => Sliced<() => void>;
   readonly reject: (error: unknown) => void;
 }
 
@@ -55,9 +55,11 @@ export class WritingLedger implements Ledger {
   #generation: Generation;
   #fileNumber: number;
   #queue: Waiting[] = [];
-  /** Reads that arrived while the state was ahead of the disk. */
-  #reads: WaitingRead[] = [];
-  #ahead = false;
+  /** Shut while the state is ahead of the disk. */
+  readonly #gate: StateGate = new StateGate();
+  /** Of the runs that have died since the state was loaded, those that the files no longer hold. */
+  #forgottenRuns: number = 0;
+  #shrinksFrom: number = 0;
   /** CURRENT names the log, but not durably yet: a power loss would lose what is committed to it. */
   #swapUnsynced = false;
   /** The next snapshot is to set the time back. */
@@ -80,41 +82,27 @@ export class WritingLedger implements Ledger {
     return new WritingLedger(options, await openManifest(options));
   }
 
-  change<Answer>(command: Command<Answer>): Promise<Answer> {
+  change<Answer>(command: SlicedCommand<Answer>): Promise<Answer> {
     return new Promise<Answer>((resolve, reject) => {
       if (this.#failure !== undefined) throw this.#failure;
       this.#refuseClosed();
-      const judge = (): (() => void) => {
-        let decision: Decision<Answer>;
-        try {
-          decision = command(this.#state);
-        } catch (error) {
-          // A refusal rests on what came before it in the batch: it is given when that is certain.
-          return () => reject(error);
-        }
-        this.#record(decision.events);
-        return () => resolve(decision.answer);
-      };
-      this.#queue.push({ decide: judge, reject });
+      this.#queue.push({ decide: () => this.#decide(command, resolve, reject), reject });
       // Started from a microtask, so that all commands of a tick share the first sync.
       this.#draining ??= Promise.resolve().then(() => this.#drain());
     });
   }
 
   read<Answer>(query: Query<Answer>): Promise<Answer> {
-    return new Promise<Answer>((resolve, reject) => {
-      this.#refuseClosed();
-      if (this.#unreadable !== undefined) throw this.#unreadable;
-      const run = (): void => {
-        try {
-          resolve(query(this.#state, this.#now()));
-        } catch (error) {
-          reject(error);
-        }
-      };
-      if (this.#ahead) this.#reads.push({ run, reject });
-      else run();
-    });
+    return this.#closing === undefined ? this.#gate.read(() => this.#ask(query)) : Promise.reject(closed());
+  }
+
+  scan<Answer>(query: Query<Sliced<Answer>>): Promise<Answer> {
+    return this.#closing === undefined ? this.#gate.scan(() => this.#ask(query)) : Promise.reject(closed());
+  }
+
+  #ask<Answer>(query: Query<Answer>): Answer {
+    if (this.#unreadable !== undefined) throw this.#unreadable;
+    return query(this.#state, this.#now());
   }
 
   async refresh(): Promise<void> {
@@ -159,18 +147,31 @@ export class WritingLedger implements Ledger {
   }
 
   #refuseClosed(): void {
-    if (this.#closing !== undefined) throw new MillraceError('ERR_MILLRACE_CLOSED', 'the coordinator is closed');
+    if (this.#closing !== undefined) throw closed();
   }
 
   #now(): number {
     return Math.max(this.#state.now, Math.floor(this.#options.clock.now()));
   }
 
-  #record(events: readonly StateEvent[]): void {
-    for (const event of events) {
-      this.#generation.log.add(event);
-      apply(this.#state, event);
+  *#decide<Answer>(
+    command: SlicedCommand<Answer>,
+    resolve: (answer: Answer) => void,
+    reject: Waiting['reject'],
+  ): Sliced<() => void> {
+    let decision: Decision<Answer>;
+    try {
+      decision = yield* judging(this.#state, command);
+    } catch (error) {
+      // A refusal rests on what came before it in the batch: it is given when that is certain.
+      return () => reject(error);
     }
+    const { events, answer } = decision;
+    for (const event of events) {
+      yield* this.#generation.log.add(event);
+      yield* applySliced(this.#state, event);
+    }
+    return () => resolve(answer);
   }
 
   async #drain(): Promise<void> {
@@ -190,29 +191,28 @@ export class WritingLedger implements Ledger {
 
   async #commitBatch(taken: Waiting[]): Promise<void> {
     const { log } = this.#generation;
+    await this.#gate.shut();
     advanceTime(this.#state, this.#now());
     log.begin(this.#state.now);
     const empty = log.pendingBytes;
-    const settle: (() => void)[] = [];
-    this.#ahead = true;
-    for (const waiting of this.#queue) {
-      if (log.pendingBytes >= BATCH_BYTES_TARGET) break;
-      taken.push(waiting);
-      settle.push(waiting.decide());
-    }
+    const answers = await inSlices(this.#decideQueued(taken));
     this.#queue = this.#queue.slice(taken.length);
     // Nothing but questions, refusals and replays: they rest on what is durable already.
     if (log.pendingBytes > empty) await log.append();
-    this.#settle(settle);
+    // The state is durable: answers and reads see exactly it, before the next batch changes it.
+    await (callAll(answers)?.then(() => this.#gate.open()) ?? this.#gate.open());
   }
 
-  /** The state is durable: answers and reads see exactly it, before the next batch changes it. */
-  #settle(answers: readonly (() => void)[]): void {
-    this.#ahead = false;
-    for (const answer of answers) answer();
-    const reads = this.#reads;
-    this.#reads = [];
-    for (const read of reads) read.run();
+  /** Commands that arrive between its slices wait for the next batch, or they could prolong this one for ever. */
+  *#decideQueued(taken: Waiting[]): Sliced<(() => void)[]> {
+    const answers: (() => void)[] = [];
+    for (const waiting of this.#queue.slice()) {
+      if (this.#generation.log.pendingBytes >= BATCH_BYTES_TARGET) break;
+      taken.push(waiting);
+      answers.push(yield* waiting.decide());
+      yield 5;
+    }
+    return answers;
   }
 
   #refuseAll(failure: Error): void {
@@ -232,12 +232,10 @@ export class WritingLedger implements Ledger {
       const loaded = await loadManifest(this.#options, 'read', log.durableBytes);
       await loaded.logHandle.close();
       this.#state = loaded.state;
-      this.#settle([]);
     } catch (loading) {
       this.#unreadable = isError(loading) ? loading : new Error(String(loading));
-      for (const read of this.#reads) read.reject(loading);
-      this.#reads = [];
     }
+    await this.#gate.open();
   }
 
   #syncSwap(): void {
@@ -269,13 +267,31 @@ export class WritingLedger implements Ledger {
     }
   }
 
+  /** Whether a third of the files is runs that have died, which every opening would load and remove again. */
+  #isWasteful(): boolean {
+    const { log, snapshotBytes } = this.#generation;
+    const deadBytes = (this.#state.runs.freed - this.#forgottenRuns) * RUN_BYTES;
+    const bytesMin = Math.max(this.#options.logBytesMin, snapshotBytes + log.durableBytes) / 3;
+    return deadBytes > bytesMin && this.#options.clock.monotonic() >= this.#shrinksFrom;
+  }
+
+  /** For the change of time, which is no event. */
+  async #exclusively<Result>(change: () => Result): Promise<Result> {
+    await this.#gate.shut();
+    const result = change();
+    await this.#gate.open();
+    return result;
+  }
+
   /** Once the log outweighs the snapshot, a new snapshot is cheaper to open than the log is to replay. */
   async #replaceLog(): Promise<void> {
     const { log, snapshotBytes } = this.#generation;
     const isLong = log.durableBytes > Math.max(this.#options.logBytesMin, snapshotBytes);
     const erases = this.#state.deadMetadata.eraseAt <= this.#state.now;
-    if (!isLong && !erases && !this.#correctsClock) return;
-    const undo = this.#correctsClock ? setTimeBack(this.#state, Math.floor(this.#options.clock.now())) : undefined;
+    if (!isLong && !erases && !this.#correctsClock && !this.#isWasteful()) return;
+    const undo = this.#correctsClock
+      ? await this.#exclusively(() => setTimeBack(this.#state, Math.floor(this.#options.clock.now())))
+      : undefined;
     this.#correctsClock = false;
     try {
       // What a refused attempt has left is in the way. Without descriptors this fails at once, and no commit waits.
@@ -283,6 +299,7 @@ export class WritingLedger implements Ledger {
       const next = await swapGeneration(this.#options, this.#fileNumber + 1, this.#state);
       this.#generation = next;
       this.#state.deadMetadata.erased();
+      this.#forgottenRuns = this.#state.runs.freed;
       this.#fileNumber += 1;
       this.#swapUnsynced = true;
       await log.close();
@@ -291,9 +308,10 @@ export class WritingLedger implements Ledger {
     } catch (error) {
       // The log that CURRENT names stays in use, and a later commit goes on from here.
       const isSwapped = this.#generation.log !== log;
-      if (!isSwapped) undo?.();
+      if (!isSwapped && undo !== undefined) await this.#exclusively(undo);
+      this.#shrinksFrom = this.#options.clock.monotonic() + SHRINK_PAUSE;
       if (isRefusal(error) || this.#gaveUpSnapshot(error)) return;
-      // A correction or an erasure can wait for room, and must not block the trim that makes it.
+      // Any other snapshot can wait for room, and must not block the trim that makes it.
       if (!isSwapped && !isLong && isMillraceError(error, 'ERR_MILLRACE_DISK_FULL')) return;
       // All of the state is durable in the old files or the new ones: only what comes next has no place to go.
       this.#refuseAll(writeFailure(this.#options.directory, error));
@@ -301,4 +319,8 @@ export class WritingLedger implements Ledger {
       this.#queue = [];
     }
   }
+}
+
+function closed(): MillraceError {
+  return new MillraceError('ERR_MILLRACE_CLOSED', 'the coordinator is closed');
 }

@@ -5,10 +5,11 @@ import { inspect } from 'node:util';
 import { SteadyTime } from '../base/clock.ts';
 import { assert, required } from '../base/assert.ts';
 import type { Announcer } from '../base/channels.ts';
+import { inSlices } from '../base/slices.ts';
 import type { BackupOptions, BackupReport } from '../backup/backup.ts';
 import type { CompactRequest, CompactSummary } from '../compaction/agent.ts';
 import type { Coordinator, ObjectDescription, ObjectFilter } from '../coordinator/coordinator.ts';
-import { selectStreams } from '../coordinator/select-streams.ts';
+import { selectStreams, sortedByName } from '../coordinator/select-streams.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { checkProgress, invalid } from '../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
@@ -198,7 +199,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   async streams(options: ListStreamsOptions = {}): Promise<StreamDescription[]> {
     this.#check();
     const streams = await selectStreams(this.#parts.coordinator, streamFilterOf(options));
-    return streams.sort((left, right) => (left.name < right.name ? -1 : 1));
+    return inSlices(sortedByName(streams));
   }
 
   /** @internal Whether other processes write to it too. */

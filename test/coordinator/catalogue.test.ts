@@ -1,6 +1,7 @@
 /** What a stream costs in the embedded coordinator, and what a question about a few of many costs. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
+import { atOnce } from '../../src/base/slices.ts';
 import fc from 'fast-check';
 import { dropPendingTrims } from '../../src/coordinator/commands/stream-commands.ts';
 import { listOffsets, listStreams, pendingTrims, streamTotals } from '../../src/coordinator/queries/stream-queries.ts';
@@ -33,7 +34,7 @@ suite('the catalogue', () => {
     fc.assert(
       fc.property(fc.nat(700), fc.array(stretch, { maxLength: 8 }), fc.nat(4_000), (initial, stretches, first) => {
         const model = new Set(Array.from({ length: initial }, (_, number) => String(number * 3)));
-        const index = new NameIndex(model);
+        const index = new NameIndex([...model].sort());
         for (const { adds, from, count } of stretches) {
           for (let number = from; number < from + count; number += 1) {
             const name = String(number);
@@ -88,13 +89,13 @@ suite('the catalogue', () => {
   test('after the first listing, no page, filter or pending trim walks all streams', (t) => {
     const state = new State();
     for (let number = 1_000; number < 2_000; number += 1) create(state, `s${number}`);
-    listStreams(state, { limit: 1 });
+    atOnce(listStreams(state, { limit: 1 }));
     t.mock.method(state.streams, 'values', () => assert.fail('walked all streams'));
     create(state, 's15', { ...PLAIN, cleanup: 'compact' });
     apply(state, { type: 'trimPending', streamId: 7, firstOffset: 3, epoch: 0 });
     const lookUps = t.mock.method(state.streams, 'named');
     const names = (filter: Parameters<typeof listStreams>[1]): string[] =>
-      listStreams(state, filter).map(({ name }) => name);
+      atOnce(listStreams(state, filter)).map(({ name }) => name);
     assert.deepEqual(names({ after: 's1499', limit: 2 }), ['s15', 's1500']);
     assert.deepEqual(names({ prefix: 's1700' }), ['s1700']);
     assert.deepEqual(names({ streamIds: [2] }), ['s1001']);
@@ -112,11 +113,11 @@ suite('the catalogue', () => {
     const given = [1, 2, 1].map((maxAge) => ({ ...PLAIN, retention: { maxAge } }));
     for (const [number, config] of given.entries()) create(state, `s${number}`, config);
     assert.equal(state.stream(1).config, state.stream(3).config);
-    for (const { retention } of [...given, ...listStreams(state, {}).map(({ config }) => config)]) {
+    for (const { retention } of [...given, ...atOnce(listStreams(state, {})).map(({ config }) => config)]) {
       Object.assign(retention, { maxAge: 9 });
     }
     assert.deepEqual(
-      listStreams(state, {}).map(({ config }) => config.retention.maxAge),
+      atOnce(listStreams(state, {})).map(({ config }) => config.retention.maxAge),
       [1, 2, 1],
     );
   });
@@ -129,7 +130,7 @@ suite('the catalogue', () => {
       { compression, retention, cleanup },
     ];
     for (const [number, config] of given.entries()) create(state, `s${number}`, config);
-    assert.equal(JSON.stringify(listStreams(state, {}).map(({ config }) => config)), JSON.stringify(given));
+    assert.equal(JSON.stringify(atOnce(listStreams(state, {})).map(({ config }) => config)), JSON.stringify(given));
   });
 
   test('questions leave a summary behind only while a stream has many runs', () => {

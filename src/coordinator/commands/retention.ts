@@ -1,25 +1,30 @@
 /** Which runs the streams' retention no longer keeps. */
+import { atOnce, type Sliced } from '../../base/slices.ts';
 import type { RetentionResult, Trimmed } from '../coordinator.ts';
 import type { StateEvent } from '../state/event.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import type { State } from '../state/state.ts';
-import { indexBy } from '../state/stream-index.ts';
+import { buildIndex } from '../state/stream-index.ts';
 import { checkInteger } from './checks.ts';
-import { decide, findStreamRow, type Decision } from './decision.ts';
+import { findStreamRow, type Decision } from './decision.ts';
 import { dyingRuns } from './stream-commands.ts';
 
 /** Bounds how long one call keeps other commands waiting. */
 export const RETENTION_RUNS_DEFAULT = 10_000;
 
-export function enforceRetention(
+export function enforceRetention(...call: Parameters<typeof enforceRetentionSliced>): Decision<RetentionResult> {
+  return atOnce(enforceRetentionSliced(...call));
+}
+
+export function* enforceRetentionSliced(
   state: State,
   streamId: number | undefined,
   limits: { readonly maxRuns?: number },
-): Decision<RetentionResult> {
+): Sliced<Decision<RetentionResult>> {
   const { maxRuns = RETENTION_RUNS_DEFAULT } = limits;
   checkInteger(maxRuns, 'maxRuns', 1);
-  const targets = streamId === undefined ? streamsWithExcessRuns(state, state.now) : [streamId];
+  const targets = streamId === undefined ? yield* streamsWithExcessRuns(state, state.now) : [streamId];
   const events: StateEvent[] = [];
   const streams: (Trimmed & { readonly streamId: number })[] = [];
   let budget = maxRuns;
@@ -30,6 +35,7 @@ export function enforceRetention(
     const { runs, taken, done } = expiredRuns(state, stream, budget);
     more ||= !done;
     budget -= taken;
+    yield 4 + runs;
     if (runs === 0) continue;
     const firstOffset = state.runs.get(stream.runs.at(stream.heldRuns + runs - 1), RUN.endOffset);
     // Runs without offsets share their first offset with the next one: skipping them moves nothing.
@@ -37,12 +43,12 @@ export function enforceRetention(
     events.push({ type: 'streamTrimmed', streamId: stream.streamId, firstOffset });
     streams.push({ streamId: stream.streamId, ...dyingRuns(state, stream, firstOffset) });
   }
-  return decide({ streams, more }, ...events);
+  return { answer: { streams, more }, events };
 }
 
 /** Streams of which retention lets a run go, by ascending id. */
-export function streamsWithExcessRuns(state: State, now: number): Iterable<number> {
-  return indexBy(state, firstExcess, state.configured).below(now);
+export function* streamsWithExcessRuns(state: State, now: number): Sliced<Iterable<number>> {
+  return (yield* buildIndex(state, firstExcess, state.configured)).below(now);
 }
 
 function firstExcess(state: State, stream: StreamRow): number {

@@ -1,9 +1,10 @@
 /** Seals payloads into blocks, each chained to the one before. */
 import { assert } from '../../base/assert.ts';
 import { viewOf, writeUint64 } from '../../base/bytes.ts';
+import type { Sliced } from '../../base/slices.ts';
 import { xxh64 } from '../../codec/checksum.ts';
 import { ByteWriter } from './byte-writer.ts';
-import type { VariantCodec } from './codec.ts';
+import { type VariantCodec, writeSliced } from './codec.ts';
 import {
   BLOCK_CHECKED_FROM,
   BLOCK_FIELD,
@@ -55,6 +56,12 @@ export class BlockWriter {
   add<Value>(codec: VariantCodec<Value>, value: Value): void {
     codec.write(this.payload, value);
     this.#version = Math.max(this.#version, codec.versionOf(value));
+  }
+
+  /** As `add`, for a value of any size. */
+  addSliced<Value>(codec: VariantCodec<Value>, value: Value): Sliced<void> {
+    this.#version = Math.max(this.#version, codec.versionOf(value));
+    return writeSliced(codec, this.payload, value);
   }
 
   /** Seals what `payload` holds. The returned bytes are valid until the payload is written or reset. */

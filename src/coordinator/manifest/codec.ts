@@ -2,6 +2,7 @@
  * Codecs put together from smaller ones, so that writing and reading follow one description, and
  * `docs/internals/formats/manifest.md` can list fields in the order of the code.
  */
+import { type Sliced, visit } from '../../base/slices.ts';
 import type { ByteReader } from './byte-reader.ts';
 import { PayloadError } from './byte-reader.ts';
 import type { ByteWriter } from './byte-writer.ts';
@@ -10,6 +11,25 @@ import { BLOCK_VERSION_MIN } from './format.ts';
 export interface Codec<Value> {
   write(writer: ByteWriter, value: Value): void;
   read(reader: ByteReader): Value;
+  /** Of a value that holds a list, and may therefore be of any size. */
+  readonly sliced?: SlicedCodec<Value> | undefined;
+}
+
+interface SlicedCodec<Value> {
+  write(writer: ByteWriter, value: Value): Sliced<void>;
+  read(reader: ByteReader): Sliced<Value>;
+}
+
+/** Bytes that take about a microsecond to write or read. */
+export const BYTES_PER_WORK: number = 32;
+
+export function* writeSliced<Value>(codec: Codec<Value>, writer: ByteWriter, value: Value): Sliced<void> {
+  if (codec.sliced === undefined) codec.write(writer, value);
+  else yield* codec.sliced.write(writer, value);
+}
+
+export function* readSliced<Value>(codec: Codec<Value>, reader: ByteReader): Sliced<Value> {
+  return codec.sliced === undefined ? codec.read(reader) : yield* codec.sliced.read(reader);
 }
 
 /** A varint: 0 to 2^53 - 1. */
@@ -90,14 +110,34 @@ export function list<Value>(codec: Codec<Value>): Codec<readonly Value[]> {
       for (const value of values) codec.write(writer, value);
     },
     read: (reader) => {
-      const count = reader.unsigned();
-      // Every value takes a byte at least.
-      if (count > reader.remaining) throw new PayloadError(`a list of ${count} values is too long`);
+      const count = readCount(reader);
       const values: Value[] = [];
       for (let index = 0; index < count; index += 1) values.push(codec.read(reader));
       return values;
     },
+    sliced: {
+      *write(writer, values) {
+        writer.unsigned(values.length);
+        if (codec.sliced === undefined) yield* visit(values, 1, (value) => codec.write(writer, value));
+        else for (const value of values) yield* codec.sliced.write(writer, value);
+      },
+      *read(reader) {
+        const values: Value[] = [];
+        for (let left = readCount(reader); left > 0; left -= 1) {
+          values.push(codec.sliced === undefined ? codec.read(reader) : yield* codec.sliced.read(reader));
+          if (left % 64 === 0) yield 64;
+        }
+        return values;
+      },
+    },
   };
+}
+
+function readCount(reader: ByteReader): number {
+  const count = reader.unsigned();
+  // Every value takes a byte at least.
+  if (count > reader.remaining) throw new PayloadError(`a list of ${count} values is too long`);
+  return count;
 }
 
 /** The fields in the order in which they are named. */
@@ -105,7 +145,18 @@ export function fields<Value extends object>(codecs: {
   readonly [Field in keyof Value]-?: Codec<Value[Field]>;
 }): Codec<Value> {
   const names = Object.keys(codecs) as (keyof Value)[];
+  const sliced: SlicedCodec<Value> = {
+    *write(writer, value) {
+      for (const name of names) yield* writeSliced(codecs[name], writer, value[name]);
+    },
+    *read(reader) {
+      const value: Partial<Value> = {};
+      for (const name of names) value[name] = yield* readSliced(codecs[name], reader);
+      return value as Value;
+    },
+  };
   return {
+    sliced: names.some((name) => codecs[name].sliced !== undefined) ? sliced : undefined,
     write: (writer, value) => {
       for (const name of names) codecs[name].write(writer, value[name]);
     },
@@ -142,22 +193,36 @@ type Variants<Value extends { readonly type: string }> = {
 export function variants<Value extends { readonly type: string }>(table: Variants<Value>): VariantCodec<Value> {
   const byType = new Map(Object.entries<Variant>(table as Readonly<Record<string, Variant>>));
   const byTag = new Map([...byType].map(([type, { tag, codec }]) => [tag, { type, codec }]));
+  const writeTag = (writer: ByteWriter, { type }: Value): Codec<object> => {
+    const variant = byType.get(type);
+    if (variant === undefined) throw new PayloadError(`${type} has no tag`);
+    writer.byte(variant.tag);
+    return variant.codec;
+  };
+  const readTag = (reader: ByteReader): { type: string; codec: Codec<object> } => {
+    const tag = reader.byte();
+    const variant = byTag.get(tag);
+    if (variant === undefined) throw new PayloadError(`tag ${tag} is unknown`);
+    return variant;
+  };
+  // Set in place: a copy of each of a million run rows would cost more than reading them.
+  const typed = (value: { type?: string }, type: string): Value => {
+    value.type = type;
+    return value as Value;
+  };
   return {
     versionOf: (value) => byType.get(value.type)?.version ?? BLOCK_VERSION_MIN,
-    write: (writer, value) => {
-      const variant = byType.get(value.type);
-      if (variant === undefined) throw new PayloadError(`${value.type} has no tag`);
-      writer.byte(variant.tag);
-      variant.codec.write(writer, value);
-    },
+    write: (writer, value) => writeTag(writer, value).write(writer, value),
     read: (reader) => {
-      const tag = reader.byte();
-      const variant = byTag.get(tag);
-      if (variant === undefined) throw new PayloadError(`tag ${tag} is unknown`);
-      // Set in place: a copy of each of a million run rows would cost more than reading them.
-      const value: { type?: string } = variant.codec.read(reader);
-      value.type = variant.type;
-      return value as Value;
+      const { type, codec } = readTag(reader);
+      return typed(codec.read(reader), type);
+    },
+    sliced: {
+      write: (writer, value) => writeSliced(writeTag(writer, value), writer, value),
+      *read(reader) {
+        const { type, codec } = readTag(reader);
+        return typed(yield* readSliced(codec, reader), type);
+      },
     },
   };
 }

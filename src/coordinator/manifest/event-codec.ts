@@ -35,7 +35,14 @@ import {
   truncation,
 } from './shared-codecs.ts';
 
-const runKey: Codec<RunKey> = fields<RunKey>({ objectNumber: unsigned, byteOffset: unsigned });
+/** Written out by hand, as runs are. */
+const runKey: Codec<RunKey> = {
+  write: (writer, { objectNumber, byteOffset }) => {
+    writer.unsigned(objectNumber);
+    writer.unsigned(byteOffset);
+  },
+  read: (reader) => ({ objectNumber: reader.unsigned(), byteOffset: reader.unsigned() }),
+};
 const runKeys = list(runKey);
 const streamRange: Codec<StreamRange> = fields<StreamRange>({ from: unsigned, to: unsigned });
 

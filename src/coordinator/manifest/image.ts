@@ -2,14 +2,17 @@
  * The state as bytes that do not depend on a directory: what a backup keeps, and what a restored manifest is made from.
  * It is the chain of a snapshot, without what concerns the log and work under way.
  */
-import { streamTotals } from '../queries/stream-queries.ts';
+import { atOnce, type Sliced, visit } from '../../base/slices.ts';
+import { formatObjectKey } from '../object-key.ts';
+import { readableRecords } from '../queries/stream-queries.ts';
 import { keyOf, type State } from '../state/state.ts';
 import type { FileIdentity } from './block-writer.ts';
+import { BYTES_PER_WORK } from './codec.ts';
 import { FileWindow, type WindowSource } from './file-window.ts';
 import { BLOCK_KIND } from './format.ts';
 import { writeGeneration } from './manifest.ts';
 import type { ManifestPlace } from './place.ts';
-import { readSnapshot } from './snapshot-reader.ts';
+import { readRows, readSnapshot } from './snapshot-reader.ts';
 import { settledRowsOf, snapshotBlocks } from './snapshot-writer.ts';
 
 /** An object that the state needs. */
@@ -49,22 +52,51 @@ function identityOf({ storeId, number }: ImagePlace): FileIdentity {
 }
 
 export function factsOf(state: State): StateFacts {
+  return atOnce(factsOfSliced(state));
+}
+
+export function* factsOfSliced(state: State): Sliced<StateFacts> {
   const objects: ImageObject[] = [];
-  for (const object of state.objects.values()) {
+  yield* visit(state.objects.values(), 2, (object) => {
     const { bytes, checksum } = object;
     if (object.state === 'committed') objects.push({ key: keyOf(object), bytes, checksum });
-  }
+  });
   let records = 0;
-  for (const stream of state.streams.values()) records += streamTotals(state, stream).records;
+  yield* visit(state.streams.values(), 0.5, (stream) => (records += readableRecords(state, stream)));
   return { now: state.now, streams: state.streams.size, records, objects };
 }
 
-/** Encodes in one go: between two events the state is whole. */
-export function imageOf(state: State, place: ImagePlace): StateImage {
+/** The state must not change until it is done. */
+export function* imageOf(state: State, place: ImagePlace): Sliced<StateImage> {
   const parts: Uint8Array[] = [];
   const start = { sequence: 0, previous: 0n, position: place.position };
-  for (const { bytes } of snapshotBlocks(identityOf(place), start, settledRowsOf(state))) parts.push(bytes.slice());
-  return { ...factsOf(state), encoded: Buffer.concat(parts) };
+  for (const { bytes } of snapshotBlocks(identityOf(place), start, settledRowsOf(state))) {
+    parts.push(bytes.slice());
+    yield bytes.length / BYTES_PER_WORK;
+  }
+  const encoded = Buffer.allocUnsafe(parts.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  yield* visit(
+    parts,
+    ({ length }) => length / 512,
+    (part) => {
+      encoded.set(part, at);
+      at += part.length;
+    },
+  );
+  return { ...(yield* factsOfSliced(state)), encoded };
+}
+
+/** The keys of an image's objects, without the memory that its state would take. Throws as `decodeImage` does. */
+export async function decodeImageKeys(source: WindowSource, size: number, place: ImagePlace): Promise<string[]> {
+  const keys: string[] = [];
+  const { result } = await readRows(new FileWindow(source, size), identityOf(place), place.position, {
+    add: (row) => {
+      if (row.type === 'object' && row.state === 'committed') keys.push(formatObjectKey(row.number, row.nonce));
+    },
+    finish: () => keys,
+  });
+  return result;
 }
 
 /** Reads an image back. Throws `ERR_MILLRACE_MANIFEST_CORRUPT`, `ERR_MILLRACE_FORMAT_TOO_NEW`. */

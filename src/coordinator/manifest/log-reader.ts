@@ -1,11 +1,14 @@
 /** Follows a log from block to block, and judges its tail. */
 import type { FileHandle } from '../../base/file-system.ts';
-import { advanceTime, apply } from '../state/apply.ts';
+import { inSlices, type Sliced, Slicer } from '../../base/slices.ts';
+import type { StateGate } from '../state-gate.ts';
+import { advanceTime, applySliced } from '../state/apply.ts';
 import type { StateEvent } from '../state/event.ts';
 import type { State } from '../state/state.ts';
 import { findLaterBlock, readBlock } from './block-reader.ts';
 import type { ChainEnd, FileIdentity } from './block-writer.ts';
 import { ByteReader, PayloadError } from './byte-reader.ts';
+import { readSliced } from './codec.ts';
 import { stateEvent } from './event-codec.ts';
 import { contentFailure, corrupt } from './failures.ts';
 import { FileWindow } from './file-window.ts';
@@ -62,15 +65,21 @@ export class LogReplay {
 
   /**
    * Applies the blocks up to the end of the file or to `limit`. What follows the last sound block is taken as torn when
-   * no sound block lies behind it, and is `ERR_MILLRACE_MANIFEST_CORRUPT` otherwise.
+   * no sound block lies behind it, and is `ERR_MILLRACE_MANIFEST_CORRUPT` otherwise. `gate` is shut during each block.
    */
-  async advance(limit: number): Promise<void> {
+  async advance(limit: number, gate?: StateGate): Promise<void> {
     if (this.#halfApplied !== undefined) throw this.#halfApplied.error;
     const window = new FileWindow(this.#handle, Math.min(this.#handle.sizeSync(), limit));
+    const slicer = new Slicer();
     for (;;) {
       const block = await readBlock(window, this.#identity, this.#end);
       if (block === undefined) break;
-      this.#apply(block.payload);
+      if (gate !== undefined) await gate.shut();
+      try {
+        await inSlices(this.#apply(block.payload), slicer);
+      } finally {
+        if (gate !== undefined) await gate.open();
+      }
       this.#lastBlock = this.#end.position;
       this.#end = block.end;
       this.#holdAgainstMark();
@@ -100,7 +109,7 @@ export class LogReplay {
     throw corrupt(this.#handle.path, position, problem);
   }
 
-  #apply(payload: Uint8Array): void {
+  *#apply(payload: Uint8Array): Sliced<void> {
     const state = this.#state;
     try {
       const reader = new ByteReader(payload);
@@ -108,7 +117,8 @@ export class LogReplay {
       if (now < state.now) throw new PayloadError(`time goes back from ${state.now} to ${now}`);
       advanceTime(state, now);
       // One at a time: the decoded events of a whole block would outweigh the state that they make.
-      while (reader.remaining > 0) apply(state, stateEvent.read(reader));
+      while (reader.remaining > 0) yield* applySliced(state, yield* readSliced(stateEvent, reader));
+      yield 10;
     } catch (error) {
       this.#halfApplied = { error: contentFailure(this.#handle.path, this.#end.position, error) };
       throw this.#halfApplied.error;

@@ -1,6 +1,7 @@
 /** Appends batches of events to a log: one block, one write and one sync each. */
 import type { FileHandle } from '../../base/file-system.ts';
 import { writeWhole } from '../../base/whole-file.ts';
+import type { Sliced } from '../../base/slices.ts';
 import type { StateEvent } from '../state/event.ts';
 import { BlockWriter, type ChainEnd, type FileIdentity } from './block-writer.ts';
 import { stateEvent } from './event-codec.ts';
@@ -42,8 +43,8 @@ export class LogWriter {
     this.#blocks.payload.unsigned(now);
   }
 
-  add(event: StateEvent): void {
-    this.#blocks.add(stateEvent, event);
+  add(event: StateEvent): Sliced<void> {
+    return this.#blocks.addSliced(stateEvent, event);
   }
 
   /** Makes the batch durable. After an error nothing is known, and the log takes no other batch. */

@@ -1,12 +1,14 @@
 /** Reads a snapshot back. It was synced before anything named it: any damage is an error. */
+import { Slicer } from '../../base/slices.ts';
 import { oldSpaceBytes } from '../../limits/heap.ts';
 import type { State } from '../state/state.ts';
 import { readBlock } from './block-reader.ts';
 import type { ChainEnd, FileIdentity } from './block-writer.ts';
 import { ByteReader } from './byte-reader.ts';
+import { BYTES_PER_WORK } from './codec.ts';
 import { contentFailure, corrupt } from './failures.ts';
 import type { FileWindow } from './file-window.ts';
-import { snapshotRow } from './snapshot-rows.ts';
+import { snapshotRow, type SnapshotRow } from './snapshot-rows.ts';
 import { StateLoader } from './state-loader.ts';
 
 export interface LoadedSnapshot {
@@ -22,7 +24,18 @@ export async function readSnapshot(
   position = 0,
   heapBytes: number = oldSpaceBytes(),
 ): Promise<LoadedSnapshot> {
-  const loader = new StateLoader(heapBytes);
+  const { result: state, end } = await readRows(window, identity, position, new StateLoader(heapBytes));
+  return { state, end };
+}
+
+/** Gives every row to `loader`, and returns what that makes of them. */
+export async function readRows<Result>(
+  window: FileWindow,
+  identity: FileIdentity,
+  position: number,
+  loader: { add(row: SnapshotRow): void; finish(): Result },
+): Promise<{ readonly result: Result; readonly end: ChainEnd }> {
+  const slicer = new Slicer();
   let end: ChainEnd = { sequence: 0, previous: 0n, position };
   for (;;) {
     const block = await readBlock(window, identity, end);
@@ -30,8 +43,13 @@ export async function readSnapshot(
       throw corrupt(window.path, end.position, `block ${end.sequence} of the snapshot is invalid`);
     try {
       const reader = new ByteReader(block.payload);
-      while (reader.remaining > 0) loader.add(snapshotRow.read(reader));
-      if (block.last) return { state: loader.finish(), end: block.end };
+      while (reader.remaining > 0) {
+        const { remaining } = reader;
+        loader.add(snapshotRow.read(reader));
+        const pause = slicer.spend(1 + (remaining - reader.remaining) / BYTES_PER_WORK);
+        if (pause !== undefined) await pause;
+      }
+      if (block.last) return { result: loader.finish(), end: block.end };
     } catch (error) {
       throw contentFailure(window.path, end.position, error);
     }

@@ -7,7 +7,7 @@ import { BlockWriter, type ChainEnd, type FileIdentity } from './block-writer.ts
 import { snapshotRow, type RunSnapshotRow, type SnapshotRow } from './snapshot-rows.ts';
 
 /** The thread is given back between blocks: one of this size takes a few milliseconds to encode. */
-const BLOCK_PAYLOAD_BYTES_TARGET = 1024 * 1024;
+const BLOCK_PAYLOAD_BYTES_TARGET = 128 * 1024;
 
 const FILE_START: ChainEnd = { sequence: 0, previous: 0n, position: 0 };
 

@@ -1,7 +1,8 @@
 /** Questions about streams and their runs. They judge nothing, and change nothing but what is counted for the next. */
 import { required } from '../../base/assert.ts';
+import { mapped, type Sliced, visit } from '../../base/slices.ts';
 import type { FindLimits, FoundRun, FoundRuns, StreamFilter, StreamTotals } from '../coordinator.ts';
-import { applyFilter, isByName } from '../select-streams.ts';
+import { applyFilterSliced, distinctIds, isByName } from '../select-streams.ts';
 import { type Mutable, small } from '../../record/run-columns.ts';
 import { type StreamDescription, withMetadata } from '../../record/stream-config.ts';
 import type { ObjectRow, PendingTrim, StreamExtras, StreamRow } from '../state/rows.ts';
@@ -28,33 +29,39 @@ export function describeSettings({ streamId, name, config }: StreamRow): StreamD
   return { streamId, name, config: copyConfig(config) };
 }
 
-export function listStreams(state: State, filter: StreamFilter): StreamDescription[] {
-  return streamRows(state, filter).map(describeStream);
+export function* listStreams(state: State, filter: StreamFilter): Sliced<StreamDescription[]> {
+  const rows = yield* streamRows(state, filter);
+  return yield* mapped(rows, ({ metadata = '' }) => 2 + metadata.length / 16, describeStream);
 }
 
-function streamRows(state: State, filter: StreamFilter): StreamRow[] {
-  const { streamIds, configured = false } = filter;
+function* streamRows(state: State, filter: StreamFilter): Sliced<StreamRow[]> {
+  const { streamIds, ...others } = filter;
   if (streamIds !== undefined) {
-    const named = [...new Set(streamIds)].map((streamId) => state.streams.get(streamId));
-    return applyFilter(
-      named.filter((stream) => stream !== undefined),
-      filter,
-    );
+    const named: StreamRow[] = [];
+    yield* visit(yield* distinctIds(streamIds), 0.5, (streamId) => {
+      const stream = state.streams.get(streamId);
+      if (stream !== undefined) named.push(stream);
+    });
+    return yield* applyFilterSliced(named, others);
   }
-  if (!isByName(filter)) return configured ? applyFilter(state.configured, filter) : [...state.streams.values()];
-  const areFew = configured && state.configured.size <= state.streams.size * FEW_CONFIGURED_SHARE;
-  return areFew ? applyFilter(state.configured, filter) : pageOfStreams(state, filter);
+  const areFew = state.configured.size <= state.streams.size * FEW_CONFIGURED_SHARE;
+  if (filter.configured === true && (areFew || !isByName(filter)))
+    return yield* applyFilterSliced(state.configured, filter);
+  return yield* isByName(filter)
+    ? pageOfStreams(state, filter)
+    : mapped(state.streams.values(), 0.2, (stream) => stream);
 }
 
-function pageOfStreams(
+function* pageOfStreams(
   state: State,
   { prefix = '', after = '', limit = Infinity, configured }: StreamFilter,
-): StreamRow[] {
+): Sliced<StreamRow[]> {
   const found: StreamRow[] = [];
-  for (const name of state.names.from(after > prefix ? after : prefix)) {
+  for (const name of (yield* state.names()).from(after > prefix ? after : prefix)) {
     if (found.length + 1 > limit || !name.startsWith(prefix)) break;
     const stream = required(state.streams.named(name), 'every indexed name has its stream');
     if (name !== after && (configured !== true || state.configured.has(stream))) found.push(stream);
+    yield 1;
   }
   return found;
 }
@@ -131,7 +138,7 @@ export function streamTotals(state: State, stream: StreamRow): StreamTotals {
     firstOffset: logStartOf(stream),
     nextOffset: stream.nextOffset,
     epoch: stream.epoch,
-    records: stream.records - recordsBelowStart(state, stream),
+    records: readableRecords(state, stream),
     userBytes: stream.userBytes,
     trackingBytes: stream.trackingBytes,
     storedBytes: stream.storedBytes,
@@ -180,6 +187,10 @@ function keepSummary<Name extends 'times' | 'objectCounts'>(
 ): void {
   if (stream.runs.length >= SUMMARY_RUNS_MIN) (stream.extras ??= {})[name] = summary;
   else if (stream.extras?.[name] !== undefined) stream.extras[name] = undefined;
+}
+
+export function readableRecords(state: State, stream: StreamRow): number {
+  return stream.records - recordsBelowStart(state, stream);
 }
 
 /** Records of a dense run that the log start cuts off. */

@@ -1,4 +1,5 @@
 /** What always holds, checked from the rows up: sums are computed again, lists walked both ways. */
+import { atOnce, type Sliced, sorted, visit } from '../../base/slices.ts';
 import { PUBLISHERS_MAX, REFERENCES_MAX } from '../../limits/limits.ts';
 import type { ObjectState } from '../coordinator.ts';
 import { isConfigured } from '../select-streams.ts';
@@ -8,15 +9,25 @@ import { isBelow, recordsOf } from './run-links.ts';
 import { NO_ROW, RUN } from './run-table.ts';
 import type { State } from './state.ts';
 
+/** A set of rows outside the heap. */
+interface RowMarks {
+  readonly marks: Uint8Array;
+  size: number;
+}
+
 /** A sentence for each violation. */
 export function violations(state: State): string[] {
+  return atOnce(violationsSliced(state));
+}
+
+export function* violationsSliced(state: State): Sliced<string[]> {
   const found: string[] = [];
-  const inStreams = new Set<number>();
-  for (const stream of state.streams.values()) checkStream(state, stream, inStreams, found);
+  const inStreams: RowMarks = { marks: new Uint8Array(state.runs.limit), size: 0 };
+  for (const stream of state.streams.values()) yield* checkStream(state, stream, inStreams, found);
   let inObjects = 0;
   const sums = { committedBytes: 0, liveBytes: 0, deletingBytes: 0 };
   for (const object of state.objects.values()) {
-    inObjects += checkObject(state, object, inStreams, found);
+    inObjects += yield* checkObject(state, object, inStreams, found);
     sums.liveBytes += object.liveBytes;
     if (object.state === 'committed') sums.committedBytes += object.bytes;
     if (object.state === 'deleting') sums.deletingBytes += object.bytes;
@@ -27,13 +38,13 @@ export function violations(state: State): string[] {
   for (const sum of ['committedBytes', 'liveBytes', 'deletingBytes'] as const) {
     if (state[sum] !== sums[sum]) found.push(`${sum} is counted as ${state[sum]} and adds up to ${sums[sum]}`);
   }
-  checkStates(state, found);
+  yield* checkStates(state, found);
   checkJobs(state, found);
   return found;
 }
 
 /** Live runs tile [log start, high watermark): the first one may begin below the log start, or be held for tracking. */
-function checkStream(state: State, stream: StreamRow, inStreams: Set<number>, found: string[]): void {
+function* checkStream(state: State, stream: StreamRow, inStreams: RowMarks, found: string[]): Sliced<void> {
   const { runs } = state;
   const where = `stream ${stream.streamId}`;
   if (stream.firstOffset > stream.nextOffset) found.push(`${where}: the log start is above the high watermark`);
@@ -52,8 +63,10 @@ function checkStream(state: State, stream: StreamRow, inStreams: Set<number>, fo
     const row = stream.runs.at(index);
     const first = runs.get(row, RUN.firstOffset);
     const end = runs.get(row, RUN.endOffset);
-    if (inStreams.has(row)) found.push(`${where}: the run at ${first} is listed twice`);
-    inStreams.add(row);
+    if (inStreams.marks[row] === 1) found.push(`${where}: the run at ${first} is listed twice`);
+    else inStreams.size += 1;
+    inStreams.marks[row] = 1;
+    yield 1;
     if (runs.get(row, RUN.streamId) !== stream.streamId) found.push(`${where}: a run at ${first} is of another stream`);
     if (expected === undefined ? first > stream.firstOffset : first !== expected) {
       found.push(`${where}: a run starts at ${first} instead of ${expected ?? stream.firstOffset}`);
@@ -81,6 +94,7 @@ function checkStream(state: State, stream: StreamRow, inStreams: Set<number>, fo
   const segments = stream.extras?.objectCounts?.objects ?? objects.size;
   if (segments !== objects.size) found.push(`${where}: segments are counted as ${segments} and are ${objects.size}`);
   checkReferences(stream, found);
+  yield 6;
 }
 
 function checkReferences({ streamId, consumers, publishers }: StreamRow, found: string[]): void {
@@ -102,18 +116,18 @@ function compareSums(
 }
 
 /** Returns the number of its live runs. */
-function checkObject(state: State, object: ObjectRow, inStreams: ReadonlySet<number>, found: string[]): number {
+function* checkObject(state: State, object: ObjectRow, inStreams: RowMarks, found: string[]): Sliced<number> {
   const { runs } = state;
   const where = `object ${object.number}`;
   const sums = { liveRuns: 0, liveBytes: 0, liveTrackingBytes: 0 };
-  const places: { from: number; to: number }[] = [];
+  const rows: number[] = [];
   let previous = NO_ROW;
   for (let row = object.firstRun; row !== NO_ROW; row = runs.get(row, RUN.nextInObject)) {
-    if (!inStreams.has(row)) found.push(`${where}: a run at ${runs.get(row, RUN.byteOffset)} is in no stream`);
+    if (inStreams.marks[row] !== 1) found.push(`${where}: a run at ${runs.get(row, RUN.byteOffset)} is in no stream`);
     if (runs.get(row, RUN.objectNumber) !== object.number) found.push(`${where}: lists a run of another object`);
     if (runs.get(row, RUN.previousInObject) !== previous) found.push(`${where}: its runs are not linked both ways`);
-    const from = runs.get(row, RUN.byteOffset);
-    places.push({ from, to: from + runs.get(row, RUN.byteLength) });
+    rows.push(row);
+    yield 0.5;
     sums.liveRuns += 1;
     sums.liveBytes += runs.get(row, RUN.byteLength);
     sums.liveTrackingBytes += runs.get(row, RUN.trackingBytes);
@@ -121,11 +135,15 @@ function checkObject(state: State, object: ObjectRow, inStreams: ReadonlySet<num
   }
   if (object.lastRun !== previous) found.push(`${where}: its last run is not the last one`);
   compareSums(where, { ...object }, sums, found);
-  places.sort((left, right) => left.from - right.from);
-  for (const [index, place] of places.entries()) {
-    if (place.to > object.bytes) found.push(`${where}: a run ends at ${place.to}, beyond its end`);
-    if (place.from < (places[index - 1]?.to ?? 0)) found.push(`${where}: two runs overlap at ${place.from}`);
-  }
+  const byteOf = (row: number): number => runs.get(row, RUN.byteOffset);
+  let end = 0;
+  yield* visit(yield* sorted(rows, (left, right) => byteOf(left) - byteOf(right)), 0.5, (row) => {
+    const to = byteOf(row) + runs.get(row, RUN.byteLength);
+    if (to > object.bytes) found.push(`${where}: a run ends at ${to}, beyond its end`);
+    if (byteOf(row) < end) found.push(`${where}: two runs overlap at ${byteOf(row)}`);
+    end = to;
+  });
+  yield 6;
   if ((object.state === 'committed') !== object.liveBytes > 0) {
     found.push(`${where}: is ${object.state} with ${object.liveBytes} live bytes`);
   }
@@ -133,11 +151,11 @@ function checkObject(state: State, object: ObjectRow, inStreams: ReadonlySet<num
 }
 
 /** Each object is in the set of its state, and in no other. */
-function checkStates(state: State, found: string[]): void {
+function* checkStates(state: State, found: string[]): Sliced<void> {
   let members = 0;
   for (const [name, objects] of Object.entries(state.byState) as [ObjectState, Set<ObjectRow>][]) {
     let before = 0;
-    for (const object of objects) {
+    yield* visit(objects, 0.5, (object) => {
       members += 1;
       if (object.state !== name || state.objects.get(object.number) !== object) {
         found.push(`object ${object.number}: is ${object.state} and listed as ${name}`);
@@ -146,7 +164,7 @@ function checkStates(state: State, found: string[]): void {
         found.push(`object ${object.number}: is out of order among the ${name} ones`);
       }
       before = object.stateAt;
-    }
+    });
   }
   if (members !== state.objects.size)
     found.push(`${members} objects are listed by state, ${state.objects.size} in all`);

@@ -8,8 +8,7 @@ export class NameIndex {
   /** None is empty. */
   readonly #pages: string[][] = [];
 
-  constructor(names: Iterable<string>) {
-    const sorted = [...names].sort();
+  constructor(sorted: readonly string[]) {
     for (let from = 0; from < sorted.length; from += PAGE_NAMES) {
       this.#pages.push(sorted.slice(from, from + PAGE_NAMES));
     }

@@ -1,4 +1,5 @@
 /** Rows of the coordinator's state other than runs. Only `apply` changes them. */
+import type { NumberPool } from '../../base/number-pool.ts';
 import type { ObjectState, PublisherMark } from '../coordinator.ts';
 import type { JobKind } from '../job.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
@@ -37,7 +38,7 @@ export class StreamRow {
   /** Without the metadata, so that streams can share it. */
   config: StreamConfig;
   /** Live runs in offset order: they tile [first offset of the first, `nextOffset`). */
-  readonly runs: RunList = new RunList();
+  readonly runs: RunList;
   /** How many runs at the front lie wholly below the log start, kept for their tracking alone. */
   heldRuns = 0;
   /** Live runs, held ones too, that begin with a snapshot; and those with tracking bytes. */
@@ -57,7 +58,8 @@ export class StreamRow {
   storedBytes: number;
   extras: StreamExtras | undefined;
 
-  constructor(streamId: number, name: string, config: StreamConfig) {
+  constructor(streamId: number, name: string, config: StreamConfig, lists?: NumberPool) {
+    this.runs = new RunList(lists);
     this.streamId = streamId;
     this.name = name;
     this.config = config;

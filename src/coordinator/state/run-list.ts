@@ -3,19 +3,20 @@
  * constant time; a job replaces a stretch in the middle.
  */
 import { assert } from '../../base/assert.ts';
-
-/** A typed array costs 200 bytes before its first element, and most streams of a large store have a few runs. */
-const PLAIN_CAPACITY_MAX = 32;
-
-type Rows = number[] | Uint32Array;
+import { NO_BLOCK, NumberPool } from '../../base/number-pool.ts';
 
 export class RunList {
-  /** A number is the only row. */
-  #rows: number | Rows = 0;
+  readonly #pool: NumberPool;
+  #block: number = NO_BLOCK;
   #head = 0;
   #length = 0;
   /** Places below held the same rows when `takeChanged` was last called. */
   #unchanged = 0;
+
+  /** An empty list takes nothing of `pool`. */
+  constructor(pool: NumberPool = new NumberPool()) {
+    this.#pool = pool;
+  }
 
   get length(): number {
     return this.#length;
@@ -35,18 +36,12 @@ export class RunList {
 
   at(index: number): number {
     assert(index >= 0 && index < this.#length, 'a run index is inside its list');
-    return typeof this.#rows === 'number' ? this.#rows : (this.#rows[this.#head + index] as number);
+    return this.#pool.get(this.#block, this.#head + index) >>> 0;
   }
 
   push(row: number): void {
-    if (this.#length === 0) {
-      this.#rows = row >>> 0;
-      this.#head = 0;
-      this.#unchanged = 0;
-    } else {
-      const rows = this.withRoom(1);
-      rows[this.#head + this.#length] = row >>> 0;
-    }
+    this.fit(1);
+    this.#pool.set(this.#block, this.#head + this.#length, row);
     this.#length += 1;
   }
 
@@ -54,6 +49,7 @@ export class RunList {
     assert(this.#length > 0, 'an empty run list has no last run');
     this.#length -= 1;
     this.#unchanged = Math.min(this.#unchanged, this.#head + this.#length);
+    this.fit(0);
   }
 
   /** Removes the first `count` rows. */
@@ -61,38 +57,32 @@ export class RunList {
     assert(count <= this.#length, 'no more runs leave than there are');
     this.#head += count;
     this.#length -= count;
+    this.fit(0);
   }
 
   /** Replaces `count` rows from `index` on by `rows`. */
   replace(index: number, count: number, rows: readonly number[]): void {
     assert(index >= 0 && count >= 0 && index + count <= this.#length, 'a replaced stretch is inside its list');
-    if (count === this.#length) {
-      this.#length = 0;
-      for (const row of rows) this.push(row);
-      return;
-    }
     const growth = rows.length - count;
-    const target = this.withRoom(growth);
+    if (growth > 0) this.fit(growth);
     const at = this.#head + index;
-    target.copyWithin(at + rows.length, at + count, this.#head + this.#length);
-    for (const [step, row] of rows.entries()) target[at + step] = row >>> 0;
+    this.#pool.copyWithin(this.#block, at + rows.length, at + count, this.#head + this.#length);
+    for (const [step, row] of rows.entries()) this.#pool.set(this.#block, at + step, row);
     this.#length += growth;
     this.#unchanged = Math.min(this.#unchanged, at);
+    this.fit(0);
   }
 
   /**
-   * The array, with room for `count` more rows. When it has none, the rows move to the front of a new one. Not a
-   * `#private` method, which would add a field to every list.
+   * Makes room for `count` more rows, by moving to the front of a new block, or gives the block of an empty list back.
+   * Not a `#private` method, which would add a field to every list.
    */
-  private withRoom(count: number): Rows {
+  private fit(count: number): void {
     const needed = this.#length + count;
-    if (typeof this.#rows !== 'number' && this.#head + needed <= this.#rows.length) return this.#rows;
-    const capacity = Math.max(needed, this.#length * 2);
-    const rows = capacity <= PLAIN_CAPACITY_MAX ? new Array<number>(capacity).fill(0) : new Uint32Array(capacity);
-    for (let index = 0; index < this.#length; index += 1) rows[index] = this.at(index);
-    this.#rows = rows;
+    if (needed > 0 && this.#head + needed <= this.#pool.capacity(this.#block)) return;
+    const capacity = Math.max(needed, Math.ceil(this.#length * 1.5));
+    this.#block = this.#pool.resize(this.#block, this.#head, this.#head + this.#length, capacity);
     this.#head = 0;
     this.#unchanged = 0;
-    return rows;
   }
 }

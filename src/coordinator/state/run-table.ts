@@ -46,6 +46,17 @@ export class RunTable {
   #rows = 0;
   #firstFree = NO_ROW;
   #count = 0;
+  #freed: number = 0;
+
+  /** How often a row was freed. */
+  get freed(): number {
+    return this.#freed;
+  }
+
+  /** Every row's number is below this. */
+  get limit(): number {
+    return this.#rows;
+  }
 
   /** Live rows. */
   get count(): number {
@@ -85,6 +96,7 @@ export class RunTable {
     this.set(row, RUN.nextInObject, this.#firstFree);
     this.#firstFree = row;
     this.#count -= 1;
+    this.#freed += 1;
   }
 
   get(row: number, column: RunColumn): number {

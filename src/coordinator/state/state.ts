@@ -2,6 +2,8 @@
  * Everything the coordinator knows, in memory. No clock, no I/O, no randomness: `apply` alone changes it, from events.
  */
 import { required } from '../../base/assert.ts';
+import { mapped, type Sliced, sorted } from '../../base/slices.ts';
+import { NumberPool } from '../../base/number-pool.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import type { FlushedSlot, ObjectState } from '../coordinator.ts';
 import { formatObjectKey, parseObjectKey } from '../object-key.ts';
@@ -59,7 +61,9 @@ export class State {
   catalogueBytes = 0;
   readonly heapBytes: number;
   readonly #configs: SharedConfigs = new SharedConfigs();
+  readonly #runLists: NumberPool = new NumberPool();
   #names: NameIndex | undefined;
+  #sorting: Sliced<void> | undefined;
 
   /** `heapBytes`: the size of the heap that it lives in, which limits the number of streams. */
   constructor(heapBytes: number = Infinity) {
@@ -67,13 +71,24 @@ export class State {
   }
 
   /** Sorted when somebody first asks, and kept in order from then on. */
-  get names(): NameIndex {
-    return (this.#names ??= new NameIndex(Array.from(this.streams.values(), ({ name }) => name)));
+  *names(): Sliced<NameIndex> {
+    // Questions that come at the same time share one sort, each advancing it in its own slices.
+    while (this.#names === undefined) {
+      const step = (this.#sorting ??= this.#sortNames()).next();
+      if (step.done !== true) yield step.value;
+    }
+    this.#sorting = undefined;
+    return this.#names;
+  }
+
+  *#sortNames(): Sliced<void> {
+    const names = yield* mapped(this.streams.values(), 0.2, ({ name }) => name);
+    this.#names = new NameIndex(yield* sorted(names, (left, right) => (left < right ? -1 : 1)));
   }
 
   /** Throws `ERR_MILLRACE_TOO_MANY_STREAMS` when the heap cannot hold it. */
   addStream(streamId: number, name: string, config: StreamConfig): StreamRow {
-    const stream = new StreamRow(streamId, name, this.#configs.share(config));
+    const stream = new StreamRow(streamId, name, this.#configs.share(config), this.#runLists);
     this.streams.add(stream);
     this.#names?.add(name);
     if (isConfigured(config)) this.configured.add(stream);

@@ -61,6 +61,11 @@ export function checkRoomToLoad({ streams, catalogueBytes, heapBytes }: Catalogu
   throw tooMany(`${problem}: ${remedy(heapBytes)}`, streams, heapBytes);
 }
 
+/** Whether a second copy may be loaded beside it. */
+export function fitsTwice({ catalogueBytes, heapBytes }: Catalogue): boolean {
+  return 2 * catalogueBytes <= heapBytes * LOAD_SHARE;
+}
+
 function heapOf(heapBytes: number): string {
   return `a heap of ${Math.round(heapBytes / MIB)} MiB`;
 }

@@ -1,4 +1,5 @@
 /** The instant of a store that a backup holds. */
+import { inSlices } from '../../base/slices.ts';
 import type { Instant } from '../../backup/backup.ts';
 import type { BackupPlace } from '../../backup/catalogue.ts';
 import { messageOf } from '../../base/any-error.ts';
@@ -7,7 +8,7 @@ import { systemRandom } from '../../base/random.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { COORDINATOR_TIMES_DEFAULT } from '../../coordinator/coordinator.ts';
 import { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
-import { factsOf, type StateImage } from '../../coordinator/manifest/image.ts';
+import { factsOfSliced, type StateImage } from '../../coordinator/manifest/image.ts';
 import { PauseMark } from '../../coordinator/manifest/pause-mark.ts';
 import { scratchLedger } from '../../coordinator/scratch-ledger.ts';
 import type { JobRunner } from '../../flush/job-runner.ts';
@@ -33,7 +34,7 @@ export async function capturedInstant(source: CaptureSource, into: ImageTarget):
   const [ledger, pauseMark] = [scratchLedger(state), new PauseMark(fileSystem, directory)];
   const coordinator = new EmbeddedCoordinator(storeId, ledger, systemRandom, COORDINATOR_TIMES_DEFAULT, pauseMark);
   return {
-    objects: factsOf(state).objects,
+    objects: (await inSlices(factsOfSliced(state))).objects,
     walProblem: problems.length === 0 ? undefined : messageOf(problems[0]),
     complete: async (place) => {
       const pool = new CopyPool();
