@@ -69,8 +69,8 @@ import {
   listJobs,
   listObjects,
   objectsToDelete,
-  runsOfObject,
   runsOfObjectFrom,
+  runsOfObjectSliced,
   statsOf,
 } from './queries/object-queries.ts';
 import {
@@ -268,13 +268,13 @@ export class EmbeddedCoordinator implements Coordinator {
 
   dueStreams(unit: 'runs' | 'records'): Promise<number[]> {
     return this.#ledger.scan(function* (state, now) {
-      const due = unit === 'runs' ? yield* streamsWithExcessRuns(state, now) : streamsWithExpiredRecords(state, now);
+      const due = yield* (unit === 'runs' ? streamsWithExcessRuns : streamsWithExpiredRecords)(state, now);
       return yield* mapped(due, 0.2, (streamId) => streamId);
     });
   }
 
   streamRules(): Promise<StreamRules> {
-    return this.#ledger.read(streamRules);
+    return this.#ledger.scan(streamRules);
   }
 
   /** For recovery: looks up where a stream's runs end, without a promise. Valid until the next change. */
@@ -296,11 +296,11 @@ export class EmbeddedCoordinator implements Coordinator {
   }
 
   listObjects(filter: ObjectFilter): Promise<ObjectDescription[]> {
-    return this.#ledger.read((state) => listObjects(state, filter));
+    return this.#ledger.scan((state) => listObjects(state, filter));
   }
 
   objectRuns(key: string): Promise<FoundRun[]> {
-    return this.#ledger.read((state) => runsOfObject(state, state.findObject(key)));
+    return this.#ledger.scan((state) => runsOfObjectSliced(state, state.findObject(key)));
   }
 
   objectRunsFrom(key: string, fromByte: number, maxRuns: number): Promise<FoundRun[]> {
@@ -308,7 +308,7 @@ export class EmbeddedCoordinator implements Coordinator {
   }
 
   cutRuns(): Promise<CutRun[]> {
-    return this.#ledger.read(cutRuns);
+    return this.#ledger.scan(cutRuns);
   }
 
   claimJob(worker: string, plan: JobPlan, leaseMs: number): Promise<Job | undefined> {

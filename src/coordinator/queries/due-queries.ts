@@ -1,27 +1,28 @@
 /** What timers ask about all streams. Each answer costs its size. */
+import type { Sliced } from '../../base/slices.ts';
 import { haveSameSettings, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
 import type { StreamRules } from '../coordinator.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import type { State } from '../state/state.ts';
-import { indexBy } from '../state/stream-index.ts';
+import { buildIndex } from '../state/stream-index.ts';
 
 /** The config that all others are compared with: that of the first stream that was indexed. */
 const models = new WeakMap<State, StreamConfig>();
 
-export function streamRules(state: State): StreamRules {
+export function* streamRules(state: State): Sliced<StreamRules> {
   return {
-    shortestDeadline: indexBy(state, deadlineOf, state.configured).least(),
+    shortestDeadline: (yield* buildIndex(state, deadlineOf, state.configured)).least(),
     reconfigurations: state.reconfigurations,
-    sharedConfig: sharedConfig(state),
+    sharedConfig: yield* sharedConfig(state),
   };
 }
 
-function sharedConfig(state: State): StreamConfig | undefined {
+function* sharedConfig(state: State): Sliced<StreamConfig | undefined> {
   const { configured, streams } = state;
   if (configured.size === 0) return STREAM_CONFIG_DEFAULT;
   if (configured.size < streams.size) return undefined;
-  return indexBy(state, unlikeModel, configured).least() === Infinity ? models.get(state) : undefined;
+  return (yield* buildIndex(state, unlikeModel, configured)).least() === Infinity ? models.get(state) : undefined;
 }
 
 function deadlineOf(_: State, { config }: StreamRow): number {
@@ -35,8 +36,8 @@ function unlikeModel(state: State, { config }: StreamRow): number {
 }
 
 /** Streams whose oldest records may be past `retention.maxAge`. */
-export function streamsWithExpiredRecords(state: State, now: number): number[] {
-  return [...indexBy(state, firstExpiry, state.configured).below(now)];
+export function* streamsWithExpiredRecords(state: State, now: number): Sliced<Iterable<number>> {
+  return (yield* buildIndex(state, firstExpiry, state.configured)).below(now);
 }
 
 /** A run that is stamped in the future does not hold up those behind it. */

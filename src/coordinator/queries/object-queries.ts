@@ -1,4 +1,5 @@
 /** Questions about objects and jobs, and the totals of the store. */
+import { atOnce, mapped, type Sliced, visit } from '../../base/slices.ts';
 import type {
   CoordinatorStats,
   CoordinatorTimes,
@@ -10,11 +11,11 @@ import type {
 } from '../coordinator.ts';
 import type { JobDescription, StreamRange } from '../job.ts';
 import { parseObjectKey } from '../object-key.ts';
-import { pageOfRows, rowsOf } from '../state/object-rows.ts';
+import { pageOfRows, rowsOfSliced } from '../state/object-rows.ts';
 import type { ObjectRow, StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import { keyOf, type State } from '../state/state.ts';
-import { indexBy } from '../state/stream-index.ts';
+import { buildIndex } from '../state/stream-index.ts';
 import { foundRun } from './stream-queries.ts';
 
 function describeObject(object: ObjectRow): ObjectDescription {
@@ -38,13 +39,14 @@ function describeObject(object: ObjectRow): ObjectDescription {
   };
 }
 
-export function listObjects(state: State, filter: ObjectFilter): ObjectDescription[] {
+export function* listObjects(state: State, filter: ObjectFilter): Sliced<ObjectDescription[]> {
   const wanted = filter.state ?? 'committed';
   const limit = filter.limit ?? Infinity;
   const found: ObjectDescription[] = [];
   for (const object of state.objects.values()) {
     if (found.length >= limit) break;
     if (object.state === wanted && passes(object, filter)) found.push(describeObject(object));
+    yield object.state === wanted ? 2 : 0.1;
   }
   return found;
 }
@@ -59,10 +61,17 @@ function passes(object: ObjectRow, filter: ObjectFilter): boolean {
 
 /** Live runs in the order of their bytes. */
 export function runsOfObject(state: State, object: ObjectRow | undefined, range?: StreamRange): FoundRun[] {
+  return atOnce(runsOfObjectSliced(state, object, range));
+}
+
+export function* runsOfObjectSliced(
+  state: State,
+  object: ObjectRow | undefined,
+  range?: StreamRange,
+): Sliced<FoundRun[]> {
   if (object === undefined) return [];
   const key = keyOf(object);
-  const found = rowsOf(state, object, range).map((row) => foundRun(state, row, key));
-  return found.sort((left, right) => left.byteOffset - right.byteOffset);
+  return yield* mapped(yield* rowsOfSliced(state, object, range), 2, (row) => foundRun(state, row, key));
 }
 
 export function runsOfObjectFrom(state: State, key: string, fromByte: number, maxRuns: number): FoundRun[] {
@@ -71,11 +80,14 @@ export function runsOfObjectFrom(state: State, key: string, fromByte: number, ma
   return pageOfRows(state, object, fromByte, maxRuns).map((row) => foundRun(state, row, key));
 }
 
-export function cutRuns(state: State): CutRun[] {
-  return [...indexBy(state, cutKey).below(Infinity)].flatMap((streamId) => {
+export function* cutRuns(state: State): Sliced<CutRun[]> {
+  const found: CutRun[] = [];
+  yield* visit((yield* buildIndex(state, cutKey)).below(Infinity), 4, (streamId) => {
     const stream = state.stream(streamId);
-    return cutRows(state, stream).map((row) => Object.assign(foundRun(state, row), { logStart: stream.firstOffset }));
+    for (const row of cutRows(state, stream))
+      found.push(Object.assign(foundRun(state, row), { logStart: stream.firstOffset }));
   });
+  return found;
 }
 
 function cutKey(state: State, stream: StreamRow): number {
