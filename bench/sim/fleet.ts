@@ -2,12 +2,16 @@
  * One thinned writer of the fleet, with a store of its own: production's state machine, planners and layout under
  * simulated time. Only the bytes are missing: objects have sizes and runs, and rewrites take the time of their size.
  */
-import { required } from '../../src/base/assert.ts';
+import { assert, required } from '../../src/base/assert.ts';
 import { SeededRandom } from '../../src/base/random.ts';
+import { atOnce } from '../../src/base/slices.ts';
+import { JOB_LIMITS } from '../../src/compaction/job-limits.ts';
 import { layOut } from '../../src/compaction/layout-planner.ts';
 import { planJobs } from '../../src/compaction/plan.ts';
 import { CLEANER_INTERVAL } from '../../src/compaction/deadlines.ts';
 import type { CompactionSettings } from '../../src/compaction/settings.ts';
+import { cutSteps, fitsOneStep, InputRuns } from '../../src/compaction/step-planner.ts';
+import type { ObjectFacts } from '../../src/compaction/view.ts';
 import { commitJob } from '../../src/coordinator/commands/commit-job.ts';
 import { commitObject } from '../../src/coordinator/commands/commit-object.ts';
 import type { Decision } from '../../src/coordinator/commands/decision.ts';
@@ -21,7 +25,7 @@ import {
   type RunReference,
 } from '../../src/coordinator/coordinator.ts';
 import type { Job, JobOutput, JobPlan } from '../../src/coordinator/job.ts';
-import { objectsToDelete } from '../../src/coordinator/queries/object-queries.ts';
+import { objectsToDelete, runsOfObject } from '../../src/coordinator/queries/object-queries.ts';
 import { findRuns } from '../../src/coordinator/queries/stream-queries.ts';
 import { advanceTime, apply } from '../../src/coordinator/state/apply.ts';
 import { violations } from '../../src/coordinator/state/invariants.ts';
@@ -83,7 +87,8 @@ export class Fleet {
   readonly #streams: readonly SimulatedStream[];
   readonly #maker: ObjectMaker;
   readonly #view: FleetView;
-  #waiting: JobPlan[] = [];
+  /** The steps of each job. */
+  #waiting: JobPlan[][] = [];
   #running = 0;
 
   constructor(options: FleetOptions) {
@@ -145,16 +150,35 @@ export class Fleet {
     if (this.#running > 0) return;
     this.#tick();
     const { settings } = this.#options;
-    this.#waiting = planJobs({ view: this.#view.load(), settings }).reverse();
+    const view = this.#view.load();
+    const plans = planJobs({ view, settings }).reverse();
+    this.#waiting = plans.map((plan) => {
+      assert(plan.sweep === undefined, 'the keys of a simulated stream fit in one step');
+      const keys = new Set(plan.inputKeys);
+      return this.#stepsOf(
+        plan,
+        view.objects.filter(({ key }) => keys.has(key)),
+      );
+    });
     for (let lane = 0; lane < settings.maxConcurrentJobs; lane += 1) this.#startNext();
   }
 
-  #startNext(): void {
+  #stepsOf(plan: JobPlan, inputs: readonly ObjectFacts[]): JobPlan[] {
+    const limits = { ...JOB_LIMITS, maxBytes: this.#options.settings.maxBytes };
+    if (fitsOneStep(inputs, limits)) return [plan];
+    const state = this.#state;
+    const runs = inputs.map((input) => new InputRuns(input).add(runsOfObject(state, state.findObject(input.key))));
+    return atOnce(cutSteps(plan, runs, limits));
+  }
+
+  /** `steps`: those that the job of this lane has left. */
+  #startNext(steps: JobPlan[] = []): void {
     let job: Job | undefined;
     let plan: JobPlan | undefined;
     // Of a plan whose inputs died meanwhile nothing is left to do.
     while (job === undefined) {
-      plan = this.#waiting.pop();
+      if (steps.length === 0) steps.push(...(this.#waiting.pop() ?? []));
+      plan = steps.shift();
       if (plan === undefined) return;
       job = this.#run(claimJob(this.#state, 'worker', plan, LEASE, '1'));
     }
@@ -162,8 +186,8 @@ export class Fleet {
     this.#running += 1;
     this.#queue.after(JOB_LATENCY + (1_000 * work.readBytes) / WORKER_BYTES_PER_SECOND, () => {
       this.#running -= 1;
-      this.#finish(work);
-      this.#startNext();
+      this.#finish(work, plan?.range);
+      this.#startNext(steps);
     });
   }
 
@@ -176,9 +200,9 @@ export class Fleet {
     return { job, reason, outputs, dropped, readBytes, reads, writers, claim: this.deadlines.claimed() };
   }
 
-  #finish({ job, reason, outputs, dropped, readBytes, reads, writers, claim }: Work): void {
+  #finish({ job, reason, outputs, dropped, readBytes, reads, writers, claim }: Work, range: JobPlan['range']): void {
     const { measures } = this;
-    this.#run(commitJob(this.#state, { jobId: job.jobId, token: job.token, outputs, dropped }));
+    this.#run(commitJob(this.#state, { jobId: job.jobId, token: job.token, outputs, dropped, range }));
     const inputKeys = job.inputs.map(({ key }) => key);
     this.deadlines.replaced(inputKeys, outputs, claim);
     let writtenBytes = 0;

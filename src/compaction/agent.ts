@@ -5,7 +5,7 @@
 import type { Announcer } from '../base/channels.ts';
 import { throwIfAborted } from '../errors/aborted.ts';
 import { checkSignal, flag, invalid, shown } from '../errors/argument-checks.ts';
-import { isMillraceError, MillraceError, packError, unpackError } from '../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import type { JobPlan } from '../coordinator/job.ts';
@@ -13,21 +13,27 @@ import { MIB } from '../limits/limits.ts';
 import type { FooterReader } from './dead-records.ts';
 import { countJob, type CompactionCounters, newCounters } from './counters.ts';
 import { JobCeiling } from './job-ceiling.ts';
+import { JOB_LIMITS, type JobLimits, WHOLE_JOB_LIMITS } from './job-limits.ts';
 import { type JobEnvironment, type JobReport, runPlan } from './job-run.ts';
-import { planJobs } from './plan.ts';
+import { findJobs } from './plan.ts';
 import { planShare, type Room } from './plan-share.ts';
-import { JOB_RUNS_MAX, liveBytesOf, type PlanRequest } from './plan-groups.ts';
+import type { Plan, PlanRequest } from './plan-groups.ts';
+import { QuietKeys } from './quiet-keys.ts';
 import { reclaimOnce } from './reclaim.ts';
 import { RestingInputs } from './resting-inputs.ts';
+import { type Round, runJobs } from './round.ts';
+import { RunBacklog } from './run-backlog.ts';
 import type { CompactionSettings } from './settings.ts';
+import { type RunStep, SteppedJob } from './stepped-job.ts';
 import { surveyOf } from './survey.ts';
 import type { CompactionView } from './view.ts';
 import { ViewLoader } from './view-loader.ts';
 import { isShortage } from '../base/descriptors.ts';
+import { inSlices } from '../base/slices.ts';
 import { Turns } from '../base/turns.ts';
 import { backoff } from '../base/backoff.ts';
 
-export interface CompactionAgentOptions extends Omit<JobEnvironment, 'signal'> {
+export interface CompactionAgentOptions extends Omit<JobEnvironment, 'signal' | 'claimed'> {
   readonly coordinator: CompleteCoordinator;
   /** Default nobody hears of the jobs. */
   readonly announcer?: Announcer;
@@ -35,6 +41,10 @@ export interface CompactionAgentOptions extends Omit<JobEnvironment, 'signal'> {
   readonly readFooter?: FooterReader;
   /** Tombstones are kept while it says no. Default always yes. */
   readonly trustsClock?: () => boolean;
+  /** As in `PlanRequest`. */
+  readonly isAgeGiven?: boolean;
+  /** For tests: smaller limits are hit sooner. */
+  readonly limits?: Partial<JobLimits> | undefined;
 }
 
 const REQUEST_OPTIONS: ReadonlySet<string> = new Set(['stream', 'force', 'signal']);
@@ -45,13 +55,13 @@ export interface CompactRequest {
   readonly stream?: string;
   /** Ignore ages and ratios. Default false. */
   readonly force?: boolean;
-  /** Ends the work between two rounds of jobs, with `ERR_MILLRACE_ABORTED`. What was committed stays. */
+  /** Ends the work between two steps of a job or two rounds of jobs, with `ERR_MILLRACE_ABORTED`. What was committed stays. */
   readonly signal?: AbortSignal;
 }
 
 /** What one call of `compact` has done. */
 export interface CompactSummary {
-  /** Jobs that were committed. */
+  /** Jobs that were committed. Each step of a large job counts as one. */
   jobs: number;
   /** Objects that they read. */
   inputs: number;
@@ -81,14 +91,8 @@ const WAKING_BYTES: number = 32 * MIB;
 const SHARE_BYTES: number = 256 * MIB;
 /** Or what a throttled job reads in so many seconds: one that closing gives up is work lost, at every close. */
 const SHARE_SECONDS = 2;
-/** Jobs with more runs take turns: each run takes kilobytes of heap, here and in the worker. */
-const LARGE_JOB_RUNS: number = JOB_RUNS_MAX / 2;
-
-interface Round {
-  readonly planned: number;
-  readonly reports: readonly JobReport[];
-  readonly errors: readonly MillraceError[];
-}
+/** Key compaction reads its inputs up to three times, and has half of a reservation's hour for that. */
+const KEY_PASS_SECONDS = 600;
 
 export class CompactionAgent {
   readonly counters: CompactionCounters = newCounters();
@@ -96,6 +100,11 @@ export class CompactionAgent {
   readonly #views: ViewLoader;
   readonly #resting: RestingInputs;
   readonly #ceiling: JobCeiling;
+  readonly #limits: JobLimits;
+  readonly #backlog: RunBacklog;
+  readonly #quietKeys = { dirt: new QuietKeys(), deadlines: new QuietKeys() };
+  /** Jobs with steps left, oldest first. */
+  #unfinished: readonly SteppedJob[] = [];
   readonly #stopping: AbortController = new AbortController();
   #background: Promise<void> | undefined;
   #paused = false;
@@ -111,6 +120,8 @@ export class CompactionAgent {
     this.#views = new ViewLoader(options.coordinator, options.settings, options.readFooter);
     this.#resting = new RestingInputs(options.clock);
     this.#ceiling = new JobCeiling(options.clock);
+    this.#limits = options.coordinator.takesStreamRanges ? { ...JOB_LIMITS, ...options.limits } : WHOLE_JOB_LIMITS;
+    this.#backlog = new RunBacklog({ ...options, limits: this.#limits, wake: () => this.#wakeForRuns() });
   }
 
   /** Looks for work from now on. */
@@ -122,6 +133,7 @@ export class CompactionAgent {
   async stop(): Promise<void> {
     this.#stopping.abort();
     this.#waking.abort();
+    this.#backlog.removed(Infinity);
     await this.#background;
     await this.#turns.settled();
   }
@@ -133,6 +145,11 @@ export class CompactionAgent {
     const isMuch = deadBytes >= this.#deadBytes + WAKING_BYTES;
     if (isMuch || deadBytes < this.#deadBytes) this.#deadBytes = deadBytes;
     if (isMuch) this.#waking.abort();
+  }
+
+  /** Before a flush of so many runs is committed: what it is to wait for, if merges have fallen far behind. */
+  admit(runs: number): Promise<void> | undefined {
+    return this.isEnabled && this.#limits.hasSteps ? this.#backlog.admit(runs) : undefined;
   }
 
   /** Whether it was started, and is not paused in this process. */
@@ -149,8 +166,9 @@ export class CompactionAgent {
     while (!signal.aborted) {
       const view = this.#resting.without(await this.#views.load(false, false, signal));
       requestedAt ??= view.now;
-      const { plans, bytes } = planShare({ view, settings: this.#settings, requestedAt }, budget);
-      if ((await this.#runAll(plans, view, signal)).reports.length === 0) return;
+      const request = { ...this.#requestFor(view), requestedAt };
+      const { plans, bytes } = planShare(request, budget);
+      if ((await this.#runJobs(this.#jobsOf(plans, request), signal)).reports.length === 0) return;
       budget -= bytes;
     }
   }
@@ -158,10 +176,11 @@ export class CompactionAgent {
   /** While the disk is full, frees the objects that a few live bytes keep. Without a signal, `stop` ends it. */
   async reclaim(room: Room, signal: AbortSignal = this.#stopping.signal): Promise<void> {
     const step = async (): Promise<boolean> => {
-      const view = this.#resting.without(await this.#views.load());
-      const run = async (plan: JobPlan): Promise<boolean> =>
-        (await this.#runAll([plan], view, signal)).reports.length > 0;
-      return reclaimOnce({ view, settings: this.#settings }, room, run);
+      const request = this.#requestFor(this.#resting.without(await this.#views.load()));
+      return reclaimOnce(request, room, async (plan) => {
+        const { reports, errors } = await this.#runJobs(this.#jobsOf([plan], request), signal);
+        return reports.length > 0 && errors.length === 0;
+      });
     };
     while (!signal.aborted && room.isFull()) if (!(await this.#turns.take(step))) return;
   }
@@ -192,7 +211,7 @@ export class CompactionAgent {
     for (let fruitless = 0; ;) {
       this.#throwIfStopped();
       throwIfAborted(request.signal);
-      const round = await this.#turns.take(() => this.#round({ force, streamId, requestedAt }));
+      const round = await this.#turns.take(() => this.#round({ force, streamId, requestedAt }, request.signal));
       addRound(summary, round);
       if (round.planned === 0) return summary;
       // Jobs that were given up say that they were aborted.
@@ -223,14 +242,20 @@ export class CompactionAgent {
     const { sleep, settings } = this.#options;
     const { signal } = this.#stopping;
     let failures = 0;
+    let hasMore = false;
     while (!signal.aborted) {
-      await sleep(backoff(failures, settings.interval, Math.max(PAUSE_MAX, settings.interval)), this.#waking.signal);
+      if (!hasMore) {
+        if (!this.#waking.signal.aborted) this.#backlog.removed(Infinity);
+        await sleep(backoff(failures, settings.interval, Math.max(PAUSE_MAX, settings.interval)), this.#waking.signal);
+      }
+      hasMore = false;
       this.#waking = new AbortController();
       if (signal.aborted || this.#paused) continue;
       try {
         this.counters.paused = await this.#options.coordinator.compactionPaused();
         if (this.counters.paused) continue;
-        await this.#turns.take(() => this.#round({}));
+        const { reports } = await this.#turns.take(() => this.#round({}));
+        hasMore = reports.some(({ plan }) => this.#unfinished.length > 0 || plan.hints['continues'] === true);
         failures = 0;
       } catch (error) {
         this.#countFailure(error);
@@ -239,55 +264,74 @@ export class CompactionAgent {
     }
   }
 
-  /** Plans once and runs the plans. In the background, inputs that have failed lately are left out. */
-  async #round(request: Omit<PlanRequest, 'view' | 'settings'>): Promise<Round> {
+  /** Flushes do not wait for merges that the user has slowed down or put off. */
+  #wakeForRuns(): boolean {
+    const { settings, isAgeGiven = false } = this.#options;
+    this.#waking.abort();
+    const isHeldBack = settings.bytesPerSecond < Infinity || (isAgeGiven && settings.minFirstGenerationAge > 0);
+    return !isHeldBack && !this.#stopping.signal.aborted;
+  }
+
+  /**
+   * Plans once, runs the plans, and goes on with unfinished jobs. In the background, inputs that have failed lately are
+   * left out.
+   */
+  async #round(request: Omit<PlanRequest, 'view' | 'settings'>, callerSignal?: AbortSignal): Promise<Round> {
+    const { clock, settings } = this.#options;
     const { signal } = this.#stopping;
     const isRequested = request.requestedAt !== undefined;
     const loaded = await this.#views.load(request.force, isRequested, signal, request.streamId !== undefined);
     this.counters.survey = surveyOf(loaded);
-    const view = isRequested ? loaded : this.#resting.without(loaded);
-    return this.#runAll(planJobs({ ...request, view, settings: this.#ceiling.lower(this.#settings) }), view, signal);
+    const base = this.#requestFor(isRequested ? loaded : this.#resting.without(loaded));
+    const busy = new Map(this.#unfinished.flatMap(({ keys, plan }) => keys.map((key) => [key, plan.kind] as const)));
+    const plans = await inSlices(findJobs({ ...request, ...base, busy, quietKeys: this.#quietKeys }));
+    const taken = new Set(plans.flatMap(({ inputKeys }) => inputKeys));
+    const resumed = this.#unfinished.filter(({ keys }) => !keys.some((key) => taken.has(key)));
+    const begun = this.#jobsOf(plans, base);
+    // A long job must not keep the next deadline from being noticed.
+    const overAt = isRequested ? Infinity : clock.monotonic() + settings.interval;
+    const isOver = (): boolean => clock.monotonic() >= overAt || callerSignal?.aborted === true;
+    const round = await this.#runJobs([...resumed, ...begun].sort(byUrgency), signal, isOver);
+    this.#unfinished = [...this.#unfinished, ...begun].filter(({ hasEnded }) => !hasEnded);
+    return round;
   }
 
-  async #runAll(plans: readonly JobPlan[], view: CompactionView, signal: AbortSignal): Promise<Round> {
-    const reports: JobReport[] = [];
-    const errors: MillraceError[] = [];
-    const objects = new Map(view.objects.map((object) => [object.key, object]));
-    const large = new Turns();
-    const run = (plan: JobPlan): Promise<JobReport | undefined> => {
+  #requestFor(view: CompactionView): PlanRequest & { readonly limits: JobLimits } {
+    const settings = this.#ceiling.lower(this.#settings);
+    const readable = (settings.bytesPerSecond / settings.maxConcurrentJobs) * KEY_PASS_SECONDS;
+    const keyedBytes = Math.min(this.#limits.keyedBytes, this.#ceiling.bytes, readable);
+    const limits = this.#limits.hasSteps ? { ...this.#limits, keyedBytes } : this.#limits;
+    return { view, settings, limits, isAgeGiven: this.#options.isAgeGiven };
+  }
+
+  #jobsOf(plans: readonly Plan[], { view, settings }: PlanRequest): SteppedJob[] {
+    const objects = new Map(plans.length === 0 ? [] : view.objects.map((object) => [object.key, object]));
+    const limits = { ...this.#limits, maxBytes: settings.maxBytes };
+    return plans.map((plan) => {
       const inputs = plan.inputKeys.flatMap((key) => objects.get(key) ?? []);
-      const bytes = liveBytesOf(inputs);
-      return inputs.reduce((sum, { liveRuns }) => sum + liveRuns, 0) <= LARGE_JOB_RUNS
-        ? this.#run(plan, bytes, signal)
-        : large.take(async () => (signal.aborted ? undefined : this.#run(plan, bytes, signal)));
-    };
-    const queue = plans[Symbol.iterator]();
-    const lanes = Math.min(plans.length, this.#options.settings.maxConcurrentJobs);
-    await Promise.all(
-      Array.from({ length: lanes }, async () => {
-        for (const plan of queue) {
-          if (signal.aborted) return;
-          try {
-            const report = await run(plan);
-            if (report !== undefined) reports.push(report);
-          } catch (error) {
-            errors.push(codedError(error));
-          }
-        }
-      }),
-    );
-    if (errors.length === 0) this.counters.lastSuccessAt = this.#options.clock.now();
-    return { planned: plans.length, reports, errors };
+      return new SteppedJob(plan, inputs, this.#options.coordinator, limits);
+    });
   }
 
-  async #run(plan: JobPlan, inputBytes: number, signal: AbortSignal): Promise<JobReport | undefined> {
+  async #runJobs(jobs: readonly SteppedJob[], signal: AbortSignal, isOver = (): boolean => false): Promise<Round> {
+    const { settings, clock } = this.#options;
+    const run: RunStep = (step) => this.#run(step, signal);
+    const round = await runJobs(jobs, { lanes: settings.maxConcurrentJobs, limits: this.#limits, signal, run, isOver });
+    if (round.errors.length === 0) this.counters.lastSuccessAt = clock.now();
+    return round;
+  }
+
+  async #run(plan: JobPlan, signal: AbortSignal): Promise<JobReport | undefined> {
+    let inputBytes = Infinity;
+    const claimed = (bytes: number): void => void (inputBytes = bytes);
     this.counters.running += 1;
     const startedAt = this.#options.clock.monotonic();
     try {
       const hints = { ...plan.hints, joinRuns: !this.#resting.hadConflict(plan) };
-      const report = await runPlan({ ...plan, hints }, { ...this.#options, settings: this.#settings, signal });
+      const report = await runPlan({ ...plan, hints }, { ...this.#options, settings: this.#settings, signal, claimed });
       if (report === undefined) return undefined;
       this.#resting.succeeded(plan);
+      this.#backlog.removed(report.runsRemoved);
       countJob(this.counters, report);
       this.#tell(report, startedAt);
       return report;
@@ -339,9 +383,8 @@ export class CompactionAgent {
   }
 }
 
-/** A broken invariant or a dead worker ends `compact` like any other failure of a job. */
-function codedError(error: unknown): MillraceError {
-  return isMillraceError(error) ? error : unpackError(packError(error, 'ERR_MILLRACE_WORKER_DIED'));
+function byUrgency({ plan: left }: SteppedJob, { plan: right }: SteppedJob): number {
+  return (left.rank ?? 0) - (right.rank ?? 0);
 }
 
 function addRound(summary: CompactSummary, { reports }: Round): void {

@@ -18,10 +18,14 @@ export class JobCeiling {
     this.#clock = clock;
   }
 
+  /** The most input of one step for now. */
+  get bytes(): number {
+    return this.#clock.monotonic() >= this.#until ? Infinity : this.#bytes;
+  }
+
   /** The settings to plan with. */
   lower(settings: CompactionSettings): CompactionSettings {
-    if (this.#clock.monotonic() >= this.#until) return settings;
-    return { ...settings, maxBytes: Math.min(settings.maxBytes, this.#bytes) };
+    return { ...settings, maxBytes: Math.min(settings.maxBytes, this.bytes) };
   }
 
   /** Aims at half a reservation, at the pace of the job that failed. */

@@ -4,7 +4,8 @@
  *
  * Where a request costs nothing, in a directory, inputs are read in windows and all outputs are written at once. Where
  * it does, inputs are streams, one request each; and what is dear are parts: so outputs are written in waves, few at a
- * time, each whole in memory where it fits. Inputs are read once for each wave.
+ * time, each whole in memory where it fits. Inputs are read once for each wave. Many small runs are read in windows
+ * there too, if the streams do not fit or each run would take a request for its keys.
  */
 import { required } from '../base/assert.ts';
 import { PAGE_BYTES } from '../base/bytes.ts';
@@ -13,7 +14,7 @@ import type { WriterMemory } from '../object/object-store.ts';
 import { type InputPlan, liveRanges, planWindows, type ByteRange, type WindowsPlan } from './input-windows.ts';
 import { KEY_INDEXES, keyIndexBytes, type KeyIndexLimits } from './key-index.ts';
 import { keySpillBytes } from './key-spill.ts';
-import type { LayoutOutput, LayoutOutputs, LayoutRun } from './layout.ts';
+import type { LayoutOutput, LayoutOutputs, LayoutParent, LayoutRun } from './layout.ts';
 import { inputsAtOnce, openAtOnce } from './schedule.ts';
 import { cleanBytesOf } from './view.ts';
 
@@ -42,6 +43,11 @@ const REST_BYTES: number = 24 * MIB;
  */
 const RUN_BYTES = 384;
 const WINDOWS_BYTES_MIN: number = 4 * MIB;
+/** Where requests cost, windows get this much, and are considered from so many runs on. */
+const HELD_WINDOWS_BYTES: number = 8 * MIB;
+const HELD_WINDOWS_RUNS_MIN = 1024;
+/** Of each window beyond its runs, in use and on its way. */
+const WINDOW_PAGES_BYTES: number = 6 * PAGE_BYTES;
 /** By list prices a PUT costs what 12.5 GETs cost, and a MiB more to read, in a worker's time, a fourteenth of one. */
 const PUT_WEIGHT = 12.5;
 const READ_WEIGHT: number = 1 / 14 / MIB;
@@ -74,6 +80,8 @@ export interface Wave<Input> {
   /** All inputs are needed at once: their first requests are sent together. */
   readonly together: boolean;
   readonly windows: WindowsPlan | undefined;
+  /** Where requests cost: the runs that are read for their keys or tracking before their turn. */
+  readonly aheadRuns: number;
   /** The largest index of keys that there is memory for. */
   readonly keyIndex: KeyIndexLimits;
   /** What the writer of each output may hold; `undefined` where writers hold nothing. */
@@ -108,7 +116,8 @@ export function planJob<Input extends CommittedInput>(
   if (layout.outputs.length === 0) return [];
   const { writerMemory, stream } = store;
   if (writerMemory === undefined) return [windowedWave(layout, inputs, memoryBytes)];
-  const readings = stream === undefined ? (['runs'] as const) : (['streams', 'runs'] as const);
+  const readings: HeldPlan['reading'][] = stream === undefined ? ['runs'] : ['streams', 'runs'];
+  if (countParents(layout.outputs) >= HELD_WINDOWS_RUNS_MIN) readings.push('windows');
   // All runs of a stream are read together: for their keys, and since its outputs are written one after the other.
   const groups = groupsOf(layout, () => true);
   let best: Wave<Input>[] | undefined;
@@ -172,6 +181,7 @@ function windowedWave<Input extends CommittedInput>(
     reading: 'windows',
     together: true,
     windows,
+    aheadRuns: 0,
     keyIndex,
     inputs: read.map(({ input, live }, index) => ({ input, live, plan: windows.inputs[index] })),
     writerBytes: outputs.map(() => undefined),
@@ -186,7 +196,7 @@ export function windowsBytesOf(memoryBytes: number, outputs: number, others: num
 }
 
 interface HeldPlan {
-  readonly reading: 'streams' | 'runs';
+  readonly reading: Wave<unknown>['reading'];
   readonly keyIndex: KeyIndexLimits;
   readonly memoryBytes: number;
   /** What a writer needs. */
@@ -208,9 +218,13 @@ function heldWave<Input extends CommittedInput>(
   const open = groups.reduce((sum, group) => sum + group.open, 0);
   const streams = reading === 'streams' ? inputsAtOnce(outputs) : 0;
   if (streams > STREAMS_MAX) return undefined;
+  const sizes = read.map(({ input: { bytes }, live }) => ({ bytes, live }));
+  const windows = reading === 'windows' ? planWindows(sizes, HELD_WINDOWS_BYTES) : undefined;
+  const aheadRuns = countParents(outputs, readsAhead);
   const others =
     REST_BYTES +
-    (reading === 'runs' || readsAhead(outputs) ? 2 * AHEAD_READ_BYTES : 0) +
+    (reading !== 'streams' || aheadRuns > 0 ? 2 * AHEAD_READ_BYTES : 0) +
+    (windows === undefined ? 0 : HELD_WINDOWS_BYTES + WINDOW_PAGES_BYTES * read.length) +
     STREAM_BYTES * streams +
     MORE_STREAM_BYTES * Math.max(0, streams - USUAL_STREAMS) +
     HELD_OUTPUT_BYTES * open +
@@ -225,9 +239,10 @@ function heldWave<Input extends CommittedInput>(
     heldBytes: others + groups.reduce((sum, group, index) => sum + group.open * (shares[index] ?? 0), 0),
     reading,
     together: streams === read.length,
-    windows: undefined,
+    windows,
+    aheadRuns,
     keyIndex,
-    inputs: read.map(({ input, live }) => ({ input, live, plan: undefined })),
+    inputs: read.map(({ input, live }, index) => ({ input, live, plan: windows?.inputs[index] })),
     writerBytes: numbers.map(shareOf),
     outputBytes: outputs.map(({ runs }) => expectedBytes(runs)),
   };
@@ -253,6 +268,8 @@ function shareWriters(groups: readonly Group[], budget: number, least: number): 
 function costOf<Input extends CommittedInput>(wave: Wave<Input>, single: number): number {
   const { inputs, outputs, writerBytes, outputBytes } = wave;
   let cost = readRequests(wave) + inputs.reduce((sum, { live }) => sum + spanOf(live), 0) * READ_WEIGHT;
+  // In windows, reading ahead costs at most another pass.
+  cost += wave.reading === 'windows' ? Math.min(wave.aheadRuns, readRequests(wave)) : wave.aheadRuns;
   for (const index of outputs.keys()) {
     const bytes = outputBytes[index] ?? 0;
     const held = writerBytes[index] ?? 0;
@@ -261,11 +278,14 @@ function costOf<Input extends CommittedInput>(wave: Wave<Input>, single: number)
   return cost;
 }
 
-/** GETs of a wave without windows, tails of inputs and what is read for keys and tracking left out. */
+/** GETs of a wave, tails of inputs and what is read for keys and tracking left out. */
 export function readRequests<Input extends CommittedInput>({ reading, inputs }: Wave<Input>): number {
   if (reading === 'streams') return inputs.length;
   let gets = 0;
-  for (const { live } of inputs) for (const { length } of live) gets += Math.ceil(length / AHEAD_READ_BYTES);
+  for (const { live, plan } of inputs) {
+    gets += plan?.windows.length ?? 0;
+    for (const { length } of live) if (length > (plan?.windowBytes ?? 0)) gets += Math.ceil(length / AHEAD_READ_BYTES);
+  }
   return gets;
 }
 
@@ -330,10 +350,16 @@ function expectedBytes(runs: readonly LayoutRun[]): number {
   return cleanBytesOf(bytes, runs.length, chunks) + PAGE_BYTES;
 }
 
-function readsAhead(outputs: readonly LayoutOutput[]): boolean {
-  return outputs.some(({ runs }) =>
-    runs.some(({ keys, parents }) => keys !== 'all' || parents.some(({ tracking }) => tracking === true)),
-  );
+function readsAhead({ keys }: LayoutRun, { tracking }: LayoutParent): boolean {
+  return keys !== 'all' || tracking === true;
+}
+
+function countParents(outputs: readonly LayoutOutput[], counts: typeof readsAhead = () => true): number {
+  let count = 0;
+  for (const { runs } of outputs) {
+    for (const run of runs) for (const parent of run.parents) if (counts(run, parent)) count += 1;
+  }
+  return count;
 }
 
 function keyBytesOf(outputs: readonly LayoutOutput[], index: KeyIndexLimits): number {

@@ -1,15 +1,17 @@
 /** The life of one job: claimed, kept alive, run, committed; or given up, with nothing left behind. */
 import type { Clock } from '../base/clock.ts';
-import type { Coordinator, FoundRun, RunReference } from '../coordinator/coordinator.ts';
+import { inSlices, Slicer } from '../base/slices.ts';
+import type { Coordinator, FoundRun } from '../coordinator/coordinator.ts';
 import type { CommitJob, Job, JobPlan } from '../coordinator/job.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
-import type { PackedLayout } from './layout.ts';
+import type { Layout, PackedLayout } from './layout.ts';
 import { jobOutput, packLayout } from './layout-message.ts';
-import { layOut } from './layout-planner.ts';
+import { planLayout } from './layout-planner.ts';
 import type { Sleep } from './pace.ts';
-import type { CompactionRunner, RewriteJob, RewriteResult } from './rewrite-job.ts';
+import type { CompactionRunner, RewriteCounters, RewriteJob, RewriteResult } from './rewrite-job.ts';
 import type { CompactionSettings } from './settings.ts';
+import { COMPACTED_GENERATION } from './stream-class.ts';
 import { neededTracking } from './tracking-runs.ts';
 
 export interface JobEnvironment {
@@ -26,6 +28,8 @@ export interface JobEnvironment {
   readonly spillDirectory?: string | undefined;
   /** Gives the job up. */
   readonly signal: AbortSignal;
+  /** Told the live bytes that the claim has given the job. */
+  readonly claimed?: (bytes: number) => void;
 }
 
 /** What a job has done; `undefined` when its inputs were no longer to be had. */
@@ -33,7 +37,12 @@ export interface JobReport {
   readonly plan: JobPlan;
   readonly inputs: number;
   readonly outputs: number;
-  readonly result: RewriteResult;
+  readonly result: { readonly counters: Readonly<RewriteCounters> };
+  /** How many fewer runs its outputs have than its inputs gave it. */
+  readonly runsRemoved: number;
+  /** For a sweep: as in the layout, and the outputs that are not key-compacted. */
+  readonly completeTo: number;
+  readonly uncompactedKeys: readonly string[];
 }
 
 /** Attempts of a commit whose answer was lost. */
@@ -44,6 +53,7 @@ export async function runPlan(plan: JobPlan, environment: JobEnvironment): Promi
   const { coordinator, worker, settings } = environment;
   const job = await coordinator.claimJob(worker, plan, settings.lease);
   if (job === undefined) return undefined;
+  environment.claimed?.(job.inputs.reduce((sum, { runs }) => runs.reduce((of, run) => of + run.byteLength, sum), 0));
   return new JobRun(plan, job, environment).run();
 }
 
@@ -53,6 +63,7 @@ class JobRun {
   readonly #environment: JobEnvironment;
   readonly #cancel: SharedArrayBuffer = new SharedArrayBuffer(4);
   readonly #ended: AbortController = new AbortController();
+  readonly #slicer: Slicer = new Slicer();
   #lost = false;
   #keys: readonly string[] = [];
 
@@ -71,13 +82,24 @@ class JobRun {
     signal.addEventListener('abort', cancel);
     try {
       if (signal.aborted) cancel();
-      const { layout, dropped } = await this.#layOut();
+      const inputRuns = this.#job.inputs.reduce((sum, { runs }) => sum + runs.length, 0);
+      const { layout, dropped, completeTo } = await this.#layOut();
       const result = await this.#rewrite(layout);
       this.#throwIfLost();
       const { jobId, token } = this.#job;
       const outputs = result.outputs.map((output) => jobOutput(layout, this.#keys.indexOf(output.key), output));
-      await this.#commit({ jobId, token, outputs, dropped });
-      return { plan: this.#plan, inputs: this.#job.inputs.length, outputs: result.outputs.length, result };
+      await this.#slicer.spend(inputRuns);
+      const { range } = this.#plan;
+      await this.#commit({ jobId, token, outputs, dropped, ...(range && { range }) });
+      return {
+        plan: this.#plan,
+        inputs: this.#job.inputs.length,
+        outputs: outputs.length,
+        result: { counters: result.counters },
+        runsRemoved: outputs.reduce((left, { runs }) => left - runs.length, inputRuns),
+        completeTo,
+        uncompactedKeys: outputs.filter(({ generation }) => generation < COMPACTED_GENERATION).map(({ key }) => key),
+      };
     } catch (error) {
       await this.#giveUp();
       if (isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND') && (await this.#hasDeadInput())) return undefined;
@@ -97,10 +119,11 @@ class JobRun {
   }
 
   /** From here on the runs of the inputs are in the layout alone: there are many, and they would stay to the end. */
-  async #layOut(): Promise<{ readonly layout: PackedLayout; readonly dropped: readonly RunReference[] }> {
-    const layout = layOut(this.#job, await this.#neededTracking(), this.#environment.settings);
-    this.#job = { ...this.#job, inputs: this.#job.inputs.map((input) => ({ ...input, runs: [] })) };
-    return { layout: packLayout(layout), dropped: layout.dropped };
+  async #layOut(): Promise<Omit<Layout, 'outputs'> & { readonly layout: PackedLayout }> {
+    const needed = await this.#neededTracking();
+    const layout = await inSlices(planLayout(this.#job, needed, this.#environment.settings), this.#slicer);
+    this.#job = { ...this.#job, streams: [], inputs: this.#job.inputs.map((input) => ({ ...input, runs: [] })) };
+    return { layout: packLayout(layout), dropped: layout.dropped, completeTo: layout.completeTo };
   }
 
   /**
@@ -118,7 +141,15 @@ class JobRun {
       }
     }
     const needed = new Map<number, readonly FoundRun[]>();
-    for (const streamId of concerned) needed.set(streamId, await neededTracking(coordinator, streamId));
+    const inputKeys = new Set(this.#plan.inputKeys);
+    for (const streamId of concerned) {
+      const runs = await neededTracking(coordinator, streamId);
+      needed.set(
+        streamId,
+        runs.filter(({ objectKey }, index) => index === 0 || inputKeys.has(objectKey)),
+      );
+      await this.#slicer.spend(8 + runs.length);
+    }
     return needed;
   }
 

@@ -68,13 +68,16 @@ export async function selectStream(
   return { kept, withTombstones, ordinalOf: (parent) => ordinals.get(runName(parent)) ?? 0 };
 }
 
+/** Shared by all walks, each of which is done with a chunk before it awaits the next. */
+let bodyMemory: Uint8Array | undefined;
+
 async function walkParent(
   reader: ParentReader,
   streamId: number,
   { parent, ordinal, from, to }: VisibleParent,
   visit: (record: KeyedRecord) => void,
 ): Promise<void> {
-  const target = new Uint8Array(CHUNK_RAW_BYTES_TARGET);
+  const target = (bodyMemory ??= new Uint8Array(CHUNK_RAW_BYTES_TARGET));
   let next = ordinal;
   for await (const chunk of reader.chunks(parent, streamId, true)) {
     const { type, firstOffset, offsetSpan, recordCount } = chunk.header;

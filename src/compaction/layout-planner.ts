@@ -1,20 +1,28 @@
 /** Decides where everything of a claimed job goes, before a byte is read. Pure. */
+import { required } from '../base/assert.ts';
+import { atOnce, type Sliced } from '../base/slices.ts';
 import type { FoundRun, RunReference } from '../coordinator/coordinator.ts';
-import type { Job } from '../coordinator/job.ts';
+import type { Job, JobStream } from '../coordinator/job.ts';
 import type { Mutable } from '../record/run-columns.ts';
+import { JOB_LIMITS } from './job-limits.ts';
 import type { Layout, LayoutParent, LayoutRun, PlacedParent, StreamParents } from './layout.ts';
 import { OutputAssigner } from './output-assigner.ts';
-import { KEYED_RECORDS_MAX } from './plan-keys.ts';
+import { PILED_UP } from './plan-runs.ts';
 import type { CompactionSettings } from './settings.ts';
+import { largeRunBytes } from './sizes.ts';
 import {
   classOf,
   COMPACTED_GENERATION,
   compactedClass,
   jointGeneration,
+  largeClass,
   mergesOf,
   TOMBSTONE_FREE_GENERATION,
 } from './stream-class.ts';
 import { runName } from './tracking-runs.ts';
+
+type LayoutSettings = Pick<CompactionSettings, 'targetBytes' | 'maxBytes' | 'expiryBucket'>;
+type NeededRuns = ReadonlyMap<number, readonly FoundRun[]>;
 
 /** Parents that become one run. */
 interface Group {
@@ -23,21 +31,19 @@ interface Group {
 }
 
 /**
- * `needed`: by stream, the runs of the whole store with tracking that is still needed, in order. The hint
+ * `needed`: by stream, the oldest run whose tracking is still needed, and such runs of the inputs. The hint
  * `joinRuns: false` keeps input runs apart, for streams that have runs between them which cover no offset. The hint
- * `compacted: true` says that no older record of the inputs' keys exists.
+ * `compacted: true` says that no older record of the inputs' keys exists, and `sweptTo` that none lies below that
+ * offset.
  */
-export function layOut(
-  job: Job,
-  needed: ReadonlyMap<number, readonly FoundRun[]>,
-  settings: Pick<CompactionSettings, 'targetBytes' | 'maxBytes' | 'expiryBucket'>,
-): Layout {
-  const streams = parentsByStream(job, settings.expiryBucket);
+export function* planLayout(job: Job, needed: NeededRuns, settings: LayoutSettings): Sliced<Layout> {
+  const streams = yield* parentsByStream(job, settings);
   const assigner = new OutputAssigner(streams, settings);
   const runs: LayoutRun[][] = [];
   const generations: number[] = [];
   const dropped: RunReference[] = [];
   for (const stream of streams) {
+    yield 2 + stream.parents.length / 2;
     const tracking = needed.get(stream.streamId);
     const names = tracking === undefined ? undefined : new Set(tracking.map(runName));
     for (const { output, parents } of groupsOf(stream, assigner, job.hints['joinRuns'] !== false)) {
@@ -59,34 +65,67 @@ export function layOut(
     const contents = runs[index];
     return contents === undefined ? [] : [{ generation: generations[index] ?? 0, runs: contents }];
   });
-  return { outputs, dropped };
+  const completeTo = streams[0]?.parents.findLast(({ keys }) => keys === 'complete')?.run.endOffset ?? 0;
+  return { outputs, dropped, completeTo };
 }
 
-function parentsByStream(job: Job, expiryBucket: number): StreamParents[] {
+/** As `planLayout`, in one piece. */
+export function layOut(job: Job, needed: NeededRuns, settings: LayoutSettings): Layout {
+  return atOnce(planLayout(job, needed, settings));
+}
+
+function* parentsByStream(job: Job, settings: LayoutSettings): Sliced<StreamParents[]> {
   const found = new Map<number, Mutable<PlacedParent>[]>();
   for (const { stream } of job.streams) found.set(stream.streamId, []);
   for (const { runs, generation } of job.inputs) {
-    for (const run of runs) found.get(run.streamId)?.push({ run, generation, className: '', keys: 'all' });
+    for (const run of runs) found.get(run.streamId)?.push({ run, generation, className: '', keys: 'all', stretch: 0 });
+    yield runs.length / 2;
   }
-  return job.streams.map(({ stream, firstOffset }) => {
-    const { streamId, config } = stream;
-    const parents = (found.get(streamId) ?? []).sort((left, right) => inStreamOrder(left.run, right.run));
-    const lastTimestamp = parents.reduce((latest, { run }) => Math.max(latest, run.lastTimestamp), 0);
-    const className = classOf(config, lastTimestamp, expiryBucket);
-    const records = parents.reduce((sum, { run }) => sum + run.records, 0);
-    const keyed = job.kind === 'keyCompaction' && config.cleanup === 'compact' && records <= KEYED_RECORDS_MAX;
-    let beginning = firstOffset;
-    for (const parent of parents) {
-      const { run, generation } = parent;
-      // The unbroken beginning: each run starts where the last one ended, the first one at the log start or below.
-      const complete = run.firstOffset <= beginning || job.hints['compacted'] === true;
-      beginning = complete ? Math.max(beginning, run.endOffset) : -1;
-      const compacted = generation >= COMPACTED_GENERATION || (keyed && complete);
-      parent.className = compacted ? compactedClass(className) : className;
-      if (keyed) parent.keys = complete ? 'complete' : 'latest';
-    }
-    return { streamId, compression: config.compression, firstOffset, parents };
-  });
+  const streams: StreamParents[] = [];
+  for (const stream of job.streams) {
+    const parents = ordered(found.get(stream.stream.streamId) ?? [], stream);
+    streams.push(classify(job, stream, parents, settings));
+    yield 1 + parents.length / 2;
+  }
+  return streams;
+}
+
+function classify(
+  { kind, hints }: Job,
+  { stream: { streamId, config }, firstOffset }: JobStream,
+  parents: readonly Mutable<PlacedParent>[],
+  settings: LayoutSettings,
+): StreamParents {
+  const lastTimestamp = parents.reduce((latest, { run }) => Math.max(latest, run.lastTimestamp), 0);
+  const bytes = parents.reduce((sum, { run }) => sum + run.byteLength, 0);
+  const ownClass = classOf(config, lastTimestamp, settings.expiryBucket);
+  const className = hints['reason'] === PILED_UP && bytes >= largeRunBytes(settings) ? largeClass(ownClass) : ownClass;
+  const records = parents.reduce((sum, { run }) => sum + run.records, 0);
+  const { sweptTo } = hints;
+  // A sweep exceeds the limit only with an object that does so alone.
+  const fits = records <= JOB_LIMITS.keyedRecords || sweptTo !== undefined;
+  const keyed = kind === 'keyCompaction' && config.cleanup === 'compact' && fits;
+  let beginning = Math.max(firstOffset, Number(sweptTo ?? 0));
+  for (const parent of parents) {
+    const { run, generation } = parent;
+    // The unbroken beginning: each run starts where the last one ended, the first one at the log start or below.
+    const complete = run.firstOffset <= beginning || hints['compacted'] === true;
+    beginning = complete ? Math.max(beginning, run.endOffset) : -1;
+    const compacted = generation >= COMPACTED_GENERATION || (keyed && complete);
+    parent.className = compacted ? compactedClass(className) : className;
+    if (keyed) parent.keys = complete ? 'complete' : 'latest';
+  }
+  return { streamId, compression: config.compression, firstOffset, parents };
+}
+
+function ordered(parents: Mutable<PlacedParent>[], { stretches }: JobStream): Mutable<PlacedParent>[] {
+  if (stretches === undefined) return parents.sort((left, right) => inStreamOrder(left.run, right.run));
+  const named = new Map(parents.map((parent) => [runName(parent.run), parent]));
+  return stretches.flatMap((runs, stretch) =>
+    runs.map((run) =>
+      Object.assign(required(named.get(runName(run)), 'stretches hold the runs of the job'), { stretch }),
+    ),
+  );
 }
 
 /** Runs that cover nothing share their offset with the run behind them. */
@@ -110,6 +149,7 @@ function groupsOf({ parents }: StreamParents, assigner: OutputAssigner, join: bo
       before !== undefined &&
       last?.output === output &&
       before.run.endOffset === parent.run.firstOffset &&
+      before.stretch === parent.stretch &&
       before.keys === parent.keys;
     if (join && follows) last?.parents.push(parent);
     else groups.push({ output, parents: [parent] });

@@ -51,6 +51,8 @@ export interface LayoutOutputs {
 export interface Layout extends LayoutOutputs {
   /** Runs that cover nothing readable and hold no needed tracking. */
   readonly dropped: readonly RunReference[];
+  /** For a job on one stream: where the unbroken beginning ends whose keys it compacts, or 0. */
+  readonly completeTo: number;
 }
 
 /** The outputs of a layout as `layout-message.ts` makes them: plain data that survives `postMessage`. */
@@ -78,6 +80,8 @@ export interface PlacedParent {
   readonly generation: number;
   readonly className: string;
   readonly keys: LayoutRun['keys'];
+  /** Parents with different numbers have a run between them that is not in the job. */
+  readonly stretch: number;
 }
 
 /** One stream's input runs. */

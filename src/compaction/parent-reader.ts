@@ -43,7 +43,6 @@ export class ParentReader {
   readonly #sizes: Map<string, number> = new Map();
   /** Inputs that were found to be what was committed. */
   readonly #checked: Set<string> = new Set();
-  #reading: Wave<RewriteInput>['reading'] = 'runs';
   #memory: WindowMemory | undefined;
 
   constructor(objects: ObjectStore, job: RewriteJob, pace: Pace, account: BufferAccount) {
@@ -57,7 +56,6 @@ export class ParentReader {
   /** Checks that every input is there and is the object that was committed. The last wave is closed. */
   async open({ reading, inputs, windows, together }: Wave<RewriteInput>): Promise<void> {
     this.close();
-    this.#reading = reading;
     const memory = windows === undefined ? undefined : new WindowMemory(windows);
     this.#memory = memory;
     const account = this.#account;
@@ -137,7 +135,7 @@ export class ParentReader {
     if (stream !== undefined) return { source: stream, readBytes: STREAM_READ_BYTES, isOwn: false };
     const size = required(this.#sizes.get(objectKey), 'parents are runs of the inputs');
     const read: ReadBytes = (position, length, into) => this.#read(objectKey, position, length, into);
-    const readBytes = this.#reading === 'windows' ? RUN_READ_BYTES : AHEAD_READ_BYTES;
+    const readBytes = this.#objects.writerMemory === undefined ? RUN_READ_BYTES : AHEAD_READ_BYTES;
     return { source: { size, read }, readBytes, isOwn: true };
   }
 

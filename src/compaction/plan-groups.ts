@@ -1,10 +1,28 @@
 /** What the planners share: their context, and the cutting of candidates into jobs. */
-import type { JobPlan } from '../coordinator/job.ts';
+import type { Sliced } from '../base/slices.ts';
+import type { JobHints, JobPlan } from '../coordinator/job.ts';
+import type { JobLimits } from './job-limits.ts';
+import type { QuietKeys } from './quiet-keys.ts';
 import type { CompactionSettings } from './settings.ts';
 import type { CompactionView, ObjectFacts } from './view.ts';
 
-/** Runs of one job. Each takes memory, for which windows make room (`job-memory.ts`): of so many half of it. */
-export const JOB_RUNS_MAX = 65_536;
+/**
+ * Key compaction of one stream that is too large for a step. Each step takes the `window` of new records, as the
+ * previous step left it, with the next part of what was `compacted` before. The last one makes the window compacted.
+ */
+export interface KeySweep {
+  readonly streamId: number;
+  /** Keys of objects, in the order of offsets. */
+  readonly compacted: readonly (readonly string[])[];
+  readonly window: readonly string[];
+}
+
+/** The hint `continues` says that another job may be due as soon as this one ends. */
+export interface Plan extends JobPlan {
+  /** Lower is more urgent, also among the plans of different rounds. */
+  readonly rank?: number;
+  readonly sweep?: KeySweep;
+}
 
 export interface PlanRequest {
   readonly view: CompactionView;
@@ -15,24 +33,39 @@ export interface PlanRequest {
   readonly streamId?: number | undefined;
   /** Coordinator time of the `compact` call that this is for: neither its outputs nor later flushes are chased. */
   readonly requestedAt?: number | undefined;
+  /** Default `JOB_LIMITS`. */
+  readonly limits?: JobLimits;
+  /** The user has set `minFirstGenerationAge`: it then holds even when runs pile up. */
+  readonly isAgeGiven?: boolean | undefined;
+  /** The objects of jobs that have steps left, with the kinds of those jobs. */
+  readonly busy?: ReadonlyMap<string, JobPlan['kind']>;
+  /** What earlier rounds found. It saves work, and changes no plan. */
+  readonly quietKeys?: { readonly dirt: QuietKeys; readonly deadlines: QuietKeys } | undefined;
 }
 
 /** What a planner works with. */
 export interface PlanContext extends PlanRequest {
   readonly force: boolean;
+  readonly limits: JobLimits;
   /** Objects that no job has, by ascending time of commit. */
   readonly available: readonly ObjectFacts[];
 }
 
-export type Planner = (context: PlanContext) => JobPlan[];
+export type Planner = (context: PlanContext) => Plan[] | Sliced<Plan[]>;
 
-export function planOf(kind: JobPlan['kind'], reason: string, objects: readonly ObjectFacts[]): JobPlan {
-  return { kind, inputKeys: objects.map(({ key }) => key), hints: { reason } };
+export function planOf(
+  kind: JobPlan['kind'],
+  reason: string,
+  objects: readonly ObjectFacts[],
+  hints: JobHints = {},
+): JobPlan {
+  return { kind, inputKeys: objects.map(({ key }) => key), hints: { reason, ...hints } };
 }
 
 export interface GroupLimits {
   readonly maxInputs: number;
   readonly maxBytes: number;
+  readonly maxRuns: number;
   /** A group that has reached this much takes no more. Default none. */
   readonly enoughBytes?: number;
 }
@@ -48,7 +81,7 @@ export function groupsOf(objects: readonly ObjectFacts[], limits: GroupLimits): 
       group.length === limits.maxInputs ||
       bytes >= (limits.enoughBytes ?? Infinity) ||
       bytes + object.liveBytes > limits.maxBytes ||
-      runs + object.liveRuns > JOB_RUNS_MAX;
+      runs + object.liveRuns > limits.maxRuns;
     if (full && group.length > 0) {
       groups.push(group);
       group = [];
@@ -65,4 +98,8 @@ export function groupsOf(objects: readonly ObjectFacts[], limits: GroupLimits): 
 
 export function liveBytesOf(objects: readonly ObjectFacts[]): number {
   return objects.reduce((sum, { liveBytes }) => sum + liveBytes, 0);
+}
+
+export function liveRunsOf(objects: readonly ObjectFacts[]): number {
+  return objects.reduce((sum, { liveRuns }) => sum + liveRuns, 0);
 }

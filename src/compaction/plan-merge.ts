@@ -5,7 +5,9 @@
  * few of them.
  */
 import type { JobPlan } from '../coordinator/job.ts';
+import { jobRunsMax } from './job-limits.ts';
 import { groupsOf, liveBytesOf, planOf, type PlanContext } from './plan-groups.ts';
+import type { CompactionSettings } from './settings.ts';
 import { outputsFor } from './sizes.ts';
 import { COMPACTED_GENERATION, mergesOf } from './stream-class.ts';
 import type { ObjectFacts } from './view.ts';
@@ -18,7 +20,7 @@ export function planMerges(context: PlanContext): JobPlan[] {
   return [...planFirstGeneration(context, small), ...planLaterGenerations(context, small)];
 }
 
-function planFirstGeneration({ settings, view, force }: PlanContext, small: readonly ObjectFacts[]): JobPlan[] {
+function planFirstGeneration({ settings, view, force, limits }: PlanContext, small: readonly ObjectFacts[]): JobPlan[] {
   const { minFirstGenerationAge, maxFirstGenerationAge, targetBytes, maxBytes } = settings;
   const maxInputs = settings.maxFirstGenerationInputs;
   const bornBy =
@@ -27,7 +29,7 @@ function planFirstGeneration({ settings, view, force }: PlanContext, small: read
       view.now - object.committedAt >= age;
   const ripe = small.filter((object) => object.generation === 0 && (force || bornBy(minFirstGenerationAge)(object)));
   // Inputs share the memory for windows: more of them take more requests each, and save little.
-  return groupsOf(ripe, { maxInputs, maxBytes, enoughBytes: targetBytes * ENOUGH })
+  return groupsOf(ripe, { maxInputs, maxBytes, maxRuns: jobRunsMax(limits), enoughBytes: targetBytes * ENOUGH })
     .filter((group) => {
       const full = group.length === maxInputs || liveBytesOf(group) >= targetBytes;
       const due = force || full || group.some(bornBy(maxFirstGenerationAge));
@@ -39,14 +41,18 @@ function planFirstGeneration({ settings, view, force }: PlanContext, small: read
 /** Objects below this part of the target are merged again whatever their generation. */
 const TINY_DIVISOR = 8;
 
-function planLaterGenerations({ settings, force }: PlanContext, small: readonly ObjectFacts[]): JobPlan[] {
-  const { maxInputs, maxBytes, maxGenerations } = settings;
+export function mayMergeAgain({ generation, liveBytes }: ObjectFacts, settings: CompactionSettings): boolean {
+  return mergesOf(generation) < settings.maxGenerations || liveBytes < settings.targetBytes / TINY_DIVISOR;
+}
+
+/** These merges are to make fewer objects, and each step writes its own: so they have only one. */
+function planLaterGenerations({ settings, force, limits }: PlanContext, small: readonly ObjectFacts[]): JobPlan[] {
+  const { maxInputs, maxBytes } = settings;
   const minInputs = force ? 2 : settings.minInputs;
   const tiers = new Map<string, ObjectFacts[]>();
   for (const object of small) {
     const merges = mergesOf(object.generation);
-    const tiny = object.liveBytes < settings.targetBytes / TINY_DIVISOR;
-    if (object.generation === 0 || (merges >= maxGenerations && !tiny)) continue;
+    if (object.generation === 0 || !mayMergeAgain(object, settings)) continue;
     // With force, generations mix: one merge then does what several would.
     const name = `${object.generation >= COMPACTED_GENERATION} ${force ? '' : merges} ${object.className}`;
     const tier = tiers.get(name);
@@ -54,7 +60,7 @@ function planLaterGenerations({ settings, force }: PlanContext, small: readonly 
     else tier.push(object);
   }
   return [...tiers.values()]
-    .flatMap((tier) => groupsOf(tier, { maxInputs, maxBytes }))
+    .flatMap((tier) => groupsOf(tier, { maxInputs, maxBytes, maxRuns: limits.stepRuns }))
     .filter((group) => group.length >= minInputs && outputsFor(liveBytesOf(group), settings) < group.length)
     .map((group) => planOf('merge', 'small objects', group));
 }

@@ -7,7 +7,8 @@ import { GIB, KIB, MIB, OBJECT_BYTES_MAX } from '../limits/limits.ts';
 export interface CompactionSettings {
   /**
    * How old an object of appends is before it is merged. Longer: more of it may have expired by then, and is never
-   * copied. Shorter: readers meet fewer small objects. Default 15 minutes.
+   * copied. Shorter: readers meet fewer small objects. Default 15 minutes, and less where runs pile up; a value that is
+   * given is always honoured.
    */
   readonly minFirstGenerationAge: number;
   /**
@@ -33,8 +34,8 @@ export interface CompactionSettings {
    */
   readonly maxFirstGenerationInputs: number;
   /**
-   * How often a byte is merged at most, unless its object is below an eighth of `targetBytes`: the bound of write
-   * amplification. More: fewer objects and requests of readers. Default 2.
+   * How often a byte is merged at most, unless its object is below an eighth of `targetBytes` or runs pile up: the
+   * bound of write amplification. More: fewer objects and requests of readers. Default 2.
    */
   readonly maxGenerations: number;
   /**

@@ -46,6 +46,11 @@ export function compactedClass(className: string): string {
   return `${COMPACTED}${className}`;
 }
 
+/** The class of large runs in a merge of small ones, so that the next such merge need not copy them again. */
+export function largeClass(className: string): string {
+  return `large:${bucketOf(className) === undefined ? className : EXPIRING}`;
+}
+
 /** The bucket of expiring data; `undefined` for every other class. */
 export function bucketOf(className: string): number | undefined {
   return className.startsWith(EXPIRING) ? Number(className.slice(EXPIRING.length)) : undefined;

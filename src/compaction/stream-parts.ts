@@ -26,8 +26,8 @@ const NO_ROWS = new Float64Array(0);
 export class StreamParts {
   length = 0;
   /** Among the parts with records: the shortest deletion deadline, and the earliest first timestamp plus deadline. */
-  shortestDeadline = Infinity;
-  earliestDue = Infinity;
+  shortestDeadline: number = Infinity;
+  earliestDue: number = Infinity;
   #rows: Float64Array = NO_ROWS;
 
   /** Runs come in the order of their segment. */
@@ -60,10 +60,6 @@ export class StreamParts {
       firstTimestamp: this.#get(index, COLUMN.firstTimestamp),
       deletionDeadline: deadline === Infinity ? undefined : deadline,
     };
-  }
-
-  *[Symbol.iterator](): Generator<StreamPart> {
-    for (let index = 0; index < this.length; index += 1) yield this.at(index);
   }
 
   #get(index: number, column: number): number {

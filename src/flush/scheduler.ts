@@ -65,6 +65,8 @@ export interface FlushOptions {
     answer: CommitAnswer | undefined,
     lane: FlushLane,
   ) => void;
+  /** What the commit of so many runs is to wait for. Default nothing. */
+  readonly admit?: ((runs: number) => Promise<void> | undefined) | undefined;
   /** Flushing cannot go on. */
   readonly failed: (error: MillraceError) => void;
   readonly sleep: (milliseconds: number) => Promise<void>;
@@ -303,6 +305,8 @@ export class FlushScheduler {
       this.#options.committed(slot, segment, undefined, from);
       return;
     }
+    const admitted = this.#hurried ? undefined : this.#options.admit?.(runs.length);
+    if (admitted !== undefined) await admitted;
     const claims = this.#options.claims?.(slot);
     const claiming = claims === undefined ? runs : withClaims(runs, claims);
     const commit = { key, bytes, checksum, runs: claiming, truncations, relative, ...(relative ? {} : { wal }) };

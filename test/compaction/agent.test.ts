@@ -10,8 +10,11 @@ import { DAY, keyed, HOUR, MINUTE, plain, World } from './world.ts';
 
 const force = { force: true };
 
-async function filled(objects: number): Promise<{ readonly world: World; readonly id: number }> {
-  const world = await World.open();
+async function filled(
+  objects: number,
+  takesStreamRanges = true,
+): Promise<{ readonly world: World; readonly id: number }> {
+  const world = await World.open({ takesStreamRanges });
   const id = await world.stream('s');
   for (let index = 0; index < objects; index += 1) await world.append({ streamId: id, records: plain(6) });
   return { world, id };
@@ -203,8 +206,8 @@ suite('an agent', () => {
     await world.check();
   });
 
-  test('runs jobs of very many runs one at a time', async () => {
-    const { world } = await filled(6);
+  test('runs jobs of very many runs one at a time, where they have no steps', async () => {
+    const { world } = await filled(6, false);
     const list = world.coordinator.listObjects.bind(world.coordinator);
     world.coordinator.listObjects = async (filter) =>
       (await list(filter)).map((object) => ({ ...object, liveRuns: 30_000 }));

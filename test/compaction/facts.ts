@@ -1,4 +1,5 @@
 /** Facts about objects for tests of the planners. */
+import { type StreamPart, StreamParts } from '../../src/compaction/stream-parts.ts';
 import type { CompactionView, ObjectFacts } from '../../src/compaction/view.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { START } from './world.ts';
@@ -22,12 +23,21 @@ export function object(age: number, facts: Partial<ObjectFacts> = {}): ObjectFac
     cleanBytes: bytes,
     className: 'infinite',
     supersededBytes: 0,
-    keyedParts: [],
+    keyedParts: new StreamParts(),
     streamIds: Uint32Array.of(1),
     ...facts,
   };
 }
 
-export function viewOf(objects: readonly ObjectFacts[], now: number = START): CompactionView {
-  return { now, objects: [...objects].sort((left, right) => left.committedAt - right.committedAt) };
+export function viewOf(objects: readonly ObjectFacts[], now: number = START, streams = 1_000_000): CompactionView {
+  return { now, streams, objects: [...objects].sort((left, right) => left.committedAt - right.committedAt) };
+}
+
+export function partsOf(parts: readonly Partial<StreamPart>[]): StreamParts {
+  const packed = new StreamParts();
+  for (const { bytes = 1, deletionDeadline, ...part } of parts) {
+    const run = { streamId: 1, firstOffset: 0, endOffset: 1, records: 1, firstTimestamp: START, byteLength: bytes };
+    packed.add({ ...run, ...part }, deletionDeadline);
+  }
+  return packed;
 }

@@ -217,26 +217,29 @@ suite('what changes while a job runs', () => {
     }
   }
 
-  test('a run without offsets between two inputs makes the job keep runs apart', async () => {
-    const world = await World.open();
-    const [id, bulk] = [await world.stream('s'), await world.stream('bulk', { compression: 'none' })];
-    const entry = { type: TRACKING_ENTRY.offset, reference: 'r', offset: 1 };
-    await world.append({ streamId: id, records: plain(4) });
-    await world.append(
-      { streamId: id, tracking: [entry] },
-      { streamId: bulk, records: plain(10, 'b', 20_000), compression: 'none' },
-    );
-    await world.append({ streamId: id, records: plain(4) });
-    await world.append({ streamId: id, records: plain(4), tracking: [entry], snapshot: true });
-    const before = await world.read(id);
-    const agent = world.agent({ targetBytes: 100_000 });
-    world.clock.advance(31 * MINUTE);
-    await agent.compact();
-    assert.equal(agent.counters.conflicts, 1);
-    assert.equal(agent.counters.jobs.merge, 1);
-    assert.deepEqual(await world.read(id), before);
-    await world.check();
-  });
+  for (const takesStreamRanges of [false, true]) {
+    test(`a run without offsets between two inputs keeps ${takesStreamRanges ? 'only its neighbours' : 'all runs of the job'} apart`, async () => {
+      const world = await World.open({ takesStreamRanges });
+      const [id, bulk] = [await world.stream('s'), await world.stream('bulk', { compression: 'none' })];
+      const entry = { type: TRACKING_ENTRY.offset, reference: 'r', offset: 1 };
+      await world.append({ streamId: id, records: plain(4) });
+      await world.append(
+        { streamId: id, tracking: [entry] },
+        { streamId: bulk, records: plain(10, 'b', 20_000), compression: 'none' },
+      );
+      await world.append({ streamId: id, records: plain(4) });
+      await world.append({ streamId: id, records: plain(4), tracking: [entry], snapshot: true });
+      const before = await world.read(id);
+      const agent = world.agent({ targetBytes: 100_000 });
+      world.clock.advance(31 * MINUTE);
+      await agent.compact();
+      assert.equal(agent.counters.conflicts, takesStreamRanges ? 0 : 1);
+      assert.equal(agent.counters.jobs.merge, 1);
+      assert.equal((await world.coordinator.streamTotals(id)).runs, takesStreamRanges ? 3 : 4);
+      assert.deepEqual(await world.read(id), before);
+      await world.check();
+    });
+  }
 });
 
 function sampleOf({ byteOffset, byteLength }: FoundRun): number[] {

@@ -5,10 +5,12 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
+import type { JobLimits } from '../../src/compaction/job-limits.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from '../../src/record/tracking-format.ts';
 import { DAY, latestOf, type Part, type SeenRecord, World, type WrittenRecord } from './world.ts';
 import { streamed } from './streamed-store.ts';
+import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
 import { anyShare } from '../support/any-share.ts';
 
 const CONFIGS: readonly Partial<StreamConfig>[] = [
@@ -69,6 +71,7 @@ class Model {
   readonly world: World;
   readonly ids: number[] = [];
   readonly epochs: number[] = CONFIGS.map(() => 0);
+  limits: Partial<JobLimits> | undefined;
   #appends = 0;
   #deleted = 0;
 
@@ -148,9 +151,9 @@ class Model {
     const before = await this.#readAll();
     const tracking = await this.#trackingOfAll();
     const committed = await world.committedKeys();
-    const agent = world.agent({ tombstoneRetention: 3_650 * DAY });
+    const agent = world.agent({ tombstoneRetention: 3_650 * DAY }, { limits: this.limits });
     const summary = await agent.compact({ force });
-    assert.equal(agent.counters.failures, agent.counters.conflicts, `${agent.counters.lastError}`);
+    assert.equal(agent.counters.failures, 0, `${agent.counters.lastError}`);
     const after = await this.#readAll();
     assert.deepEqual(await this.#trackingOfAll(), tracking, 'tracking is what it was');
     for (const [index, config] of CONFIGS.entries()) {
@@ -188,19 +191,26 @@ class Model {
 }
 
 suite('random stores', () => {
-  test('hold the same records after every compaction', async () => {
-    let jobs = 0;
-    await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 3, maxLength: 25 }), fc.boolean(), async (steps, costs) => {
-        const model = new Model(await World.open());
-        if (costs) model.world.objects = streamed(model.world.memory);
-        await model.start();
-        for (const current of steps) await model.run(current);
-        await model.run({ type: 'compact', force: true });
-        jobs += model.world.jobs.length;
-      }),
-      { numRuns: 60 },
-    );
-    assert.ok(jobs > 60, `${jobs} jobs ran`);
-  });
+  for (const limits of [undefined, SMALL_JOB_LIMITS]) {
+    test(`hold the same records after every compaction${limits === undefined ? '' : ' in small steps'}`, async () => {
+      let jobs = 0;
+      await fc.assert(
+        fc.asyncProperty(
+          fc.array(step, { minLength: 3, maxLength: 25, size: limits && 'max' }),
+          fc.boolean(),
+          async (steps, costs) => {
+            const model = new Model(await World.open());
+            model.limits = limits;
+            if (costs) model.world.objects = streamed(model.world.memory);
+            await model.start();
+            for (const current of steps) await model.run(current);
+            await model.run({ type: 'compact', force: true });
+            jobs += model.world.jobs.length;
+          },
+        ),
+        { numRuns: 60 },
+      );
+      assert.ok(jobs > 60, `${jobs} jobs ran`);
+    });
+  }
 });

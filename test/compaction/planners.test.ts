@@ -4,15 +4,15 @@ import { suite, test } from 'node:test';
 import fc from 'fast-check';
 import { planJobs } from '../../src/compaction/plan.ts';
 import { deadlineStart } from '../../src/compaction/deadlines.ts';
-import { KEYED_INPUTS_MAX } from '../../src/compaction/plan-keys.ts';
-import { JOB_RUNS_MAX } from '../../src/compaction/plan-groups.ts';
+import { JOB_LIMITS, type JobLimits, WHOLE_JOB_LIMITS } from '../../src/compaction/job-limits.ts';
 import { planShare } from '../../src/compaction/plan-share.ts';
 import { compactionSettings } from '../../src/compaction/settings.ts';
 import { COMPACTED_GENERATION } from '../../src/compaction/stream-class.ts';
-import type { KeyedPart, ObjectFacts } from '../../src/compaction/view.ts';
+import type { StreamPart } from '../../src/compaction/stream-parts.ts';
+import type { ObjectFacts } from '../../src/compaction/view.ts';
 import type { JobPlan } from '../../src/coordinator/job.ts';
 import { GIB, KIB, MIB } from '../../src/limits/limits.ts';
-import { object, viewOf } from './facts.ts';
+import { object, partsOf, viewOf } from './facts.ts';
 import { DAY, HOUR, MINUTE, START } from './world.ts';
 import { anyShare } from '../support/any-share.ts';
 
@@ -20,7 +20,7 @@ const settings = compactionSettings();
 
 function plan(
   objects: readonly ObjectFacts[],
-  more: { force?: boolean; streamId?: number; now?: number } = {},
+  more: { force?: boolean; streamId?: number; now?: number; limits?: JobLimits } = {},
 ): JobPlan[] {
   const { now, ...rest } = more;
   return planJobs({ view: viewOf(objects, now), settings, ...rest });
@@ -202,13 +202,13 @@ suite('a deletion deadline', () => {
 });
 
 suite('key compaction', () => {
-  const part = (firstOffset: number, endOffset: number, bytes: number, streamId = 1): KeyedPart => {
+  const part = (firstOffset: number, endOffset: number, bytes: number, streamId = 1): Partial<StreamPart> => {
     return { streamId, firstOffset, endOffset, bytes, records: endOffset - firstOffset };
   };
-  const keyed = (generation: number, ...keyedParts: KeyedPart[]): ObjectFacts =>
+  const keyed = (generation: number, ...keyedParts: Partial<StreamPart>[]): ObjectFacts =>
     object(DAY, {
       generation,
-      keyedParts,
+      keyedParts: partsOf(keyedParts),
       className: 'keys',
       bytes: 200 * MIB,
       streamIds: Uint32Array.from(keyedParts, ({ streamId }) => streamId),
@@ -257,7 +257,7 @@ suite('key compaction', () => {
     const objects = Array.from({ length: 200 }, (_, index) => keyed(1, part(index, index + 1, 10)));
     assert.deepEqual(
       plan(objects).map(({ inputKeys }) => inputKeys.length),
-      [KEYED_INPUTS_MAX],
+      [JOB_LIMITS.streamInputs],
     );
   });
 });
@@ -291,15 +291,22 @@ const anyObject: fc.Arbitrary<ObjectFacts> = fc
         ? []
         : [{ streamId: 1, firstOffset: keyedFrom * 10, endOffset: keyedFrom * 10 + 10, bytes: liveBytes, records: 10 }];
     const supersededBytes = Math.floor(liveBytes * superseded);
-    return object(age, { ...rest, bytes, liveBytes, cleanBytes: liveBytes, keyedParts, supersededBytes });
+    return object(age, {
+      ...rest,
+      bytes,
+      liveBytes,
+      cleanBytes: liveBytes,
+      keyedParts: partsOf(keyedParts),
+      supersededBytes,
+    });
   });
 
 test('no plan takes an object twice, a claimed one, or more than a job may have', () => {
   let planned = 0;
   fc.assert(
-    fc.property(fc.array(anyObject, { maxLength: 120 }), fc.boolean(), (objects, force) => {
+    fc.property(fc.array(anyObject, { maxLength: 120 }), fc.boolean(), fc.boolean(), (objects, force, hasSteps) => {
       const byKey = new Map(objects.map((facts) => [facts.key, facts]));
-      const jobs = plan(objects, { force });
+      const jobs = plan(objects, { force, limits: hasSteps ? JOB_LIMITS : WHOLE_JOB_LIMITS });
       const all = jobs.flatMap(({ inputKeys }) => inputKeys);
       assert.equal(new Set(all).size, all.length);
       planned += jobs.length;
@@ -307,12 +314,12 @@ test('no plan takes an object twice, a claimed one, or more than a job may have'
         const inputs = inputKeys.map((key) => byKey.get(key) as ObjectFacts);
         assert.ok(inputs.length > 0 && inputs.every(({ claimed }) => !claimed));
         const isFirst = inputs.every(({ generation }) => generation === 0);
-        const most = kind === 'keyCompaction' ? KEYED_INPUTS_MAX : kind === 'merge' && isFirst ? 32 : 8;
+        const most = kind === 'keyCompaction' ? JOB_LIMITS.streamInputs : kind === 'merge' && isFirst ? 32 : 8;
         assert.ok(inputs.length <= most, `${inputs.length} inputs of a ${kind}`);
         const sum = (value: (facts: ObjectFacts) => number): number =>
           inputs.reduce((total, facts) => total + value(facts), 0);
         if (inputs.length > 1) {
-          assert.ok(sum(({ liveRuns }) => liveRuns) <= JOB_RUNS_MAX);
+          assert.ok(hasSteps || sum(({ liveRuns }) => liveRuns) <= 65_536);
           if (kind !== 'keyCompaction') assert.ok(sum(({ liveBytes }) => liveBytes) <= GIB);
         }
         if (kind === 'merge') assert.ok(inputs.length > 1, 'a merge has something to merge');

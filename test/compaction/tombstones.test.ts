@@ -8,7 +8,7 @@ import { type CompactionOptions, compactionSettings } from '../../src/compaction
 import { COMPACTED_GENERATION, TOMBSTONE_FREE_GENERATION } from '../../src/compaction/stream-class.ts';
 import { ViewLoader } from '../../src/compaction/view-loader.ts';
 import type { JobKind } from '../../src/coordinator/job.ts';
-import { object, viewOf } from './facts.ts';
+import { object, partsOf, viewOf } from './facts.ts';
 import { DAY, HOUR, keyed, START, World, type WrittenRecord } from './world.ts';
 
 const COMPACT = { cleanup: 'compact' } as const;
@@ -129,8 +129,8 @@ suite('a tombstone in an idle stream', () => {
 
   test('stays while uncompacted records lie in front of it', () => {
     const part = { streamId: 1, bytes: 10, records: 10 };
-    const front = object(0, { claimed: true, keyedParts: [{ ...part, firstOffset: 0, endOffset: 10 }] });
-    const keyedParts = [{ ...part, firstOffset: 10, endOffset: 20 }];
+    const front = object(0, { claimed: true, keyedParts: partsOf([{ ...part, firstOffset: 0, endOffset: 10 }]) });
+    const keyedParts = partsOf([{ ...part, firstOffset: 10, endOffset: 20 }]);
     const behind = object(3 * DAY, { generation: COMPACTED_GENERATION, keyedParts });
     const settings = compactionSettings();
     assert.equal(planJobs({ view: viewOf([behind]), settings }).length, 1);

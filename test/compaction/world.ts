@@ -85,7 +85,8 @@ export class World {
     this.objects = this.memory;
   }
 
-  static async open(): Promise<World> {
+  /** `takesStreamRanges: false` makes its coordinator pass for a custom one that knows no steps. */
+  static async open({ takesStreamRanges = true } = {}): Promise<World> {
     await loadChecksum();
     const clock = new ManualClock(START);
     const coordinator = await openEmbeddedCoordinator({
@@ -95,7 +96,7 @@ export class World {
       clock,
       random: new SeededRandom(5),
     });
-    return new World(coordinator, clock);
+    return new World(Object.assign(coordinator, { takesStreamRanges }), clock);
   }
 
   /** Waits as the agent does. Waits that can be cut short end when the test moves the clock; the others move it. */

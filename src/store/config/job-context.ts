@@ -14,14 +14,16 @@ export interface JobContext {
   readonly coordinator: CompleteCoordinator;
   readonly pool: JobPool;
   readonly objects: ObjectStoreDescriptor;
+  readonly admit?: FlushOptions['admit'];
 }
 
 export function makeFlushScheduler(
-  { environment, settings, storeId, announcer, coordinator, pool, objects }: JobContext,
+  { environment, settings, storeId, announcer, coordinator, pool, objects, admit }: JobContext,
   hooks: Pick<FlushOptions, 'compression' | 'isPressed' | 'claims' | 'batches' | 'committed' | 'failed'>,
 ): FlushScheduler {
   return new FlushScheduler({
     ...hooks,
+    admit,
     coordinator,
     runner: pool,
     objects,

@@ -137,6 +137,8 @@ export interface Settings {
   readonly compactInBackground: boolean;
   /** Whether `compaction.deleteGrace` was given: nothing is deleted earlier then. */
   readonly isGraceGiven: boolean;
+  /** Whether `compaction.minFirstGenerationAge` was given: nothing is merged earlier then. */
+  readonly isAgeGiven: boolean;
 }
 
 export const OPTION_NAMES: ReadonlySet<string> = new Set([
@@ -208,6 +210,7 @@ export function settingsOf(input: string | OpenOptions): Settings {
     tracking: trackingOf(options.tracking ?? {}),
     compaction: compactionSettings(options.compaction === false ? {} : options.compaction),
     compactInBackground: options.compaction !== false,
+    isAgeGiven: options.compaction !== false && options.compaction?.minFirstGenerationAge !== undefined,
     isGraceGiven: options.compaction !== false && options.compaction?.deleteGrace !== undefined,
   };
 }

@@ -20,6 +20,8 @@ export function makeCompactionAgent(parts: JobContext, segments: SegmentAccess):
     clock: environment.clock,
     sleep: (milliseconds, signal) => environment.timers.sleep(milliseconds, signal),
     settings: settings.compaction,
+    isAgeGiven: settings.isAgeGiven,
+    limits: environment.jobLimits,
     spillDirectory: settings.dir === undefined ? undefined : resolve(settings.dir),
     worker: `${hostname()}:${process.pid}`,
   });

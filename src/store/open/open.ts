@@ -151,14 +151,15 @@ function assemble(
     const announcer = new Announcer(storeId);
     const followers = new Followers();
     const jobs = pool && { environment, settings, storeId, announcer, coordinator, pool, objects: descriptor };
+    const segments = new SegmentAccess(objects, storeId, chunkCacheBytes);
+    const compaction = jobs && makeCompactionAgent(jobs, segments);
     const writing =
       jobs === undefined
         ? { writer: undefined, compression: new Map(), recovery: undefined, recovered: new Map() }
-        : await openWriter(jobs, local, objects, followers);
+        : await openWriter({ ...jobs, admit: (runs) => compaction?.admit(runs) }, local, objects, followers);
     await guard?.opened();
     if (writing.writer !== undefined) await garbage.follow(writing.writer);
     const log = local?.hasWal === true ? { fileSystem, directory: local.paths.wal } : undefined;
-    const segments = new SegmentAccess(objects, storeId, chunkCacheBytes);
     const store = new Store({
       ...writing,
       collector: garbage.collector,
@@ -177,7 +178,7 @@ function assemble(
       shared: local === undefined,
       lock: local?.lock,
       closePool,
-      compaction: jobs && makeCompactionAgent(jobs, segments),
+      compaction,
     });
     await store.ready();
     guard?.announceTo(announcer);
