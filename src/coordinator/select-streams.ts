@@ -3,12 +3,24 @@ import { atOnce, inSlices, type Sliced, sorted, visit } from '../base/slices.ts'
 import { STREAM_CONFIG_DEFAULT, type StreamConfig, type StreamDescription } from '../record/stream-config.ts';
 import type { Coordinator, StreamFilter } from './coordinator.ts';
 
+const PAGE_STREAMS: number = 4096;
+
 /** The streams that pass the filter. It is applied again here, because a user's coordinator may ignore it. */
 export async function selectStreams(
   coordinator: Pick<Coordinator, 'streams'>,
   filter: StreamFilter,
 ): Promise<StreamDescription[]> {
   return inSlices(applyFilterSliced(await coordinator.streams(filter), filter));
+}
+
+/** The streams of these ids, without the deleted ones. The descriptions of all at once might not fit on the heap. */
+export async function* pagesOfStreams(
+  coordinator: Pick<Coordinator, 'streams'>,
+  streamIds: readonly number[],
+): AsyncGenerator<StreamDescription[]> {
+  for (let from = 0; from < streamIds.length; from += PAGE_STREAMS) {
+    yield await selectStreams(coordinator, { streamIds: streamIds.slice(from, from + PAGE_STREAMS) });
+  }
 }
 
 /** Those of `streams` that pass, in the order that the filter asks for. */

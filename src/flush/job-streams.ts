@@ -1,4 +1,5 @@
 /** What a flush job is told about streams: only about those in its fillings, however many the store has. */
+import { inSlices, type Sliced, Slicer } from '../base/slices.ts';
 import { type Coordinator, ONE_RUN } from '../coordinator/coordinator.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
 import type { Compression } from '../record/stream-config.ts';
@@ -13,36 +14,52 @@ const CODECS_SENT_WHOLE = 256;
 /** A query waits for the manifest write under way, so many go together. */
 const QUERIES_AT_ONCE = 1_024;
 
-export function streamsIn({ ring, geometry }: Ring, slots: readonly SealedSlot[]): Set<number> {
+function* visitStreams(
+  { ring, geometry }: Ring,
+  slots: readonly SealedSlot[],
+  visit: (streamId: number) => void,
+): Sliced<void> {
   const view = new DataView(ring);
-  const streamIds = new Set<number>();
-  for (const slot of slots) visitFrames(view, geometry, slot, (streamId) => streamIds.add(streamId));
-  return streamIds;
+  for (const slot of slots) yield* visitFrames(view, geometry, slot, visit);
 }
 
-export function codecsIn(
+export function* codecsIn(
   lane: Ring,
   slots: readonly SealedSlot[],
   codecs: ReadonlyMap<number, Compression>,
-): ReadonlyMap<number, Compression> {
+): Sliced<ReadonlyMap<number, Compression>> {
   if (codecs.size <= CODECS_SENT_WHOLE) return codecs;
   const needed = new Map<number, Compression>();
-  for (const streamId of streamsIn(lane, slots)) {
+  yield* visitStreams(lane, slots, (streamId) => {
     const codec = codecs.get(streamId);
     if (codec !== undefined) needed.set(streamId, codec);
-  }
+  });
   return needed;
 }
 
-/** Deleted streams are left out. */
-export async function logStartsOf(coordinator: Coordinator, streamIds: number[]): Promise<Map<number, number>> {
+/** Of the streams in the fillings, and of `others`. Deleted streams are left out. */
+export async function logStartsOf(
+  coordinator: Coordinator,
+  lane: Ring,
+  slots: readonly SealedSlot[],
+  others: Iterable<number>,
+): Promise<Map<number, number>> {
+  const slicer = new Slicer();
   const logStarts = new Map<number, number>();
+  for (const streamId of others) logStarts.set(streamId, 0);
+  await inSlices(
+    visitStreams(lane, slots, (streamId) => logStarts.set(streamId, 0)),
+    slicer,
+  );
+  const streamIds = [...logStarts.keys()];
   const ask = async (streamId: number): Promise<void> => {
     const found = await unlessGone(coordinator.findRuns(streamId, 0, ONE_RUN), undefined);
-    if (found !== undefined) logStarts.set(streamId, found.firstOffset);
+    if (found === undefined) logStarts.delete(streamId);
+    else logStarts.set(streamId, found.firstOffset);
   };
   for (let from = 0; from < streamIds.length; from += QUERIES_AT_ONCE) {
     await Promise.all(streamIds.slice(from, from + QUERIES_AT_ONCE).map(ask));
+    await slicer.spend(4 * Math.min(QUERIES_AT_ONCE, streamIds.length - from));
   }
   return logStarts;
 }

@@ -6,6 +6,7 @@ import { assert } from '../base/assert.ts';
 import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import { Signal } from '../base/signal.ts';
+import { inSlices } from '../base/slices.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import type { CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
 import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
@@ -14,10 +15,11 @@ import type { RingGeometry } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import type { Compression } from '../record/stream-config.ts';
 import type { FlushedSegment, FlushJob } from './flush-job.ts';
-import { codecsIn, logStartsOf, streamsIn } from './job-streams.ts';
+import { codecsIn, logStartsOf } from './job-streams.ts';
 import type { JobRunner } from './job-runner.ts';
 import { commitLocalBatches, cutsOf, type LocalBatch } from './local-batches.ts';
 import { type LocalClaims, withClaims } from './local-claims.ts';
+import { type PackedSegment, unpackSegment } from './segment-message.ts';
 import { isShortage, SHORTAGE_PATIENCE } from '../base/descriptors.ts';
 import { Turns } from '../base/turns.ts';
 import { backoff } from '../base/backoff.ts';
@@ -76,7 +78,7 @@ export interface FlushOptions {
 
 /** A segment that is not committed yet, and when its job began, on the monotonic clock. */
 interface WrittenSegment {
-  readonly segment: FlushedSegment;
+  readonly segment: FlushedSegment | PackedSegment;
   readonly startedAt: number;
 }
 
@@ -168,8 +170,7 @@ export class FlushScheduler {
   ): void {
     for (const slot of fillings) {
       const slots = [slot];
-      const streamIds = new Set([...streamsIn(lane, slots), ...(snapshots.get(slot.slotSequence)?.keys() ?? [])]);
-      const found = logStartsOf(this.#options.coordinator, [...streamIds]);
+      const found = logStartsOf(this.#options.coordinator, lane, slots, snapshots.get(slot.slotSequence)?.keys() ?? []);
       const ready = found.then((logStarts) => void this.#logStarts.set(slots, logStarts));
       this.add(lane, slots, ready, snapshots.get(slot.slotSequence));
     }
@@ -222,7 +223,7 @@ export class FlushScheduler {
       this.counters.running += 1;
       const startedAt = this.#options.clock.monotonic();
       try {
-        const job = this.#jobFor(lane, slots, snapshots, objectKey);
+        const job = await this.#jobFor(lane, slots, snapshots, objectKey);
         return { segment: await this.#options.runner.flush(job, this.#hurried), startedAt };
       } catch (error) {
         await this.#giveUp(objectKey);
@@ -233,16 +234,16 @@ export class FlushScheduler {
     });
   }
 
-  #jobFor(
+  async #jobFor(
     lane: FlushLane,
     slots: readonly SealedSlot[],
     snapshots: FlushJob['snapshots'],
     objectKey: string,
-  ): FlushJob {
+  ): Promise<FlushJob> {
     const { ring, geometry } = lane;
     const { objects, storeId, clock, relative } = this.#options;
     const createdAt = clock.now();
-    const compression = codecsIn(lane, slots, this.#options.compression());
+    const compression = await inSlices(codecsIn(lane, slots, this.#options.compression()));
     return {
       type: 'flush',
       ring,
@@ -290,7 +291,8 @@ export class FlushScheduler {
     await this.#options.coordinator.abortObject(objectKey).catch(() => undefined);
   }
 
-  async #commit(from: FlushLane, slot: SealedSlot, { segment, startedAt }: WrittenSegment): Promise<void> {
+  async #commit(from: FlushLane, slot: SealedSlot, written: WrittenSegment): Promise<void> {
+    const segment = await inSlices(unpackSegment(written.segment));
     if (this.#failure !== undefined) throw this.#failure;
     const { coordinator, relative } = this.#options;
     const wal = { lane: from.lane, slotSequence: slot.slotSequence, blockSequence: slot.lastBlock };
@@ -319,7 +321,7 @@ export class FlushScheduler {
     const records = runs.reduce((sum, run) => sum + run.records, 0);
     this.counters.records += records;
     this.#options.announcer?.tell('flush', () => {
-      const duration = this.#options.clock.monotonic() - startedAt;
+      const duration = this.#options.clock.monotonic() - written.startedAt;
       return { objectKey: key, runs: runs.length, records, bytes, duration };
     });
     this.#options.committed(slot, segment, answer, from);

@@ -1,4 +1,5 @@
 /** A flushed segment as it crosses threads: its runs as one array of numbers. */
+import type { Sliced } from '../base/slices.ts';
 import { type Mutable, numberAt, packRun, RUN_COLUMNS, unpackRun } from '../record/run-columns.ts';
 import type { FlushedRun, FlushedSegment } from './flush-job.ts';
 
@@ -20,12 +21,16 @@ export function packSegment(segment: FlushedSegment): PackedSegment {
   return { ...segment, runs };
 }
 
-export function unpackSegment(packed: PackedSegment): FlushedSegment {
+/** A segment stays packed until it is committed: the runs of all that wait would not fit on the heap. */
+export function* unpackSegment(segment: FlushedSegment | PackedSegment): Sliced<FlushedSegment> {
+  const numbers = segment.runs;
+  if (!ArrayBuffer.isView(numbers)) return { ...segment, runs: numbers };
   const runs: FlushedRun[] = [];
-  for (let at = 0; at < packed.runs.length; at += COLUMNS) {
-    const run = unpackRun(packed.runs, at) as Mutable<FlushedRun>;
-    run.localOffset = numberAt(packed.runs, at + RUN_COLUMNS);
+  for (let at = 0; at < numbers.length; at += COLUMNS) {
+    const run = unpackRun(numbers, at) as Mutable<FlushedRun>;
+    run.localOffset = numberAt(numbers, at + RUN_COLUMNS);
     runs.push(run);
+    yield 1;
   }
-  return { ...packed, runs };
+  return { ...segment, runs };
 }

@@ -1,4 +1,5 @@
 /** Groups the frames of fillings by stream, in stream order and, within a stream, in log order. */
+import { atOnce, type Sliced } from '../base/slices.ts';
 import { payloadBytesAt, BLOCK_HEADER_BYTES, blockBytes } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
@@ -17,23 +18,26 @@ const NO_STREAM = 0;
 export function groupFrames(view: DataView, geometry: RingGeometry, slots: readonly SealedSlot[]): StreamFrames[] {
   const groups = new Map<number, number[]>();
   for (const slot of slots) {
-    visitFrames(view, geometry, slot, (streamId, at) => {
-      const positions = groups.get(streamId);
-      if (positions === undefined) groups.set(streamId, [at]);
-      else positions.push(at);
-    });
+    atOnce(
+      visitFrames(view, geometry, slot, (streamId, at) => {
+        const positions = groups.get(streamId);
+        if (positions === undefined) groups.set(streamId, [at]);
+        else positions.push(at);
+      }),
+    );
   }
   return [...groups]
     .map(([streamId, positions]) => ({ streamId, positions }))
     .sort((left, right) => left.streamId - right.streamId);
 }
 
-export function visitFrames(
+export function* visitFrames(
   view: DataView,
   geometry: RingGeometry,
   slot: SealedSlot,
   visit: (streamId: number, at: number) => void,
-): void {
+): Sliced<void> {
+  let frames = 0;
   const base = slotBase(geometry, slot.slotSequence);
   const end = base + slot.endPosition;
   let block = base + FIRST_BLOCK_POSITION;
@@ -45,6 +49,7 @@ export function visitFrames(
       const streamId = view.getUint32(at + FRAME_FIELD.streamId, true);
       if (streamId !== NO_STREAM) visit(streamId, at);
       at += view.getUint32(at + FRAME_FIELD.frameBytes, true);
+      if (++frames % 1024 === 0) yield 256;
     }
     block += blockBytes(payloadBytes);
   }

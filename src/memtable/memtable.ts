@@ -3,10 +3,13 @@
  * once, in the ring. Owned and written by the thread that owns the lane; it outlives every slot, and flushed entries
  * are deleted from it.
  */
+import { NumberPool } from '../base/number-pool.ts';
+import { startSlices, visit } from '../base/slices.ts';
 import type { LogPositions } from '../ring/log-positions.ts';
 import { viewOf } from '../base/bytes.ts';
 import { cutFrame } from '../record/frame-cut.ts';
 import { frameTimestamps, readFrameHeader } from '../record/frame-reader.ts';
+import { numberAt } from '../record/run-columns.ts';
 import { StreamIndex } from './stream-index.ts';
 
 /** Streams whose new frames somebody waits for. */
@@ -35,6 +38,10 @@ export class Memtable {
   /** Stream, first offset and log position of the frames that are in no index yet. */
   readonly #recent = new Float64Array(3 * RECENT_FRAMES_MAX);
   #recentEnd = 0;
+  readonly #pool: NumberPool = new NumberPool();
+  /** Frames before this log position are flushed. While a sweep is under way, an index may still have some. */
+  #flushedEnd: number = -Infinity;
+  #sweeps: number = 0;
 
   constructor(ring: SharedArrayBuffer, positions: LogPositions, followed: Followed = NOBODY) {
     this.#followed = followed;
@@ -46,7 +53,12 @@ export class Memtable {
   /** Streams with unflushed frames. */
   get streamCount(): number {
     this.#indexRecent();
-    return this.#streams.size;
+    if (this.#sweeps === 0) return this.#streams.size;
+    // Until the sweep ends, a stream may count once for each unflushed filling.
+    return Math.min(
+      this.#streams.size,
+      [...this.#slots.values()].reduce((sum, { length }) => sum + length, 0),
+    );
   }
 
   /** Streams with frames in a filling. */
@@ -119,7 +131,21 @@ export class Memtable {
 
   #indexOf(streamId: number): StreamIndex | undefined {
     this.#indexRecent();
-    return this.#streams.get(streamId);
+    return this.#find(streamId);
+  }
+
+  #find(streamId: number): StreamIndex | undefined {
+    const index = this.#streams.get(streamId);
+    return index === undefined || this.#sweeps === 0 ? index : this.#dropFlushed(index);
+  }
+
+  /** Returns the index if it has frames left. */
+  #dropFlushed(index: StreamIndex): StreamIndex | undefined {
+    index.dropBefore(this.#flushedEnd);
+    if (index.length > 0) return index;
+    // It may have been replaced since it became empty, while a filling still lists it.
+    if (this.#streams.get(index.streamId) === index) this.#streams.delete(index.streamId);
+    return undefined;
   }
 
   #indexRecent(): void {
@@ -127,11 +153,11 @@ export class Memtable {
     const end = this.#recentEnd;
     this.#recentEnd = 0;
     for (let at = 0; at < end; at += 3) {
-      const streamId = recent[at] as number;
+      const streamId = numberAt(recent, at);
       const position = recent[at + 2] as number;
-      let index = this.#streams.get(streamId);
+      let index = this.#find(streamId);
       if (index === undefined) {
-        index = new StreamIndex(streamId);
+        index = new StreamIndex(streamId, this.#pool);
         this.#streams.set(streamId, index);
       }
       index.add(recent[at + 1] as number, position);
@@ -150,15 +176,12 @@ export class Memtable {
   /** The filling is in a segment: forgets its frames, and those of any older one. */
   dropThrough(slotSequence: number): void {
     this.#indexRecent();
-    const end = this.#positions.of(slotSequence + 1, 0);
+    this.#flushedEnd = Math.max(this.#flushedEnd, this.#positions.of(slotSequence + 1, 0));
     for (const [sequence, members] of this.#slots) {
       if (sequence > slotSequence) continue;
-      for (const index of members) {
-        index.dropBefore(end);
-        if (index.length > 0) continue;
-        // One that a truncation emptied may have been replaced since, while a later filling still lists it.
-        if (this.#streams.get(index.streamId) === index) this.#streams.delete(index.streamId);
-      }
+      this.#sweeps += 1;
+      const sweep = visit(members, 0.5, (index) => this.#dropFlushed(index));
+      void startSlices(sweep, () => (this.#sweeps -= 1));
       this.#slots.delete(sequence);
     }
     for (const [streamId, last] of this.#truncated) if (last <= slotSequence) this.#truncated.delete(streamId);

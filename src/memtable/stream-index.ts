@@ -1,10 +1,11 @@
 /**
- * Where one stream's unflushed frames lie: first offset -> log position, in order. Two parallel arrays instead of
- * objects: a busy stream adds a frame per append. They hold little more than the frames: there may be many streams.
+ * Where one stream's unflushed frames lie: first offset -> log position, in order. As pairs of numbers outside
+ * the heap: a busy stream adds a frame per append, and there may be many streams.
  */
 import { assert } from '../base/assert.ts';
+import { NO_BLOCK, NumberPool } from '../base/number-pool.ts';
 
-/** Arrays are given back when they have room for more than this, and for four times the frames that are left. */
+/** A block is given back when it has room for more than this, and for four times the frames that are left. */
 const ROOM_KEPT = 64;
 
 export class StreamIndex {
@@ -13,15 +14,16 @@ export class StreamIndex {
   latestSlot = -1;
   /** Records below it are trimmed; their frames stay until they are flushed. */
   logStart = 0;
-  #firstOffsets: number[] = [];
-  #positions: number[] = [];
-  /** The frames present lie from here to `#end`. What lies around them in the arrays is old, and overwritten. */
+  readonly #pool: NumberPool;
+  #block: number = NO_BLOCK;
+  /** The frames present lie from here to `#end`. What lies around them in the block is old, and overwritten. */
   #start = 0;
   #end = 0;
   /** Frames that a truncation cut: log position -> offset where they end. Few streams have any. */
   #cuts: Map<number, number> | undefined;
 
-  constructor(streamId: number) {
+  constructor(streamId: number, pool: NumberPool = new NumberPool()) {
+    this.#pool = pool;
     this.streamId = streamId;
   }
 
@@ -33,29 +35,23 @@ export class StreamIndex {
   /** Adds the stream's next frame. */
   add(firstOffset: number, position: number): void {
     const last = this.#end - 1;
-    assert(last < this.#start || position > (this.#positions[last] as number), 'frames are added in log order');
-    if (this.#end === this.#positions.length && 2 * this.#start > this.#end) this.#moveToFront();
-    if (this.#positions.length === 0) {
-      // An empty array grows by 17 elements, and a slot may hold one frame each of 400,000 streams.
-      this.#firstOffsets = [firstOffset];
-      this.#positions = [position];
-    } else {
-      this.#firstOffsets[this.#end] = firstOffset;
-      this.#positions[this.#end] = position;
-    }
+    assert(last < this.#start || position > this.#pool.get(this.#block, 2 * last + 1), 'frames are added in log order');
+    if (2 * this.#end === this.#pool.capacity(this.#block)) this.#resize(Math.floor(1.5 * this.length) + 1);
+    this.#pool.set(this.#block, 2 * this.#end, firstOffset);
+    this.#pool.set(this.#block, 2 * this.#end + 1, position);
     this.#end += 1;
   }
 
   /** Log position of frame `index`. */
   position(index: number): number {
     assert(index >= 0 && index < this.length, 'frame index out of range');
-    return this.#positions[this.#start + index] as number;
+    return this.#pool.get(this.#block, 2 * (this.#start + index) + 1);
   }
 
   /** First offset of frame `index`. */
   firstOffset(index: number): number {
     assert(index >= 0 && index < this.length, 'frame index out of range');
-    return this.#firstOffsets[this.#start + index] as number;
+    return this.#pool.get(this.#block, 2 * (this.#start + index));
   }
 
   /** Offset where frame `index` was cut; `Infinity` when it is whole. */
@@ -67,7 +63,7 @@ export class StreamIndex {
   truncate(nextOffset: number): void {
     while (this.length > 0 && this.firstOffset(this.length - 1) >= nextOffset) {
       this.#end -= 1;
-      this.#cuts?.delete(this.#positions[this.#end] as number);
+      this.#cuts?.delete(this.#pool.get(this.#block, 2 * this.#end + 1));
     }
     if (this.length === 0) return;
     const last = this.length - 1;
@@ -82,7 +78,7 @@ export class StreamIndex {
     let high = this.#end;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((this.#firstOffsets[middle] as number) <= offset) low = middle + 1;
+      if (this.#pool.get(this.#block, 2 * middle) <= offset) low = middle + 1;
       else high = middle;
     }
     return low - 1 - this.#start;
@@ -94,7 +90,7 @@ export class StreamIndex {
     let high = this.#end;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((this.#positions[middle] as number) < end) low = middle + 1;
+      if (this.#pool.get(this.#block, 2 * middle + 1) < end) low = middle + 1;
       else high = middle;
     }
     return low - this.#start;
@@ -106,20 +102,12 @@ export class StreamIndex {
       for (const position of this.#cuts.keys()) if (position < end) this.#cuts.delete(position);
     }
     this.#start += this.countBefore(end);
-    const room = this.#positions.length;
-    if (room <= ROOM_KEPT || room <= 4 * this.length) return;
-    this.#firstOffsets = this.#firstOffsets.slice(this.#start, this.#end);
-    this.#positions = this.#positions.slice(this.#start, this.#end);
-    this.#end -= this.#start;
-    this.#start = 0;
+    const room = this.#pool.capacity(this.#block) / 2;
+    if (this.length === 0 || (room > ROOM_KEPT && room > 4 * this.length)) this.#resize(this.length);
   }
 
-  /** In place: of many streams with few frames each, new arrays would be much of what the collector has to do. */
-  #moveToFront(): void {
-    for (let from = this.#start; from < this.#end; from += 1) {
-      this.#firstOffsets[from - this.#start] = this.#firstOffsets[from] as number;
-      this.#positions[from - this.#start] = this.#positions[from] as number;
-    }
+  #resize(frames: number): void {
+    this.#block = this.#pool.resize(this.#block, 2 * this.#start, 2 * this.#end, 2 * frames);
     this.#end -= this.#start;
     this.#start = 0;
   }

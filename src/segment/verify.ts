@@ -3,6 +3,7 @@
  * all of it; memory stays bounded.
  */
 import { viewOf } from '../base/bytes.ts';
+import { Slicer } from '../base/slices.ts';
 import { isMillraceError, type MillraceError } from '../errors/millrace-error.ts';
 import { CHUNK_RAW_BYTES_TARGET } from '../limits/limits.ts';
 import { FRAME_FLAG, FRAME_KIND } from '../record/frame-format.ts';
@@ -43,6 +44,7 @@ class Verification {
   readonly #problems: MillraceError[] = [];
   /** Reused for every body. */
   readonly #body: Uint8Array = new Uint8Array(CHUNK_RAW_BYTES_TARGET);
+  readonly #slicer: Slicer = new Slicer();
   #runs = 0;
   #chunks = 0;
   #records = 0;
@@ -100,11 +102,13 @@ class Verification {
     while (index < end && this.#problems.length < PROBLEMS_MAX) {
       const passed = await this.attempt(async () => {
         for await (const chunk of reader.chunks(run, { fromChunk: index })) {
-          checkFrames(chunk, chunkBody(chunk, this.#body));
+          const body = chunkBody(chunk, this.#body);
+          checkFrames(chunk, body);
           if (whole) checkTotals(chunk, totals);
           this.#chunks += 1;
           this.#records += chunk.header.recordCount;
           index += 1;
+          await this.#slicer.spend(20 + body.length / 256);
         }
       });
       whole &&= passed;

@@ -4,6 +4,7 @@
  * to that for its stream, and here it is made for fillings that were found as the store was opened.
  */
 import type { Announcer } from '../base/channels.ts';
+import { inSlices, visit } from '../base/slices.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { FlushJob, TrackingSnapshot } from '../flush/flush-job.ts';
@@ -12,7 +13,8 @@ import { encodeTracking } from '../record/tracking-format.ts';
 import { trackingIn } from '../record/tracking-frames.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import { type LoadedTracking, loadTracking } from './tracking-loader.ts';
-import type { RecoveredFrame, RecoveredLane } from '../wal/recovery.ts';
+import type { RecoveredFrame } from '../wal/recovered-frames.ts';
+import type { RecoveredLane } from '../wal/recovery.ts';
 
 /** Of fillings that hold a truncation, by their sequence. */
 export type CutSnapshots = ReadonlyMap<number, FlushJob['snapshots']>;
@@ -33,8 +35,10 @@ export async function snapshotsOfCuts(
   { frames }: RecoveredLane,
 ): Promise<CutSnapshots> {
   const cut = new Map<number, RecoveredFrame[]>();
-  for (const { header } of frames) if (header.kind === FRAME_KIND.truncation) cut.set(header.streamId, []);
-  for (const frame of frames) cut.get(frame.header.streamId)?.push(frame);
+  await inSlices(
+    visit(frames, 0.25, ({ header }) => header.kind === FRAME_KIND.truncation && cut.set(header.streamId, [])),
+  );
+  if (cut.size > 0) await inSlices(visit(frames, 0.25, (frame) => cut.get(frame.header.streamId)?.push(frame)));
   const byFilling = new Map<number, Map<number, TrackingSnapshot>>();
   const streams = [...cut];
   for (let from = 0; from < streams.length; from += STREAMS_AT_ONCE) {

@@ -1,6 +1,7 @@
 /** A private copy of a lane's log, which follows the files while their writer may go on. */
 import { join } from 'node:path';
 import type { FileHandle } from '../base/file-system.ts';
+import { inSlices } from '../base/slices.ts';
 import { BLOCK_VERSION_MAX } from '../ring/block-format.ts';
 import { ringBytes, type RingGeometry, slotBase } from '../ring/geometry.ts';
 import type { LaneStart } from '../ring/producer.ts';
@@ -49,13 +50,17 @@ export class LiveLane {
   }
 
   /** Recovers the copy up to `nextBlock`, once. Throws what opening the store would. */
-  recover(flushed: LaneStart, stored: RecoveryInput['stored'], nextBlock: number = Infinity): RecoveredLane {
+  async recover(
+    flushed: LaneStart,
+    stored: RecoveryInput['stored'],
+    nextBlock: number = Infinity,
+  ): Promise<RecoveredLane> {
     const slots = this.#slots.map(({ file, copy: { blocks } }) => {
       if (blocks.some(({ version }) => version > BLOCK_VERSION_MAX)) throw fileError(file.path, 'F4', 'too-new');
       return { blocks: blocks.filter(({ blockSequence }) => blockSequence < nextBlock), torn: [], usable: true };
     });
     const { geometry, ring } = this;
-    return recoverSlots({ ...this.#place, geometry, ring, flushed, stored, salvage: false }, slots);
+    return inSlices(recoverSlots({ ...this.#place, geometry, ring, flushed, stored, salvage: false }, slots));
   }
 
   async close(): Promise<void> {

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { messageOf } from '../base/any-error.ts';
 import { bytesEqual, PAGE_BYTES } from '../base/bytes.ts';
 import type { FileHandle, FileStat } from '../base/file-system.ts';
+import { inSlices, type Sliced } from '../base/slices.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -18,6 +19,7 @@ import { type FrameHeader, walkFrames } from '../record/frame-reader.ts';
 import { expandInPlace, MALFORMED } from './expand.ts';
 import { copyLastWrite, type LastWrite } from './last-write.ts';
 import { type Damage, fillingsOf, type LogWalk, walkLog } from './log-walk.ts';
+import { RecoveredFrames } from './recovered-frames.ts';
 import { decide, FILE_TABLE, type FileFacts } from './recovery-table.ts';
 import { type LostRange, type LostTruncation, Salvage, type SalvagedFrame } from './salvage.ts';
 import { findBlocks, type FoundBlock } from './scan.ts';
@@ -49,14 +51,6 @@ export interface StreamPosition {
   readonly epoch: number;
 }
 
-/** A frame of the log that is in no segment yet. */
-export interface RecoveredFrame {
-  readonly header: FrameHeader;
-  readonly slotSequence: number;
-  /** Index of the frame in the ring. */
-  readonly at: number;
-}
-
 /** What opening found in a log. */
 export interface RecoveryReport {
   /** Lane whose log it was; 0 is that of the store itself. */
@@ -84,7 +78,7 @@ export interface RecoveredLane {
   readonly released: number;
   /** Fillings to flush, oldest first. */
   readonly fillings: readonly SealedSlot[];
-  readonly frames: readonly RecoveredFrame[];
+  readonly frames: RecoveredFrames;
   /** Slot files that a salvage found missing or damaged: `rebuildSlotFiles` replaces them before the lane is opened. */
   readonly unusableFiles: readonly number[];
   readonly report: RecoveryReport;
@@ -95,14 +89,14 @@ export interface RecoveredLane {
  * Throws a coded error that names file and position.
  */
 export async function recoverLane(input: RecoveryInput): Promise<RecoveredLane & { readonly lastWrite?: LastWrite }> {
-  return recoverSlots(input, await loadSlots(input));
+  return inSlices(recoverSlots(input, await loadSlots(input)));
 }
 
 /** As `recoverLane`, for files that are in the ring already. */
-export function recoverSlots(
+export function* recoverSlots(
   input: RecoveryInput,
   slots: readonly LoadedSlot[],
-): RecoveredLane & { readonly lastWrite?: LastWrite } {
+): Sliced<RecoveredLane & { readonly lastWrite?: LastWrite }> {
   const { flushed, geometry, clean } = input;
   const fillings = fillingsOf(
     slots.map(({ blocks }) => blocks),
@@ -114,8 +108,8 @@ export function recoverSlots(
     throw damageError(input, damage, wentRound(slots, flushed.slotSequence));
   }
   const lastWrite = copyLastWrite(input.ring, geometry, walk.blocks);
-  expandBlocks(input, walk);
-  const { frames, covered, lost, lostTruncations } = collectFrames(input, walk);
+  yield* expandBlocks(input, walk);
+  const { frames, covered, lost, lostTruncations } = yield* collectFrames(input, walk);
   const sealed = sealedSlots(walk, covered);
   const newest = fillings.at(-1)?.slotSequence ?? flushed.slotSequence;
   const slotSequence = nextFilling(slots, newest, sealed[0], geometry);
@@ -130,7 +124,7 @@ export function recoverSlots(
       lane: input.lane,
       blocks: walk.blocks.length,
       frames: frames.length,
-      records: frames.reduce((sum, { header }) => sum + header.recordCount, 0),
+      records: frames.records,
       endedBy: walk.endedBy,
       damages: walk.damages,
       lost,
@@ -293,25 +287,26 @@ async function readFully(file: FileHandle, target: Uint8Array, skipUnreadable: b
 }
 
 /** Leaves the blocks of the log uncompressed in the ring. */
-function expandBlocks(input: RecoveryInput, { blocks }: LogWalk): void {
+function* expandBlocks(input: RecoveryInput, { blocks }: LogWalk): Sliced<void> {
   const { ring, geometry, salvage } = input;
   for (const block of blocks.toReversed()) {
     const image = new Uint8Array(ring, slotBase(geometry, block.slotSequence), geometry.slotBytes);
     if (!expandInPlace(image, block, input, salvage)) throw frameError(input, block, MALFORMED, 0);
+    yield block.payloadBytes / 1024;
   }
 }
 
 interface CollectedFrames {
-  readonly frames: RecoveredFrame[];
+  readonly frames: RecoveredFrames;
   readonly covered: readonly SealedSlot[];
   readonly lost: readonly LostRange[];
   readonly lostTruncations: readonly LostTruncation[];
 }
 
 /** Walks the frames of the log, holds them against their streams, and covers what a salvage has to leave out. */
-function collectFrames(input: RecoveryInput, walk: LogWalk): CollectedFrames {
+function* collectFrames(input: RecoveryInput, walk: LogWalk): Sliced<CollectedFrames> {
   const view = new DataView(input.ring);
-  const frames: RecoveredFrame[] = [];
+  const frames = new RecoveredFrames(input.ring);
   const due = new Map<number, StreamPosition>();
   const salvage = new Salvage(input.ring, input, walk.damages);
   const add = (header: FrameHeader, slotSequence: number, at: number): void => {
@@ -333,9 +328,11 @@ function collectFrames(input: RecoveryInput, walk: LogWalk): CollectedFrames {
     salvage.reach(block);
     const from = slotBase(input.geometry, block.slotSequence) + block.position + BLOCK_HEADER_BYTES;
     const corrupt = (problem: string, at: number): MillraceError => frameError(input, block, problem, at - from);
+    const known = frames.length;
     walkFrames(view, from, from + block.payloadBytes, corrupt, (header, at) => {
       add(header, block.slotSequence, at);
     });
+    yield frames.length - known;
   }
   const { lost, lostTruncations } = salvage;
   return { frames, covered: salvage.finish(), lost, lostTruncations };

@@ -346,7 +346,7 @@ describe('a group of records', () => {
     assert.equal(await group, 1);
     const { recovered } = await recover(fileSystem);
     assert.deepEqual(
-      recovered.frames.map(({ header, slotSequence }) => [slotSequence, header.recordCount]),
+      [...recovered.frames].map(({ header, slotSequence }) => [slotSequence, header.recordCount]),
       [
         [0, 1],
         [1, 2],

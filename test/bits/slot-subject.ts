@@ -146,7 +146,7 @@ class KilledLane {
   }
 
   #assertFrames(recovered: RecoveredLane, expected: readonly GoldenBlock[]): void {
-    const found = recovered.frames.flatMap(({ header, at }) => {
+    const found = [...recovered.frames].flatMap(({ header, at }) => {
       // What a salvage writes lies where the damaged block was.
       const substitute = header.kind === FRAME_KIND.lost || header.kind === FRAME_KIND.truncation;
       if (substitute && !expected.some((block) => this.#holds(block, at))) return [];

@@ -132,7 +132,7 @@ function digestOfLane(
   const { damages, lost, lostTruncations } = report;
   const text = [geometry, clean, start, released, fillings, unusableFiles, damages, lost, lostTruncations];
   const view = new DataView(ring);
-  const parts: bigint[] = frames.map(({ at }) => BigInt(at));
+  const parts: bigint[] = [...frames].map(({ at }) => BigInt(at));
   for (const { slotSequence, endPosition } of fillings) {
     const base = slotBase(geometry, slotSequence);
     for (let position = FIRST_BLOCK_POSITION; position < endPosition;) {

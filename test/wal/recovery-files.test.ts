@@ -69,7 +69,7 @@ describe('a slot file', () => {
     await createSlotFiles(laneOn(empty), SMALL_RING);
     const { recovered } = await recover(empty);
     assert.deepEqual(recovered.start, { slotSequence: 0, blockSequence: 0 });
-    assert.deepEqual(recovered.frames, []);
+    assert.deepEqual([...recovered.frames], []);
     assert.deepEqual(recovered.fillings, []);
   });
 
@@ -218,7 +218,7 @@ describe('a slot file', () => {
   it('of a log that was closed clean is not synced: nothing is read from it, and a failed sync could not be repeated', async () => {
     const log = new RecordingFileSystem(disk);
     const { recovered } = await recover(log, { clean: { slotSequence: 1, blockSequence: 2 } });
-    assert.deepEqual([recovered.frames, recovered.start.slotSequence], [[], 1]);
+    assert.deepEqual([[...recovered.frames], recovered.start.slotSequence], [[], 1]);
     assert.equal(log.count('sync'), 0);
   });
 });

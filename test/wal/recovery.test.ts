@@ -349,7 +349,7 @@ describe('a torn write', () => {
       }
     }
     const lane = await SteppedLane.open(disk);
-    assert.deepEqual(lane.recovered.frames, []);
+    assert.deepEqual([...lane.recovered.frames], []);
     lane.batch(1, 'at last');
     assert.deepEqual((await textAndEnd()).text, ['0:at last']);
   });

@@ -48,7 +48,7 @@ async function salvage(settings: Partial<LaneSettings> = {}): Promise<Salvaged> 
   const flushed = groupFrames(view, SMALL_RING, recovered.fillings).flatMap(({ positions }) => [...positions]);
   assert.deepEqual(
     flushed.sort((left, right) => left - right),
-    recovered.frames.map(({ at }) => at).sort((left, right) => left - right),
+    [...recovered.frames].map(({ at }) => at).sort((left, right) => left - right),
   );
   const text = Object.fromEntries([...recoveredText(ring, recovered)].filter(([, lines]) => lines.length > 0));
   const { lost } = recovered.report;
@@ -281,7 +281,7 @@ describe('a salvage', () => {
     writeTurns(lane, 3);
     damage(0, FIRST_BLOCK_POSITION + 2 * PAGE_BYTES);
     const { recovered, ring } = await recover(disk, SALVAGE);
-    const lost = recovered.frames.filter(({ header }) => header.kind === FRAME_KIND.lost);
+    const lost = [...recovered.frames].filter(({ header }) => header.kind === FRAME_KIND.lost);
     assert.deepEqual(
       lost.map(({ at, slotSequence }) => at - slotBase(SMALL_RING, slotSequence)),
       [FIRST_BLOCK_POSITION + 2 * PAGE_BYTES + BLOCK_HEADER_BYTES],
@@ -305,7 +305,7 @@ describe('a salvage', () => {
     damage(0, FIRST_BLOCK_POSITION);
     damage(2, FIRST_BLOCK_POSITION + PAGE_BYTES);
     const { recovered } = await recover(disk, { ...settings, ...SALVAGE });
-    const epochs = recovered.frames.map(({ header }) => `${header.firstOffset} of epoch ${header.epoch}`);
+    const epochs = [...recovered.frames].map(({ header }) => `${header.firstOffset} of epoch ${header.epoch}`);
     const expected = ['0 of epoch 3', '1 of epoch 3', '2 of epoch 4', '3 of epoch 4', '4 of epoch 4'];
     assert.deepEqual(epochs, expected);
   });
@@ -327,7 +327,7 @@ describe('a salvage', () => {
       { streamId: 1, nextOffset: 1 },
     ]);
     assert.deepEqual(
-      recovered.frames.map(({ header }) => `${header.kind}: ${header.firstOffset} of epoch ${header.epoch}`),
+      [...recovered.frames].map(({ header }) => `${header.kind}: ${header.firstOffset} of epoch ${header.epoch}`),
       [
         ...[0, 1, 2].map((offset) => `${FRAME_KIND.records}: ${offset} of epoch 0`),
         `${FRAME_KIND.truncation}: 1 of epoch 1`,

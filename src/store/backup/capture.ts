@@ -84,7 +84,7 @@ class Capture {
       if (isReplaced) await this.#reloadManifest();
       await new Promise<void>((resolve) => setImmediate(resolve));
     }
-    return { state: this.#manifest.state, lanes: this.#recoverLanes(), problems: this.#problems };
+    return { state: this.#manifest.state, lanes: await this.#recoverLanes(), problems: this.#problems };
   }
 
   async close(): Promise<void> {
@@ -163,19 +163,20 @@ class Capture {
     await replaced.logHandle.close();
   }
 
-  #recoverLanes(): CapturedLane[] {
+  async #recoverLanes(): Promise<CapturedLane[]> {
     const { streams } = this.#manifest.state;
-    return [...this.#lanes.values()].flatMap((live) => {
-      if (live === undefined) return [];
+    const lanes: CapturedLane[] = [];
+    for (const live of this.#lanes.values()) {
+      if (live === undefined) continue;
       const { lane, ring, geometry } = live;
       try {
-        const recovered = live.recover(this.#flushed(lane), (id) => streams.get(id), this.#nextBlocks.get(lane));
-        return [{ lane, ring, geometry, recovered }];
+        const recovered = await live.recover(this.#flushed(lane), (id) => streams.get(id), this.#nextBlocks.get(lane));
+        lanes.push({ lane, ring, geometry, recovered });
       } catch (error) {
         this.#problems.push(error);
-        return [];
       }
-    });
+    }
+    return lanes;
   }
 
   #flushed(lane: number): LaneStart {

@@ -1,6 +1,7 @@
 /** What is known of one object: by the coordinator, and by the object store. */
+import { inSlices, mapped } from '../../base/slices.ts';
 import type { Coordinator, FoundRun, ObjectDescription } from '../../coordinator/coordinator.ts';
-import { selectStreams } from '../../coordinator/select-streams.ts';
+import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import { invalid, shown } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
@@ -35,9 +36,14 @@ export async function describeObject(
 
 export async function namedRuns(coordinator: Coordinator, key: string): Promise<DescribedObject['runs']> {
   const runs = await coordinator.objectRuns(key);
-  const streams = await selectStreams(coordinator, { streamIds: runs.map(({ streamId }) => streamId) });
-  const names = new Map(streams.map(({ streamId, name }) => [streamId, name]));
-  return runs.map((run) => ({ ...run, stream: names.get(run.streamId) }));
+  const names = new Map<number, string>();
+  for await (const page of pagesOfStreams(
+    coordinator,
+    runs.map(({ streamId }) => streamId),
+  )) {
+    for (const { streamId, name } of page) names.set(streamId, name);
+  }
+  return inSlices(mapped(runs, 4, (run) => ({ ...run, stream: names.get(run.streamId) })));
 }
 
 async function findObject(coordinator: Coordinator, key: string): Promise<ObjectDescription | undefined> {

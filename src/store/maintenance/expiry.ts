@@ -4,10 +4,12 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { Turns } from '../../base/turns.ts';
+import { inSlices, Slicer, visit } from '../../base/slices.ts';
+import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import type { ConfigChanges } from '../../coordinator/complete/configs.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import { ClockTrust } from './clock-trust.ts';
-import { describeStreams, expiredPrefix, type RecordSource, type RetainedFrom } from './retained.ts';
+import { expiredPrefix, type RecordSource, type RetainedFrom } from './retained.ts';
 import { StorageDates } from './storage-dates.ts';
 import type { Trimming } from './trimming.ts';
 
@@ -41,19 +43,23 @@ export class Expiry {
       const monotonic = this.#clock.monotonic();
       const expiring = await coordinator.expiringStreams(this.#clock);
       await this.#endRests(expiring, monotonic);
-      const due = await describeStreams(
-        coordinator,
-        all ? expiring : expiring.filter((id) => !this.#restsUntil.has(id)),
+      const due: number[] = [];
+      await inSlices(
+        visit(expiring, 0.25, (streamId) => (all || !this.#restsUntil.has(streamId)) && due.push(streamId)),
       );
       if (due.length === 0) return;
       // Neither a process nor a coordinator whose clock is ahead expires anything early.
       const now = Math.min((await coordinator.stats()).now, this.#clock.now());
       if (!this.#clockTrust.check()) return;
-      for (let from = 0; from < due.length; from += STREAMS_AT_ONCE) {
-        const streams = due.slice(from, from + STREAMS_AT_ONCE);
-        const done = await this.#expire(streams, now);
-        for (const { streamId, config } of streams) {
-          if (done.has(streamId)) this.#restsUntil.set(streamId, monotonic + periodOf(config));
+      const slicer = new Slicer();
+      for await (const page of pagesOfStreams(coordinator, due)) {
+        for (let from = 0; from < page.length; from += STREAMS_AT_ONCE) {
+          const streams = page.slice(from, from + STREAMS_AT_ONCE);
+          const done = await this.#expire(streams, now);
+          for (const { streamId, config } of streams) {
+            if (done.has(streamId)) this.#restsUntil.set(streamId, monotonic + periodOf(config));
+          }
+          await slicer.spend(40 * streams.length);
         }
       }
     });
@@ -62,10 +68,14 @@ export class Expiry {
   /** A rest also ends with the run that was cut, and with a new config, which may have a shorter period. */
   async #endRests(expiring: readonly number[], monotonic: number): Promise<void> {
     const { changed } = await this.#configChanges();
-    const kept = new Set(changed === 'all' ? [] : expiring.filter((streamId) => !changed.has(streamId)));
-    for (const [streamId, until] of this.#restsUntil) {
-      if (until <= monotonic || !kept.has(streamId)) this.#restsUntil.delete(streamId);
-    }
+    const kept = new Set<number>();
+    if (changed !== 'all')
+      await inSlices(visit(expiring, 0.5, (streamId) => changed.has(streamId) || kept.add(streamId)));
+    await inSlices(
+      visit(this.#restsUntil, 0.5, ([streamId, until]) => {
+        if (until <= monotonic || !kept.has(streamId)) this.#restsUntil.delete(streamId);
+      }),
+    );
   }
 
   /** Returns the streams that need no other try: one unreadable segment must not stop the others. */

@@ -1,8 +1,9 @@
 /** Opens the WAL: recovers it into a ring, and changes its geometry where another one is asked for. */
+import { inSlices, visit } from '../../base/slices.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
-import { selectStreams } from '../../coordinator/select-streams.ts';
+import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart } from '../../ring/producer.ts';
@@ -121,9 +122,10 @@ export async function flushRecovered(
 /** The recovered streams whose codec is not the default. Other streams are added as they are opened. */
 export async function codecsOf(coordinator: Coordinator, { frames }: RecoveredLane): Promise<Map<number, Compression>> {
   const codecs = new Map<number, Compression>();
-  const streamIds = [...new Set(frames.map(({ header }) => header.streamId))];
-  for (const { streamId, config } of await selectStreams(coordinator, { streamIds })) {
-    if (config.compression !== 'lz4') codecs.set(streamId, config.compression);
+  const streamIds = new Set<number>();
+  await inSlices(visit(frames, 0.5, ({ header }) => streamIds.add(header.streamId)));
+  for await (const page of pagesOfStreams(coordinator, [...streamIds])) {
+    for (const { streamId, config } of page) if (config.compression !== 'lz4') codecs.set(streamId, config.compression);
   }
   return codecs;
 }

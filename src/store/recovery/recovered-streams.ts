@@ -3,30 +3,39 @@ import { FRAME_KIND } from '../../record/frame-format.ts';
 import { trackingIn } from '../../record/tracking-frames.ts';
 import type { TrackingEntry } from '../../record/tracking-format.ts';
 import type { StoredEnd } from '../../read/stream-info.ts';
-import type { RecoveredFrame } from '../../wal/recovery.ts';
+import type { RecoveredFrame } from '../../wal/recovered-frames.ts';
 
 export interface RecoveredStream {
   nextOffset: number;
   epoch: number;
   /** Where truncations let it go on, and the epochs from then on. In log order, like the tracking. */
-  readonly truncated: StoredEnd[];
-  readonly tracking: TrackingEntry[];
+  truncated: readonly StoredEnd[];
+  tracking: readonly TrackingEntry[];
+}
+
+/** Shared by the streams without truncations or tracking, which are nearly all. */
+const NONE: readonly never[] = [];
+
+function adding<Item>(list: readonly Item[], item: Item): readonly Item[] {
+  if (list === NONE) return [item];
+  (list as Item[]).push(item);
+  return list;
 }
 
 export function recoveredStreams(
   ring: SharedArrayBuffer,
-  frames: readonly RecoveredFrame[],
+  frames: Iterable<RecoveredFrame>,
 ): Map<number, RecoveredStream> {
   const view = new DataView(ring);
   const streams = new Map<number, RecoveredStream>();
   for (const { header, at } of frames) {
     const { kind, streamId, firstOffset, offsetSpan, epoch } = header;
-    const stream = streams.get(streamId) ?? { nextOffset: 0, epoch: 0, truncated: [], tracking: [] };
+    const stream = streams.get(streamId) ?? { nextOffset: 0, epoch: 0, truncated: NONE, tracking: NONE };
     streams.set(streamId, stream);
     stream.nextOffset = firstOffset + offsetSpan;
     stream.epoch = Math.max(stream.epoch, epoch);
-    if (kind === FRAME_KIND.truncation) stream.truncated.push({ nextOffset: firstOffset, epoch });
-    stream.tracking.push(...trackingIn(view, at, header));
+    if (kind === FRAME_KIND.truncation) stream.truncated = adding(stream.truncated, { nextOffset: firstOffset, epoch });
+    for (const entry of trackingIn(view, at, header)) stream.tracking = adding(stream.tracking, entry);
   }
   return streams;
 }

@@ -4,7 +4,7 @@ import type { CopyJob, CopyRunner } from '../../backup/copy-job.ts';
 import { type Clock, systemClock } from '../../base/clock.ts';
 import type { CompactionRunner, RewriteJob, RewriteResult } from '../../compaction/rewrite-job.ts';
 import type { FlushedSegment, FlushJob } from '../../flush/flush-job.ts';
-import { type PackedSegment, unpackSegment } from '../../flush/segment-message.ts';
+import type { PackedSegment } from '../../flush/segment-message.ts';
 import type { JobAnswer, JobRunner } from '../../flush/job-runner.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
@@ -59,7 +59,7 @@ export class WorkerPool implements JobRunner, CompactionRunner {
     this.#rewrites = new WorkerGroup(rewriteThreads, 1, REWRITE_YOUNG_MIB);
   }
 
-  async flush(job: FlushJob, brief: boolean): Promise<FlushedSegment> {
+  async flush(job: FlushJob, brief: boolean): Promise<FlushedSegment | PackedSegment> {
     const flushedHere = this.#flushedHere + logBytes(job);
     if (brief && !this.#flushes.hasThreads && flushedHere <= FLUSHED_HERE_BYTES_MAX) {
       this.#flushedHere = flushedHere;
@@ -72,10 +72,10 @@ export class WorkerPool implements JobRunner, CompactionRunner {
       const options = { ...job.objects.options, nonBlocking: true };
       return this.#flushHere({ ...job, objects: { ...job.objects, options } });
     }
-    const run = (): Promise<FlushedSegment> =>
+    const run = (): Promise<FlushedSegment | PackedSegment> =>
       this.#turns.run(async () => {
         if (!this.#flushes.hasThreads && !this.#turns.canStartThread) return this.#flushHere(job);
-        return unpackSegment(await this.#run<PackedSegment>(this.#flushes, job, 'flush'));
+        return this.#run<PackedSegment>(this.#flushes, job, 'flush');
       });
     const flushed = mostlyCopies(job) ? this.#lastFlush.then(run) : run();
     this.#lastFlush = Promise.allSettled([flushed]).then(() => undefined);
@@ -120,9 +120,9 @@ export class CopyPool implements CopyRunner, JobRunner {
     return valueOf(await answerOf<CopiedSegment>(this.#copies, job));
   }
 
-  async flush(job: FlushJob): Promise<FlushedSegment> {
+  async flush(job: FlushJob): Promise<PackedSegment> {
     if (!this.#copies.hasThreads) requireDescriptors();
-    return unpackSegment(valueOf(await answerOf<PackedSegment>(this.#copies, job)));
+    return valueOf(await answerOf<PackedSegment>(this.#copies, job));
   }
 
   async close(): Promise<void> {
