@@ -88,12 +88,13 @@ export class Loader {
 
   /**
    * Loads the list of a locked stream: the runs at positions `from` to `to`, and those that any command may look at
-   * beside them (see `windowQuery`).
+   * beside them (see `windowQuery`). Returns their number.
    */
-  async loadList(streamId: number, from: number, to: number): Promise<void> {
+  async loadList(streamId: number, from: number, to: number): Promise<number> {
     assert(this.excerpt.lockedStreams.has(streamId), 'a list is read under the lock of its stream');
     const records = await this.session.rows<RunRecord>(windowQuery(this.tables), [streamId, from, to]);
     this.excerpt.addList(streamId, records);
+    return records.length;
   }
 
   /** Loads the consumers of those of the streams that are locked. */

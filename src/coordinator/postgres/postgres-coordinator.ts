@@ -61,7 +61,7 @@ import { keepOffsets, publisherMark, trackedOffsets } from './references.ts';
 import { keepRetention } from './retention.ts';
 import { LONG_SILENCE } from './session.ts';
 import { compactionPaused, readStoreId, setCompactionPaused } from './store-row.ts';
-import { configure, makeStream, removeStream, trim, truncate } from './stream-changes.ts';
+import { configure, makeStream, removeStream, truncate } from './stream-changes.ts';
 import {
   findRuns,
   findRunsBefore,
@@ -71,6 +71,7 @@ import {
   streamTotals,
 } from './stream-queries.ts';
 import { tablesOf } from './tables.ts';
+import { TrimBatches } from './trim-batches.ts';
 import { verify } from './verify.ts';
 
 export interface PostgresEnvironment {
@@ -111,12 +112,14 @@ export class PostgresCoordinator implements Coordinator {
   readonly storesMetadata: boolean = true;
   readonly takesStreamRanges: boolean = true;
   readonly #database: Database;
+  readonly #trims: TrimBatches;
   readonly #random: Random;
   readonly #times: CoordinatorTimes;
 
   constructor(storeId: Uint8Array, database: Database, random: Random, times: CoordinatorTimes) {
     this.storeId = storeId;
     this.#database = database;
+    this.#trims = new TrimBatches(database);
     this.#random = random;
     this.#times = times;
   }
@@ -202,7 +205,7 @@ export class PostgresCoordinator implements Coordinator {
   }
 
   trim(streamId: number, beforeOffset: number): Promise<Trimmed> {
-    return trim(this.#database, streamId, beforeOffset);
+    return this.#trims.trim(streamId, beforeOffset);
   }
 
   enforceRetention(streamId?: number, limits?: { readonly maxRuns?: number }): Promise<RetentionResult> {
@@ -297,6 +300,6 @@ export class PostgresCoordinator implements Coordinator {
   }
 
   close(): Promise<void> {
-    return this.#database.close();
+    return this.#trims.draining?.then(() => this.#database.close()) ?? this.#database.close();
   }
 }

@@ -1,20 +1,14 @@
 /** Changes of streams and of what they keep. */
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
-import {
-  configureStream,
-  createStream,
-  deleteStream,
-  trimStream,
-  truncateStream,
-} from '../commands/stream-commands.ts';
-import type { Trimmed, Truncation } from '../coordinator.ts';
+import { configureStream, createStream, deleteStream, truncateStream } from '../commands/stream-commands.ts';
+import type { Truncation } from '../coordinator.ts';
 import { change } from './change.ts';
 import type { Database } from './database.ts';
-import { FAR, type Loader } from './loader.ts';
+import { FAR } from './loader.ts';
 import { isStorable } from './records.ts';
 import { streamFact } from './find-stream.ts';
-import { lastPositionUpTo, loadTail, stepTowards } from './stream-places.ts';
+import { loadTail } from './stream-places.ts';
 
 export async function makeStream(
   database: Database,
@@ -70,33 +64,6 @@ export function removeStream(database: Database, streamId: number): Promise<bool
     },
     (state) => deleteStream(state, streamId),
   );
-}
-
-/** A long trim goes in steps that each keep other writers waiting for a moment only. */
-export async function trim(database: Database, streamId: number, beforeOffset: number): Promise<Trimmed> {
-  let runs = 0;
-  let bytes = 0;
-  for (;;) {
-    let target = beforeOffset;
-    const trimmed = await change(
-      database,
-      async (loader) => {
-        await loader.lockStreams([streamId]);
-        target = await stepTowards(loader, streamId, beforeOffset);
-        await loadFront(loader, streamId, target);
-      },
-      (state) => trimStream(state, streamId, target),
-    );
-    runs += trimmed.runs;
-    bytes += trimmed.bytes;
-    if (target === beforeOffset) return { firstOffset: trimmed.firstOffset, runs, bytes };
-  }
-}
-
-async function loadFront(loader: Loader, streamId: number, target: number): Promise<void> {
-  if (!loader.excerpt.lockedStreams.has(streamId) || !Number.isSafeInteger(target)) return;
-  await loader.loadList(streamId, 0, await lastPositionUpTo(loader, streamId, target));
-  await loader.lockObjects(loader.excerpt.objectNumbers());
 }
 
 export function truncate(database: Database, truncation: Truncation): Promise<void> {

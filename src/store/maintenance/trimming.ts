@@ -1,14 +1,16 @@
 /**
- * Moves log starts: by retention and by hand. It and truncations take turns, for retention must never pass the offset
- * where a truncation in the ring lets its stream go on: the flush could not commit that any more.
+ * Moves log starts: by retention and by hand. Retention leaves out streams that are being truncated, for it must never
+ * pass the offset where a truncation in the ring lets its stream go on: the flush could not commit that any more.
  */
 import type { Clock } from '../../base/clock.ts';
-import { Turns } from '../../base/turns.ts';
+import { Slicer } from '../../base/slices.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
+import type { StreamDescription } from '../../record/stream-config.ts';
 import { ClockTrust } from './clock-trust.ts';
 import { describeStreams, excessEnd, type RetainedFrom } from './retained.ts';
+import { GROUP_MAX, TRIM_WORK, TrimTurns } from './trim-turns.ts';
 
 export interface TrimmingHost {
   readonly coordinator: CompleteCoordinator;
@@ -21,11 +23,15 @@ export interface TrimmingHost {
 
 /** The coordinator's time may be ahead of the wall clock by this much without the clock having gone back. */
 const CLOCK_TOLERANCE = 1_000;
+/** Streams whose configs are asked for at once. */
+const DESCRIBED_MAX = 4_096;
 
 export class Trimming {
   readonly #host: TrimmingHost;
   readonly #clockTrust: ClockTrust;
-  readonly #turns = new Turns();
+  readonly #turns = new TrimTurns();
+  /** Streams with a truncation under way, which may not be in the ring yet. */
+  readonly #truncating = new Set<number>();
   /** Streams that were trimmed ahead of a flush. */
   readonly #unflushed = new Set<number>();
   /** The enforcement that has not started yet: further requests join it. */
@@ -36,21 +42,41 @@ export class Trimming {
     this.#clockTrust = new ClockTrust(host.clock);
   }
 
-  /** Runs `work` while no log start moves. */
+  /** Runs `work` after the trims and truncations under way, while no log start moves. */
   exclusively<T>(work: () => Promise<T>): Promise<T> {
-    return this.#turns.take(work);
+    return this.#turns.afterCalls(work);
   }
 
-  /** Runs `move`, which raises the log start of the stream, in its turn. */
-  trim(streamId: number, move: () => Promise<Trimmed>): Promise<void> {
+  /** Runs `move`, which raises the log start of the stream, in its turn. Only that stream waits for `ready`. */
+  trim(streamId: number, move: () => Promise<Trimmed>, ready?: Promise<void>): Promise<void> {
     const { coordinator, hasTruncations, trimmed } = this.#host;
-    return this.#turns.take(async () => {
-      const before = await coordinator.findRuns(streamId, 0, ONE_RUN);
-      const isCut = hasTruncations(streamId);
-      const { firstOffset } = await move();
-      if (isCut || firstOffset > before.nextOffset) this.#unflushed.add(streamId);
-      await trimmed(streamId, firstOffset, firstOffset > before.firstOffset);
+    return this.#turns.inLine(streamId, async () => {
+      if (ready !== undefined) await ready;
+      await this.#turns.together(async () => {
+        const before = await coordinator.findRuns(streamId, 0, ONE_RUN);
+        const isCut = hasTruncations(streamId);
+        const { firstOffset } = await move();
+        if (isCut || firstOffset > before.nextOffset) this.#unflushed.add(streamId);
+        await trimmed(streamId, firstOffset, firstOffset > before.firstOffset);
+      });
     });
+  }
+
+  /** Runs `cut` while the stream's log start stays. It may wait for room in the ring, and holds up no other stream. */
+  truncate(streamId: number, cut: () => Promise<void>): Promise<void> {
+    return this.#turns.inLine(streamId, async () => {
+      await this.#turns.together(async () => this.#truncating.add(streamId));
+      await cut().finally(() => this.#truncating.delete(streamId));
+    });
+  }
+
+  /** For the commit of a truncation, which it shares with other streams. */
+  together<T>(commit: () => Promise<T>): Promise<T> {
+    return this.#turns.together(commit);
+  }
+
+  #isTruncated(streamId: number): boolean {
+    return this.#truncating.has(streamId) || this.#host.hasTruncations(streamId);
   }
 
   /**
@@ -58,14 +84,14 @@ export class Trimming {
    * Returns the streams for which that failed, or a truncation came in between.
    */
   trimUnlessTruncated(starts: ReadonlyMap<number, RetainedFrom>): Promise<number[]> {
-    const { coordinator, hasTruncations } = this.#host;
+    const { coordinator } = this.#host;
     const trim = async (streamId: number, { offset, epoch }: RetainedFrom): Promise<number[]> => {
-      if (hasTruncations(streamId) || (await coordinator.findRuns(streamId, 0, ONE_RUN)).epoch !== epoch)
+      if (this.#isTruncated(streamId) || (await coordinator.findRuns(streamId, 0, ONE_RUN)).epoch !== epoch)
         return [streamId];
       await this.#trimFlushed(streamId, offset);
       return [];
     };
-    return this.#turns.take(async () => {
+    return this.#turns.alone(async () => {
       const trims = [...starts].map(([streamId, start]) => trim(streamId, start).catch(() => [streamId]));
       return (await Promise.all(trims)).flat();
     });
@@ -78,9 +104,11 @@ export class Trimming {
 
   /** Repeats `trimmed` for the trims that a flush has completed: their runs may now be held for tracking alone. */
   async #finishTrims(): Promise<void> {
-    const { coordinator, hasTruncations, trimmed } = this.#host;
+    const { coordinator, trimmed } = this.#host;
+    const slicer = new Slicer();
     for (const streamId of this.#unflushed) {
-      if (hasTruncations(streamId)) continue;
+      await slicer.spend(TRIM_WORK);
+      if (this.#isTruncated(streamId)) continue;
       const found = await unlessGone(coordinator.findRuns(streamId, 0, ONE_RUN), undefined);
       if (found !== undefined && found.firstOffset > found.nextOffset) continue;
       this.#unflushed.delete(streamId);
@@ -90,7 +118,7 @@ export class Trimming {
 
   /** Lets go what the streams' retention no longer keeps. */
   enforce(): Promise<void> {
-    this.#requested ??= this.#turns.take(async () => {
+    this.#requested ??= this.#turns.alone(async () => {
       this.#requested = undefined;
       await this.#finishTrims();
       await this.#host.coordinator.correctClock();
@@ -106,13 +134,25 @@ export class Trimming {
     const due = await coordinator.dueStreams('runs');
     if (due.length === 0) return;
     const byAge = await this.#canJudgeAge();
-    if (byAge && !hasTruncations()) return this.#enforce(undefined);
-    for (const { streamId, config } of await describeStreams(coordinator, due)) {
-      const { maxAge, maxBytes } = config.retention;
-      if (hasTruncations(streamId)) continue;
-      if (byAge || maxAge === undefined) await this.#enforce(streamId);
-      else if (maxBytes !== undefined) await unlessGone(this.#enforceSize(streamId, maxBytes), undefined);
+    if (byAge && this.#truncating.size === 0 && !hasTruncations()) return this.#enforce(undefined);
+    const slicer = new Slicer();
+    for (let from = 0; from < due.length; from += DESCRIBED_MAX) {
+      const described = await describeStreams(coordinator, due.slice(from, from + DESCRIBED_MAX));
+      while (described.length > 0) {
+        const group = described.splice(0, GROUP_MAX).map((stream) => this.#enforceOne(stream, byAge));
+        // The turn lasts until all have ended, also when one fails.
+        await Promise.allSettled(group);
+        await Promise.all(group);
+        await slicer.spend(group.length * TRIM_WORK);
+      }
     }
+  }
+
+  async #enforceOne({ streamId, config }: StreamDescription, byAge: boolean): Promise<void> {
+    const { maxAge, maxBytes } = config.retention;
+    if (this.#isTruncated(streamId)) return;
+    if (byAge || maxAge === undefined) await this.#enforce(streamId);
+    else if (maxBytes !== undefined) await unlessGone(this.#enforceSize(streamId, maxBytes), undefined);
   }
 
   /** The coordinator would judge the stream's age as well. */
@@ -122,10 +162,14 @@ export class Trimming {
   }
 
   async #enforce(target: number | undefined): Promise<void> {
+    const slicer = new Slicer();
     for (;;) {
       const enforcement = this.#host.coordinator.enforceRetention(target);
       const { streams, more } = await unlessGone(enforcement, { streams: [], more: false });
-      for (const { streamId, firstOffset } of streams) await this.#host.trimmed(streamId, firstOffset, true);
+      for (const { streamId, firstOffset } of streams) {
+        await this.#host.trimmed(streamId, firstOffset, true);
+        await slicer.spend(TRIM_WORK);
+      }
       // Nothing trimmed and more to do: what is left cannot go yet.
       if (!more || streams.length === 0) return;
     }

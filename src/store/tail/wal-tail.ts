@@ -91,15 +91,18 @@ export class WalTail implements StreamTail {
     };
     check();
     const earlier = this.#followsQueue(stream) ? this.#queuedAppends() : undefined;
-    await this.#parts.trimming().trim(stream.streamId, async () => {
-      if (earlier !== undefined) await earlier;
+    const move = (): Promise<Trimmed> => {
       check();
       return this.#trimUnflushed(stream, beforeOffset);
-    });
+    };
+    await this.#parts.trimming().trim(stream.streamId, move, earlier);
   }
 
   truncator(stream: StreamState): (truncation: Truncation) => Promise<void> {
-    return (truncation) => this.#parts.trimming().exclusively(() => this.#truncate(stream, truncation));
+    return (truncation) => {
+      const trimming = this.#parts.trimming();
+      return trimming.truncate(stream.streamId, () => this.#truncate(stream, truncation, trimming));
+    };
   }
 
   async catchUp(stream: StreamState): Promise<void> {
@@ -123,7 +126,7 @@ export class WalTail implements StreamTail {
     this.#truncations.drop(streamId);
   }
 
-  async #truncate(stream: StreamState, { nextOffset, queued, config }: Truncation): Promise<void> {
+  async #truncate(stream: StreamState, { nextOffset, queued, config }: Truncation, trimming: Trimming): Promise<void> {
     const { streamId, name } = stream;
     const writer = this.#writer;
     const { firstOffset } = await writer.manifest.findRuns(streamId, 0, ONE_RUN);
@@ -135,8 +138,9 @@ export class WalTail implements StreamTail {
       writer.trackers.of(stream).cut(nextOffset, firstOffset);
       placed();
     });
+    if (config().deletionDeadline === undefined) return;
     // A trim of nothing stays pending, with its time, until the truncation is committed: that starts the deadline.
-    if (config().deletionDeadline !== undefined) await unlessGone(this.#trimUnflushed(stream, 0), undefined);
+    await trimming.together(() => unlessGone(this.#trimUnflushed(stream, 0), undefined));
   }
 
   /** A trim follows the stream's appends that wait for room, unless they may need the disk space that it frees. */

@@ -50,6 +50,26 @@ describe('PostgreSQL coordinator with several writers', { skip }, () => {
     await server.query(`DROP SCHEMA ${schema} CASCADE`);
   });
 
+  test('concurrent trims share transactions, fail alone, and end before the coordinator closes', async (context) => {
+    const ids: number[] = [];
+    for (let index = 0; index < 70; index += 1) ids.push(await makeStream(first(), `s${index}`));
+    await commitRuns(
+      first(),
+      ids.map((id) => sampleRun(id, 0, 10)),
+    );
+    const commits = context.mock.method(Session.prototype, 'commit');
+    const [, , answers] = await Promise.all([
+      assert.rejects(first().trim(ids[0]!, 11), { code: 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE' }),
+      assert.rejects(first().trim(999, 1), { code: 'ERR_MILLRACE_STREAM_NOT_FOUND' }),
+      Promise.all(ids.map((id) => first().trim(id, 10))),
+      first().close(),
+    ]);
+    assert.equal(commits.mock.callCount(), 2);
+    assert.ok(answers.every(({ firstOffset, runs }) => firstOffset === 10 && runs === 1));
+    assert.equal((await coordinators[1]!.stats()).objects.deleting, 1);
+    assert.deepEqual(await coordinators[1]!.verify(), []);
+  });
+
   test('all commit to the same streams, named in any order, and every record finds its offsets', async () => {
     const rounds = 12;
     const streamIds = await Promise.all(['a', 'b', 'c'].map((name) => makeStream(first(), name)));

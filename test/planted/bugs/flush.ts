@@ -115,6 +115,14 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
     caughtBy: test('coordinator/embedded-coordinator', 'a trim beyond the high watermark is refused'),
   },
   {
+    name: 'retention passes a truncation that waits for the ring',
+    file: 'src/store/maintenance/trimming.ts',
+    source: `this.#truncating.add(streamId)`,
+    replacement: 'this.#truncating.has(streamId)',
+    breaks: 'the flush can commit every acknowledged truncation',
+    caughtBy: test('store/maintenance/trimming', 'a truncation that waits holds up only its own stream'),
+  },
+  {
     name: 'retention judged by a clock that went back',
     file: 'src/store/maintenance/trimming.ts',
     source: `return isTrusted && now - clock.now() <= CLOCK_TOLERANCE;`,

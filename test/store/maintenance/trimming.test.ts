@@ -225,3 +225,33 @@ test('a stream that is deleted before its turn comes is nothing to stop at', asy
   await bench.trimming.enforce();
   assert.deepEqual(bench.trimmed, [[kept, 10]]);
 });
+
+test('a truncation that waits holds up only its own stream, which retention leaves alone', async () => {
+  const bench = await Bench.open();
+  const { trimming, coordinator } = bench;
+  const [cut, other] = [await bench.stream('cut', { maxBytes: 1 }), await bench.stream('other', { maxBytes: 1 })];
+  for (const streamId of [cut, cut, other, other]) await bench.commit(streamId);
+  let place = (): void => undefined;
+  const placed = new Promise<void>((resolve) => (place = resolve));
+  const calls = [trimming.truncate(cut, () => placed), trimming.trim(cut, () => coordinator.trim(cut, 3))];
+  const after = trimming.exclusively(() => bench.first(cut));
+  await Promise.all([trimming.enforce(), trimming.trim(other, () => coordinator.trim(other, 15))]);
+  assert.deepEqual([await bench.first(cut), await bench.first(other)], [0, 15]);
+  place();
+  await Promise.all(calls);
+  assert.equal(await after, 3);
+});
+
+test('a look at the unflushed trims of many streams lets the event loop run', async () => {
+  const bench = await Bench.open();
+  const ids = await Promise.all(Array.from({ length: 2_000 }, (_, index) => bench.stream(`s${index}`, {})));
+  await Promise.all(ids.map((id) => bench.trimming.trim(id, () => bench.coordinator.trimUnflushed(id, 1, 0))));
+  let turns = 0;
+  let next = setImmediate(function count() {
+    turns += 1;
+    next = setImmediate(count);
+  });
+  await bench.trimming.enforce();
+  clearImmediate(next);
+  assert.ok(turns >= 5, `${turns} turns`);
+});

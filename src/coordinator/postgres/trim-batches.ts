@@ -1,0 +1,118 @@
+/** Group commit for trims: those that arrive during a transaction share the next one. */
+import type { Decision } from '../commands/decision.ts';
+import { trimStream } from '../commands/stream-commands.ts';
+import type { Trimmed } from '../coordinator.ts';
+import type { StateEvent } from '../state/event.ts';
+import type { State } from '../state/state.ts';
+import { change } from './change.ts';
+import type { Database } from './database.ts';
+import type { Loader } from './loader.ts';
+import { lastPositionUpTo, stepTowards } from './stream-places.ts';
+
+/** A transaction keeps the writers of its streams waiting, so it takes no further stream beyond either limit. */
+const STREAMS_MAX = 64;
+const RUNS_ENOUGH = 1_000;
+
+interface Trim {
+  readonly streamId: number;
+  readonly beforeOffset: number;
+  readonly resolve: (trimmed: Trimmed) => void;
+  readonly reject: (error: unknown) => void;
+  /** What its steps have ended so far: a long trim takes several transactions. */
+  runs: number;
+  bytes: number;
+}
+
+export class TrimBatches {
+  readonly #database: Database;
+  readonly #waiting = new Set<Trim>();
+  #draining: Promise<void> | undefined;
+
+  constructor(database: Database) {
+    this.#database = database;
+  }
+
+  trim(streamId: number, beforeOffset: number): Promise<Trimmed> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.add({ streamId, beforeOffset, resolve, reject, runs: 0, bytes: 0 });
+      this.#draining ??= Promise.resolve().then(() => this.#drain());
+    });
+  }
+
+  /** Resolves when no trim is left; `undefined` if there is none now. */
+  get draining(): Promise<void> | undefined {
+    return this.#draining;
+  }
+
+  async #drain(): Promise<void> {
+    while (this.#waiting.size > 0) {
+      const batch = this.#nextBatch();
+      let targets = new Map<Trim, number>();
+      const load = async (loader: Loader): Promise<void> => {
+        targets = await loadFronts(loader, batch);
+      };
+      try {
+        for (const answer of await change(this.#database, load, (state) => this.#judge(state, targets))) answer();
+      } catch (error) {
+        for (const trim of batch) this.#fail(trim, error);
+      }
+    }
+    this.#draining = undefined;
+  }
+
+  /** One trim of each stream, because all are judged against the same state. */
+  #nextBatch(): Trim[] {
+    const batch = new Map<number, Trim>();
+    for (const trim of this.#waiting) {
+      if (!batch.has(trim.streamId)) batch.set(trim.streamId, trim);
+      if (batch.size === STREAMS_MAX) break;
+    }
+    return [...batch.values()];
+  }
+
+  /** Answers with what to do after the commit. A trim that is refused fails alone. */
+  #judge(state: State, targets: ReadonlyMap<Trim, number>): Decision<(() => void)[]> {
+    const events: StateEvent[] = [];
+    const answer = [...targets].map(([trim, target]) => {
+      try {
+        const decision = trimStream(state, trim.streamId, target);
+        events.push(...decision.events);
+        return () => this.#advance(trim, target, decision.answer);
+      } catch (error) {
+        return () => this.#fail(trim, error);
+      }
+    });
+    return { events, answer };
+  }
+
+  #advance(trim: Trim, target: number, { firstOffset, runs, bytes }: Trimmed): void {
+    trim.runs += runs;
+    trim.bytes += bytes;
+    if (target !== trim.beforeOffset) return;
+    this.#waiting.delete(trim);
+    trim.resolve({ firstOffset, runs: trim.runs, bytes: trim.bytes });
+  }
+
+  #fail(trim: Trim, error: unknown): void {
+    this.#waiting.delete(trim);
+    trim.reject(error);
+  }
+}
+
+/** Returns how far each trim gets in this transaction. Those that are left out wait for the next. */
+async function loadFronts(loader: Loader, batch: readonly Trim[]): Promise<Map<Trim, number>> {
+  const { excerpt } = loader;
+  const targets = new Map<Trim, number>();
+  await loader.lockStreams(batch.map(({ streamId }) => streamId));
+  let runs = 0;
+  for (const trim of batch) {
+    const { streamId, beforeOffset } = trim;
+    const target = await stepTowards(loader, streamId, beforeOffset);
+    targets.set(trim, target);
+    if (!excerpt.lockedStreams.has(streamId) || !Number.isSafeInteger(target)) continue;
+    runs += await loader.loadList(streamId, 0, await lastPositionUpTo(loader, streamId, target));
+    if (runs >= RUNS_ENOUGH) break;
+  }
+  await loader.lockObjects(excerpt.objectNumbers());
+  return targets;
+}
