@@ -12,6 +12,7 @@ import type { JobPlan } from '../coordinator/job.ts';
 import { MIB } from '../limits/limits.ts';
 import type { FooterReader } from './dead-records.ts';
 import { countJob, type CompactionCounters, newCounters } from './counters.ts';
+import { dryRun } from './dry-run.ts';
 import { JobCeiling } from './job-ceiling.ts';
 import { JOB_LIMITS, type JobLimits, WHOLE_JOB_LIMITS } from './job-limits.ts';
 import { type JobEnvironment, type JobReport, runPlan } from './job-run.ts';
@@ -19,7 +20,7 @@ import { findJobs } from './plan.ts';
 import { planShare, type Room } from './plan-share.ts';
 import type { Plan, PlanRequest } from './plan-groups.ts';
 import { QuietKeys } from './quiet-keys.ts';
-import { reclaimOnce } from './reclaim.ts';
+import { Reclaimer } from './reclaim.ts';
 import { RestingInputs } from './resting-inputs.ts';
 import { type Round, runJobs } from './round.ts';
 import { RunBacklog } from './run-backlog.ts';
@@ -99,6 +100,7 @@ export class CompactionAgent {
   readonly #options: CompactionAgentOptions;
   readonly #views: ViewLoader;
   readonly #resting: RestingInputs;
+  readonly #reclaimer = new Reclaimer();
   readonly #ceiling: JobCeiling;
   readonly #limits: JobLimits;
   readonly #backlog: RunBacklog;
@@ -173,13 +175,31 @@ export class CompactionAgent {
     }
   }
 
-  /** While the disk is full, frees the objects that a few live bytes keep. Without a signal, `stop` ends it. */
-  async reclaim(room: Room, signal: AbortSignal = this.#stopping.signal): Promise<void> {
+  /**
+   * While the disk is full, runs the jobs that free space. Without a signal, `stop` ends it. Key compaction changes what
+   * readers see, so it runs only where compaction is on, or for the call of `compact` that has `asked`.
+   */
+  async reclaim(room: Room, signal: AbortSignal = this.#stopping.signal, asked?: CompactRequest): Promise<void> {
+    if (signal.aborted || !room.isFull()) return;
+    const streamId = asked === undefined ? undefined : await this.#check(asked);
     const step = async (): Promise<boolean> => {
+      throwIfAborted(asked?.signal);
       const request = this.#requestFor(this.#resting.without(await this.#views.load()));
-      return reclaimOnce(request, room, async (plan) => {
-        const { reports, errors } = await this.#runJobs(this.#jobsOf([plan], request), signal);
-        return reports.length > 0 && errors.length === 0;
+      const environment = { ...this.#options, settings: this.#settings, signal };
+      return this.#reclaimer.once({ ...request, streamId }, room, {
+        signal,
+        compactsKeys: asked !== undefined || (this.isEnabled && !(await environment.coordinator.compactionPaused())),
+        measure: (plan) =>
+          dryRun(this.#jobsOf([plan], request)[0] as SteppedJob, room, environment).catch((error: unknown) => {
+            if (signal.aborted) return undefined;
+            this.#resting.failed(plan, error);
+            this.#countFailure(error);
+            return undefined;
+          }),
+        run: async (plan) => {
+          const { reports, errors } = await this.#runJobs(this.#jobsOf([plan], request), signal);
+          return reports.length > 0 && errors.length === 0;
+        },
       });
     };
     while (!signal.aborted && room.isFull()) if (!(await this.#turns.take(step))) return;
@@ -202,10 +222,8 @@ export class CompactionAgent {
    * once the others have ended; `ERR_MILLRACE_STREAM_NOT_FOUND`, `ERR_MILLRACE_CLOSED`.
    */
   async compact(request: CompactRequest = {}): Promise<CompactSummary> {
-    checkOptionNames(request, REQUEST_OPTIONS, 'compact');
+    const streamId = await this.#check(request);
     const force = flag('force', request.force);
-    checkSignal(request.signal);
-    const streamId = await this.#streamIdOf(request.stream);
     const summary = { jobs: 0, inputs: 0, outputs: 0, readBytes: 0, writtenBytes: 0, recordsDropped: 0 };
     const { now: requestedAt } = await this.#options.coordinator.stats();
     for (let fruitless = 0; ;) {
@@ -363,7 +381,12 @@ export class CompactionAgent {
     this.counters.lastError = isMillraceError(error) ? error.code : String(error);
   }
 
-  async #streamIdOf(name: string | undefined): Promise<number | undefined> {
+  /** Returns the id of the stream that the request names. */
+  async #check(request: CompactRequest): Promise<number | undefined> {
+    checkOptionNames(request, REQUEST_OPTIONS, 'compact');
+    flag('force', request.force);
+    checkSignal(request.signal);
+    const name = request.stream;
     if (name === undefined) return undefined;
     if (typeof name !== 'string') throw invalid(`option stream must be a stream name, not ${shown(name)}`);
     const stream = await this.#options.coordinator.findStream(name);

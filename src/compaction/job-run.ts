@@ -173,6 +173,7 @@ class JobRun {
       bytesPerSecond: settings.bytesPerSecond / settings.maxConcurrentJobs,
       memoryBytes: settings.jobBytes,
       spillDirectory,
+      spills: this.#plan.hints['spills'] !== false,
       cancel: this.#cancel,
     };
     this.#throwIfLost();

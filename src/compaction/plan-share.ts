@@ -1,28 +1,19 @@
-/** Plans for little time or little room: jobs small enough to finish. Pure. */
-import type { JobPlan } from '../coordinator/job.ts';
+/** Plans for little time: jobs small enough to finish. Pure. */
+import type { Job, JobPlan } from '../coordinator/job.ts';
 import { planJobs } from './plan.ts';
-import { planOf, type PlanRequest } from './plan-groups.ts';
-import type { ObjectFacts } from './view.ts';
+import { type PlanRequest } from './plan-groups.ts';
 
 /** The disk that holds the objects. */
 export interface Room {
-  /** What a job may write while it is full. */
-  readonly outputBytes: number;
   isFull(): boolean;
-  /** Runs a job with room set aside for it; `undefined` when there is none. */
-  lend<T>(job: () => Promise<T>): Promise<T | undefined>;
-}
-
-/** On a full disk: a rewrite of mostly dead objects whose live remainder fits in `outputBytes`. */
-export function planReclaim({ view, settings }: PlanRequest, outputBytes: number): JobPlan | undefined {
-  const inputs: ObjectFacts[] = [];
-  let left = outputBytes;
-  for (const object of view.objects) {
-    if (object.claimed || object.cleanBytes > Math.min(left, object.bytes / 2)) continue;
-    left -= object.cleanBytes;
-    if (inputs.push(object) === settings.maxInputs) break;
-  }
-  return inputs.length === 0 ? undefined : planOf('rewrite', 'full disk', inputs);
+  /** What a job may write while it is full, to objects and to the manifest. */
+  jobBytes(): number;
+  /** What a claim would answer, without its write. */
+  previewJob(plan: JobPlan): Promise<Job | undefined>;
+  /** Runs a job with `bytes` set aside for it; `undefined` when they are not there. */
+  lend<T>(job: () => Promise<T>, bytes: number): Promise<T | undefined>;
+  /** Lets the reserve follow the store's size. On a roomy disk it grows by at most `stepBytes`; default no limit. */
+  adjustReserve(stepBytes?: number): Promise<void>;
 }
 
 /** The most urgent jobs that read at most `budget` bytes together, and how many they read. */

@@ -33,6 +33,10 @@ export interface RewriteJob {
   readonly memoryBytes: number;
   /** Where keys go that do not fit in memory. Default the system's temporary directory. */
   readonly spillDirectory?: string | undefined;
+  /** False on a full disk: such keys take more passes instead. Default true. */
+  readonly spills?: boolean;
+  /** The outputs are only measured. Default false. */
+  readonly isDry?: boolean;
   /** Word 0 becomes 1 when the job is lost: the worker stops at its next chunk. */
   readonly cancel: SharedArrayBuffer;
 }

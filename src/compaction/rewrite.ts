@@ -10,6 +10,7 @@ import type { FileSystem } from '../base/file-system.ts';
 import type { Random } from '../base/random.ts';
 import { required } from '../base/assert.ts';
 import { xxh64 } from '../codec/checksum.ts';
+import { discardingWriter } from '../object/discarding-writer.ts';
 import type { ObjectStore } from '../object/object-store.ts';
 import { packRun, RUN_COLUMNS } from '../record/run-columns.ts';
 import { FrameChunker } from '../segment/frame-chunker.ts';
@@ -121,7 +122,7 @@ class Rewrite {
   async abandon(): Promise<void> {
     this.#reader.close();
     for (const { writer } of this.#open.values()) await writer.abort();
-    if (this.#finished.length === 0) return;
+    if (this.#finished.length === 0 || this.#job.isDry === true) return;
     try {
       await this.#objects.delete(this.#finished.map(({ key }) => key));
     } catch {
@@ -153,7 +154,8 @@ class Rewrite {
     const seed = BigInt(random.uint32());
     const hash = keyHash ?? ((key: Uint8Array): number => Number(xxh64(key, seed) & 0xffff_ffffn));
     const index = (this.#keys ??= new KeyIndex(hash, keyIndexLimits ?? this.#wave?.keyIndex));
-    const spill = fileSystem && new KeySpill({ fileSystem, directory, random }, index.limits);
+    const spills = fileSystem !== undefined && this.#job.spills !== false;
+    const spill = spills ? new KeySpill({ fileSystem, directory, random }, index.limits) : undefined;
     const futureAfter = createdAt + TOMBSTONE_LEAD_MAX;
     return selectStream(this.#reader, streamId, runs, { index, spill, tombstonesBefore, futureAfter, dropsFuture });
   }
@@ -171,7 +173,10 @@ class Rewrite {
     const objectKey = this.#keyOf(output);
     const place = this.#wave?.outputs.indexOf(output) ?? 0;
     const { writerBytes, outputBytes } = required(this.#wave, 'outputs are written in waves');
-    const sink = await this.#objects.create(objectKey, writerBytes[place], outputBytes[place]);
+    const sink =
+      this.#job.isDry === true
+        ? discardingWriter()
+        : await this.#objects.create(objectKey, writerBytes[place], outputBytes[place]);
     const writer = new SegmentWriter(sink, { storeId, objectKey, createdAt });
     const progress = { writer, chunker: new FrameChunker(writer), written: 0, hasTombstones: false };
     this.#open.set(output, progress);

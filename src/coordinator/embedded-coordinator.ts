@@ -315,6 +315,11 @@ export class EmbeddedCoordinator implements Coordinator {
     return this.#ledger.change((state) => claimJobSliced(state, worker, plan, leaseMs, this.#token()));
   }
 
+  /** What `claimJob` would answer. Nothing is claimed or written. */
+  async previewJob(plan: JobPlan): Promise<Job | undefined> {
+    return (await this.#ledger.scan((state) => claimJobSliced(state, 'preview', plan, 1, ''))).answer;
+  }
+
   renewJob(jobId: number, token: string, leaseMs: number): Promise<boolean> {
     return this.#ledger.change((state) => renewJob(state, jobId, token, leaseMs));
   }

@@ -7,6 +7,7 @@ import { isDiskFull, writeFailure } from '../../errors/write-failure.ts';
 import { MIB } from '../../limits/limits.ts';
 
 export const RESERVE_FILE = 'RESERVE';
+/** Its least size. It grows with the store. */
 export const RESERVE_BYTES: number = MIB;
 
 /** Whether the disk has too little room to spare a reserve. False where the file system does not say. */
@@ -19,7 +20,7 @@ export function keepReserve(fileSystem: FileSystem, root: string): void {
   const path = join(root, RESERVE_FILE);
   attempt(() => {
     const size = fileSystem.statSync(path)?.size;
-    if (size === RESERVE_BYTES) return;
+    if (size !== undefined && size >= RESERVE_BYTES) return;
     attempt(() => resize(fileSystem, path, RESERVE_BYTES));
     if (size === undefined && fileSystem.statSync(path)?.size !== RESERVE_BYTES) fileSystem.removeSync(path);
   });
@@ -38,6 +39,20 @@ export function resize(fileSystem: FileSystem, path: string, bytes: number): boo
       file.closeSync();
     }
   });
+}
+
+/** Appends the bytes off the calling thread. Never rejects: false when the disk did not take them all. */
+export async function extend(fileSystem: FileSystem, path: string, bytes: Uint8Array): Promise<boolean> {
+  try {
+    const file = await fileSystem.open(path, { access: fileSystem.statSync(path) === undefined ? 'create' : 'write' });
+    try {
+      return (await file.write(bytes, 0, bytes.length, file.sizeSync())) === bytes.length;
+    } finally {
+      await file.close();
+    }
+  } catch {
+    return false;
+  }
 }
 
 function grow(file: FileHandle, bytes: number, stepBytes: number): boolean {

@@ -6,6 +6,7 @@ import type { CompactionAgent, CompactRequest, CompactSummary } from '../../comp
 import type { Room } from '../../compaction/plan-share.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
+import { MIB } from '../../limits/limits.ts';
 import { Expiry } from './expiry.ts';
 import type { Janitor } from './janitor.ts';
 import type { RecordSource } from './retained.ts';
@@ -15,6 +16,8 @@ const EXPIRY_INTERVAL = 10_000;
 /** How long closing works on what is due, and how long it then waits for the jobs to give up. */
 const CATCH_UP_TIME = 5_000;
 const GIVE_UP_TIME = 1_000;
+/** What closing adds to the reserve on a roomy disk, where all processes may be too short for a round. */
+const RESERVE_STEP_BYTES: number = 4 * MIB;
 
 export interface UpkeepParts extends RecordSource {
   readonly clock: Clock;
@@ -46,6 +49,7 @@ export class Upkeep {
       void this.#expiry
         .round(false)
         .then(() => compaction.reclaim(room))
+        .then(() => this.#stopTimer && room.adjustReserve())
         .catch(() => undefined)
         .finally(() => {
           this.#isBusy = false;
@@ -59,9 +63,10 @@ export class Upkeep {
     const { janitor, compaction, room } = this.#parts;
     await janitor.round();
     await this.#expiry.round(true);
-    await compaction.reclaim(room);
+    await compaction.reclaim(room, undefined, request);
     const summary = await compaction.compact(request);
     await janitor.round();
+    await room.adjustReserve();
     return summary;
   }
 
@@ -70,16 +75,25 @@ export class Upkeep {
    * round, nothing would ever be erased or merged. `writerEnd` is why the writer stopped.
    */
   async stopCompaction(writerEnd: MillraceError | undefined): Promise<void> {
+    await this.#lastJobs(writerEnd);
+    await this.#parts.room.adjustReserve(RESERVE_STEP_BYTES).catch(() => undefined);
+  }
+
+  async #lastJobs(writerEnd: MillraceError | undefined): Promise<void> {
     const { compaction, timers, room } = this.#parts;
     this.#stopTimer?.();
+    this.#stopTimer = undefined;
     await compaction.stop();
     const isClosed = writerEnd?.code === 'ERR_MILLRACE_CLOSED';
     const isFull = (isClosed || isDiskFull(writerEnd)) && room.isFull();
     if (!isFull && !(isClosed && compaction.isEnabled)) return;
     const late = new AbortController();
-    const work = isFull ? compaction.reclaim(room, late.signal) : this.#catchUp(late.signal);
+    const work = async (): Promise<void> => {
+      if (isFull) await compaction.reclaim(room, late.signal);
+      if (isClosed && compaction.isEnabled) await this.#catchUp(late.signal);
+    };
     // What fails here is for the next process, and no reason to fail closing.
-    const ended = work.catch(() => undefined);
+    const ended = work().catch(() => undefined);
     await finishesWithin(ended, CATCH_UP_TIME, timers, { keepAlive: true });
     late.abort();
     await finishesWithin(ended, GIVE_UP_TIME, timers, { keepAlive: true });

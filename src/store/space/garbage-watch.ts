@@ -1,15 +1,19 @@
 /** Ties a store's collector to the changes that make garbage, and to the room on its disk. */
 import type { Room } from '../../compaction/plan-share.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { Coordinator, ObjectCommit } from '../../coordinator/coordinator.ts';
+import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
+import type { Job, JobPlan } from '../../coordinator/job.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { isReservationEnded } from '../../flush/scheduler.ts';
+import { MIB } from '../../limits/limits.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
 import { intercepted } from './intercepted.ts';
-import { JOB_OUTPUT_BYTES, type Reserve } from './reserve.ts';
+import type { Reserve } from './reserve.ts';
+import { ReserveSize } from './reserve-size.ts';
 import { ALLOWANCE_BYTES, Collector } from '../maintenance/collector.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
 import type { OwnerGuard } from '../ownership/owner-guard.ts';
@@ -17,23 +21,30 @@ import type { OwnerGuard } from '../ownership/owner-guard.ts';
 export interface GarbageWatchParts {
   readonly environment: StoreEnvironment;
   readonly settings: Settings;
-  readonly coordinator: CompleteCoordinator;
+  readonly coordinator: CompleteCoordinator & Partial<Pick<EmbeddedCoordinator, 'previewJob'>>;
   readonly objects: ObjectStore;
   readonly guard: OwnerGuard | undefined;
   readonly descriptor: ObjectStoreDescriptor;
   readonly reserve: Reserve | undefined;
 }
 
+type Flushed = Pick<ObjectCommit, 'key' | 'bytes' | 'runs'>;
+
 export class GarbageWatch implements Room {
-  readonly outputBytes: number = JOB_OUTPUT_BYTES;
   readonly collector: Collector;
   readonly #parts: GarbageWatchParts;
+  /** Absent where the reserve could not make room for a segment. */
+  readonly #size: ReserveSize | undefined;
+  /** The flush of what was recovered comes before the reserve's growth. */
+  #hasRecovered = false;
   #writer: StoreWriter | undefined;
 
   constructor(parts: GarbageWatchParts) {
     this.#parts = parts;
     const allowanceBytes = parts.settings.isGraceGiven ? undefined : (): number => this.#allowanceBytes();
     this.collector = new Collector(parts.coordinator, parts.objects, allowanceBytes, parts.guard);
+    if (parts.reserve !== undefined && sharesDisk(parts, parts.reserve))
+      this.#size = new ReserveSize(parts.reserve, parts.coordinator);
   }
 
   /** The coordinator through which the store makes its changes. */
@@ -49,13 +60,15 @@ export class GarbageWatch implements Room {
       await prompt();
       return answer;
     };
-    const committing = <T>(call: () => Promise<T>, { key }: { readonly key: string }): Promise<T> =>
+    const committing = <T>(call: () => Promise<T>, commit: Flushed): Promise<T> =>
       // Asking a service for its totals at every commit is too much: there the rounds do.
-      (this.#parts.settings.coordinator === undefined ? prompting(call) : call()).catch(async (error: unknown) => {
-        // Its key may have been collected before the object was written.
-        if (isReservationEnded(error)) await this.#parts.objects.delete([key]).catch(() => []);
-        throw error;
-      });
+      (this.#parts.settings.coordinator === undefined ? prompting(() => this.#commit(call, commit)) : call()).catch(
+        async (error: unknown) => {
+          // Its key may have been collected before the object was written.
+          if (isReservationEnded(error)) await this.#parts.objects.delete([commit.key]).catch(() => []);
+          throw error;
+        },
+      );
     return intercepted(inner, {
       trim: prompting,
       trimUnflushed: prompting,
@@ -91,10 +104,12 @@ export class GarbageWatch implements Room {
    */
   async follow(writer: StoreWriter): Promise<void> {
     this.#writer = writer;
-    if (writer.flush.counters.waiting === 0 || !this.#isTight()) return;
-    // A failure stops the writer, which tells whoever appends.
-    await writer.flush.drain().catch(() => undefined);
-    await this.collector.prompt();
+    if (writer.flush.counters.waiting > 0 && this.#isTight()) {
+      // A failure stops the writer, which tells whoever appends.
+      await writer.flush.drain().catch(() => undefined);
+      await this.collector.prompt();
+    }
+    this.#hasRecovered = true;
   }
 
   isFull(): boolean {
@@ -112,8 +127,39 @@ export class GarbageWatch implements Room {
     return (environment.freeBytes?.(String(descriptor.options['root'])) ?? Infinity) >= bytes;
   }
 
-  async lend<T>(job: () => Promise<T>): Promise<T | undefined> {
-    return this.#parts.reserve?.lendToJob(job);
+  jobBytes(): number {
+    return this.#parts.reserve?.jobBytes() ?? 0;
+  }
+
+  async previewJob(plan: JobPlan): Promise<Job | undefined> {
+    return this.#parts.coordinator.previewJob?.(plan);
+  }
+
+  async lend<T>(job: () => Promise<T>, bytes: number): Promise<T | undefined> {
+    const { settings, coordinator, reserve } = this.#parts;
+    // The loan would be gone for a whole grace, and as much room is already on its way.
+    if (settings.isGraceGiven && (await coordinator.stats()).deletingBytes >= bytes) return undefined;
+    return reserve?.lendToJob(async () => {
+      const result = await job();
+      // What a failed job has written must go before the loan can be taken back.
+      await this.collector.prompt();
+      await this.#size?.shrink();
+      return result;
+    }, bytes);
+  }
+
+  async adjustReserve(stepBytes: number = Infinity): Promise<void> {
+    const failure = this.#writer?.lane.failure;
+    // The room of a store that has stopped is for the records in its WAL.
+    if (isDiskFull(failure)) await this.#size?.shrink();
+    else if (failure === undefined || failure.code === 'ERR_MILLRACE_CLOSED') await this.#size?.adjust(stepBytes);
+  }
+
+  async #commit<T>(call: () => Promise<T>, { bytes, runs }: Flushed): Promise<T> {
+    this.#parts.reserve?.noteFlush(bytes);
+    const answer = await call();
+    if (this.#hasRecovered) await this.#size?.flushed(bytes, runs.length);
+    return answer;
   }
 
   #isTight(): boolean {
@@ -124,7 +170,15 @@ export class GarbageWatch implements Room {
   #allowanceBytes(): number {
     const { environment, descriptor, reserve } = this.#parts;
     if (descriptor.module !== DIRECTORY_MODULE) return Infinity;
-    if (isDiskFull(this.#writer?.lane.failure) || reserve?.isFull() === true) return 0;
+    if (isDiskFull(this.#writer?.lane.failure) || reserve?.isLentToJob === true || reserve?.isFull() === true) return 0;
     return Math.min(ALLOWANCE_BYTES, environment.freeBytes?.(String(descriptor.options['root'])) ?? Infinity);
   }
+}
+
+/** Another directory of objects is taken to be on the reserve's disk if it has the same free room. */
+function sharesDisk({ environment, settings, descriptor }: GarbageWatchParts, reserve: Reserve): boolean {
+  if (descriptor.module !== DIRECTORY_MODULE) return false;
+  if (settings.objects === undefined) return true;
+  const freeBytes = environment.freeBytes?.(String(descriptor.options['root'])) ?? Infinity;
+  return freeBytes === Infinity || Math.abs(freeBytes - reserve.freeBytes()) < MIB;
 }

@@ -36,6 +36,7 @@ const UNRATIONED = {
   objectRunsFrom: direct,
   cutRuns: direct,
   jobs: direct,
+  previewJob: direct,
   objectsToDelete: direct,
   classifyKeys: direct,
   compactionPaused: direct,
@@ -60,7 +61,7 @@ export function rationed(inner: EmbeddedCoordinator, reserve: Reserve, directory
   };
   const ofJob = <T>(change: () => Promise<T>, runs = 0): Promise<T> =>
     reserve.isLentToJob ? change() : fitting(change, runs);
-  /** The second half of the reserve is for changes that certainly end a run. */
+  /** Most of the reserve is for changes that certainly end a run. */
   const sparing = async <T>(change: () => Promise<T>, endsRun?: () => Promise<boolean>): Promise<T> => {
     if (reserve.isFull() && reserve.isLow() && (await endsRun?.()) !== true) {
       throw full('free disk space, trim past the end of a segment, or delete a stream');

@@ -183,7 +183,9 @@ export class LocalWriter implements WalStoreWriter {
 
   #limitGrowth(lane: LaneRing): void {
     const { environment, walDirectory } = this.#options;
-    limitGrowth(lane, (environment.freeBytes?.(walDirectory) ?? Infinity) / this.rings.size);
+    // The reserve grows to half a slot. On a small disk that comes out of the WAL's half, not that of the segments.
+    const share = lane.geometry.slots / (lane.geometry.slots + 1 / 2);
+    limitGrowth(lane, ((environment.freeBytes?.(walDirectory) ?? Infinity) * share) / this.rings.size);
   }
 
   get #compresses(): boolean {

@@ -9,7 +9,7 @@ export const RESERVE_BUGS: readonly PlantedBug[] = [
   {
     name: 'reserve not taken back after a loan',
     file: RESERVE,
-    source: `if (this.#borrowers === 0) this.#resize(() => RESERVE_BYTES);`,
+    source: `if (this.#borrowers === 0) this.#takeBack();`,
     replacement: ``,
     breaks: WAY_OUT,
     caughtBy: test(TESTS, 'lent only on a full disk'),
@@ -17,16 +17,16 @@ export const RESERVE_BUGS: readonly PlantedBug[] = [
   {
     name: 'reserve taken back while a borrower still writes',
     file: RESERVE,
-    source: `if (this.#borrowers === 0) this.#resize(() => RESERVE_BYTES);`,
-    replacement: `this.#resize(() => RESERVE_BYTES);`,
+    source: `if (this.#borrowers === 0) this.#takeBack();`,
+    replacement: `this.#takeBack();`,
     breaks: WAY_OUT,
     caughtBy: test(TESTS, 'until its last borrower'),
   },
   {
     name: 'reserve lent anew to every borrower',
     file: RESERVE,
-    source: `this.#borrowers === 0 ? LOAN_BYTES : 0, work`,
-    replacement: `LOAN_BYTES, work`,
+    source: `this.#lentBytes < MARGIN_BYTES + this.#borrowers * CHANGE_BYTES`,
+    replacement: `this.#lentBytes >= 0`,
     breaks: WAY_OUT,
     caughtBy: test(TESTS, 'lent only on a full disk'),
   },
@@ -49,7 +49,7 @@ export const RESERVE_BUGS: readonly PlantedBug[] = [
   {
     name: "reserve's second half lent to a job",
     file: RESERVE,
-    source: `if (this.isLow()) return undefined;`,
+    source: `if (this.bytes < lentBytes) return false;`,
     replacement: ``,
     breaks: WAY_OUT,
     caughtBy: test(TESTS, 'a job gets no loan'),
@@ -57,17 +57,15 @@ export const RESERVE_BUGS: readonly PlantedBug[] = [
   {
     name: 'reserve counted as lent after a failed job',
     file: RESERVE,
-    source: `this.#loan(JOB_LOAN_BYTES, job).finally(() => {\n      this.#isLentToJob = false;`,
-    replacement: `this.#loan(JOB_LOAN_BYTES, job).then((result) => {
-      this.#isLentToJob = false;
-      return result;`,
+    source: `this.#job = undefined;`,
+    replacement: ``,
     breaks: 'a full disk refuses a change before the manifest is written',
     caughtBy: test(TESTS, 'a job that fails'),
   },
   {
     name: 'reserve left empty by a crash taken for whole',
     file: 'src/store/directory/reserve-file.ts',
-    source: `if (size === RESERVE_BYTES) return;`,
+    source: `if (size !== undefined && size >= RESERVE_BYTES) return;`,
     replacement: `if (size !== undefined) return;`,
     breaks: WAY_OUT,
     caughtBy: test(TESTS, 'a crash left empty'),

@@ -81,3 +81,27 @@ test('a job that fails gives its loan back', async () => {
   await assert.rejects(failing, /the job failed/);
   assert.deepEqual([reserve.isLentToJob, size()], [false, MIB]);
 });
+
+test('very many changes at once get a larger loan', async () => {
+  const { reserve, size } = onFullDisk(2 * MIB);
+  const sizes = await Promise.all(Array.from({ length: 10_000 }, () => reserve.lend(async () => size())));
+  assert.deepEqual([sizes.at(-1), size()], [1.5 * MIB, 2 * MIB]);
+});
+
+test('growth that meets a quota gives back what it has taken', async () => {
+  const small = new SmallDisk(3 * MIB);
+  small.disk.makeDirectorySync('/store');
+  keepReserve(small.disk, '/store');
+  await new Reserve(small.disk, '/store', () => Infinity).growTo(8 * MIB, MIB);
+  assert.equal(small.usedBytes(PATH), MIB);
+});
+
+test("flushes beside a job may use the free room, but not the job's loan", async () => {
+  const small = new SmallDisk(5 * MIB);
+  small.disk.makeDirectorySync('/store');
+  const reserve = new Reserve(small.disk, '/store', () => small.freeBytes());
+  await reserve.growTo(4 * MIB, 0);
+  const flush = (): boolean => (reserve.noteFlush(0.75 * MIB), reserve.isFull());
+  assert.deepEqual(await reserve.lendToJob(async () => [flush(), flush()], 3 * MIB), [false, true]);
+  assert.equal(small.usedBytes(PATH), 4 * MIB);
+});
