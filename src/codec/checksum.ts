@@ -2,6 +2,7 @@
  * The engine's only checksum: XXH64. `loadChecksum` is awaited once per thread, at open; from then on hashing is
  * synchronous, because the WAL worker and the flush never yield between computing a checksum and writing it.
  */
+import type { Sliced } from '../base/slices.ts';
 import { startRingKernel } from '../../wasm/kernel.ts';
 import { loadXxhash, type Xxhash64 } from '../../wasm/xxhash.ts';
 import { assert } from '../base/assert.ts';
@@ -12,6 +13,7 @@ import { asOutOfMemory } from '../errors/out-of-memory.ts';
  * that memory, which never shrinks, stays small.
  */
 const PIECE_BYTES = 256 * 1024;
+const PIECE_WORK = 64;
 
 let loading: Promise<void> | undefined;
 let xxhash: Xxhash64 | undefined;
@@ -48,6 +50,18 @@ export function xxh64Parts(parts: Iterable<Uint8Array>, seed = 0n): bigint {
   for (const part of parts) {
     for (let from = 0; from < part.length; from += PIECE_BYTES) {
       stream.update(part.subarray(from, from + PIECE_BYTES));
+    }
+  }
+  return stream.digest();
+}
+
+/** As `xxh64Parts`, for parts of many megabytes. */
+export function* xxh64Sliced(parts: Iterable<Uint8Array>): Sliced<bigint> {
+  const stream = loaded().create64(0n);
+  for (const part of parts) {
+    for (let from = 0; from < part.length; from += PIECE_BYTES) {
+      stream.update(part.subarray(from, from + PIECE_BYTES));
+      yield PIECE_WORK;
     }
   }
   return stream.digest();

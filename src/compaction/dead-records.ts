@@ -1,128 +1,100 @@
 /**
- * Finds what the coordinator's totals do not show: the dead records inside live runs, and whose the dead runs were.
- * Segment footers tell, and each answer is kept until its run or object changes.
+ * Finds what the coordinator's totals do not show: the dead records inside live runs. They are summed up by object for
+ * each block of streams, and a block is read again only when one of its streams has changed.
  */
-import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
-import type { CutRun, ObjectDescription } from '../coordinator/coordinator.ts';
-import { unlessAborted } from '../errors/aborted.ts';
+import type { CutBlock } from '../coordinator/complete/cut-runs.ts';
+import type { CutRun } from '../coordinator/coordinator.ts';
 import { CHUNK_HEADER_BYTES } from '../segment/chunk-format.ts';
 import type { SegmentFooter } from '../segment/footer.ts';
-import { runName } from './tracking-runs.ts';
+import { DeadDates } from './deadlines.ts';
+import { NumberRows } from './number-rows.ts';
+import { configsOf, type Poll, sideBySide } from './view-poll.ts';
 
-export type FooterReader = (objectKey: string) => Promise<SegmentFooter>;
+/** `keep`: whether the footer is worth a place in a cache. */
+export type FooterReader = (objectKey: string, keep: boolean) => Promise<SegmentFooter>;
 
-/** A run that holds dead records. */
-export type DeadOf = Pick<CutRun, 'streamId' | 'firstTimestamp'>;
-
-interface DeadRuns {
-  /** Of the object, when they were found. */
-  readonly liveRuns: number;
-  readonly dead: DeadOf[];
+/** The dead records that a block of streams has in the live runs of one object. */
+export interface DeadPart {
+  /** Stored bytes. */
+  bytes: number;
+  readonly dates: DeadDates;
+  /** What the footer said of runs with several chunks. */
+  estimates?: NumberRows;
 }
 
-/** A live run's dead records. */
-export interface DeadPart extends DeadOf {
-  /** Stored bytes, at least 1. */
-  readonly bytes: number;
-}
+const COLUMN = { byteOffset: 0, logStart: 1, endOffset: 2, bytes: 3 };
+const RUN_WORK = 4;
 
-/** On S3 a footer takes several round trips, and closing has five seconds for all of its work. */
-const FOOTERS_AT_ONCE = 16;
+interface Known {
+  /** `undefined` if the block must be read again. */
+  stamp: CutBlock['stamp'];
+  readonly parts: Map<string, DeadPart>;
+}
 
 export class DeadRecords {
-  readonly #coordinator: CompleteCoordinator;
-  readonly #readFooter: FooterReader | undefined;
-  /** By run and readable range. */
-  #estimates: Map<string, number> = new Map();
-  #deadRuns: Map<string, DeadRuns> = new Map();
+  /** By first stream id. */
+  #known = new Map<number, Known>();
 
-  constructor(coordinator: CompleteCoordinator, readFooter: FooterReader | undefined) {
-    this.#coordinator = coordinator;
-    this.#readFooter = readFooter;
-  }
-
-  /** By object key. Once `signal` has fired, it does without footers. */
-  async inLiveRuns(signal?: AbortSignal): Promise<Map<string, DeadPart[]>> {
-    const runs = await this.#coordinator.cutRuns();
-    runs.sort((left, right) => (left.objectKey < right.objectKey ? -1 : Number(left.objectKey > right.objectKey)));
-    const estimates = new Map<string, number>();
-    const unknown = new Map<string, CutRun[]>();
-    for (const run of runs) {
-      const bytes = run.chunks > 1 ? this.#estimates.get(cutName(run)) : deadBytesOf(run, undefined);
-      if (bytes !== undefined) estimates.set(cutName(run), bytes);
-      else addTo(unknown, run.objectKey, run);
+  /** By object key. */
+  async load(poll: Poll): Promise<Map<string, DeadPart[]>> {
+    const { coordinator, changed, slicer } = poll;
+    const [blocks, parts] = [new Map<number, Known>(), new Map<string, DeadPart[]>()];
+    for (const block of await coordinator.cutBlocks()) {
+      let known = this.#known.get(block.from);
+      const isReconfigured = changed === 'all' || [...changed.keys()].some((id) => id >= block.from && id < block.to);
+      if (known?.stamp === undefined || known.stamp !== block.stamp || isReconfigured)
+        known = await readBlock(poll, block, known);
+      blocks.set(block.from, known);
+      for (const [key, part] of known.parts) addTo(parts, key, part);
+      await slicer.spend(known.parts.size + (changed === 'all' ? 0 : changed.size / 16));
     }
-    await sideBySide([...unknown], async ([objectKey, ofObject]) => {
-      const footer = await this.#footer(objectKey, signal);
-      if (footer !== undefined) for (const run of ofObject) estimates.set(cutName(run), deadBytesOf(run, footer));
-    });
-    this.#estimates = estimates;
-    const parts = new Map<string, DeadPart[]>();
-    for (const run of runs) {
-      const bytes = estimates.get(cutName(run)) ?? deadBytesOf(run, undefined);
-      if (bytes > 0) addTo(parts, run.objectKey, { streamId: run.streamId, firstTimestamp: run.firstTimestamp, bytes });
-    }
+    this.#known = blocks;
     return parts;
-  }
-
-  /** By object key, for those whose footer is known. Reads at most `footersMax` footers, the likeliest first. */
-  async inDeadRuns(
-    objects: readonly ObjectDescription[],
-    footersMax: number,
-    signal?: AbortSignal,
-  ): Promise<Map<string, DeadOf[]>> {
-    const known = new Map<string, DeadRuns>();
-    for (const { key } of objects) {
-      const found = this.#deadRuns.get(key);
-      if (found !== undefined) known.set(key, found);
-    }
-    const changed = objects.filter(({ key, liveRuns }) => known.get(key)?.liveRuns !== liveRuns);
-    changed.sort((left, right) => suspicionOf(right) - suspicionOf(left));
-    await sideBySide(changed.slice(0, footersMax), async (object) => {
-      const found = await this.#readDeadRuns(object, signal);
-      if (found !== undefined) known.set(object.key, found);
-    });
-    this.#deadRuns = known;
-    return new Map([...known].map(([key, { dead }]) => [key, dead]));
-  }
-
-  async #readDeadRuns({ key, liveRuns }: ObjectDescription, signal?: AbortSignal): Promise<DeadRuns | undefined> {
-    const footer = await this.#footer(key, signal);
-    if (footer === undefined) return undefined;
-    if (footer.runs === liveRuns) return { liveRuns, dead: [] };
-    const live = new Set((await this.#coordinator.objectRuns(key)).map(({ byteOffset }) => byteOffset));
-    const dead = [...footer.listRuns()].filter(({ byteOffset, records }) => records > 0 && !live.has(byteOffset));
-    return { liveRuns, dead: dead.map(({ streamId, firstTimestamp }) => ({ streamId, firstTimestamp })) };
-  }
-
-  /** An unreadable object must not stop the planning for all others; a job on it reports the error. */
-  async #footer(objectKey: string, signal: AbortSignal | undefined): Promise<SegmentFooter | undefined> {
-    return unlessAborted(signal, async () => this.#readFooter?.(objectKey)).catch(() => undefined);
   }
 }
 
-function cutName(run: CutRun): string {
-  return `${runName(run)}:${run.logStart}:${run.endOffset}`;
+async function readBlock(poll: Poll, block: CutBlock, before: Known | undefined): Promise<Known> {
+  const runs = await block.runs();
+  const streamIds = runs.map(({ streamId }) => streamId);
+  const configs = poll.shortestDeadline === Infinity ? undefined : (poll.known ?? (await configsOf(poll, streamIds)));
+  const byObject = new Map<string, CutRun[]>();
+  for (const run of runs) addTo(byObject, run.objectKey, run);
+  await poll.slicer.spend(RUN_WORK * runs.length);
+  const known: Known = { stamp: block.stamp, parts: new Map() };
+  await sideBySide([...byObject], async ([key, cut]) => {
+    // An object that is newer than the poll may hold streams whose configs the poll does not know.
+    if (!poll.objects.has(key)) known.stamp = undefined;
+    const estimates = before?.parts.get(key)?.estimates;
+    const needsFooter = cut.some((run) => estimateOf(run, estimates) === undefined);
+    const footer = needsFooter ? await poll.footer(key, true) : undefined;
+    const part: DeadPart = { bytes: 0, dates: new DeadDates() };
+    for (const run of cut.sort((left, right) => left.byteOffset - right.byteOffset)) {
+      const estimate =
+        footer === undefined ? estimateOf(run, estimates) : deadBytesOf(run, run.chunks > 1 ? footer : undefined);
+      if (estimate === undefined) known.stamp = undefined;
+      else if (run.chunks > 1)
+        (part.estimates ??= new NumberRows()).add(run.byteOffset, run.logStart, run.endOffset, estimate);
+      const bytes = estimate ?? deadBytesOf(run, undefined);
+      part.bytes += bytes;
+      if (bytes > 0 && configs !== undefined) part.dates.add(configs.get(run.streamId), run.firstTimestamp);
+    }
+    known.parts.set(key, part);
+  });
+  return known;
+}
+
+/** The run's dead bytes, unless it takes the footer to tell. */
+function estimateOf(run: CutRun, estimates: NumberRows | undefined): number | undefined {
+  if (run.chunks <= 1) return deadBytesOf(run, undefined);
+  const row = estimates?.find(COLUMN.byteOffset, run.byteOffset);
+  if (row === undefined || estimates?.get(row, COLUMN.logStart) !== run.logStart) return undefined;
+  return estimates.get(row, COLUMN.endOffset) === run.endOffset ? estimates.get(row, COLUMN.bytes) : undefined;
 }
 
 function addTo<T>(lists: Map<string, T[]>, key: string, item: T): void {
   const list = lists.get(key);
   if (list === undefined) lists.set(key, [item]);
   else list.push(item);
-}
-
-/** Objects with a deadline rank highest, the others by the bytes that their live runs do not explain. */
-function suspicionOf({ rewriteBy, bytes, liveBytes }: ObjectDescription): number {
-  return rewriteBy === undefined ? bytes - liveBytes : Number.MAX_SAFE_INTEGER;
-}
-
-async function sideBySide<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
-  const queue = items.values();
-  await Promise.all(
-    Array.from({ length: Math.min(items.length, FOOTERS_AT_ONCE) }, async () => {
-      for (const item of queue) await work(item);
-    }),
-  );
 }
 
 /** Exact for whole chunks, and by the share of offsets within one. Without a footer, the run counts as one chunk. */

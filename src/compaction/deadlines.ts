@@ -1,7 +1,6 @@
 /** When the dead bytes of an object are due to go, and when the job that removes them starts. Pure. */
 import type { ObjectDescription } from '../coordinator/coordinator.ts';
 import type { StreamConfig } from '../record/stream-config.ts';
-import type { DeadOf } from './dead-records.ts';
 import type { PlanRequest } from './plan-groups.ts';
 import type { CompactionSettings } from './settings.ts';
 import { COMPACTED_GENERATION } from './stream-class.ts';
@@ -16,10 +15,27 @@ export function deadlineStart(rewriteBy: number, settings: CompactionSettings): 
   return rewriteBy - settings.deadlineMargin - settings.deleteGrace - CLEANER_INTERVAL;
 }
 
-export interface DeadlineRules {
-  readonly now: number;
-  readonly configs: ReadonlyMap<number, StreamConfig>;
-  readonly settings: CompactionSettings;
+/** What the rules of their streams say about any number of runs with dead records. */
+export class DeadDates {
+  hasDeletedStream = false;
+  shortestDeadline = Infinity;
+  /** Under `retention.maxAge`: the earliest expiry plus deadline, and the latest first timestamp. */
+  expiredBy = Infinity;
+  latestTimestamp: number = -Infinity;
+  /** Of keyed streams: the earliest first timestamp plus deadline. */
+  replacedBy = Infinity;
+
+  /** `config` is `undefined` for a deleted stream. */
+  add(config: StreamConfig | undefined, firstTimestamp: number): void {
+    this.hasDeletedStream ||= config === undefined;
+    if (config?.deletionDeadline === undefined) return;
+    const { deletionDeadline, cleanup, retention } = config;
+    this.shortestDeadline = Math.min(this.shortestDeadline, deletionDeadline);
+    if (cleanup === 'compact') this.replacedBy = Math.min(this.replacedBy, firstTimestamp + deletionDeadline);
+    if (retention.maxAge === undefined) return;
+    this.expiredBy = Math.min(this.expiredBy, firstTimestamp + retention.maxAge + deletionDeadline);
+    this.latestTimestamp = Math.max(this.latestTimestamp, firstTimestamp);
+  }
 }
 
 /**
@@ -28,23 +44,20 @@ export interface DeadlineRules {
  */
 export function rewriteByOf(
   { rewriteBy, committedAt }: ObjectDescription,
-  dead: readonly DeadOf[],
-  { now, configs, settings }: DeadlineRules,
+  dead: readonly DeadDates[],
+  now: number,
+  settings: CompactionSettings,
 ): number | undefined {
   const startingNow = now - deadlineStart(0, settings);
   let due = rewriteBy ?? Infinity;
-  for (const { streamId, firstTimestamp } of dead) {
-    const config = configs.get(streamId);
+  for (const dates of dead) {
     // The rules of a deleted stream are unknown, so nothing is gained by waiting.
-    if (config === undefined && rewriteBy !== undefined) due = Math.min(due, startingNow);
-    if (config?.deletionDeadline === undefined) continue;
-    const { deletionDeadline, cleanup, retention } = config;
+    if (dates.hasDeletedStream && rewriteBy !== undefined) due = Math.min(due, startingNow);
     // A record from the future has expired with a later one, and any keyed record may have been replaced at once.
-    const expiredBy = firstTimestamp > now ? startingNow : firstTimestamp + (retention.maxAge ?? 0) + deletionDeadline;
-    if (retention.maxAge !== undefined) due = Math.min(due, expiredBy);
-    if (cleanup === 'compact') due = Math.min(due, Math.max(startingNow, firstTimestamp + deletionDeadline));
-    const isDated = rewriteBy !== undefined && rewriteBy <= now + deletionDeadline;
-    if (!isDated) due = Math.min(due, committedAt + deletionDeadline, startingNow);
+    if (dates.latestTimestamp > now) due = Math.min(due, startingNow);
+    due = Math.min(due, dates.expiredBy, Math.max(startingNow, dates.replacedBy));
+    const isDated = (rewriteBy ?? Infinity) <= now + dates.shortestDeadline;
+    if (!isDated) due = Math.min(due, committedAt + dates.shortestDeadline, startingNow);
   }
   return due === Infinity ? undefined : due;
 }

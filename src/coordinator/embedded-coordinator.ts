@@ -26,6 +26,7 @@ import {
   trimUnflushed,
   truncateStream,
 } from './commands/stream-commands.ts';
+import type { CutStamp } from './complete/change-queries.ts';
 import {
   COORDINATOR_TIMES_DEFAULT,
   type BatchCommit,
@@ -57,7 +58,7 @@ import {
   type Truncation,
 } from './coordinator.ts';
 import { FollowingLedger } from './following-ledger.ts';
-import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan } from './job.ts';
+import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan, StreamRange } from './job.ts';
 import type { Ledger } from './ledger.ts';
 import { PauseMark } from './manifest/pause-mark.ts';
 import { imageOf, type StateImage } from './manifest/image.ts';
@@ -66,6 +67,7 @@ import { streamRules, streamsWithExpiredRecords } from './queries/due-queries.ts
 import {
   classifyKey,
   cutRuns,
+  cutStamps,
   listJobs,
   listObjects,
   objectsToDelete,
@@ -85,6 +87,7 @@ import {
 } from './queries/stream-queries.ts';
 import { answerTo } from './many-runs.ts';
 import { violationsSliced } from './state/invariants.ts';
+import { reconfiguredStreams } from './state/reconfigured.ts';
 import type { PendingTrim } from './state/rows.ts';
 import type { State } from './state/state.ts';
 import { WritingLedger } from './writing-ledger.ts';
@@ -307,8 +310,16 @@ export class EmbeddedCoordinator implements Coordinator {
     return this.#ledger.read((state) => runsOfObjectFrom(state, key, fromByte, maxRuns));
   }
 
-  cutRuns(): Promise<CutRun[]> {
-    return this.#ledger.scan(cutRuns);
+  cutRuns(block?: StreamRange): Promise<CutRun[]> {
+    return this.#ledger.scan((state) => cutRuns(state, block));
+  }
+
+  cutStamps(): Promise<CutStamp[]> {
+    return this.#ledger.scan(cutStamps);
+  }
+
+  reconfiguredStreams(from: number, to: number): Promise<number[] | undefined> {
+    return this.#ledger.read((state) => reconfiguredStreams(state, from, to));
   }
 
   claimJob(worker: string, plan: JobPlan, leaseMs: number): Promise<Job | undefined> {

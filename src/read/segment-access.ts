@@ -206,8 +206,9 @@ export class SegmentAccess {
     return records;
   }
 
-  async footer(objectKey: string): Promise<SegmentFooter> {
-    return (await this.#reader(objectKey)).footer;
+  /** Without `keep`, a footer that is not in the cache does not enter it. */
+  async footer(objectKey: string, keep = true): Promise<SegmentFooter> {
+    return (await (keep || this.#readers.has(objectKey) ? this.#reader(objectKey) : this.#open(objectKey))).footer;
   }
 
   /** The one chunk of a run that carries tracking: a snapshot is its first, anything else lies in or on its last. */

@@ -3,7 +3,8 @@
  * has vouched for; what comes out can be indexed and looked up without further checks.
  */
 import { bytesEqual, PAGE_BYTES, readUint64, viewOf } from '../base/bytes.ts';
-import { xxh64Parts } from '../codec/checksum.ts';
+import { type Sliced, visit } from '../base/slices.ts';
+import { xxh64Sliced } from '../codec/checksum.ts';
 import { OBJECT_BYTES_MAX, SEGMENT_CHUNKS_MAX, SEGMENT_RUNS_MAX } from '../limits/limits.ts';
 import { CHUNK_ALIGNMENT, CHUNK_HEADER_BYTES } from './chunk-format.ts';
 import { foreignSegment, segmentCorrupt, segmentTooNew } from './errors.ts';
@@ -73,18 +74,18 @@ export function parseTail(end: Uint8Array, size: number, objectKey: string): Foo
 }
 
 /** Reads the footer from `end`, the last bytes of the segment, which begin at or before it. */
-export function parseFooter(end: Uint8Array, place: FooterPlace, expected: ExpectedSegment): SegmentFooter {
+export function* parseFooter(end: Uint8Array, place: FooterPlace, expected: ExpectedSegment): Sliced<SegmentFooter> {
   const { objectKey } = expected;
   const footer = end.subarray(end.length - TAIL_BYTES - place.bytes, end.length - TAIL_BYTES);
   const tail = end.subarray(end.length - TAIL_BYTES);
-  const found = xxh64Parts([footer, tail.subarray(0, TAIL_CHECKED_TO)]);
+  const found = yield* xxh64Sliced([footer, tail.subarray(0, TAIL_CHECKED_TO)]);
   if (found !== place.checksum) {
     const problem = `expected footer checksum ${place.checksum.toString(16)}, found ${found.toString(16)}`;
     throw segmentCorrupt(objectKey, place.position, problem);
   }
   checkFooterHeader(footer, place, expected);
   const parsed = new SegmentFooter(footer, place.position, place.checksum);
-  checkRunTable(parsed, place.position, objectKey);
+  yield* checkRunTable(parsed, place.position, objectKey);
   return parsed;
 }
 
@@ -141,12 +142,12 @@ function checkFooterHeader(footer: Uint8Array, place: FooterPlace, expected: Exp
 }
 
 /** Runs must follow each other without a gap in bytes and in chunks, and in the order of stream and offset. */
-function checkRunTable(footer: SegmentFooter, position: number, objectKey: string): void {
+function* checkRunTable(footer: SegmentFooter, position: number, objectKey: string): Sliced<void> {
   let byteOffset = SEGMENT_HEADER_BYTES;
   let firstChunk = 0;
   let last: FooterRun | undefined;
-  let index = 0;
-  for (const run of footer.listRuns()) {
+  const workOf = ({ chunks }: FooterRun): number => 1 + chunks / 16;
+  yield* visit(footer.listRuns(), workOf, (run, index) => {
     const problem =
       extrasProblem(footer, index) ??
       placeProblem(run, byteOffset, firstChunk, footer) ??
@@ -160,8 +161,7 @@ function checkRunTable(footer: SegmentFooter, position: number, objectKey: strin
     byteOffset += run.byteLength;
     firstChunk += run.chunks;
     last = run;
-    index += 1;
-  }
+  });
   if (byteOffset !== footer.runsEnd || firstChunk !== footer.chunks) {
     const problem = `expected runs up to byte ${footer.runsEnd} with ${footer.chunks} chunks`;
     throw segmentCorrupt(objectKey, position, `${problem}, found ${firstChunk} chunks up to ${byteOffset}`);

@@ -166,7 +166,7 @@ export class SegmentFooter {
 }
 
 /** The first index in [`from`, `to`) that is not `before`, where all that are come first; `to` when all are. */
-function partition(from: number, to: number, before: (index: number) => boolean): number {
+export function partition(from: number, to: number, before: (index: number) => boolean): number {
   let low = from;
   let high = to;
   while (low < high) {

@@ -2,7 +2,9 @@
  * Opens a segment through its footer: one ranged read for most, a second one where the footer is larger. What is kept
  * in memory is the footer. A reader of one run that knows its coordinate needs none of this: see `chunk-stream.ts`.
  */
+import { atOnce, inSlices, Slicer } from '../base/slices.ts';
 import type { SpareMemory } from '../base/spare-memory.ts';
+import { Turns } from '../base/turns.ts';
 import { memoryInPlace } from '../codec/in-place.ts';
 import { KIB } from '../limits/limits.ts';
 import { type StoredChunk, readStoredChunk } from './chunk-reader.ts';
@@ -15,6 +17,11 @@ import { readRange, type SegmentSource } from './source.ts';
 
 /** Memory of a chunk that is used again has at least so much, for the next chunk may be a little larger. */
 const CHUNK_MEMORY_BYTES_MIN: number = 128 * KIB;
+
+/** Larger footers are checked in slices. They take turns, or each would add a slice to every turn of the event loop. */
+const FOOTER_BYTES_AT_ONCE: number = 256 * KIB;
+const largeFooters = new Turns();
+const slicer = new Slicer();
 
 /** Which of a run's chunks to stream. */
 export interface RunRange {
@@ -53,7 +60,9 @@ export class SegmentReader {
     if (needed > end.length) end = await readRange(source, objectKey, place.position, needed);
     // The footer is copied where the read brought much more than it: a cached reader keeps only what it needs.
     const kept = needed < end.length / 2 ? new Uint8Array(end.subarray(end.length - needed)) : end;
-    const footer = parseFooter(kept, place, expected);
+    const parsing = parseFooter(kept, place, expected);
+    const footer =
+      needed <= FOOTER_BYTES_AT_ONCE ? atOnce(parsing) : await largeFooters.take(() => inSlices(parsing, slicer));
     if (expected.checksum !== undefined && footer.checksum !== expected.checksum) {
       const found = `a footer with checksum ${footer.checksum.toString(16)}`;
       throw segmentCorrupt(

@@ -1,6 +1,7 @@
 /** Dead records inside live runs: found with any coordinator, and gone after one rewrite. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Slicer } from '../../src/base/slices.ts';
 import { DeadRecords } from '../../src/compaction/dead-records.ts';
 import { runPlan } from '../../src/compaction/job-run.ts';
 import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
@@ -19,8 +20,18 @@ async function cutStream() {
   await world.coordinator.truncateStream({ streamId, nextOffset: 80, epoch: 1 });
   const segments = new SegmentAccess(world.memory, STORE_ID, 0);
   const deadBytes = async (coordinator = world.coordinator) => {
-    const parts = await new DeadRecords(coordinator, (key) => segments.footer(key)).inLiveRuns();
-    return [...parts.values()].flat().map(({ bytes }) => bytes);
+    const parts = await new DeadRecords().load({
+      ...(await world.coordinator.watchConfigs()()),
+      coordinator,
+      slicer: new Slicer(),
+      objects: new Map(),
+      changed: 'all',
+      footer: (key) => segments.footer(key),
+    });
+    return [...parts.keys()]
+      .sort()
+      .flatMap((key) => parts.get(key)!.map(({ bytes }) => bytes))
+      .filter((bytes) => bytes > 0);
   };
   return { world, streamId, keys, deadBytes };
 }

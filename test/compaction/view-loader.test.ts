@@ -43,7 +43,7 @@ suite('the view', () => {
     } = await loader.load(true);
     assert.deepEqual([first?.className, second?.className], ['infinite', 'keys']);
     assert.deepEqual(
-      first?.keyedParts.map(({ firstOffset, endOffset, records }) => [firstOffset, endOffset, records]),
+      [...first!.keyedParts].map(({ firstOffset, endOffset, records }) => [firstOffset, endOffset, records]),
       [[0, 6, 6]],
     );
     assert.ok((first?.supersededBytes ?? 0) > 100);
@@ -51,7 +51,7 @@ suite('the view', () => {
     await world.coordinator.configureStream(keys, (config) => ({ ...config, cleanup: 'delete' }));
     const { objects } = await loader.load();
     assert.deepEqual(
-      objects.flatMap(({ keyedParts }) => keyedParts),
+      objects.flatMap(({ keyedParts }) => [...keyedParts]),
       [],
     );
   });
@@ -65,7 +65,7 @@ suite('the view', () => {
     let asked = 0;
     const coordinator = new Proxy(faultyCoordinator(world.coordinator, new Steps()), {
       get(target, name): unknown {
-        if (name === 'objectRuns') asked += 1;
+        if (name === 'runPages') asked += 1;
         return Reflect.get(target, name, target) as unknown;
       },
     });

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { ManualClock } from '../../src/base/clock.ts';
+import { Slicer } from '../../src/base/slices.ts';
 import { type CompleteCoordinator, completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import { type Coordinator, type FoundRun, ONE_RUN } from '../../src/coordinator/coordinator.ts';
 import { EmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
@@ -17,9 +18,8 @@ import { openOver } from './fixture.ts';
 
 const START = 1_000_000;
 const OPTIONAL = new Set(
-  'storesMetadata commitBatches findManyRuns findRunsBefore dueStreams streamRules cutRuns correctClock identity'.split(
-    ' ',
-  ),
+  `storesMetadata commitBatches findManyRuns findRunsBefore dueStreams streamRules cutRuns correctClock identity
+  takesStreamRanges objectRunsFrom cutStamps reconfiguredStreams`.split(/\s+/),
 );
 const REQUIRED = Object.getOwnPropertyNames(EmbeddedCoordinator.prototype).filter(
   (name) => name !== 'constructor' && !OPTIONAL.has(name),
@@ -97,6 +97,10 @@ async function runsBackwards(coordinator: CompleteCoordinator, streamId: number)
   }
 }
 
+async function cutRuns(coordinator: CompleteCoordinator): Promise<FoundRun[]> {
+  return (await Promise.all((await coordinator.cutBlocks()).map((block) => block.runs()))).flat();
+}
+
 /** Everything to which there is only one right answer. */
 async function answersOf(coordinator: CompleteCoordinator): Promise<unknown> {
   const existing = (await coordinator.streams()).map(({ streamId }) => streamId);
@@ -110,7 +114,10 @@ async function answersOf(coordinator: CompleteCoordinator): Promise<unknown> {
       STREAMS.map((id) => lookups.findRuns(id, 3, ONE_RUN).catch((error: unknown) => (error as { code: string }).code)),
     ),
     backwards: await Promise.all(existing.map((streamId) => runsBackwards(coordinator, streamId))),
-    cut: new Map((await coordinator.cutRuns()).map((run) => [place(run), run])),
+    cut: new Map((await cutRuns(coordinator)).map((run) => [place(run), run])),
+    pages: await Promise.all(
+      (await coordinator.listObjects({})).map(({ key }) => collect(coordinator.runPages(key, new Slicer()))),
+    ),
     deadline: await coordinator.shortestDeadline(),
   };
 }
@@ -162,7 +169,7 @@ test('a fallback makes no call that it does not need, and metrics name only real
   assert.deepEqual(await callsOf((complete) => complete.dueStreams('runs')), ['streams 1']);
   assert.deepEqual(await callsOf((complete) => complete.expiringStreams(clock)), ['streams 1']);
   assert.deepEqual(await callsOf((complete) => complete.shortestDeadline()), ['streams 1']);
-  assert.deepEqual(await callsOf((complete) => complete.cutRuns()), ['streams 1', 'findRuns 1']);
+  assert.deepEqual(await callsOf(cutRuns), ['streams 1', 'findRuns 1']);
   assert.deepEqual(await callsOf((complete) => complete.lookBackwards(1)(9, 1)), ['findRuns 1']);
   const sharing = (complete: CompleteCoordinator) => {
     const lookups = complete.shareLookups();

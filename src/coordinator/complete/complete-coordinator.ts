@@ -9,7 +9,7 @@ import { CLOCK_LEAD_MAX, type Coordinator, type FoundRun, type FoundRuns } from 
 import { findEachAlone } from '../many-runs.ts';
 import { BackwardSearch } from './backward-search.ts';
 import { type ConfigChanges, ConfigWatch, streamsWithRetention } from './configs.ts';
-import { findCutRuns } from './cut-runs.ts';
+import { type CutBlock, cutBlocks } from './cut-runs.ts';
 import { runPages } from './run-pages.ts';
 import { BatchedLookups, SharedLookups } from './shared-lookups.ts';
 
@@ -19,10 +19,10 @@ export type Feature = keyof typeof REFUSALS;
 /**
  * A coordinator in which nothing is optional. `findRunsBefore`, `streamRules` and `objectRunsFrom` are replaced by
  * `lookBackwards`, `watchConfigs` and `runPages`, because their fallbacks are cheap only if they remember a caller's
- * previous call.
+ * previous call. `cutRuns` is replaced by `cutBlocks`.
  */
 export interface CompleteCoordinator extends Required<
-  Omit<Coordinator, 'findRunsBefore' | 'streamRules' | 'objectRunsFrom'>
+  Omit<Coordinator, 'findRunsBefore' | 'streamRules' | 'objectRunsFrom' | 'cutRuns'>
 > {
   /** Without one, `identity` gives no facts, and the store does not claim its object location. */
   readonly hasIdentity: boolean;
@@ -35,6 +35,8 @@ export interface CompleteCoordinator extends Required<
   lookBackwards(streamId: number): (beforeOffset: number, maxRuns: number) => Promise<FoundRuns>;
   /** The live runs of an object in byte order. Runs may die between two pages. */
   runPages(key: string, slicer: Slicer): AsyncIterable<FoundRun[]>;
+  /** The cut runs by blocks of streams, each to be read on demand. */
+  cutBlocks(): Promise<CutBlock[]>;
   /** Returns a function that sums up the configs of all streams, and what has changed since its previous call. */
   watchConfigs(): () => Promise<ConfigChanges>;
   /** The shortest deletion deadline of any stream; `Infinity` without one. */
@@ -79,10 +81,7 @@ function completionOf(inner: Coordinator): Completion {
     inner.findManyRuns?.(questions, limits) ?? findEachAlone(inner, questions, limits);
   const watchConfigs: Completion['watchConfigs'] = () => {
     const watch = new ConfigWatch(inner);
-    return async () => {
-      const rules = await inner.streamRules?.();
-      return rules === undefined ? watch.byListing() : watch.byRules(rules);
-    };
+    return () => watch.next();
   };
   return {
     get storesMetadata() {
@@ -101,7 +100,7 @@ function completionOf(inner: Coordinator): Completion {
     commitBatches: (commit) => inner.commitBatches?.(commit) ?? Promise.reject(unsupported('batches')),
     identity: () => inner.identity?.() ?? Promise.resolve({}),
     correctClock: () => inner.correctClock?.() ?? Promise.resolve(),
-    cutRuns: async () => (await inner.cutRuns?.()) ?? findCutRuns(inner),
+    cutBlocks: () => cutBlocks(inner),
     dueStreams: async (unit) => (await inner.dueStreams?.(unit)) ?? streamsWithRetention(inner, unit),
     async expiringStreams(clock) {
       const due = await inner.dueStreams?.('records');

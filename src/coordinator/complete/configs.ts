@@ -1,7 +1,13 @@
 /** What timers need to know about all configs. Without `streamRules` and `dueStreams`, the streams are listed. */
+import { inSlices } from '../../base/slices.ts';
 import { haveSameSettings, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
 import type { Coordinator, StreamRules } from '../coordinator.ts';
 import { selectStreams } from '../select-streams.ts';
+import type { ChangeQueries } from './change-queries.ts';
+import { changedBetween, configIn, type ConfigTable, rulesOf } from './config-table.ts';
+
+/** Following more changes one by one would cost more than starting over. */
+export const CHANGED_STREAMS_MAX = 4096;
 
 export type ConfigLookup = Pick<ReadonlyMap<number, StreamConfig>, 'get'>;
 
@@ -14,7 +20,8 @@ export interface ConfigChanges extends Omit<StreamRules, 'reconfigurations'> {
 
 /** Remembers one caller's previous answer, to tell what has changed. */
 export class ConfigWatch {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: ChangeQueries;
+  #table: ConfigTable | undefined;
   #reconfigurations: number | undefined;
   /** The streams of the previous listing: those that do not have the default config. */
   #configured: ReadonlyMap<number, StreamConfig> = new Map();
@@ -23,13 +30,34 @@ export class ConfigWatch {
     this.#coordinator = coordinator;
   }
 
-  byRules({ shortestDeadline, sharedConfig, reconfigurations }: StreamRules): ConfigChanges {
-    const changed = reconfigurations === this.#reconfigurations ? new Set<number>() : 'all';
+  async next(): Promise<ConfigChanges> {
+    const rules = await this.#coordinator.streamRules?.();
+    if (rules !== undefined) return this.#byRules(rules);
+    const table = await this.#coordinator.configTable?.();
+    return table === undefined ? this.#byListing() : this.#byTable(table);
+  }
+
+  async #byRules({ shortestDeadline, sharedConfig, reconfigurations }: StreamRules): Promise<ConfigChanges> {
+    const changed = await this.#changedUpTo(reconfigurations);
     this.#reconfigurations = reconfigurations;
     return { shortestDeadline, sharedConfig, changed, known: sharedConfig && { get: () => sharedConfig } };
   }
 
-  async byListing(): Promise<ConfigChanges> {
+  async #changedUpTo(reconfigurations: number): Promise<ConfigChanges['changed']> {
+    if (reconfigurations === this.#reconfigurations) return new Set();
+    if (this.#reconfigurations === undefined) return 'all';
+    const streamIds = await this.#coordinator.reconfiguredStreams?.(this.#reconfigurations, reconfigurations);
+    return streamIds === undefined ? 'all' : new Set(streamIds);
+  }
+
+  async #byTable(table: ConfigTable): Promise<ConfigChanges> {
+    const before = this.#table;
+    this.#table = table;
+    const changed = before === undefined ? 'all' : await inSlices(changedBetween(before, table, CHANGED_STREAMS_MAX));
+    return { ...(await inSlices(rulesOf(table))), changed, known: { get: (streamId) => configIn(table, streamId) } };
+  }
+
+  async #byListing(): Promise<ConfigChanges> {
     const streams = await selectStreams(this.#coordinator, { configured: true });
     const [before, now] = [this.#configured, new Map(streams.map(({ streamId, config }) => [streamId, config]))];
     const get = (streamId: number): StreamConfig => now.get(streamId) ?? STREAM_CONFIG_DEFAULT;

@@ -1,5 +1,6 @@
 /** Questions about objects and jobs, and the totals of the store. */
 import { atOnce, mapped, type Sliced, visit } from '../../base/slices.ts';
+import type { CutStamp } from '../complete/change-queries.ts';
 import type {
   CoordinatorStats,
   CoordinatorTimes,
@@ -80,10 +81,19 @@ export function runsOfObjectFrom(state: State, key: string, fromByte: number, ma
   return pageOfRows(state, object, fromByte, maxRuns).map((row) => foundRun(state, row, key));
 }
 
-export function* cutRuns(state: State): Sliced<CutRun[]> {
+export function* cutStamps(state: State): Sliced<CutStamp[]> {
+  return (yield* buildIndex(state, cutKey)).stamps();
+}
+
+export function* cutRuns(state: State, block?: StreamRange): Sliced<CutRun[]> {
+  const streamIds =
+    block === undefined
+      ? (yield* buildIndex(state, cutKey)).below(Infinity)
+      : Array.from({ length: block.to - block.from }, (_, index) => block.from + index);
   const found: CutRun[] = [];
-  yield* visit((yield* buildIndex(state, cutKey)).below(Infinity), 4, (streamId) => {
-    const stream = state.stream(streamId);
+  yield* visit(streamIds, 4, (streamId) => {
+    const stream = state.streams.get(streamId);
+    if (stream === undefined) return;
     for (const row of cutRows(state, stream))
       found.push(Object.assign(foundRun(state, row), { logStart: stream.firstOffset }));
   });

@@ -10,6 +10,7 @@ import { ANSWER_DELETED, ANSWER_REFUSED, newObjectRow } from './rows.ts';
 import { addRun } from './run-links.ts';
 import type { State } from './state.ts';
 import { markPublishers, storeOffsets } from './references.ts';
+import { noteReconfigured } from './reconfigured.ts';
 import { reindex } from './stream-index.ts';
 import { appendRun, dropRuns, trimRuns, truncateRuns, wantObjectRewrite } from './stream-runs.ts';
 
@@ -51,7 +52,7 @@ export function* applySliced(state: State, event: StateEvent): Sliced<void> {
   const runsBefore = state.runs.count;
   const change = CHANGES[event.type] as (state: State, event: StateEvent) => void;
   change(state, event);
-  if (event.type === 'streamConfigured') state.reconfigurations += 1;
+  if (event.type === 'streamConfigured') noteReconfigured(state, event.streamId);
   if ('streamId' in event) {
     state.edits += 1;
     reindex(state, event.streamId);

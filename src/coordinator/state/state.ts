@@ -52,6 +52,8 @@ export class State {
   /** Derived from the rows, and in no snapshot. */
   readonly indexes: Map<StreamKey, StreamIndex> = new Map();
   reconfigurations = 0;
+  /** The streams of the latest reconfigurations, oldest first. */
+  readonly reconfigured: number[] = [];
   /** Counts the events that change a stream without passing through the WAL. */
   edits = 0;
   /** A stream with a deletion deadline was deleted since the state was loaded. */

@@ -21,7 +21,12 @@ interface Block {
   readonly keys: Float64Array;
   /** At most the least key: a search makes it exact. */
   least: number;
+  /** Renewed by every event of a stream that has a key, or had one until then. */
+  stamp: number;
 }
+
+/** Of all indexes, so that a state that is loaded anew repeats no stamp. */
+let lastStamp = 0;
 
 export class StreamIndex {
   /** By first id. Blocks without keys are left out, so streams with default settings take no memory. */
@@ -32,11 +37,17 @@ export class StreamIndex {
     let block = this.#blocks.get(streamId - place);
     if (block === undefined) {
       if (key === Infinity) return;
-      block = { keys: new Float64Array(BLOCK_STREAMS).fill(Infinity), least: key };
+      block = { keys: new Float64Array(BLOCK_STREAMS).fill(Infinity), least: key, stamp: 0 };
       this.#blocks.set(streamId - place, block);
     }
+    if (key < Infinity || block.keys[place] !== Infinity) block.stamp = ++lastStamp;
     block.keys[place] = key;
     block.least = Math.min(block.least, key);
+  }
+
+  /** The blocks that may have keys, as ranges of ids. */
+  stamps(): { from: number; to: number; stamp: number }[] {
+    return Array.from(this.#blocks, ([from, { stamp }]) => ({ from, to: from + BLOCK_STREAMS, stamp }));
   }
 
   /** The least key; `Infinity` without any. */

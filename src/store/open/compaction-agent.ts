@@ -15,7 +15,7 @@ export function makeCompactionAgent(parts: JobContext, segments: SegmentAccess):
     objects,
     storeId,
     announcer,
-    readFooter: (objectKey) => segments.footer(objectKey),
+    readFooter: (objectKey, keep) => segments.footer(objectKey, keep),
     trustsClock: () => clockTrust.check(),
     clock: environment.clock,
     sleep: (milliseconds, signal) => environment.timers.sleep(milliseconds, signal),

@@ -35,6 +35,8 @@ const UNRATIONED = {
   objectRuns: direct,
   objectRunsFrom: direct,
   cutRuns: direct,
+  cutStamps: direct,
+  reconfiguredStreams: direct,
   jobs: direct,
   previewJob: direct,
   objectsToDelete: direct,

@@ -1,0 +1,52 @@
+/** The settings of all streams at one moment, at two bytes per stream. Tables share the blocks that are equal. */
+import type { Sliced } from '../../base/slices.ts';
+import { haveSameSettings, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
+import type { StreamRules } from '../coordinator.ts';
+
+export const CONFIG_BLOCK_STREAMS = 2048;
+
+/** Consecutive stream ids. Never changed. */
+export interface ConfigBlock {
+  /** Of its streams' ids and settings. */
+  readonly hash: string;
+  readonly configs: readonly StreamConfig[];
+  /** For each id an index into `configs`, or -1 without a stream. */
+  readonly places: Int16Array;
+}
+
+/** By first stream id. */
+export type ConfigTable = ReadonlyMap<number, ConfigBlock>;
+
+export function configIn(table: ConfigTable, streamId: number): StreamConfig | undefined {
+  const place = streamId % CONFIG_BLOCK_STREAMS;
+  const block = table.get(streamId - place);
+  return block?.configs[block.places[place] as number];
+}
+
+export function* rulesOf(table: ConfigTable): Sliced<Omit<StreamRules, 'reconfigurations'>> {
+  let model: StreamConfig | undefined;
+  let [shortestDeadline, isShared] = [Infinity, true];
+  for (const { configs } of table.values()) {
+    for (const config of configs) {
+      shortestDeadline = Math.min(shortestDeadline, config.deletionDeadline ?? Infinity);
+      isShared &&= haveSameSettings((model ??= config), config);
+    }
+    yield configs.length;
+  }
+  return { shortestDeadline, sharedConfig: isShared ? (model ?? STREAM_CONFIG_DEFAULT) : undefined };
+}
+
+/** The streams of `before` that have other settings `now`, or were deleted and may have had. */
+export function* changedBetween(before: ConfigTable, now: ConfigTable, max: number): Sliced<Set<number> | 'all'> {
+  const changed = new Set<number>();
+  for (const [firstId, { hash }] of before) {
+    if (hash === now.get(firstId)?.hash) continue;
+    for (let streamId = firstId; streamId < firstId + CONFIG_BLOCK_STREAMS; streamId += 1) {
+      const [old, config] = [configIn(before, streamId), configIn(now, streamId)];
+      if (old !== undefined && (config === undefined || !haveSameSettings(old, config))) changed.add(streamId);
+    }
+    if (changed.size > max) return 'all';
+    yield CONFIG_BLOCK_STREAMS / 4;
+  }
+  return changed;
+}
