@@ -2,6 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
+import { Slicer } from '../../src/base/slices.ts';
+import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
+import { PAGE_RUNS } from '../../src/coordinator/complete/run-pages.ts';
 import { type Coordinator, ONE_RUN } from '../../src/coordinator/coordinator.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
 import {
@@ -12,10 +15,12 @@ import {
   reserveKey,
   sampleRun,
 } from '../../src/testing/coordinator/samples.ts';
+import { collect } from '../support/test-store.ts';
 
 const YEAR = 365 * 24 * 3_600_000;
 
 export function optionalCalls(open: OpenCoordinator): void {
+  changes(open);
   manyRuns(open);
   runsBefore(open);
   dueStreams(open);
@@ -70,6 +75,53 @@ export function optionalCalls(open: OpenCoordinator): void {
     clock.advance(BENCH_TIMES.deleteGrace);
     assert.equal((await coordinator.objectsToDelete(9)).length, 1);
     assert.deepEqual(await coordinator.verify(), []);
+  });
+}
+
+function changes(open: OpenCoordinator): void {
+  test('the runs of an object come in pages, and jobs take ranges', async (t) => {
+    const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
+    t.after(() => opened.dispose());
+    const coordinator = completeCoordinator(opened.coordinator);
+    const streamId = await makeStream(coordinator, 's');
+    const key = await commitRuns(
+      coordinator,
+      Array.from({ length: PAGE_RUNS + 2 }, (_, at) => sampleRun(streamId, at, 1)),
+    );
+    const pages = await collect(coordinator.runPages(key, new Slicer()));
+    assert.deepEqual(
+      pages.map(({ length }) => length),
+      [PAGE_RUNS, 2],
+    );
+    assert.deepEqual(pages.flat(), await coordinator.objectRuns(key));
+    assert.ok(coordinator.takesStreamRanges);
+  });
+
+  test('polls are told which configs and cut runs have changed', async (t) => {
+    const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
+    t.after(() => opened.dispose());
+    const coordinator = completeCoordinator(opened.coordinator);
+    const [streamId, other] = [await makeStream(coordinator, 's'), await makeStream(coordinator, 'other')];
+    const watch = coordinator.watchConfigs();
+    assert.notEqual((await watch()).sharedConfig, undefined);
+    await makeStream(coordinator, 'new', { deletionDeadline: 900 });
+    await coordinator.configureStream(other, (config) => ({ ...config, metadata: { a: 1 } }));
+    await coordinator.configureStream(streamId, (config) => ({ ...config, deletionDeadline: 500 }));
+    const { changed, shortestDeadline, sharedConfig } = await watch();
+    assert.deepEqual([changed, shortestDeadline, sharedConfig], [new Set([streamId]), 500, undefined]);
+    assert.deepEqual((await watch()).changed, new Set());
+    await commitRuns(coordinator, [sampleRun(streamId, 0, 10)]);
+    await coordinator.trim(streamId, 3);
+    const block = async () => (await coordinator.cutBlocks())[0]!;
+    const { stamp } = await block();
+    await commitRuns(coordinator, [sampleRun(other, 0, 10)]);
+    assert.equal((await block()).stamp, stamp);
+    await coordinator.trim(streamId, 4);
+    assert.notEqual((await block()).stamp, stamp);
+    assert.deepEqual(
+      (await (await block()).runs()).map(({ logStart }) => logStart),
+      [4],
+    );
   });
 }
 

@@ -1,6 +1,6 @@
 /** One change from the locks to the last row: load, judge, apply, write. */
-import type { Command } from '../commands/decision.ts';
-import { advanceTime, apply } from '../state/apply.ts';
+import { judging, type SlicedCommand } from '../commands/decision.ts';
+import { advanceTime, applySliced } from '../state/apply.ts';
 import type { Database, Outcome } from './database.ts';
 import { keepTime } from './keep-time.ts';
 import { Loader } from './loader.ts';
@@ -13,12 +13,12 @@ import { checkLocks, writeChanges } from './write-changes.ts';
 export type Load = (loader: Loader) => Promise<void>;
 
 /** The answer is durable, also when there was nothing to do. */
-export function change<Answer>(database: Database, load: Load, judge: Command<Answer>): Promise<Answer> {
+export function change<Answer>(database: Database, load: Load, judge: SlicedCommand<Answer>): Promise<Answer> {
   return database.transaction((session) => carryOut(session, database.tables, load, judge));
 }
 
 /** A change that maintenance tries again and again: when there is nothing to do, nothing is written or promised. */
-export function maintain<Answer>(database: Database, load: Load, judge: Command<Answer>): Promise<Answer> {
+export function maintain<Answer>(database: Database, load: Load, judge: SlicedCommand<Answer>): Promise<Answer> {
   return database.transaction(async (session) => {
     return { ...(await carryOut(session, database.tables, load, judge)), isTentative: true };
   });
@@ -28,21 +28,22 @@ async function carryOut<Answer>(
   session: Session,
   tables: Tables,
   load: Load,
-  judge: Command<Answer>,
+  judge: SlicedCommand<Answer>,
 ): Promise<Outcome<Answer>> {
   const loader = new Loader(session, tables);
   await load(loader);
   const { excerpt } = loader;
-  excerpt.link();
+  await session.inSlices(excerpt.link());
   // Time is read behind the locks: whoever waited for somebody else's change is not earlier than that change.
   advanceTime(excerpt.state, await readTime(session, tables));
-  const before = snapshotOf(excerpt);
-  const { events, answer } = judge(excerpt.state);
+  const before = await session.inSlices(snapshotOf(excerpt));
+  const { events, answer } = await session.inSlices(judging(excerpt.state, judge));
   if (events.length === 0) return { answer, wrote: loader.wrote };
-  for (const event of events) apply(excerpt.state, event);
-  excerpt.place();
-  const changes = changesBetween(before, snapshotOf(excerpt));
-  checkLocks(excerpt, changes);
+  for (const event of events) await session.inSlices(applySliced(excerpt.state, event));
+  await session.inSlices(excerpt.place());
+  const after = await session.inSlices(snapshotOf(excerpt));
+  const changes = await session.inSlices(changesBetween(before, after));
+  await session.inSlices(checkLocks(excerpt, changes));
   await writeChanges(session, tables, changes);
   await keepTime(session, tables, excerpt.state.now);
   return { answer, wrote: true };

@@ -28,6 +28,5 @@ export async function dueStreams(database: Database, unit: 'runs' | 'records'): 
       ORDER BY end_offset, position LIMIT 1
     ) AS oldest
     WHERE config ->> 'retention' <> '{}' AND (${isDue}) ORDER BY stream_id`;
-  const rows = await database.read((session) => session.rows<{ stream_id: number }>(text));
-  return rows.map(({ stream_id }) => stream_id);
+  return database.read((session) => session.list(text, [], (row: { stream_id: number }) => row.stream_id));
 }

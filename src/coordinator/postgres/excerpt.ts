@@ -6,6 +6,7 @@
  * the whole stream, while its order, its ends and its sums are.
  */
 import { required } from '../../base/assert.ts';
+import { type Sliced, visit } from '../../base/slices.ts';
 import { RUN } from '../state/run-table.ts';
 import { addRun } from '../state/run-links.ts';
 import { newObjectRow, type ObjectRow } from '../state/rows.ts';
@@ -19,6 +20,9 @@ import {
   type StreamRecord,
 } from './records.ts';
 import { placeRuns } from './positions.ts';
+
+/** Of linking or placing a run. */
+const RUN_WORK = 3;
 
 /** Names a run of the whole store. */
 export function runKey(objectNumber: number, byteOffset: number): string {
@@ -61,9 +65,8 @@ export class Excerpt {
     for (const record of records) this.#runs.set(runKey(record.object_number, record.byte_offset), record);
   }
 
-  /** Runs of one stream by position, all held ones among them. */
-  addList(streamId: number, records: readonly RunRecord[]): void {
-    this.addRuns(records);
+  /** The stream's runs that are added are its list, all held ones among them. */
+  addList(streamId: number): void {
     this.#listed.add(streamId);
     const stream = this.state.stream(streamId);
     stream.heldRuns = this.heldElsewhere.get(streamId) ?? 0;
@@ -81,14 +84,29 @@ export class Excerpt {
   }
 
   /** Makes rows of the runs, linked to their objects and in their streams' lists. */
-  link(): void {
+  *link(): Sliced<void> {
     const rows = new Map<RunRecord, number>();
-    for (const record of [...this.#runs.values()].sort(byPlace)) rows.set(record, this.#makeRow(record));
-    for (const record of [...rows.keys()].sort((left, right) => left.position - right.position)) {
-      if (this.#listed.has(record.stream_id)) {
-        this.state.stream(record.stream_id).runs.push(required(rows.get(record), 'every loaded run has a row'));
-      }
+    const byObject = yield* this.#runsBy('object_number', 'byte_offset');
+    for (const [, records] of [...byObject].sort(([left], [right]) => left - right)) {
+      yield* visit(records, RUN_WORK, (record) => rows.set(record, this.#makeRow(record)));
     }
+    for (const [streamId, records] of yield* this.#runsBy('stream_id', 'position')) {
+      if (!this.#listed.has(streamId)) continue;
+      const { runs } = this.state.stream(streamId);
+      yield* visit(records, 1, (record) => runs.push(required(rows.get(record), 'every loaded run has a row')));
+    }
+  }
+
+  /** Each group is sorted by itself, which one sort of all runs could not do in slices. */
+  *#runsBy(owner: 'object_number' | 'stream_id', order: 'byte_offset' | 'position'): Sliced<Map<number, RunRecord[]>> {
+    const groups = new Map<number, RunRecord[]>();
+    yield* visit(this.#runs.values(), 1, (record) => {
+      const group = groups.get(record[owner]);
+      if (group === undefined) groups.set(record[owner], [record]);
+      else group.push(record);
+    });
+    for (const group of groups.values()) yield group.sort((left, right) => left[order] - right[order]).length;
+    return groups;
   }
 
   #makeRow(record: RunRecord): number {
@@ -107,7 +125,7 @@ export class Excerpt {
   }
 
   /** Gives the runs that the events made their positions. */
-  place(): void {
+  *place(): Sliced<void> {
     for (const stream of this.state.streams.values()) {
       const keys: string[] = [];
       for (let index = 0; index < stream.runs.length; index += 1) {
@@ -120,6 +138,7 @@ export class Excerpt {
       for (const [index, key] of keys.entries()) known.set(key, required(positions[index], 'every run has a place'));
       this.positions.set(streamId, known);
       this.nextPositions.set(streamId, next);
+      yield RUN_WORK * known.size + 1;
     }
   }
 }
@@ -127,8 +146,4 @@ export class Excerpt {
 /** Stands in for an object of which only the number matters: the owner of a run that stays as it is. */
 function unlockedObject(number: number): ObjectRow {
   return { ...newObjectRow(number, 0, 0), state: 'committed', bytes: 1, liveBytes: 1, liveRuns: 1 };
-}
-
-function byPlace(left: RunRecord, right: RunRecord): number {
-  return left.object_number - right.object_number || left.byte_offset - right.byte_offset;
 }

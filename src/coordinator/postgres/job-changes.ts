@@ -1,17 +1,17 @@
 /** Jobs: claimed, kept alive, committed. */
 import { invalid } from '../../errors/argument-checks.ts';
-import { commitJob } from '../commands/commit-job.ts';
-import { checkRange, claimJob, releaseJob, renewJob } from '../commands/job-commands.ts';
+import { commitJobSliced } from '../commands/commit-job.ts';
+import { checkRange, claimJobSliced, releaseJob, renewJob } from '../commands/job-commands.ts';
 import type { CommitJob, Job, JobAnswer, JobPlan, StreamRange } from '../job.ts';
 import type { Random } from '../../base/random.ts';
 import { change, maintain } from './change.ts';
 import type { Database } from './database.ts';
-import { FAR, type Loader } from './loader.ts';
+import { ALL_STREAMS, type Loader } from './loader.ts';
 import { numbersOf } from './object-changes.ts';
 import { isStorable } from './records.ts';
+import type { Span } from './window-query.ts';
 
 const TOKEN_BYTES = 16;
-const ALL_STREAMS: StreamRange = { from: 0, to: FAR };
 
 export async function claim(
   database: Database,
@@ -25,7 +25,7 @@ export async function claim(
   return maintain(
     database,
     (loader) => loadForClaim(loader, plan, token),
-    (state) => claimJob(state, worker, plan, leaseMs, token),
+    (state) => claimJobSliced(state, worker, plan, leaseMs, token),
   );
 }
 
@@ -67,14 +67,8 @@ export function finish(database: Database, commit: CommitJob): Promise<JobAnswer
   return change(
     database,
     (loader) => loadForFinish(loader, commit),
-    (state) => commitJob(state, commit),
+    (state) => commitJobSliced(state, commit),
   );
-}
-
-interface Span {
-  readonly stream_id: number;
-  readonly first: number;
-  readonly last: number;
 }
 
 /**
@@ -87,9 +81,7 @@ async function loadForFinish(loader: Loader, { jobId, outputs, range }: CommitJo
   const streams = checkRange(range) ?? ALL_STREAMS;
   // Streams are locked first, and only then can no run of the inputs die any more: what was found before may be less.
   await loader.lockStreams((await spansOf(loader, inputs, streams)).map(({ stream_id }) => stream_id));
-  for (const { stream_id, first, last } of await spansOf(loader, inputs, streams)) {
-    await loader.loadList(stream_id, first, last);
-  }
+  await loader.loadLists(await spansOf(loader, inputs, streams));
   const outputNumbers = numbersOf(outputs.map(({ key }) => key));
   const held = excerpt.objectNumbers(({ stream_id, first_offset, end_offset }) => {
     const { firstOffset } = excerpt.state.stream(stream_id);
@@ -109,10 +101,11 @@ async function inputsOf({ session, tables }: Loader, jobId: number): Promise<num
 }
 
 function spansOf({ session, tables }: Loader, inputs: readonly number[], { from, to }: StreamRange): Promise<Span[]> {
-  return session.rows<Span>(
+  return session.list(
     `SELECT stream_id, min(position) AS first, max(position) AS last FROM ${tables.runs}
       WHERE object_number = ANY ($1::bigint[]) AND stream_id >= $2 AND stream_id < $3
       GROUP BY stream_id ORDER BY stream_id`,
     [inputs, from, to],
+    (span: Span) => span,
   );
 }

@@ -5,7 +5,7 @@ import { applyFilter, isByName } from '../select-streams.ts';
 import type { Database } from './database.ts';
 import { isStorable } from './records.ts';
 import { storedConfig } from './stored-config.ts';
-import { bounded, descriptionOf, type DescriptionRecord, storableId } from './stream-queries.ts';
+import { bounded, descriptionOf, storableId } from './stream-queries.ts';
 
 /**
  * Bytes that order names as JavaScript does, whatever the collation. UTF-8 does, except that UTF-16 puts U+E000 to
@@ -32,15 +32,15 @@ export async function listStreams(database: Database, filter: StreamFilter): Pro
   if (streamIds !== undefined) conditions.push(`stream_id = ANY (${parameter(streamIds.map(storableId))}::bigint[])`);
   if (configured === true) conditions.push(`config - 'metadata' <> ALL (${parameter(DEFAULT_SETTINGS)}::jsonb[])`);
   if (withOffsets === true) conditions.push(`stream_id IN (SELECT stream_id FROM ${database.tables.consumer_offsets})`);
-  let order = '';
+  // Sorting what is sorted already takes this thread only one pass.
+  let order = `ORDER BY ${isByName(filter) ? NAME_KEY : 'stream_id'}`;
   // Text that the server cannot take, such as half a surrogate pair, is left to `applyFilter`.
   if (isByName(filter) && isStorable(prefix) && isStorable(after)) {
     if (prefix !== '') conditions.push(`starts_with(name, ${parameter(prefix)})`);
     if (after !== '') conditions.push(`${NAME_KEY} > ${parameter(nameKeyOf(after))}`);
-    if (limit !== Infinity) order = `ORDER BY ${NAME_KEY} LIMIT ${parameter(bounded(limit))}`;
+    if (limit !== Infinity) order += ` LIMIT ${parameter(bounded(limit))}`;
   }
   const text = `SELECT stream_id, name, config FROM ${database.tables.streams}
     WHERE ${conditions.join(' AND ')} ${order}`;
-  const rows = await database.read((session) => session.rows<DescriptionRecord>(text, values));
-  return applyFilter(rows.map(descriptionOf), filter);
+  return applyFilter(await database.read((session) => session.list(text, values, descriptionOf)), filter);
 }

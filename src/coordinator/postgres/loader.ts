@@ -14,14 +14,15 @@ import {
   type RunRecord,
   type StreamRecord,
 } from './records.ts';
-import type { Session } from './session.ts';
+import { PAGE_ROWS, type Session } from './session.ts';
 import type { Tables } from './tables.ts';
-import { windowQuery } from './window-query.ts';
+import { type Span, windowQuery } from './window-query.ts';
 
 type Counter = 'stream' | 'object' | 'job';
 
 /** Behind every position and offset. */
 export const FAR: number = Number.MAX_SAFE_INTEGER;
+export const ALL_STREAMS: StreamRange = { from: 0, to: FAR };
 
 export class Loader {
   readonly session: Session;
@@ -46,7 +47,7 @@ export class Loader {
   /** Locks those of the streams that exist. */
   async lockStreams(ids: Iterable<number>): Promise<void> {
     this.#enter(1);
-    for (const record of await this.#streams(ids, 'FOR UPDATE')) {
+    for await (const record of this.#streams(ids, 'FOR UPDATE')) {
       this.excerpt.addStream(record);
       this.excerpt.lockedStreams.add(record.stream_id);
     }
@@ -54,7 +55,7 @@ export class Loader {
 
   /** Streams that are looked at only. */
   async readStreams(ids: Iterable<number>): Promise<void> {
-    for (const record of await this.#streams(ids, '')) this.excerpt.addStream(record);
+    for await (const record of this.#streams(ids, '')) this.excerpt.addStream(record);
   }
 
   /** Returns whether it exists. One statement: without a lock, a second one might find the row deleted. */
@@ -65,11 +66,11 @@ export class Loader {
     return record !== undefined;
   }
 
-  async #streams(ids: Iterable<number>, lock: string): Promise<StreamRecord[]> {
+  async *#streams(ids: Iterable<number>, lock: string): AsyncGenerator<StreamRecord> {
+    // Sorted here too, so that the order of locks holds from one statement to the next.
     const wanted = storable(ids);
-    if (wanted.length === 0) return [];
     const text = `SELECT * FROM ${this.tables.streams} WHERE stream_id = ANY ($1::bigint[]) ORDER BY stream_id ${lock}`;
-    return this.session.rows<StreamRecord>(text, [wanted]);
+    for (const part of partsOf(wanted)) yield* await this.session.rows<StreamRecord>(text, [part]);
   }
 
   /** Locks those of the objects that exist; with `skipLocked`, those that nobody else is changing. */
@@ -90,28 +91,45 @@ export class Loader {
    * Loads the list of a locked stream: the runs at positions `from` to `to`, and those that any command may look at
    * beside them (see `windowQuery`). Returns their number.
    */
-  async loadList(streamId: number, from: number, to: number): Promise<number> {
-    assert(this.excerpt.lockedStreams.has(streamId), 'a list is read under the lock of its stream');
-    const records = await this.session.rows<RunRecord>(windowQuery(this.tables), [streamId, from, to]);
-    this.excerpt.addList(streamId, records);
-    return records.length;
+  loadList(streamId: number, from: number, to: number): Promise<number> {
+    return this.loadLists([{ stream_id: streamId, first: from, last: to }]);
+  }
+
+  /** As `loadList`, for distinct streams. */
+  async loadLists(spans: readonly Span[]): Promise<number> {
+    let count = 0;
+    for (const part of partsOf(spans)) {
+      for (const { stream_id } of part) {
+        assert(this.excerpt.lockedStreams.has(stream_id), 'a list is read under the lock of its stream');
+        this.excerpt.addList(stream_id);
+      }
+      for await (const runs of this.session.pages<RunRecord>(windowQuery(this.tables, part))) {
+        this.excerpt.addRuns(runs);
+        count += runs.length;
+      }
+    }
+    return count;
   }
 
   /** Loads the consumers of those of the streams that are locked. */
   async loadConsumers(ids: Iterable<number>): Promise<void> {
     const locked = storable(ids).filter((streamId) => this.excerpt.lockedStreams.has(streamId));
-    if (locked.length === 0) return;
     const text = `SELECT * FROM ${this.tables.consumer_offsets} WHERE stream_id = ANY ($1::bigint[])`;
-    for (const { stream_id, reference, stored_offset } of await this.session.rows<ConsumerRecord>(text, [locked])) {
-      this.excerpt.state.stream(stream_id).writableConsumers().set(reference, stored_offset);
+    for (const part of partsOf(locked)) {
+      for (const { stream_id, reference, stored_offset } of await this.session.rows<ConsumerRecord>(text, [part])) {
+        this.excerpt.state.stream(stream_id).writableConsumers().set(reference, stored_offset);
+      }
     }
   }
 
   /** Loads publishers of locked streams, by stream id: those named, and as many that would have to make room. */
   async loadPublishers(named: ReadonlyMap<number, ReadonlySet<string>>): Promise<void> {
-    if (named.size === 0) return;
+    for (const part of partsOf([...named])) await this.#loadPublishers(part);
+  }
+
+  async #loadPublishers(named: readonly (readonly [number, ReadonlySet<string>])[]): Promise<void> {
     const { state, lockedStreams } = this.excerpt;
-    const wanted = [...named].map(([id, names]) => {
+    const wanted = named.map(([id, names]) => {
       assert(lockedStreams.has(id), 'publishers are read under the lock of their stream');
       const excess = state.stream(id).publisherCount + names.size - PUBLISHERS_MAX;
       // Named ones may be among the oldest, and then make no room.
@@ -131,7 +149,8 @@ export class Loader {
   async loadRunsOf(numbers: Iterable<number>, { from, to }: StreamRange): Promise<void> {
     const text = `SELECT * FROM ${this.tables.runs}
       WHERE object_number = ANY ($1::bigint[]) AND stream_id >= $2 AND stream_id < $3`;
-    this.excerpt.addRuns(await this.session.rows<RunRecord>(text, [storable(numbers), from, to]));
+    for await (const runs of this.session.pages<RunRecord>(text, [storable(numbers), from, to]))
+      this.excerpt.addRuns(runs);
   }
 
   /** Locks jobs with their inputs; with `skipLocked`, those that nobody else is changing. */
@@ -209,7 +228,12 @@ export class Loader {
   }
 }
 
-/** Numbers that a column can hold, each once: others name nothing. */
+/** Numbers that a column can hold, each once and ascending: others name nothing. */
 function storable(numbers: Iterable<number>): number[] {
-  return [...new Set(numbers)].filter((number) => Number.isSafeInteger(number));
+  const sorted = [...numbers].filter((number) => Number.isSafeInteger(number)).sort((left, right) => left - right);
+  return sorted.filter((number, index) => index === 0 || number !== sorted[index - 1]);
+}
+
+function* partsOf<Item>(items: readonly Item[]): Generator<Item[]> {
+  for (let from = 0; from < items.length; from += PAGE_ROWS) yield items.slice(from, from + PAGE_ROWS);
 }

@@ -1,8 +1,9 @@
 /** Changes of objects: reserved, committed, given up, deleted. */
+import { visit } from '../../base/slices.ts';
 import { NONCE_BYTES, parseObjectKey } from '../object-key.ts';
 import { checkTrackingReference } from '../commands/checks.ts';
-import { commitBatches } from '../commands/commit-batches.ts';
-import { commitObject } from '../commands/commit-object.ts';
+import { commitBatchesSliced } from '../commands/commit-batches.ts';
+import { commitObjectSliced } from '../commands/commit-object.ts';
 import { abortObject, advanceFlushed, confirmDeleted, expire, reserveObjects } from '../commands/object-commands.ts';
 import type {
   BatchCommit,
@@ -41,7 +42,7 @@ export function commit(database: Database, object: ObjectCommit): Promise<Commit
   return change(
     database,
     (loader) => loadForCommit(loader, object),
-    (state) => commitObject(state, object),
+    (state) => commitObjectSliced(state, object),
   );
 }
 
@@ -53,7 +54,7 @@ export function commitWithBatches(database: Database, object: BatchCommit): Prom
     const tracked = parts.filter(({ offsets }) => offsets !== undefined && offsets.size > 0);
     await loader.loadConsumers(tracked.map(({ streamId }) => streamId));
   };
-  return change(database, load, (state) => commitBatches(state, object));
+  return change(database, load, (state) => commitBatchesSliced(state, object));
 }
 
 /**
@@ -74,10 +75,8 @@ async function loadForCommit(
   }
   for (const [streamId, nextOffset] of cuts) await loadTail(loader, streamId, nextOffset);
   const withSnapshot = new Set(runs.filter((run) => run.trackingSnapshot === true).map(({ streamId }) => streamId));
-  for (const streamId of withSnapshot) {
-    const isHolding = lockedStreams.has(streamId) && (heldElsewhere.get(streamId) ?? 0) > 0;
-    if (isHolding) await loader.loadList(streamId, FAR, FAR);
-  }
+  const holding = [...withSnapshot].filter((id) => lockedStreams.has(id) && (heldElsewhere.get(id) ?? 0) > 0);
+  await loader.loadLists(holding.map((id) => ({ stream_id: id, first: FAR, last: FAR })));
   await loadPublishers(loader, runs);
   await loader.lockObjects([...loader.excerpt.objectNumbers(), ...numbersOf([key])]);
   if (wal !== undefined) await loader.lockLanes();
@@ -86,14 +85,15 @@ async function loadForCommit(
 
 async function loadPublishers(loader: Loader, runs: ObjectCommit['runs']): Promise<void> {
   const named = new Map<number, Set<string>>();
-  for (const { streamId, publishers = [] } of runs) {
-    if (publishers.length === 0 || !loader.excerpt.lockedStreams.has(streamId)) continue;
+  const naming = visit(runs, 1, ({ streamId, publishers = [] }) => {
+    if (publishers.length === 0 || !loader.excerpt.lockedStreams.has(streamId)) return;
     const references = publishers.map(({ reference }) => reference);
     for (const reference of references) checkTrackingReference(reference);
     const known = named.get(streamId) ?? new Set<string>();
     for (const reference of references) known.add(reference);
     named.set(streamId, known);
-  }
+  });
+  await loader.session.inSlices(naming);
   await loader.loadPublishers(named);
 }
 

@@ -1,4 +1,5 @@
 /** Questions about objects and jobs, and the totals of the store. */
+import type { CutStamp } from '../complete/change-queries.ts';
 import type {
   CoordinatorStats,
   CoordinatorTimes,
@@ -9,13 +10,17 @@ import type {
   ObjectFilter,
   ObjectState,
 } from '../coordinator.ts';
-import type { JobDescription } from '../job.ts';
+import type { JobDescription, StreamRange } from '../job.ts';
 import { timeOf } from './change.ts';
 import type { Database } from './database.ts';
-import { FAR } from './loader.ts';
+import { ALL_STREAMS, FAR } from './loader.ts';
 import { numbersOf } from './object-changes.ts';
 import type { JobRecord, ObjectRecord } from './records.ts';
 import { toFoundRun, type KeyedRun } from './stream-queries.ts';
+
+const CUT_BLOCK_STREAMS = 1024;
+const IS_CUT = `(stream.first_offset > 0 OR stream.epoch > 0) AND run.records > 0
+  AND (run.first_offset < stream.first_offset OR end_offset < run.next_offset)`;
 
 type DescribedObject = ObjectRecord & { readonly job_id: number | null };
 
@@ -31,12 +36,11 @@ export async function listObjects(database: Database, filter: ObjectFilter): Pro
   // No key has the character that PostgreSQL cannot store: what comes behind it decides nothing.
   const [start = ''] = after.split('\0');
   const limit = Math.max(0, most(Math.ceil(filter.limit ?? FAR)));
-  const rows = await database.readDurably(
-    (session) => session.rows<DescribedObject>(text, [...values, start, limit]),
+  return database.readDurably(
+    (session) => session.list(text, [...values, start, limit], describeObject),
     // A writer deletes some garbage before its grace has passed.
     (found) => (database.isWriter && state === 'deleting' ? found.map(({ key }) => garbageFact(key)) : []),
   );
-  return rows.map(describeObject);
 }
 
 /** Deleting an object cannot be undone, as a failover undoes the commit that made it garbage. */
@@ -80,19 +84,28 @@ export async function runsOfObject(
     WHERE number = $1 AND key = $2 AND byte_offset >= $3 ORDER BY byte_offset LIMIT $4`;
   const numbers = numbersOf([key]);
   if (numbers.length === 0) return [];
-  const rows = await database.read((session) => session.rows<KeyedRun>(text, [numbers[0], key, fromByte, maxRuns]));
-  return rows.map(toFoundRun);
+  return database.read((session) => session.list(text, [numbers[0], key, fromByte, maxRuns], toFoundRun));
 }
 
-export async function cutRuns(database: Database): Promise<CutRun[]> {
+export function cutStamps(database: Database): Promise<CutStamp[]> {
+  const { streams, runs } = database.tables;
+  const first = `stream_id - stream_id % ${CUT_BLOCK_STREAMS}`;
+  const text = `
+    SELECT ${first} AS "from", ${first} + ${CUT_BLOCK_STREAMS} AS "to",
+      sum(hashtextextended((object_number, byte_offset, stream.first_offset, end_offset)::text, 0))::text AS stamp
+    FROM ${streams} AS stream JOIN ${runs} AS run USING (stream_id) WHERE ${IS_CUT} GROUP BY 1, 2`;
+  return database.read((session) => session.rows<CutStamp>(text));
+}
+
+export function cutRuns(database: Database, { from, to }: StreamRange = ALL_STREAMS): Promise<CutRun[]> {
   const { streams, runs, objects } = database.tables;
   const text = `
     SELECT run.*, key, stream.first_offset AS log_start FROM ${streams} AS stream
     JOIN ${runs} AS run USING (stream_id) JOIN ${objects} ON number = object_number
-    WHERE (stream.first_offset > 0 OR stream.epoch > 0) AND run.records > 0
-      AND (run.first_offset < stream.first_offset OR end_offset < run.next_offset)`;
-  const rows = await database.read((session) => session.rows<KeyedRun & { readonly log_start: number }>(text));
-  return rows.map((row) => ({ ...toFoundRun(row), logStart: row.log_start }));
+    WHERE ${IS_CUT} AND stream.stream_id BETWEEN $1 AND $2 AND run.stream_id BETWEEN $1 AND $2`;
+  const cutRunOf = (row: KeyedRun & { readonly log_start: number }): CutRun =>
+    Object.assign(toFoundRun(row), { logStart: row.log_start });
+  return database.read((session) => session.list(text, [from, to - 1], cutRunOf));
 }
 
 export async function listJobs(database: Database): Promise<JobDescription[]> {

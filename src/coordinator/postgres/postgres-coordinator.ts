@@ -35,7 +35,9 @@ import {
   type Trimmed,
   type Truncation,
 } from '../coordinator.ts';
-import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan } from '../job.ts';
+import type { CutStamp } from '../complete/change-queries.ts';
+import type { ConfigTable } from '../complete/config-table.ts';
+import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan, StreamRange } from '../job.ts';
 import { openConnections } from './connections.ts';
 import { correctClock } from './correct-clock.ts';
 import { Database } from './database.ts';
@@ -51,12 +53,14 @@ import {
   classifyKeys,
   countAll,
   cutRuns,
+  cutStamps,
   listJobs,
   listObjects,
   objectsToDelete,
   runsOfObject,
 } from './object-queries.ts';
 import { checkPostgresOptions, type PostgresOptions, type PostgresSettings } from './options.ts';
+import { readConfigs } from './read-configs.ts';
 import { keepOffsets, publisherMark, trackedOffsets } from './references.ts';
 import { keepRetention } from './retention.ts';
 import { LONG_SILENCE } from './session.ts';
@@ -115,6 +119,7 @@ export class PostgresCoordinator implements Coordinator {
   readonly #trims: TrimBatches;
   readonly #random: Random;
   readonly #times: CoordinatorTimes;
+  #configs: ConfigTable = new Map();
 
   constructor(storeId: Uint8Array, database: Database, random: Random, times: CoordinatorTimes) {
     this.storeId = storeId;
@@ -232,8 +237,17 @@ export class PostgresCoordinator implements Coordinator {
     return runsOfObject(this.#database, key, fromByte, maxRuns);
   }
 
-  cutRuns(): Promise<CutRun[]> {
-    return cutRuns(this.#database);
+  cutRuns(block?: StreamRange): Promise<CutRun[]> {
+    return cutRuns(this.#database, block);
+  }
+
+  cutStamps(): Promise<CutStamp[]> {
+    return cutStamps(this.#database);
+  }
+
+  async configTable(): Promise<ConfigTable> {
+    this.#configs = await readConfigs(this.#database, this.#configs);
+    return this.#configs;
   }
 
   claimJob(worker: string, plan: JobPlan, leaseMs: number): Promise<Job | undefined> {

@@ -62,7 +62,7 @@ async function shorten(database: Database, streamId: number, budget: number, mus
 /** With no budget left, only tells whether there would be something to do. */
 function takeStep(database: Database, streamId: number, budget: number, mustExist: boolean): Promise<Step> {
   const maxRuns = Math.max(1, Math.min(budget, STEP_RUNS));
-  return maintain(
+  return maintain<Step>(
     database,
     (loader) => loadOldest(loader, streamId, maxRuns),
     (state) => {

@@ -33,7 +33,7 @@ const PAUSE_MAX = 1_000;
  */
 const OVERRUNS_MAX = 3;
 /** Of one statement in a first attempt: its text form stays below a few megabytes. */
-const ROWS_AT_ONCE = 5_000;
+const ROWS_AT_ONCE = 2_000;
 /**
  * A transaction waits for a lock for this share of the idle timeout, and then starts again. Those of a frozen client
  * have thus left the queue when its first one is ended, and do not hold the lock one after the other.

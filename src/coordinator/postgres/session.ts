@@ -4,11 +4,17 @@
  */
 import type { ClientBase, QueryConfig, QueryResult } from 'pg';
 import { assert, required } from '../../base/assert.ts';
+import type { Sliced } from '../../base/slices.ts';
 import { withValues } from './literals.ts';
 import { unreplicatedError } from './postgres-errors.ts';
 
 /** For statements that take as long as there is something to do: a day is a hang. */
 export const LONG_SILENCE: number = 24 * 3_600_000;
+
+/** The driver parses all rows that have arrived in one piece, so long results are fetched in pages. */
+export const PAGE_ROWS = 2048;
+/** Larger than other slices, since each costs a round trip while locks are held. */
+const SLICE_WORK = 8192;
 
 /** The driver takes a time limit per statement, which its types do not say. */
 interface TimedQuery extends QueryConfig {
@@ -49,6 +55,8 @@ export class Session {
   readonly limits: Limits;
   readonly #client: ClientBase;
   readonly #silence: Pick<TimedQuery, 'query_timeout'>;
+  #cursors = 0;
+  #work = 0;
 
   /** `silence`: milliseconds the server may take to answer, in place of the connection's own. */
   constructor(client: ClientBase, limits: Limits, silence?: number) {
@@ -60,6 +68,50 @@ export class Session {
   /** The rows of one statement. */
   async rows<Row extends object>(text: string, values: readonly unknown[] = []): Promise<Row[]> {
     return this.script(withValues(text, values));
+  }
+
+  /** The rows of a query of any length, all of one moment. A short result takes one round trip. */
+  async *pages<Row extends object>(text: string, values: readonly unknown[] = []): AsyncGenerator<Row[]> {
+    const query = withValues(text, values);
+    if (this.stage === 'none') {
+      const rows = await this.script<Row>(`SELECT * FROM (${query}) AS result LIMIT ${PAGE_ROWS + 1}`);
+      if (rows.length <= PAGE_ROWS) {
+        yield rows;
+        return;
+      }
+      await this.beginMoment();
+    }
+    const cursor = `millrace_${this.#cursors++}`;
+    // All rows will be fetched, and compiling a query of many index lookups takes longer than running it.
+    const planning = 'SET LOCAL cursor_tuple_fraction = 1; SET LOCAL jit = off';
+    for (let opening = `${planning}; DECLARE ${cursor} NO SCROLL CURSOR FOR ${query};`; ; opening = '') {
+      const rows = await this.script<Row>(`${opening} FETCH ${PAGE_ROWS} FROM ${cursor}`);
+      yield rows;
+      if (rows.length < PAGE_ROWS) return;
+    }
+  }
+
+  /** What `itemOf` makes of each row of `pages`. */
+  async list<Row extends object, Item>(
+    text: string,
+    values: readonly unknown[],
+    itemOf: (row: Row) => Item,
+  ): Promise<Item[]> {
+    const items: Item[] = [];
+    for await (const rows of this.pages<Row>(text, values)) items.push(...rows.map(itemOf));
+    return items;
+  }
+
+  /**
+   * Computes inside a transaction. Each pause is a statement: otherwise the application's turns would add up to the
+   * idle timeout.
+   */
+  async inSlices<Result>(work: Sliced<Result>): Promise<Result> {
+    for (let step = work.next(); ; step = work.next()) {
+      if (step.done === true) return step.value;
+      this.#work += step.value;
+      if (this.#work >= SLICE_WORK) await this.script('SELECT');
+    }
   }
 
   /** Runs one statement that changes exactly `count` rows. */
@@ -133,6 +185,7 @@ export class Session {
   }
 
   async #send(text: string): Promise<QueryResult[]> {
+    this.#work = 0;
     // Up to pg 8.13.0, the client's parsers apply only to the first result of a message, unless the query names them.
     const query: TimedQuery = { text, types: this.#client, ...this.#silence };
     return [await this.#client.query(query)].flat();

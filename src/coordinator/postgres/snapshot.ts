@@ -1,5 +1,6 @@
 /** An excerpt as table rows, and what became different between two of them. */
 import { assert } from '../../base/assert.ts';
+import { mapped, type Sliced, visit } from '../../base/slices.ts';
 import { RUN } from '../state/run-table.ts';
 import { NO_ROW } from '../state/run-table.ts';
 import type { State } from '../state/state.ts';
@@ -16,8 +17,11 @@ import {
 } from './records.ts';
 import { STATE_TABLES, type StateTable } from './tables.ts';
 
+/** Of making a row, or comparing two. */
+const ROW_WORK = 2;
+
 /** Rows by primary key. */
-type Rows = Map<string, object>;
+type Rows = Map<string | number, object>;
 export type Snapshot = Readonly<Record<StateTable, Rows>>;
 
 export interface TableChange {
@@ -27,13 +31,15 @@ export interface TableChange {
 }
 export type Changes = Readonly<Record<StateTable, TableChange>>;
 
-export function snapshotOf(excerpt: Excerpt): Snapshot {
+export function* snapshotOf(excerpt: Excerpt): Sliced<Snapshot> {
   const { state } = excerpt;
   return {
     counters: countersOf(state),
-    streams: streamsOf(excerpt),
-    objects: new Map([...state.objects].map(([number, object]) => [String(number), objectRecordOf(object)])),
-    runs: runsOf(excerpt),
+    streams: yield* streamsOf(excerpt),
+    objects: new Map(
+      yield* mapped(state.objects, ROW_WORK, ([number, object]) => [number, objectRecordOf(object)] as const),
+    ),
+    runs: yield* runsOf(excerpt),
     jobs: new Map([...state.jobs].map(([jobId, job]) => [String(jobId), jobRecordOf(job)])),
     job_inputs: jobInputsOf(state),
     finished_jobs: new Map(
@@ -46,14 +52,15 @@ export function snapshotOf(excerpt: Excerpt): Snapshot {
         return [String(lane), { lane, slot_sequence: slotSequence, block_sequence: blockSequence }];
       }),
     ),
-    consumer_offsets: consumersOf(state),
-    publisher_marks: publishersOf(state),
+    consumer_offsets: yield* consumersOf(state),
+    publisher_marks: yield* publishersOf(state),
   };
 }
 
-function consumersOf(state: State): Rows {
+function* consumersOf(state: State): Sliced<Rows> {
   const rows: Rows = new Map();
   for (const { streamId, consumers } of state.streams.values()) {
+    yield 0.25 + ROW_WORK * consumers.size;
     for (const [reference, offset] of consumers) {
       const record: ConsumerRecord = { stream_id: streamId, reference, stored_offset: offset };
       rows.set(`${streamId}:${reference}`, record);
@@ -62,9 +69,10 @@ function consumersOf(state: State): Rows {
   return rows;
 }
 
-function publishersOf(state: State): Rows {
+function* publishersOf(state: State): Sliced<Rows> {
   const rows: Rows = new Map();
   for (const { streamId, publishers } of state.streams.values()) {
+    yield 0.25 + ROW_WORK * publishers.size;
     for (const [reference, { publishingId, offset }] of publishers) {
       const mark = { publishing_id: publishingId, marked_offset: offset };
       const record: PublisherRecord = { stream_id: streamId, reference, ...mark };
@@ -82,17 +90,18 @@ function countersOf({ nextStreamId, nextObjectNumber, nextJobId }: State): Rows 
   ]);
 }
 
-function streamsOf({ state, nextPositions, heldElsewhere }: Excerpt): Rows {
+function* streamsOf({ state, nextPositions, heldElsewhere }: Excerpt): Sliced<Rows> {
   const rows: Rows = new Map();
   for (const stream of state.streams.values()) {
     const { streamId } = stream;
     const held = heldElsewhere.get(streamId) ?? 0;
-    rows.set(String(streamId), streamRecordOf(stream, nextPositions.get(streamId) ?? 1, held));
+    rows.set(streamId, streamRecordOf(stream, nextPositions.get(streamId) ?? 1, held));
+    yield ROW_WORK;
   }
   return rows;
 }
 
-function runsOf({ state, positions }: Excerpt): Rows {
+function* runsOf({ state, positions }: Excerpt): Sliced<Rows> {
   const rows: Rows = new Map();
   for (const object of state.objects.values()) {
     for (let row = object.firstRun; row !== NO_ROW; row = state.runs.get(row, RUN.nextInObject)) {
@@ -100,6 +109,7 @@ function runsOf({ state, positions }: Excerpt): Rows {
       const position = positions.get(state.runs.get(row, RUN.streamId))?.get(key);
       assert(position !== undefined, 'every live run has its place in its stream');
       rows.set(key, runRecordOf(state, row, position));
+      yield ROW_WORK;
     }
   }
   return rows;
@@ -116,29 +126,38 @@ function jobInputsOf(state: State): Rows {
   return rows;
 }
 
-export function changesBetween(before: Snapshot, after: Snapshot): Changes {
-  const entries = STATE_TABLES.map((table) => [table, tableChange(before[table], after[table])]);
-  const changes = Object.fromEntries(entries) as Changes;
-  return { ...changes, streams: withoutSameConfigs(before.streams, changes.streams) };
+export function* changesBetween(before: Snapshot, after: Snapshot): Sliced<Changes> {
+  const changes = {} as Record<StateTable, TableChange>;
+  for (const table of STATE_TABLES) changes[table] = yield* tableChange(before[table], after[table]);
+  return { ...changes, streams: yield* withoutSameConfigs(before.streams, changes.streams) };
 }
 
 /** Otherwise every commit would send its streams' metadata, and the server would store it anew. */
-function withoutSameConfigs(before: Rows, change: TableChange): TableChange {
-  const updated = change.updated as readonly StreamRecord[];
-  const isSame = ({ stream_id, config }: StreamRecord): boolean =>
-    JSON.stringify(config) === JSON.stringify((before.get(String(stream_id)) as StreamRecord).config);
-  return updated.every(isSame) ? { ...change, updated: updated.map(({ config: _, ...rest }) => rest) } : change;
+function* withoutSameConfigs(before: Rows, change: TableChange): Sliced<TableChange> {
+  const updated: object[] = [];
+  for (const { config, ...rest } of change.updated as readonly StreamRecord[]) {
+    if (!isSame(config, (before.get(rest.stream_id) as StreamRecord).config)) return change;
+    updated.push(rest);
+    yield 2 * ROW_WORK;
+  }
+  return { ...change, updated };
 }
 
-function tableChange(before: Rows, after: Rows): TableChange {
+function* tableChange(before: Rows, after: Rows): Sliced<TableChange> {
   const inserted: object[] = [];
   const updated: object[] = [];
   const deleted: object[] = [];
-  for (const [key, record] of after) {
+  yield* visit(after, 2 * ROW_WORK, ([key, record]) => {
     const old = before.get(key);
     if (old === undefined) inserted.push(record);
-    else if (JSON.stringify(old) !== JSON.stringify(record)) updated.push(record);
-  }
-  for (const [key, record] of before) if (!after.has(key)) deleted.push(record);
+    else if (!isSame(old, record)) updated.push(record);
+  });
+  yield* visit(before, 1, ([key, record]) => {
+    if (!after.has(key)) deleted.push(record);
+  });
   return { inserted, updated, deleted };
+}
+
+function isSame(left: object, right: object): boolean {
+  return JSON.stringify(left) === JSON.stringify(right);
 }

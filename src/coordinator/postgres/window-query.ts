@@ -1,34 +1,38 @@
 /** Which runs of a stream an operation has to see. */
+import { withValues } from './literals.ts';
 import type { Tables } from './tables.ts';
 
+/** Positions in a stream's list, both inclusive. */
+export interface Span {
+  readonly stream_id: number;
+  readonly first: number;
+  readonly last: number;
+}
+
 /**
- * The runs of stream $1 at the positions from $2 to $3, by position, together with
+ * The runs of each span, in no order, together with
  * - those that are held, and the first one that is not: a change of the log start or of the tracking may end them,
  * - the neighbours on both sides, which the list has to continue,
  * - on both sides the newest snapshot and the oldest run with tracking: they decide how long runs are held.
  */
-export function windowQuery({ runs, streams }: Tables): string {
+export function windowQuery({ runs, streams }: Tables, spans: readonly Span[]): string {
   const held = 'run.end_offset <= stream.first_offset AND run.first_offset < stream.first_offset';
-  const one = (condition: string, order: string): string => {
-    return `(SELECT position FROM ${runs} AS run WHERE stream_id = $1 AND ${condition} ORDER BY ${order} LIMIT 1)`;
-  };
+  const all = (condition: string): string => `SELECT * FROM ${runs} AS run WHERE stream_id = span.id AND ${condition}`;
+  const one = (condition: string, order: string): string => `(${all(condition)} ORDER BY ${order} LIMIT 1)`;
+  const values = spans.map(({ stream_id, first, last }) =>
+    withValues('($1::bigint, $2::bigint, $3::bigint)', [stream_id, first, last]),
+  );
   return `
-    WITH stream AS (SELECT first_offset FROM ${streams} WHERE stream_id = $1),
-    wanted AS (
-      SELECT position FROM ${runs} WHERE stream_id = $1 AND position BETWEEN $2 AND $3
-      UNION SELECT position FROM ${runs} AS run, stream WHERE stream_id = $1 AND ${held}
-      UNION (
-        SELECT position FROM ${runs} AS run, stream
-        WHERE stream_id = $1 AND end_offset >= stream.first_offset AND NOT (${held})
-        ORDER BY end_offset, position LIMIT 1
-      )
-      UNION ${one('position < $2', 'position DESC')}
-      UNION ${one('position > $3', 'position')}
-      UNION ${one('position < $2 AND tracking_snapshot', 'position DESC')}
-      UNION ${one('position > $3 AND tracking_snapshot', 'position DESC')}
-      UNION ${one('position < $2 AND tracking_bytes > 0', 'position')}
-      UNION ${one('position > $3 AND tracking_bytes > 0', 'position')}
-    )
-    SELECT run.* FROM ${runs} AS run JOIN wanted USING (position) WHERE stream_id = $1 ORDER BY position
-  `;
+    SELECT wanted.* FROM (VALUES ${values.join(', ')}) AS span (id, first, last)
+    JOIN ${streams} AS stream ON stream.stream_id = span.id CROSS JOIN LATERAL (
+      ${all('position BETWEEN span.first AND span.last')}
+      UNION ${all(held)}
+      UNION ${one(`end_offset >= stream.first_offset AND NOT (${held})`, 'end_offset, position')}
+      UNION ${one('position < span.first', 'position DESC')}
+      UNION ${one('position > span.last', 'position')}
+      UNION ${one('position < span.first AND tracking_snapshot', 'position DESC')}
+      UNION ${one('position > span.last AND tracking_snapshot', 'position DESC')}
+      UNION ${one('position < span.first AND tracking_bytes > 0', 'position')}
+      UNION ${one('position > span.last AND tracking_bytes > 0', 'position')}
+    ) AS wanted`;
 }

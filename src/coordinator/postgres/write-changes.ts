@@ -1,5 +1,6 @@
 /** Carries the difference between two snapshots over to the tables: a few statements, whatever their number of rows. */
 import { assert } from '../../base/assert.ts';
+import { type Sliced, visit } from '../../base/slices.ts';
 import type { Excerpt } from './excerpt.ts';
 import type { ObjectRecord, StreamRecord } from './records.ts';
 import type { Session } from './session.ts';
@@ -29,13 +30,13 @@ export async function writeChanges(session: Session, tables: Tables, changes: Ch
 }
 
 /** A change to what was not locked would overwrite somebody else's. */
-export function checkLocks(excerpt: Excerpt, { counters, streams, objects }: Changes): void {
+export function* checkLocks(excerpt: Excerpt, { counters, streams, objects }: Changes): Sliced<void> {
   for (const { name } of counters.updated as readonly { name: string }[]) {
     assert(excerpt.lockedCounters.has(name), 'only locked counters change');
   }
-  for (const record of [...streams.updated, ...streams.deleted] as readonly StreamRecord[]) {
+  yield* visit(streams.updated.concat(streams.deleted) as StreamRecord[], 1, (record) => {
     assert(excerpt.lockedStreams.has(record.stream_id), 'only locked streams change');
-  }
+  });
   for (const record of [...objects.updated, ...objects.deleted] as readonly ObjectRecord[]) {
     assert(excerpt.lockedObjects.has(record.number), 'only locked objects change');
   }

@@ -8,8 +8,8 @@ export const POSTGRES_BUGS: readonly PlantedBug[] = [
   {
     name: 'row of a stream read without its lock',
     file: LOADER,
-    source: `for (const record of await this.#streams(ids, 'FOR UPDATE')) {`,
-    replacement: `for (const record of await this.#streams(ids, '')) {`,
+    source: `for await (const record of this.#streams(ids, 'FOR UPDATE')) {`,
+    replacement: `for await (const record of this.#streams(ids, '')) {`,
     breaks: 'of processes that commit to a stream at once, each gets offsets of its own',
     caughtBy: test(
       CONCURRENCY,
