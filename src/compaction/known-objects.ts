@@ -68,11 +68,11 @@ export class KnownObjects {
   async #reconfigure({ coordinator, slicer }: Poll, streamId: number, config: StreamConfig): Promise<void> {
     const holders = [...this.#known.values()].filter(({ facts }) => mayHold(facts, streamId));
     await slicer.spend(this.#known.size);
-    if (holders.length === 0) return;
     for (const known of holders) {
       if (known.object.liveRuns <= FEW_RUNS || !isKeyedAs(known.facts, streamId, config))
         known.reconfiguredBytes = Infinity;
     }
+    if (holders.every(({ reconfiguredBytes }) => reconfiguredBytes === Infinity)) return;
     for (let from: number | undefined = 0; from !== undefined;) {
       const runs: readonly FoundRun[] =
         (await unlessGone(coordinator.findRuns(streamId, from, PAGE), undefined))?.runs ?? [];

@@ -2,11 +2,14 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { compactionSettings } from '../../src/compaction/settings.ts';
-import { dirtyRatioOf } from '../../src/compaction/view.ts';
+import { dirtyRatioOf, type ObjectFacts } from '../../src/compaction/view.ts';
 import { ViewLoader } from '../../src/compaction/view-loader.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
 import { keyed, plain, World } from './world.ts';
 import { faultyCoordinator, Steps } from './faults.ts';
+
+const partsOf = ({ keyedParts }: ObjectFacts) =>
+  Array.from({ length: keyedParts.length }, (_, at) => keyedParts.at(at));
 
 suite('the view', () => {
   test('finds nothing dirty in objects that are whole, and just what is dead in others', async () => {
@@ -43,17 +46,14 @@ suite('the view', () => {
     } = await loader.load(true);
     assert.deepEqual([first?.className, second?.className], ['infinite', 'keys']);
     assert.deepEqual(
-      [...first!.keyedParts].map(({ firstOffset, endOffset, records }) => [firstOffset, endOffset, records]),
+      partsOf(first!).map(({ firstOffset, endOffset, records }) => [firstOffset, endOffset, records]),
       [[0, 6, 6]],
     );
     assert.ok((first?.supersededBytes ?? 0) > 100);
     assert.equal(second?.supersededBytes, 0, 'the newest snapshot is needed');
     await world.coordinator.configureStream(keys, (config) => ({ ...config, cleanup: 'delete' }));
     const { objects } = await loader.load();
-    assert.deepEqual(
-      objects.flatMap(({ keyedParts }) => [...keyedParts]),
-      [],
-    );
+    assert.deepEqual(objects.flatMap(partsOf), []);
   });
 
   test('asks for the runs of an object once, and again when some have died', async () => {
