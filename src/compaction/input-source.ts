@@ -140,6 +140,15 @@ export class InputSource implements SegmentSource {
     return window.bytes.subarray(at, at + length);
   }
 
+  /** As `read`, if the bytes are in the window at hand. */
+  readNow(position: number, length: number): Uint8Array | undefined {
+    const window = this.#window;
+    const at = position - (window?.position ?? Infinity);
+    if (window === undefined || at < 0 || at + length > window.bytes.length) return undefined;
+    this.#lookAhead(window, position + length);
+    return window.bytes.subarray(at, at + length);
+  }
+
   /**
    * Everything up to `end` was used, and is not asked for again: a window that ends there makes room for the next one.
    * The next one is then on its way while the job reads from its other inputs, all of them at once.

@@ -79,13 +79,14 @@ async function walkParent(
 ): Promise<void> {
   const target = (bodyMemory ??= new Uint8Array(CHUNK_RAW_BYTES_TARGET));
   let next = ordinal;
-  for await (const chunk of reader.chunks(parent, streamId, true)) {
+  const walk = (chunk: StoredChunk): undefined => {
     const { type, firstOffset, offsetSpan, recordCount } = chunk.header;
-    if (type !== CHUNK_TYPE.records) continue;
+    if (type !== CHUNK_TYPE.records) return;
     const readable = firstOffset < to && firstOffset + offsetSpan > from;
     if (readable) walkChunk(chunk, chunkBody(chunk, target), next, from, to, visit);
     next += recordCount;
-  }
+  };
+  await reader.forEachChunk(parent, streamId, walk, true);
 }
 
 function walkChunk(

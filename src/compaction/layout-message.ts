@@ -126,7 +126,9 @@ class PackedRun implements LayoutRun {
 function mapParents<T>({ runs }: PackedLayout, run: number, make: (at: number) => T): T[] {
   const first = numberAt(runs, run * COLUMNS + 7);
   const count = numberAt(runs, run * COLUMNS + 8);
-  return Array.from({ length: count }, (_, index) => make((first + index) * PARENT_COLUMNS));
+  const made: T[] = [];
+  for (let index = first; index < first + count; index += 1) made.push(make(index * PARENT_COLUMNS));
+  return made;
 }
 
 /** What the job wrote as output `number` of the layout, with the parents of its runs: as it is committed. */

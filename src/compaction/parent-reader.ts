@@ -4,9 +4,9 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import type { ObjectStore, StreamRead } from '../object/object-store.ts';
 import type { SegmentSource } from '../segment/source.ts';
 import { checkSegmentSize, parseTail } from '../segment/footer-parser.ts';
-import { TAIL_BYTES } from '../segment/format.ts';
+import { objectKeyHash, TAIL_BYTES } from '../segment/format.ts';
 import { segmentCorrupt } from '../segment/errors.ts';
-import type { StoredChunk } from '../segment/chunk-reader.ts';
+import { readStoredChunk, type StoredChunk } from '../segment/chunk-reader.ts';
 import { type ChunkRange, streamChunks } from '../segment/chunk-stream.ts';
 import { required } from '../base/assert.ts';
 import { type BufferAccount, InputSource, type ReadBytes, WindowMemory } from './input-source.ts';
@@ -19,6 +19,8 @@ import type { RewriteInput, RewriteJob } from './rewrite-job.ts';
 
 /** Two pieces of a stream. */
 const STREAM_HELD_BYTES: number = 2 * STREAM_READ_BYTES;
+
+type ChunkVisitor = (chunk: StoredChunk) => Promise<void> | undefined;
 
 interface ChunkSource {
   readonly source: SegmentSource;
@@ -41,6 +43,7 @@ export class ParentReader {
   readonly #windows: Map<string, InputSource> = new Map();
   readonly #streams: Map<string, InputStream> = new Map();
   readonly #sizes: Map<string, number> = new Map();
+  readonly #keyHashes: Map<string, bigint> = new Map();
   /** Inputs that were found to be what was committed. */
   readonly #checked: Set<string> = new Set();
   #memory: WindowMemory | undefined;
@@ -50,7 +53,10 @@ export class ParentReader {
     this.#pace = pace;
     this.#account = account;
     this.#cancelled = new Int32Array(job.cancel);
-    for (const { key, bytes } of job.inputs) this.#sizes.set(key, bytes);
+    for (const { key, bytes } of job.inputs) {
+      this.#sizes.set(key, bytes);
+      this.#keyHashes.set(key, objectKeyHash(key));
+    }
   }
 
   /** Checks that every input is there and is the object that was committed. The last wave is closed. */
@@ -112,6 +118,29 @@ export class ParentReader {
       this.#account.add(-buffers);
     }
     checkSeen(parent, seen);
+  }
+
+  /** As `chunks`, but returns a promise only if it or `visit` has to wait. */
+  forEachChunk(parent: LayoutParent, streamId: number, visit: ChunkVisitor, ahead = false): Promise<void> | undefined {
+    const only = this.#onlyChunk(parent, streamId);
+    return only === undefined ? visitAll(this.chunks(parent, streamId, ahead), visit) : visit(only);
+  }
+
+  /**
+   * The run's only chunk, if it is in memory and is what the coordinator says; `chunks` reports what else it is. Most
+   * runs of a store with many streams are such, and take less time to copy than to stream.
+   */
+  #onlyChunk(parent: LayoutParent, streamId: number): StoredChunk | undefined {
+    const { objectKey, byteOffset: position, byteLength, firstOffset: base } = parent;
+    const bytes = parent.chunks === 1 ? this.#windows.get(objectKey)?.readNow(position, byteLength) : undefined;
+    if (bytes === undefined) return undefined;
+    this.checkCancelled();
+    const keyHash = required(this.#keyHashes.get(objectKey), 'parents are runs of the inputs');
+    const chunk = readStoredChunk(bytes, 0, { objectKey, keyHash, position, base });
+    const { header } = chunk;
+    const isWhole = chunk.bytes.length === byteLength && header.recordCount === parent.records;
+    const isPlaced = header.firstOffset === base && base + header.offsetSpan === parent.nextOffset;
+    return isWhole && isPlaced && header.streamId === streamId ? chunk : undefined;
   }
 
   /** The run is not read again. */
@@ -183,6 +212,10 @@ export class ParentReader {
     if (Atomics.load(this.#cancelled, 0) === 0) return;
     throw new MillraceError('ERR_MILLRACE_ABORTED', 'the job was cancelled: its outputs are removed');
   }
+}
+
+async function visitAll(chunks: AsyncIterable<StoredChunk>, visit: ChunkVisitor): Promise<void> {
+  for await (const chunk of chunks) await visit(chunk);
 }
 
 /** One request shows the size as well: a tail is read at the end that was committed. */

@@ -45,6 +45,14 @@ interface PlacedFrame {
   readonly ordinal: number;
 }
 
+/** The readable offsets of a chunk's run, where that run begins, and the ordinal of the chunk's first record. */
+interface ChunkShare {
+  readonly from: number;
+  readonly to: number;
+  readonly base: number;
+  readonly ordinal: number;
+}
+
 export class RunRewriter {
   readonly #reader: ParentReader;
   readonly #counters: RewriteCounters;
@@ -75,7 +83,8 @@ export class RunRewriter {
       this.#counters.chunksWritten += await chunker.write();
     }
     for (const parent of run.parents) {
-      await this.#copyParent(output, run, parent, selection);
+      const copying = this.#copyParent(output, run, parent, selection);
+      if (copying !== undefined) await copying;
       this.#reader.done(parent);
     }
     chunker.cover(run.nextOffset);
@@ -88,38 +97,52 @@ export class RunRewriter {
     writer.endRun();
   }
 
-  async #copyParent(
+  /** Returns a promise only if it has to wait. */
+  #copyParent(
     output: OpenOutput,
     run: LayoutRun,
     parent: LayoutParent,
     selection: Selection | undefined,
-  ): Promise<void> {
+  ): Promise<void> | undefined {
     const from = Math.max(run.visibleFrom, parent.firstOffset);
     const to = parent.endOffset;
     if (from >= to) {
       this.#counters.recordsDropped += parent.records;
-      return;
+      return undefined;
     }
     let ordinal = selection?.ordinalOf(parent) ?? 0;
-    for await (const chunk of this.#reader.chunks(parent, run.streamId)) {
-      const { type, firstOffset, offsetSpan, frameBase, recordCount, rawBytes, trailerBytes } = chunk.header;
-      if (type !== CHUNK_TYPE.records) continue;
-      this.#counters.recordsRead += recordCount;
-      const end = firstOffset + offsetSpan;
-      const whole =
-        firstOffset >= from && end <= to && (selection === undefined || selection.kept.areKept(ordinal, recordCount));
-      if (end <= from || firstOffset >= to) {
-        this.#counters.recordsDropped += recordCount;
-      } else if (whole && rawBytes >= PASSED_CHUNK_BYTES_MIN && trailerBytes === 0) {
-        await this.#passOn(output, chunk, parent.firstOffset);
-      } else if (whole && frameBase === 0 && rawBytes <= CHUNK_RAW_BYTES_TARGET) {
-        await this.#join(output, chunk);
-      } else {
-        await this.#takeApart(output, chunk, from, to, ordinal, whole ? undefined : selection);
-        output.chunker.cover(Math.min(end, to));
-      }
-      ordinal += recordCount;
+    const copy = (chunk: StoredChunk): Promise<void> | undefined => {
+      const first = ordinal;
+      ordinal += chunk.header.recordCount;
+      return this.#copyChunk(output, chunk, { from, to, base: parent.firstOffset, ordinal: first }, selection);
+    };
+    return this.#reader.forEachChunk(parent, run.streamId, copy);
+  }
+
+  #copyChunk(
+    output: OpenOutput,
+    chunk: StoredChunk,
+    { from, to, base, ordinal }: ChunkShare,
+    selection: Selection | undefined,
+  ): Promise<void> | undefined {
+    const { type, firstOffset, offsetSpan, frameBase, recordCount, rawBytes, trailerBytes } = chunk.header;
+    if (type !== CHUNK_TYPE.records) return undefined;
+    this.#counters.recordsRead += recordCount;
+    const end = firstOffset + offsetSpan;
+    if (end <= from || firstOffset >= to) {
+      this.#counters.recordsDropped += recordCount;
+      return undefined;
     }
+    const whole =
+      firstOffset >= from && end <= to && (selection === undefined || selection.kept.areKept(ordinal, recordCount));
+    if (whole && rawBytes >= PASSED_CHUNK_BYTES_MIN && trailerBytes === 0) return this.#passOn(output, chunk, base);
+    if (!whole || frameBase !== 0 || rawBytes > CHUNK_RAW_BYTES_TARGET) {
+      const taken = this.#takeApart(output, chunk, from, to, ordinal, whole ? undefined : selection);
+      return taken.then(() => output.chunker.cover(Math.min(end, to)));
+    }
+    if (!output.chunker.fitsStored(chunk)) return this.#beginWith(output, chunk);
+    output.chunker.addStored(chunk);
+    return undefined;
   }
 
   async #passOn({ writer, chunker }: OpenOutput, chunk: StoredChunk, base: number): Promise<void> {
@@ -130,8 +153,8 @@ export class RunRewriter {
     this.#counters.chunksPassed += 1;
   }
 
-  async #join({ chunker }: OpenOutput, chunk: StoredChunk): Promise<void> {
-    if (!chunker.fitsStored(chunk)) this.#counters.chunksWritten += await chunker.writeBefore(chunk.header);
+  async #beginWith({ chunker }: OpenOutput, chunk: StoredChunk): Promise<void> {
+    this.#counters.chunksWritten += await chunker.writeBefore(chunk.header);
     chunker.addStored(chunk);
   }
 
