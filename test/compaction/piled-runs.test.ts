@@ -1,0 +1,158 @@
+/** The bound on a store's runs. Its constant part is small here; the part for each stream is that of production. */
+import assert from 'node:assert/strict';
+import { suite, test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { SeededRandom } from '../../src/base/random.ts';
+import { planJobs } from '../../src/compaction/plan.ts';
+import type { CompactionRunner } from '../../src/compaction/rewrite-job.ts';
+import { compactionSettings } from '../../src/compaction/settings.ts';
+import { MIB } from '../../src/limits/limits.ts';
+import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
+import { Crowd, type PartOf } from './crowd.ts';
+import { object, viewOf } from './facts.ts';
+import { HOUR, MINUTE, plain } from './world.ts';
+
+const STREAMS = 24;
+const limits = { stepRuns: 40, storeRuns: 10, streamInputs: 16 };
+const BOUND = limits.storeRuns + 6 * STREAMS;
+const settings = compactionSettings();
+
+const random = new SeededRandom(3);
+const offset = { type: TRACKING_ENTRY.offset, reference: 'reader', offset: 0 };
+const SHAPES: Record<string, PartOf> = {
+  'in turn': () => ({ records: plain(1) }),
+  'at random': () => (random.below(5) === 0 ? { records: plain(1) } : undefined),
+  'with consumers between the records': () => (random.below(3) === 0 ? { records: plain(1) } : { tracking: [offset] }),
+  'with keys': () => (random.below(2) === 0 ? { records: [{ key: `k${random.below(99)}`, value: 'v' }] } : undefined),
+};
+
+for (const [shape, partOf] of Object.entries(SHAPES)) {
+  test(`streams that are written ${shape} stay within the bound`, async () => {
+    const crowd = await Crowd.of(STREAMS, { cleanup: shape === 'with keys' ? 'compact' : 'delete' });
+    const agent = crowd.world.agent({}, { limits });
+    for (let flush = 0; flush < 120; flush += 1) {
+      await crowd.flush(1, partOf);
+      crowd.world.clock.advance(1_000);
+      await agent.compact();
+      assert.ok((await crowd.runs()) <= BOUND, `${await crowd.runs()} runs after flush ${flush}`);
+    }
+    assert.equal(agent.counters.failures, 0);
+    await crowd.world.check();
+  });
+}
+
+test('the copies of a byte stay below the logarithm of the flushes, with a million streams', () => {
+  const streams = 1_000_000;
+  const flushed = { bytes: 200 * streams, liveRuns: streams };
+  let objects = [object(0, flushed)];
+  let copied = 0;
+  for (let flushes = 2; flushes <= 4_096; flushes += 1) {
+    objects.push(object(0, flushed));
+    for (const { inputKeys } of planJobs({ view: viewOf(objects, undefined, streams), settings })) {
+      const inputs = objects.filter(({ key }) => inputKeys.includes(key));
+      const bytes = inputs.reduce((sum, input) => sum + input.bytes, 0);
+      const generation = Math.max(...inputs.map((input) => input.generation)) + 1;
+      objects = [...objects.filter((kept) => !inputs.includes(kept)), object(0, { ...flushed, bytes, generation })];
+      copied += bytes;
+    }
+    assert.ok(objects.length * streams <= 100_000 + 6 * streams + (flushes * flushed.bytes) / MIB);
+    assert.ok(copied / (flushes * flushed.bytes) <= Math.log2(flushes), `after ${flushes} flushes`);
+  }
+});
+
+test('large runs are set apart, so that later merges of small ones leave them alone', async () => {
+  const crowd = await Crowd.of(STREAMS, { compression: 'none' });
+  await crowd.flush(7, (id) => ({ records: plain(1, 'r', id === 3 ? 30_000 : 0), compression: 'none' }));
+  await crowd.world.agent({ targetBytes: MIB }, { limits: { storeRuns: 0 } }).compact();
+  const objects = await crowd.world.coordinator.listObjects({});
+  assert.deepEqual(
+    objects.map(({ liveRuns }) => liveRuns),
+    [STREAMS - 1, 1],
+  );
+});
+
+test('a minFirstGenerationAge that was given is honoured', async () => {
+  const crowd = await Crowd.of(STREAMS);
+  await crowd.flush(10);
+  const agent = crowd.world.agent({ minFirstGenerationAge: 5 * MINUTE }, { limits, isAgeGiven: true });
+  assert.equal((await agent.compact()).jobs, 0);
+  crowd.world.clock.advance(5 * MINUTE);
+  await agent.compact();
+  assert.equal(await crowd.runs(), STREAMS);
+});
+
+test('force joins the runs of objects that no single step can take', () => {
+  const objects = [1, 2, 3].map(() => object(HOUR, { generation: 1, liveRuns: 20_000 }));
+  const view = viewOf(objects, undefined, 20_000);
+  assert.deepEqual(planJobs({ view, settings }), []);
+  assert.equal(planJobs({ view, settings, force: true })[0]?.inputKeys.length, 3);
+});
+
+test('jobs that free space go before merges', () => {
+  const view = viewOf([object(HOUR), object(HOUR), object(HOUR, { cleanBytes: MIB })]);
+  assert.deepEqual(
+    planJobs({ view, settings }).map(({ kind }) => kind),
+    ['rewrite', 'merge'],
+  );
+});
+
+suite('in the background', () => {
+  test('a store far beyond the bound converges without a pause', async (t) => {
+    const crowd = await Crowd.of(STREAMS);
+    await crowd.flush(130);
+    const before = await crowd.read();
+    const agent = crowd.world.agent({}, { limits });
+    t.after(() => agent.stop());
+    agent.start();
+    crowd.world.clock.advance(settings.interval);
+    await crowd.until(async () => (await crowd.runs()) <= BOUND);
+    await agent.stop();
+    assert.deepEqual(await crowd.read(), before);
+  });
+
+  test('flushes that outrun the merges stay within three times the bound', async (t) => {
+    const crowd = await Crowd.of(STREAMS);
+    const rewrite: CompactionRunner['rewrite'] = async (job) => {
+      for (let turn = 0; turn < 50; turn += 1) await nextTurn();
+      return crowd.world.rewrite(job);
+    };
+    const agent = crowd.world.agent({}, { limits, runner: { rewrite } });
+    t.after(() => agent.stop());
+    agent.start();
+    let peak = 0;
+    for (let flush = 0; flush < 200; flush += 1) {
+      await agent.admit(STREAMS);
+      await crowd.flush(1);
+      peak = Math.max(peak, await crowd.runs());
+    }
+    assert.ok(peak > 2 * BOUND && peak <= 3 * BOUND, `${peak} runs`);
+  });
+
+  test('a flush waits for a stuck merge only for seconds, and for a paused or throttled one not at all', async (t) => {
+    const crowd = await Crowd.of(STREAMS);
+    const { world } = crowd;
+    await crowd.flush(20);
+    let isStuck = true;
+    const rewrite: CompactionRunner['rewrite'] = async (job) => {
+      while (isStuck) await nextTurn();
+      return world.rewrite(job);
+    };
+    const environment = { limits, runner: { rewrite } };
+    const [agent, throttled] = [world.agent({}, environment), world.agent({ bytesPerSecond: 10 * MIB }, environment)];
+    t.after(() => {
+      isStuck = false;
+      return Promise.all([agent.stop(), throttled.stop()]);
+    });
+    agent.start();
+    let isAdmitted = false;
+    void agent.admit(100)?.then(() => (isAdmitted = true));
+    await crowd.until(async () => (await world.coordinator.jobs()).length > 0);
+    assert.ok(!isAdmitted);
+    world.clock.advance(4_000);
+    await crowd.until(async () => isAdmitted);
+    agent.pause();
+    assert.equal(agent.admit(100), undefined);
+    throttled.start();
+    await throttled.admit(100);
+  });
+});
