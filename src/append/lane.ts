@@ -9,7 +9,8 @@ import type { Clock } from '../base/clock.ts';
 import { nextTick, queueMicrotask, setImmediate } from '../base/event-loop.ts';
 import { throwIfAborted } from '../errors/aborted.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
-import { HELD_STREAMS_MAX, MIB } from '../limits/limits.ts';
+import { MIB } from '../limits/limits.ts';
+import { isCrowded } from './crowded-filling.ts';
 import type { LatencyHistogram } from '../metrics/latency-histogram.ts';
 import { Memtable } from '../memtable/memtable.ts';
 import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
@@ -487,8 +488,7 @@ export class Lane {
   readonly #closeTick = (): void => {
     this.#closeScheduled = false;
     if (this.#failure !== undefined) return;
-    // Every stream becomes a run, and the runs of a segment are handled together.
-    if (this.memtable.streamsAtLeastIn(this.producer.slotSequence) > HELD_STREAMS_MAX) this.seal();
+    if (isCrowded(this.memtable.streamsAtLeastIn(this.producer.slotSequence))) this.seal();
     else this.producer.closeBlock();
   };
 }

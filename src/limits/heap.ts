@@ -1,5 +1,5 @@
 /** How much this thread may keep on the JavaScript heap. */
-import { getHeapStatistics } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { MIB } from './limits.ts';
 
 /** V8's heap limit includes the young generation, which keeps nothing: this much in Node 20, more in later versions. */
@@ -14,4 +14,10 @@ export function oldSpaceBytes(
   const given = [...flags.matchAll(OLD_SPACE_FLAG)].at(-1)?.[1];
   if (given !== undefined) return Math.min(Number(given) * MIB, heapLimitBytes);
   return Math.max(heapLimitBytes - YOUNG_BYTES, heapLimitBytes / 4);
+}
+
+/** Garbage included. */
+export function usedOldBytes(): number {
+  const spaces = getHeapSpaceStatistics().filter((space) => !space.space_name.startsWith('new_'));
+  return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
 }

@@ -1,6 +1,6 @@
 /** Open streams live on the JavaScript heap, whose exhaustion ends the process. One more is refused before that. */
-import { getHeapSpaceStatistics } from 'node:v8';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { usedOldBytes } from '../limits/heap.ts';
 import { MIB } from '../limits/limits.ts';
 
 /** About what an open stream takes, and its tracker besides. */
@@ -39,9 +39,4 @@ export function checkRoomToOpen(
       'nearly full: drop handles, or start Node with a larger --max-old-space-size',
     { details: { stream: name, openStreams: streams, heapBytes } },
   );
-}
-
-function usedOldBytes(): number {
-  const spaces = getHeapSpaceStatistics().filter((space) => !space.space_name.startsWith('new_'));
-  return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
 }

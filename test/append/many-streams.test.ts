@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { isCrowded } from '../../src/append/crowded-filling.ts';
 import { CommitDurability } from '../../src/append/commit-durability.ts';
 import { Lane } from '../../src/append/lane.ts';
 import { ManualClock } from '../../src/base/clock.ts';
@@ -35,4 +36,9 @@ test('a filling ends with the tick in which it has very many streams, although i
   };
   assert.equal(await sealedAfter(HELD_STREAMS_MAX), 0);
   assert.equal(await sealedAfter(HELD_STREAMS_MAX + 10_000), 1);
+});
+
+test('a filling of many streams ends sooner where the heap has no room for their runs', () => {
+  const crowded = (streams: number, freeMib: number): boolean => isCrowded(streams, () => freeMib * MIB);
+  assert.deepEqual([crowded(20_000, 100), crowded(20_000, 30), crowded(5_000, 0)], [false, true, false]);
 });

@@ -1,9 +1,19 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
+import { atOnce } from '../../src/base/slices.ts';
 import { ByteReader, PayloadError } from '../../src/coordinator/manifest/byte-reader.ts';
 import { ByteWriter } from '../../src/coordinator/manifest/byte-writer.ts';
-import { checksum, list, signed, text, unsigned, type Codec } from '../../src/coordinator/manifest/codec.ts';
+import {
+  checksum,
+  list,
+  readSliced,
+  signed,
+  text,
+  unsigned,
+  writeSliced,
+  type Codec,
+} from '../../src/coordinator/manifest/codec.ts';
 import { stateEvent } from '../../src/coordinator/manifest/event-codec.ts';
 import { commitRun, streamConfig } from '../../src/coordinator/manifest/shared-codecs.ts';
 import { sampleRun } from '../../src/testing/coordinator/samples.ts';
@@ -105,13 +115,26 @@ suite('manifest codecs', () => {
     assert.throws(() => decode(text(2), encode(text(9), 'abc')), PayloadError);
   });
 
+  test('the commit of a range comes back, is the same in slices, and needs version 7', () => {
+    const parents = [{ objectNumber: 1, byteOffset: 64 }];
+    const runs = [{ ...sampleRun(3, 0, 5), trackingSnapshot: false, parents }];
+    const outputs = [{ objectNumber: 2, bytes: 4096, checksum: '0123456789abcdef', generation: 1, runs }];
+    const event = { type: 'rangeCommitted', jobId: 1, range: { from: 3, to: 900 }, outputs, dropped: parents } as const;
+    comesBack(stateEvent, fc.constant(event));
+    const writer = new ByteWriter();
+    atOnce(writeSliced(stateEvent, writer, event));
+    assert.deepEqual(writer.take(0), encode(stateEvent, event));
+    assert.deepEqual(atOnce(readSliced(stateEvent, new ByteReader(writer.take(0)))), event);
+    assert.equal(stateEvent.versionOf(event), 7);
+  });
+
   test('an unknown event is refused', () => {
     assert.throws(() => decode(stateEvent, Uint8Array.of(99)), PayloadError);
   });
 
   test('random bytes are an event or a PayloadError, and nothing else', () => {
     fc.assert(
-      fc.property(fc.nat({ max: 18 }), fc.uint8Array({ maxLength: 80 }), (tag, bytes) => {
+      fc.property(fc.nat({ max: 23 }), fc.uint8Array({ maxLength: 80 }), (tag, bytes) => {
         try {
           stateEvent.read(new ByteReader(Uint8Array.of(tag, ...bytes)));
         } catch (error) {

@@ -1,0 +1,39 @@
+/** A program whose store has as many streams as its heap allows. `fill` kills itself, and `recover` goes on. */
+import { writeSync } from 'node:fs';
+import { heapBytesOf } from '../../src/coordinator/state/stream-limit.ts';
+import { isMillraceError } from '../../src/errors/millrace-error.ts';
+import { open, type Stream } from '../../src/index.ts';
+import { oldSpaceBytes } from '../../src/limits/heap.ts';
+
+const [dir = '', target = '', step] = process.argv.slice(2);
+const nameOf = (index: number): string => String(index).padStart(6, '0');
+const store = await open({ dir, compaction: false });
+
+async function each(count: number, work: (index: number) => Promise<unknown>): Promise<void> {
+  for (let from = 0; from < count; from += 500) {
+    await Promise.all(Array.from({ length: Math.min(500, count - from) }, (_, at) => work(from + at)));
+  }
+}
+
+if (step === 'fill') {
+  const held: Stream[] = [];
+  await each(Math.floor(oldSpaceBytes() / 2 / heapBytesOf(nameOf(0))), async (index) => {
+    try {
+      held.push(await store.stream(nameOf(index)));
+    } catch (error) {
+      if (!isMillraceError(error, 'ERR_MILLRACE_TOO_MANY_STREAMS')) throw error;
+    }
+  });
+  await each(held.length, (index) => held[index]!.append('x'));
+  await store.flush();
+  // One frame each, which stay in the WAL.
+  const unflushed = 400_000;
+  await each(unflushed, (index) => held[index % 4_000]!.append('x'));
+  writeSync(1, String(held.length + unflushed));
+  process.kill(process.pid, 'SIGKILL');
+}
+await store.backup(target);
+const { records } = await store.backup(target);
+const { problems } = await store.verify();
+await store.close();
+writeSync(1, JSON.stringify({ records, problems }));
