@@ -17,7 +17,7 @@ import { JobCeiling } from './job-ceiling.ts';
 import { JOB_LIMITS, type JobLimits, WHOLE_JOB_LIMITS } from './job-limits.ts';
 import { type JobEnvironment, type JobReport, runPlan } from './job-run.ts';
 import { findJobs } from './plan.ts';
-import { planShare, type Room } from './plan-share.ts';
+import { planShare, type Room, within } from './plan-share.ts';
 import type { Plan, PlanRequest } from './plan-groups.ts';
 import { QuietKeys } from './quiet-keys.ts';
 import { Reclaimer } from './reclaim.ts';
@@ -165,12 +165,15 @@ export class CompactionAgent {
     let requestedAt: number | undefined;
     const { bytesPerSecond, maxConcurrentJobs } = this.#options.settings;
     let budget = Math.min(SHARE_BYTES, (bytesPerSecond / maxConcurrentJobs) * SHARE_SECONDS);
-    while (!signal.aborted) {
+    const spentAt = this.counters.readBytes + budget;
+    const isOver = (): boolean => this.counters.readBytes >= spentAt;
+    while (!signal.aborted && budget > 0) {
       const view = this.#resting.without(await this.#views.load(false, false, signal));
       requestedAt ??= view.now;
       const request = { ...this.#requestFor(view), requestedAt };
-      const { plans, bytes } = planShare(request, budget);
-      if ((await this.#runJobs(this.#jobsOf(plans, request), signal)).reports.length === 0) return;
+      const { plans, bytes } = await inSlices(planShare(request, budget));
+      const jobs = this.#jobsOf(plans, within(request, budget));
+      if ((await this.#runJobs(jobs, signal, isOver)).reports.length === 0) return;
       budget -= bytes;
     }
   }
@@ -361,6 +364,8 @@ export class CompactionAgent {
       }
       throw error;
     } finally {
+      // A sweep takes one stream out of objects that stay. A view that missed this would plan the sweep for ever.
+      if (plan.hints['sweptTo'] !== undefined) this.#views.forget(plan.inputKeys);
       this.counters.running -= 1;
     }
   }

@@ -56,6 +56,10 @@ export class KnownObjects {
     return facts;
   }
 
+  forget(keys: readonly string[]): void {
+    for (const key of keys) this.#known.delete(key);
+  }
+
   async #read(poll: Poll, key: string): Promise<RunFacts> {
     const sums = new RunSums();
     for await (const runs of poll.coordinator.runPages(key, poll.slicer)) {

@@ -1,7 +1,9 @@
 /** Plans for little time: jobs small enough to finish. Pure. */
+import type { Sliced } from '../base/slices.ts';
 import type { Job, JobPlan } from '../coordinator/job.ts';
-import { planJobs } from './plan.ts';
-import { type PlanRequest } from './plan-groups.ts';
+import { JOB_LIMITS } from './job-limits.ts';
+import { findJobs } from './plan.ts';
+import { liveBytesOf, liveRunsOf, type Plan, type PlanRequest } from './plan-groups.ts';
 
 /** The disk that holds the objects. */
 export interface Room {
@@ -16,20 +18,34 @@ export interface Room {
   adjustReserve(stepBytes?: number): Promise<void>;
 }
 
-/** The most urgent jobs that read at most `budget` bytes together, and how many they read. */
-export function planShare(request: PlanRequest, budget: number): { plans: JobPlan[]; bytes: number } {
-  const { view, settings } = request;
-  const sizes = new Map(view.objects.map(({ key, liveBytes }) => [key, liveBytes]));
-  const plans: JobPlan[] = [];
+/**
+ * The most urgent jobs that read at most `budget` bytes together, and how many they read. The last may be larger if it
+ * has many runs: its first steps are progress too.
+ */
+export function* planShare(request: PlanRequest, budget: number): Sliced<{ plans: Plan[]; bytes: number }> {
+  const { view, limits = JOB_LIMITS } = request;
+  const objects = new Map(view.objects.map((object) => [object.key, object]));
+  const plans: Plan[] = [];
   let bytes = 0;
-  for (const plan of planJobs({
-    ...request,
-    settings: { ...settings, maxBytes: Math.min(settings.maxBytes, budget) },
-  })) {
-    const read = plan.inputKeys.reduce((sum, key) => sum + (sizes.get(key) ?? 0), 0);
-    if (bytes + read > budget) continue;
-    plans.push(plan);
-    bytes += read;
+  for (const plan of yield* findJobs(within(request, budget))) {
+    const inputs = plan.inputKeys.flatMap((key) => objects.get(key) ?? []);
+    const read = liveBytesOf(inputs);
+    if (bytes + read <= budget) {
+      plans.push(plan);
+      bytes += read;
+    } else if (
+      limits.hasSteps &&
+      plan.sweep === undefined &&
+      read * limits.stepRuns < (budget - bytes) * liveRunsOf(inputs)
+    ) {
+      return { plans: [...plans, plan], bytes: budget };
+    }
   }
   return { plans, bytes };
+}
+
+/** The request with no job or step of more than `budget` bytes, as far as its runs can be divided. */
+export function within(request: PlanRequest, budget: number): PlanRequest {
+  const { settings } = request;
+  return { ...request, settings: { ...settings, maxBytes: Math.min(settings.maxBytes, budget) } };
 }

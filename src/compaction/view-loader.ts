@@ -87,6 +87,11 @@ export class ViewLoader {
     return { now, objects, shortestDeadline: poll.shortestDeadline, streams };
   }
 
+  /** The next view reads these objects again, however little of them has changed. */
+  forget(keys: readonly string[]): void {
+    this.#known.forget(keys);
+  }
+
   async #poll(objects: Poll['objects'], signal: AbortSignal | undefined): Promise<Poll> {
     const slicer = new Slicer();
     await slicer.spend(OBJECT_WORK * objects.size);

@@ -81,6 +81,18 @@ test('a minFirstGenerationAge that was given is honoured', async () => {
   assert.equal(await crowd.runs(), STREAMS);
 });
 
+test('processes that each have time for only a few steps reach the bound', async () => {
+  const crowd = await Crowd.of(STREAMS);
+  await crowd.flush(16);
+  const runner: CompactionRunner = { rewrite: (job) => crowd.world.rewrite({ ...job, bytesPerSecond: Infinity }) };
+  const options = { bytesPerSecond: 20_000, targetBytes: MIB, maxBytes: MIB };
+  let lives = 0;
+  for (; (await crowd.runs()) > BOUND && lives < 20; lives += 1) {
+    await crowd.world.agent(options, { limits, runner }).catchUp(new AbortController().signal);
+  }
+  assert.ok(lives > 1 && lives < 20, `${lives} processes`);
+});
+
 test('force joins the runs of objects that no single step can take', () => {
   const objects = [1, 2, 3].map(() => object(HOUR, { generation: 1, liveRuns: 20_000 }));
   const view = viewOf(objects, undefined, 20_000);

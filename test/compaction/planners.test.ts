@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
+import { atOnce } from '../../src/base/slices.ts';
 import { planJobs } from '../../src/compaction/plan.ts';
 import { deadlineStart } from '../../src/compaction/deadlines.ts';
 import { JOB_LIMITS, type JobLimits, WHOLE_JOB_LIMITS } from '../../src/compaction/job-limits.ts';
@@ -147,7 +148,7 @@ suite('dead bytes', () => {
   test('are removed by a short-lived process in jobs that fit its budget, the urgent ones first', () => {
     const dirty = { generation: 3, bytes: GIB, cleanBytes: 100 * MIB, liveBytes: 100 * MIB };
     const urgent = object(HOUR, { ...dirty, rewriteBy: START });
-    const { plans, bytes } = planShare({ view: viewOf([...many(8, DAY, dirty), urgent]), settings }, 150 * MIB);
+    const { plans, bytes } = atOnce(planShare({ view: viewOf([...many(8, DAY, dirty), urgent]), settings }, 150 * MIB));
     assert.deepEqual([plans.map(({ inputKeys }) => inputKeys), bytes], [[[urgent.key]], 100 * MIB]);
   });
 });

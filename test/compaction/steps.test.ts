@@ -132,6 +132,18 @@ suite('key compaction in steps', () => {
     for (const text of ['old 0.', 'old 70.', 'old 139.', 'key 100.']) assert.ok(!(await world.holds(text)), text);
   });
 
+  test('ends when a large stream is a small part of the objects that hold it', async () => {
+    const crowd = await Crowd.of(100);
+    const { world } = crowd;
+    const table = await world.stream('table', { cleanup: 'compact' });
+    const others = crowd.ids.map((streamId) => ({ streamId, records: plain(1) }));
+    await world.append(...others, { streamId: table, records: keyed(20, 18) });
+    world.clock.advance(HOUR);
+    const runner: CompactionRunner = { rewrite: (job) => (world.jobs.length < 5 ? world.rewrite(job) : assert.fail()) };
+    const { jobs, recordsDropped } = await world.agent({}, { limits: { keyedRecords: 8 }, runner }).compact();
+    assert.deepEqual([jobs, recordsDropped], [1, 2]);
+  });
+
   test('does not copy all streams for the sake of a few', async () => {
     const crowd = await Crowd.of(64, { cleanup: 'compact' });
     const agent = crowd.world.agent({}, { limits });
