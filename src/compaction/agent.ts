@@ -179,8 +179,8 @@ export class CompactionAgent {
   }
 
   /**
-   * While the disk is full, runs the jobs that free space. Without a signal, `stop` ends it. Key compaction changes what
-   * readers see, so it runs only where compaction is on, or for the call of `compact` that has `asked`.
+   * While the disk is full, runs the jobs that free space. Without a signal, `stop` ends it. Key compaction changes
+   * what readers see, so it runs only where compaction is on, or for the call of `compact` that has `asked`.
    */
   async reclaim(room: Room, signal: AbortSignal = this.#stopping.signal, asked?: CompactRequest): Promise<void> {
     if (signal.aborted || !room.isFull()) return;

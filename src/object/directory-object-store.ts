@@ -12,6 +12,7 @@ import { isInPages } from '../base/page-memory.ts';
 import { type Clock, systemClock } from '../base/clock.ts';
 import type { FileHandle, FileStat, FileSystem } from '../base/file-system.ts';
 import { NodeFileSystem, type SyncDirectory, syncDirectory } from '../base/node-file-system.ts';
+import { Slicer } from '../base/slices.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { type Random, systemRandom } from '../base/random.ts';
 import { TEMPORARY_SUFFIX } from '../base/whole-file.ts';
@@ -28,6 +29,9 @@ import { OpenHandles, type OpenObject } from './open-handles.ts';
 import { Fence, type FenceData } from '../base/fence.ts';
 import { fencedFileSystem } from '../base/fenced-file-system.ts';
 import { LOST_AND_FOUND } from '../base/volume.ts';
+
+/** What the look at one file counts towards a slice. */
+const STAT_WORK = 16;
 
 const OPEN_FILES_DEFAULT = 64;
 const NONCE_BYTES = 4;
@@ -160,7 +164,7 @@ export class DirectoryObjectStore implements ObjectStore {
   }
 
   async *list(prefix = ''): AsyncIterable<ObjectEntry> {
-    for (const { name: key, stat } of this.#walk('', prefix)) {
+    for await (const { name: key, stat } of this.#walk('', prefix)) {
       if (!key.startsWith(prefix) || !isObjectKey(key)) continue;
       yield { key, bytes: stat.size, modifiedAt: stat.modifiedAt };
     }
@@ -173,7 +177,7 @@ export class DirectoryObjectStore implements ObjectStore {
   ): Promise<number> {
     const directories = new Set<string>();
     let count = 0;
-    for (const { name: key, stat } of this.#walk('')) {
+    for await (const { name: key, stat } of this.#walk('')) {
       if (!key.endsWith(TEMPORARY_SUFFIX)) continue;
       if (stat.modifiedAt >= startedBefore && (await isAbandoned?.(key.replace(NONCE_AND_SUFFIX, ''))) !== true)
         continue;
@@ -292,26 +296,28 @@ export class DirectoryObjectStore implements ObjectStore {
    * Every file below a folder (`''` or ending in a slash), in key order, whether it is an object or not. Skips folders
    * that can hold no key with the prefix.
    */
-  *#walk(folder: string, prefix: string = ''): Generator<FolderEntry> {
+  async *#walk(folder: string, prefix: string = '', slicer = new Slicer()): AsyncGenerator<FolderEntry> {
     if (!folder.startsWith(prefix) && !prefix.startsWith(folder)) return;
-    for (const { name, stat } of this.#entriesIn(folder)) {
+    for (const { name, stat } of await this.#entriesIn(folder, slicer)) {
+      await slicer.spend(1);
       const path = folder + name;
-      if (stat.kind === 'directory') yield* this.#walk(path, prefix);
+      if (stat.kind === 'directory') yield* this.#walk(path, prefix, slicer);
       else if (stat.kind === 'file') yield { name: path, stat };
     }
   }
 
   /** Folders get their slash before sorting: `a/b` comes after `a-b` and before `a0`. */
-  #entriesIn(folder: string): FolderEntry[] {
+  async #entriesIn(folder: string, slicer: Slicer): Promise<FolderEntry[]> {
     const directory = join(this.#folders.root, folder);
     try {
-      const entries = this.#fileSystem.listSync(directory).flatMap((name): FolderEntry[] => {
-        if (name === LOST_AND_FOUND) return [];
+      const entries: FolderEntry[] = [];
+      for (const name of this.#fileSystem.listSync(directory)) {
+        if (name === LOST_AND_FOUND) continue;
+        await slicer.spend(STAT_WORK);
         const stat = this.#fileSystem.statSync(join(directory, name));
         // It may have been deleted since the directory was read.
-        if (stat === undefined) return [];
-        return [{ name: stat.kind === 'directory' ? `${name}/` : name, stat }];
-      });
+        if (stat !== undefined) entries.push({ name: stat.kind === 'directory' ? `${name}/` : name, stat });
+      }
       return entries.sort((left, right) => (left.name < right.name ? -1 : 1));
     } catch (error) {
       if (isSystemError(error, 'ENOENT')) return [];

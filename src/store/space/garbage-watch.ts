@@ -150,9 +150,9 @@ export class GarbageWatch implements Room {
 
   async adjustReserve(stepBytes: number = Infinity): Promise<void> {
     const failure = this.#writer?.lane.failure;
+    if (failure === undefined || failure.code === 'ERR_MILLRACE_CLOSED') return this.#size?.adjust(stepBytes);
     // The room of a store that has stopped is for the records in its WAL.
     if (isDiskFull(failure)) await this.#size?.shrink();
-    else if (failure === undefined || failure.code === 'ERR_MILLRACE_CLOSED') await this.#size?.adjust(stepBytes);
   }
 
   async #commit<T>(call: () => Promise<T>, { bytes, runs }: Flushed): Promise<T> {

@@ -13,6 +13,8 @@ const ROOMY_BYTES: number = 1024 * MIB;
 const ROOMY_SHARE: number = 1 / 8;
 /** What a run takes in a segment and in the manifest, however few bytes its records have. */
 const RUN_BYTES = 256;
+/** Growth leaves room for the next flush, and as much again up to this. */
+const SPARE_BYTES_MAX: number = 16 * MIB;
 
 type Sized = Pick<ObjectDescription, 'bytes' | 'liveRuns' | 'generation'>;
 
@@ -20,7 +22,7 @@ export class ReserveSize {
   readonly #reserve: Reserve;
   readonly #coordinator: Coordinator;
   #wantedBytes = RESERVE_BYTES;
-  /** The largest flushed segment. Growth leaves room for two more. */
+  /** The largest flushed segment. */
   #flushBytes = MIB;
   /** The size of the store when its objects were last listed. */
   #listedBytes = 0;
@@ -57,7 +59,7 @@ export class ReserveSize {
   }
 
   #grow(bytes: number): Promise<void> {
-    return this.#reserve.growTo(bytes, 2 * this.#flushBytes);
+    return this.#reserve.growTo(bytes, this.#flushBytes + Math.min(this.#flushBytes, SPARE_BYTES_MAX));
   }
 
   #isRoomy(): boolean {
