@@ -96,7 +96,7 @@ describe('PostgreSQL coordinator beside a frozen one', { skip }, () => {
     const holder = await server.connect();
     await holder.query(`BEGIN; SELECT FROM ${schema}.streams FOR UPDATE`);
     proxy.plan(({ text }) => (text.startsWith('ROLLBACK') ? 'freezeBefore' : 'pass'));
-    for (let count = 0; count < 3; count += 1) victim.trim(streamId, 0).catch(() => undefined);
+    for (let count = 0; count < 3; count += 1) victim.storeOffsets(streamId, new Map()).catch(() => undefined);
     const aborted = `SELECT FROM pg_stat_activity WHERE application_name = $1 AND state LIKE '%(aborted)'`;
     await until('the end of all waits', async () => (await server.query(aborted, [schema])).length === 3);
     await holder.end();
