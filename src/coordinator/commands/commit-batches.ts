@@ -3,7 +3,7 @@
  * the runs, for each batch the reason of its refusal from 1 (0: applied), the refused part, and each part's high
  * watermark.
  */
-import { atOnce, mapped, type Sliced, visit } from '../../base/slices.ts';
+import { mapped, type Sliced, visit } from '../../base/slices.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { type BatchAnswer, type BatchPart, REFUSAL_REASONS } from '../batches.ts';
 import type { BatchCommit, BatchCommitAnswer } from '../coordinator.ts';
@@ -15,10 +15,6 @@ import { checkContent, checkInteger, checkTrackingReference } from './checks.ts'
 import { replayedAnswer } from './commit-object.ts';
 import { conflict, decide, type Decision } from './decision.ts';
 import { checkReserved, checkSameContent } from './object-commands.ts';
-
-export function commitBatches(state: State, commit: BatchCommit): Decision<BatchCommitAnswer> {
-  return atOnce(commitBatchesSliced(state, commit));
-}
 
 export function* commitBatchesSliced(state: State, commit: BatchCommit): Sliced<Decision<BatchCommitAnswer>> {
   const { key, bytes, checksum } = commit;
