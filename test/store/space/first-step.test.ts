@@ -22,7 +22,9 @@ class Machine extends SmallDisk {
 
 /** The merges that follow the freeing jobs may not fit. */
 function compact(store: Store): Promise<unknown> {
-  return store.compact().catch((error: { code: string }) => assert.equal(error.code, 'ERR_MILLRACE_DISK_FULL'));
+  return store
+    .compact()
+    .catch((error: unknown) => assert.equal((error as { code: string }).code, 'ERR_MILLRACE_DISK_FULL'));
 }
 
 async function writeShared(store: Store, segments = 2): Promise<void> {
