@@ -1,10 +1,11 @@
 /** The indexes behind timers: they find what a walk would, and visit only streams that change. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { atOnce } from '../../src/base/slices.ts';
 import fc from 'fast-check';
 import { apply } from '../../src/coordinator/state/apply.ts';
 import { State } from '../../src/coordinator/state/state.ts';
-import { indexBy, StreamIndex, type StreamKey } from '../../src/coordinator/state/stream-index.ts';
+import { buildIndex, StreamIndex, type StreamKey } from '../../src/coordinator/state/stream-index.ts';
 import { STREAM_CONFIG_DEFAULT } from '../../src/record/stream-config.ts';
 
 test('an index answers as a map of the same keys does', () => {
@@ -39,11 +40,11 @@ test('once an index is built, it visits only the streams of an event', () => {
     visited.push(stream.streamId);
     return stream.config.deletionDeadline ?? Infinity;
   };
-  assert.equal(indexBy(state, deadline).least(), 50);
+  assert.equal(atOnce(buildIndex(state, deadline)).least(), 50);
   visited.length = 0;
   apply(state, { type: 'streamConfigured', streamId: 700, config: { ...config, deletionDeadline: 5 } });
-  assert.deepEqual([...indexBy(state, deadline).below(50)], [700]);
+  assert.deepEqual([...atOnce(buildIndex(state, deadline)).below(50)], [700]);
   apply(state, { type: 'streamDeleted', streamId: 700 });
-  assert.equal(indexBy(state, deadline).least(), 50);
+  assert.equal(atOnce(buildIndex(state, deadline)).least(), 50);
   assert.deepEqual(visited, [700]);
 });

@@ -22,7 +22,7 @@ const UNREPAIRED = 16;
 export async function everyTarget(): Promise<Target[]> {
   await loadChecksum();
   const [chunks, segments] = segmentTargets();
-  const files = [segments, ...(await logTargets()), ...manifestTargets()];
+  const files = [segments, ...(await logTargets()), ...(await manifestTargets())];
   return [...RECORD_TARGETS, chunks, ...files, ...dumpTargets(files), nameTarget, httpTarget()];
 }
 

@@ -12,9 +12,10 @@ import {
   blockBytes,
   blockSeed,
 } from '../../src/coordinator/manifest/format.ts';
+import { commitRuns, makeStream, mergedOutput, reserveKey, sampleRun } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { goldenDisk, goldenFile, ROOT } from '../bits/golden-files.ts';
-import { dump } from '../coordinator/fixture.ts';
+import { CLOSE_MARK_PATH, dump, openOver, pathOf } from '../coordinator/fixture.ts';
 import { type Field, fieldsAt } from './edits.ts';
 import { decodedAsync, type Target } from './target.ts';
 
@@ -92,6 +93,37 @@ function manifestTarget(name: string): Target {
   };
 }
 
-export function manifestTargets(): Target[] {
-  return NAMES.map(manifestTarget);
+/** A log that ends with the commit of a range of streams. */
+async function rangeTarget(): Promise<Target> {
+  const written = new SimulatedDisk({ directories: [ROOT] });
+  const writer = await openOver(written);
+  for (const name of ['a', 'b']) await makeStream(writer, name, { deletionDeadline: 9 });
+  const inputKeys: string[] = [];
+  for (const offset of [0, 5])
+    inputKeys.push(await commitRuns(writer, [sampleRun(1, offset, 5), sampleRun(2, offset, 5)]));
+  const range = { from: 1, to: 2 };
+  const job = (await writer.claimJob('worker', { kind: 'merge', inputKeys, hints: {}, range }, 1_000))!;
+  await writer.commitJob({ ...job, outputs: [mergedOutput(job, await reserveKey(writer))], dropped: [], range });
+  await writer.close();
+  written.removeSync(CLOSE_MARK_PATH);
+  const [disk, log] = [written.snapshot(), written.contentOf(pathOf(1, 'log')).slice()];
+  return {
+    name: 'manifest log with a range',
+    samples: [log],
+    fieldsOf: manifestFields,
+    repair: (bytes) => void chain(bytes, viewOf(log).getBigUint64(BLOCK_FIELD.previous, true)),
+    run: async (bytes) => {
+      const fileSystem = new SimulatedDisk(disk.options, disk);
+      fileSystem.put(pathOf(1, 'log'), bytes);
+      await decodedAsync(async () => {
+        const coordinator = await openOver(fileSystem);
+        await dump(coordinator);
+        await coordinator.close();
+      });
+    },
+  };
+}
+
+export async function manifestTargets(): Promise<Target[]> {
+  return [...NAMES.map(manifestTarget), await rangeTarget()];
 }

@@ -1,6 +1,7 @@
 /** A memtable indexes frames in batches, which no caller can observe. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { Memtable } from '../../src/memtable/memtable.ts';
 import { allocateRing } from '../../src/ring/geometry.ts';
 import { LogPositions } from '../../src/ring/log-positions.ts';
@@ -39,4 +40,20 @@ it('frames that were never looked up do not return after they are dropped', () =
   const deleted = filled(20);
   deleted.dropStream(1);
   assert.equal(deleted.firstOffset(1), undefined);
+});
+
+it('a filling of many streams is gone at once, and its sweep leaves later frames alone', async () => {
+  const streams = 30_000;
+  const positions = new LogPositions(SMALL_RING, 0);
+  positions.endFilling(SMALL_RING.slotBytes);
+  const memtable = new Memtable(allocateRing(SMALL_RING), positions);
+  for (let streamId = 1; streamId <= streams; streamId += 1) memtable.add(streamId, 0, 0);
+  memtable.add(streams, 1, positions.of(1, 0));
+  memtable.dropThrough(0);
+  memtable.add(streams - 1, 1, positions.of(1, 64));
+  for (let turn = 0; turn < 8; turn += 1) {
+    const firsts = [streams, streams - 1, streams - 2].map((streamId) => memtable.firstOffset(streamId));
+    assert.deepEqual([firsts, memtable.streamCount], [[1, 1, undefined], 2]);
+    await setImmediate();
+  }
 });

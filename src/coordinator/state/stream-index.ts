@@ -2,7 +2,7 @@
  * Finds the streams whose time has come without visiting the others. An index is built in one pass when it is first
  * asked for, and follows the events from then on.
  */
-import { atOnce, type Sliced, visit } from '../../base/slices.ts';
+import { type Sliced, visit } from '../../base/slices.ts';
 import type { StreamRow } from './rows.ts';
 
 /** What an index orders by; `Infinity` leaves the stream out. Only an event of the stream may change it. */
@@ -79,15 +79,6 @@ export class StreamIndex {
 }
 
 /** `keyed`: the only streams that can have a key. Default all. */
-export function indexBy<State extends Indexed>(
-  state: State,
-  keyOf: StreamKey<State>,
-  keyed?: Iterable<StreamRow>,
-): StreamIndex {
-  return state.indexes.get(keyOf) ?? atOnce(buildIndex(state, keyOf, keyed));
-}
-
-/** Makes sure that `indexBy` has nothing to build. */
 export function* buildIndex<State extends Indexed>(
   state: State,
   keyOf: StreamKey<State>,
