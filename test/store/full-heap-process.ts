@@ -17,7 +17,7 @@ async function each(count: number, work: (index: number) => Promise<unknown>): P
 
 if (step === 'fill') {
   const held: Stream[] = [];
-  await each(Math.floor(oldSpaceBytes() / 2 / heapBytesOf(nameOf(0))), async (index) => {
+  await each(Math.floor(oldSpaceBytes() / 2 / heapBytesOf(nameOf(0))) - 1, async (index) => {
     try {
       held.push(await store.stream(nameOf(index)));
     } catch (error) {
@@ -25,7 +25,8 @@ if (step === 'fill') {
     }
   });
   await each(held.length, (index) => held[index]!.append('x'));
-  await store.flush();
+  // A change beside the flush makes the backup load a second copy of the streams, for which there is no room.
+  await Promise.all([store.backup(target), store.stream(nameOf(0), { metadata: { changed: true } })]);
   // One frame each, which stay in the WAL.
   const unflushed = 400_000;
   await each(unflushed, (index) => held[index % 4_000]!.append('x'));

@@ -108,7 +108,9 @@ async function loadGeneration(
   const snapshotHandle = await fileSystem.open(snapshotPath, { access: 'read' });
   const window = new FileWindow(snapshotHandle, snapshotHandle.sizeSync());
   const identity = identityOf(place, BLOCK_KIND.snapshot, fileNumber);
-  const { state, end } = await readSnapshot(window, identity, 0, place.heapBytes).finally(() => snapshotHandle.close());
+  const { state, end } = await readSnapshot(window, identity, 0, place.heapBytes, place.whileLoading).finally(() =>
+    snapshotHandle.close(),
+  );
   if (end.previous !== previous) throw corrupt(snapshotPath, 0, 'it is not the snapshot that CURRENT names');
   // Before the log: a store that is closed meanwhile has reached further by then.
   const mark = await readCloseMark(place, fileNumber);

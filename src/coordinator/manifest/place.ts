@@ -8,4 +8,6 @@ export interface ManifestPlace {
   readonly storeId: Uint8Array;
   /** The size of the heap that its state is loaded into. Default that of this thread. */
   readonly heapBytes?: number | undefined;
+  /** Called again and again while the state is loaded. What it throws ends the loading. */
+  readonly whileLoading?: (() => void) | undefined;
 }

@@ -17,14 +17,15 @@ export interface LoadedSnapshot {
   readonly end: ChainEnd;
 }
 
-/** `position`: where it begins in its file. `heapBytes`: see `State`. */
+/** `position`: where it begins in its file. `heapBytes` and `grown`: see `State`. */
 export async function readSnapshot(
   window: FileWindow,
   identity: FileIdentity,
   position = 0,
   heapBytes: number = oldSpaceBytes(),
+  grown?: () => void,
 ): Promise<LoadedSnapshot> {
-  const { result: state, end } = await readRows(window, identity, position, new StateLoader(heapBytes));
+  const { result: state, end } = await readRows(window, identity, position, new StateLoader(heapBytes, grown));
   return { state, end };
 }
 

@@ -23,8 +23,8 @@ export class StateLoader {
   #rows = 0;
   #ended = false;
 
-  constructor(heapBytes: number) {
-    this.#state = new State(heapBytes);
+  constructor(heapBytes: number, grown?: () => void) {
+    this.#state = new State(heapBytes, grown);
   }
 
   add(row: SnapshotRow): void {

@@ -17,6 +17,8 @@ import { SharedConfigs } from './shared-config.ts';
 import { checkRoomToLoad, heapBytesOf, metadataHeapBytes } from './stream-limit.ts';
 import { StreamTable } from './stream-table.ts';
 
+const GROWTH_STREAMS: number = 4096;
+
 export class State {
   /** The coordinator's time; never less than before. It counts from 1, since rows say 0 for "never". */
   now = 1;
@@ -62,13 +64,18 @@ export class State {
   /** What the streams count against `heapBytes`. */
   catalogueBytes = 0;
   readonly heapBytes: number;
+  readonly #grown: (() => void) | undefined;
   readonly #configs: SharedConfigs = new SharedConfigs();
   readonly #runLists: NumberPool = new NumberPool();
   #names: NameIndex | undefined;
   #sorting: Sliced<void> | undefined;
 
-  /** `heapBytes`: the size of the heap that it lives in, which limits the number of streams. */
-  constructor(heapBytes: number = Infinity) {
+  /**
+   * `heapBytes`: the size of the heap that it lives in, which limits the number of streams.
+   * `grown` is called after every few thousand streams.
+   */
+  constructor(heapBytes: number = Infinity, grown?: () => void) {
+    this.#grown = grown;
     this.heapBytes = heapBytes;
   }
 
@@ -96,6 +103,7 @@ export class State {
     if (isConfigured(config)) this.configured.add(stream);
     this.catalogueBytes += heapBytesOf(name);
     checkRoomToLoad(this);
+    if (this.streams.size % GROWTH_STREAMS === 0) this.#grown?.();
     return stream;
   }
 
