@@ -27,10 +27,12 @@ if (step === 'fill') {
   await each(held.length, (index) => held[index]!.append('x'));
   // A change beside the flush makes the backup load a second copy of the streams, for which there is no room.
   await Promise.all([store.backup(target), store.stream(nameOf(0), { metadata: { changed: true } })]);
+  const flushed = held.length;
+  held.length = 4_000;
   // One frame each, which stay in the WAL.
   const unflushed = 400_000;
-  await each(unflushed, (index) => held[index % 4_000]!.append('x'));
-  writeSync(1, String(held.length + unflushed));
+  await each(unflushed, (index) => held[index % held.length]!.append('x'));
+  writeSync(1, String(flushed + unflushed));
   process.kill(process.pid, 'SIGKILL');
 }
 await store.backup(target);

@@ -10,8 +10,8 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
   {
     name: 'commit of a job without its coverage check',
     file: `${COMMANDS}/commit-job.ts`,
-    source: `  parents.checkCoverage();`,
-    replacement: '',
+    source: `const leavesRuns = parents.checkCoverage();`,
+    replacement: `const leavesRuns = true;`,
     breaks: 'a job that does not account for a live run of its inputs changes nothing',
     caughtBy: test(CONTRACT, 'a commit that leaves out a run is a conflict and changes nothing'),
   },
@@ -70,7 +70,7 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
   {
     name: 'repeated commit not recognised',
     file: `${COMMANDS}/commit-object.ts`,
-    source: `if (found !== undefined && found.committedAt > 0) return decide(storedAnswer(found, commit));`,
+    source: `if (found !== undefined && found.committedAt > 0) return decide(yield* storedAnswer(found, commit));`,
     replacement: '',
     breaks: 'a commit whose answer was lost is asked again, and takes effect once',
     caughtBy: test(
