@@ -62,6 +62,7 @@ export const SUITES = {
     'store/recovery/salvage.',
     'store/released-streams.',
     'store/shared',
+    'store/space/first-step.',
     'store/threads/worker-death.',
     'store/wal-compression.',
     'store/wal-trims.',

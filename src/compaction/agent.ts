@@ -56,7 +56,7 @@ export interface CompactRequest {
   readonly stream?: string;
   /** Ignore ages and ratios. Default false. */
   readonly force?: boolean;
-  /** Ends the work between two steps of a job or two rounds of jobs, with `ERR_MILLRACE_ABORTED`. What was committed stays. */
+  /** Ends the work between two steps or rounds of jobs, with `ERR_MILLRACE_ABORTED`. What was committed stays. */
   readonly signal?: AbortSignal;
 }
 

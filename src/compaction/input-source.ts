@@ -141,7 +141,7 @@ export class InputSource implements SegmentSource {
   }
 
   /** As `read`, if the bytes are in the window at hand. */
-  readNow(position: number, length: number): Uint8Array | undefined {
+  atHand(position: number, length: number): Uint8Array | undefined {
     const window = this.#window;
     const at = position - (window?.position ?? Infinity);
     if (window === undefined || at < 0 || at + length > window.bytes.length) return undefined;

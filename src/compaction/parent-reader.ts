@@ -132,7 +132,7 @@ export class ParentReader {
    */
   #onlyChunk(parent: LayoutParent, streamId: number): StoredChunk | undefined {
     const { objectKey, byteOffset: position, byteLength, firstOffset: base } = parent;
-    const bytes = parent.chunks === 1 ? this.#windows.get(objectKey)?.readNow(position, byteLength) : undefined;
+    const bytes = parent.chunks === 1 ? this.#windows.get(objectKey)?.atHand(position, byteLength) : undefined;
     if (bytes === undefined) return undefined;
     this.checkCancelled();
     const keyHash = required(this.#keyHashes.get(objectKey), 'parents are runs of the inputs');
