@@ -131,7 +131,7 @@ test('one trim reads the cut runs of its block, and one snapshot the tracking of
   assert.equal(cost.runs, 256);
   await world.append({ streamId: 300, tracking: TRACKING, snapshot: true });
   assert.ok((await load(true))[0]!.supersededBytes > 200);
-  assert.ok(cost.runs < 256 + 8, `${cost.runs} runs`);
+  assert.ok(cost.runs < 256 + 8);
 });
 
 test('after any history, a view has the deadlines and the superseded tracking of a fresh one', async () => {
