@@ -194,7 +194,7 @@ class KilledLane {
       const stored = [inFile.position, inFile.position + BLOCK_HEADER_BYTES + inFile.payloadBytes] as const;
       const end = position + BLOCK_HEADER_BYTES + payloadBytes;
       const base = slotBase(geometry, slotSequence);
-      const inside = frames.filter(({ at }) => at >= base + position && at < base + end);
+      const inside = [...frames].filter(({ at }) => at >= base + position && at < base + end);
       const texts = inside.map(({ at, header }) => this.#textOf(at, header.frameBytes));
       return { slotIndex, position, end, stored, writeStart, frames: texts };
     });

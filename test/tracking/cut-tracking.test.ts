@@ -9,7 +9,8 @@ import { readFrameHeader } from '../../src/record/frame-reader.ts';
 import { decodeTracking, TRACKING_ENTRY, type TrackingEntry } from '../../src/record/tracking-format.ts';
 import { snapshotsOfCuts } from '../../src/tracking/cut-tracking.ts';
 import { SegmentAccess } from '../../src/read/segment-access.ts';
-import type { RecoveredFrame, RecoveredLane } from '../../src/wal/recovery.ts';
+import type { RecoveredFrame } from '../../src/wal/recovered-frames.ts';
+import type { RecoveredLane } from '../../src/wal/recovery.ts';
 import { FrameLog } from '../support/frame-log.ts';
 
 const STREAM = 1;

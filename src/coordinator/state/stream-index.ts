@@ -60,7 +60,7 @@ export class StreamIndex {
   }
 
   /** The ids whose key is below `bound`, ascending. */
-  *below(bound: number): Generator<number> {
+  *below(bound: number): Iterable<number> {
     const found: [number, Block][] = [];
     for (const entry of this.#blocks) if (entry[1].least < bound) found.push(entry);
     for (const [firstId, block] of found.sort(([left], [right]) => left - right)) {
