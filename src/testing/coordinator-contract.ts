@@ -16,6 +16,7 @@ import { objects } from './coordinator/objects.ts';
 import { references } from './coordinator/references.ts';
 import { retention } from './coordinator/retention.ts';
 import { runs } from './coordinator/runs.ts';
+import { steps } from './coordinator/steps.ts';
 import { streams } from './coordinator/streams.ts';
 import { tracking } from './coordinator/tracking.ts';
 import { truncation } from './coordinator/truncation.ts';
@@ -50,6 +51,7 @@ export function coordinatorContract(name: string, open: OpenCoordinator, functio
     describe('retention', () => retention(bench, functions));
     describe('truncation', () => truncation(bench, functions));
     describe('jobs', () => jobs(bench, functions));
+    describe('steps', () => steps(bench, functions));
     describe('deletion', () => deletion(bench, functions));
     describe('histories', () => histories(open, functions));
   });
