@@ -46,7 +46,7 @@ function manifestVersions(dir: string, names: RegExp = /^(manifest|backups)\//):
 
 function formatVersion(dir: string): number {
   const manifestVersion = Math.max(...manifestVersions(dir));
-  if (manifestVersion === 6) return 6;
+  if (manifestVersion >= 6) return manifestVersion;
   if (filesBelow(dir).includes('OWNER')) return 5;
   const slots = filesBelow(dir).filter((file) => file.endsWith('.wal'));
   if (slots.some((file) => readSlotHeader(viewOf(readBytes(join(dir, file)))).version > 1)) return 4;
@@ -140,6 +140,22 @@ suite('golden stores', () => {
       return bytes.readUInt16LE(bytes.length - TAIL_BYTES + TAIL_FIELD.version);
     });
     assert.deepEqual(versions, [1, 2]);
+  });
+
+  test('of version 7 finish their merge, and have backups that need no such version', async (t) => {
+    const [dir, backup] = [scratch(t, 'stepped'), scratch(t, 'backup')];
+    copyGolden('stepped', dir, 7);
+    const inputs = filesBelow(join(dir, 'objects')).slice(0, -1);
+    assert.equal(inputs.length, 2);
+    const store = await open({ dir, compaction: { deleteGrace: 0 } });
+    store.pauseCompaction();
+    await store.backup(backup);
+    await store.compact({ force: true });
+    await store.close();
+    assert.ok(filesBelow(join(dir, 'objects')).every((file) => !inputs.includes(file)));
+    assert.equal(formatVersion(backup), 1);
+    await assertHolds('stepped', dir, goldenContent('stepped', 7));
+    await assertHolds('backup', backup, goldenContent('stepped', 7));
   });
 
   test('are small enough to have every bit changed', () => {

@@ -18,6 +18,7 @@ import {
   makeRefusedBatch,
 } from './event-recipes.ts';
 import { makeGrowing } from './growing-recipe.ts';
+import { makeStepped } from './stepped-recipe.ts';
 
 /** Far from any age at which something happens by itself. */
 const NEVER = 3_600_000;
@@ -235,6 +236,7 @@ export const RECIPES: readonly Recipe[] = [
   { name: 'metadata', version: 6, holds: 'stream metadata in a snapshot and a log', make: makeMetadata },
   { name: 'diskless', version: 6, holds: 'a store without a WAL that refused a batch', make: makeRefusedBatch },
   { name: 'backup', version: 6, holds: 'a backup with headers and metadata', make: makeBackup },
+  { name: 'stepped', version: 7, holds: 'a store that was closed between two steps of a merge', make: makeStepped },
 ];
 
 /** A location that is named is claimed, even in the store's directory, where the fixture keeps it. */
