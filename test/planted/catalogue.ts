@@ -14,6 +14,7 @@ import { RESERVE_BUGS } from './bugs/reserve.ts';
 import { RING_BUGS } from './bugs/ring.ts';
 import { SEGMENT_BUGS } from './bugs/segment.ts';
 import { SLOT_FILE_BUGS } from './bugs/slot-files.ts';
+import { STEP_BUGS } from './bugs/steps.ts';
 import { STORE_BUGS } from './bugs/store.ts';
 import { WAL_BUGS } from './bugs/wal.ts';
 
@@ -26,6 +27,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...SEGMENT_BUGS,
   ...COORDINATOR_BUGS,
   ...COMPACTION_BUGS,
+  ...STEP_BUGS,
   ...OBJECT_BUGS,
   ...STORE_BUGS,
   ...OWNERSHIP_BUGS,
