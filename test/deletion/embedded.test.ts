@@ -1,7 +1,10 @@
 /** Deleted means gone and disk use stays bounded, over random histories with the embedded coordinator. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { assertReached, stepsDuring } from '../support/job-steps.ts';
+import { SEED } from '../support/seed.ts';
 import { futureRecordTests } from './future-records.ts';
+import { steppedHistory } from './history.ts';
 import { checkHistories, playHistory } from './run.ts';
 
 test('with a WAL, any history erases what is overdue, keeps what is live, frees space and rests', async () => {
@@ -12,6 +15,12 @@ test('with a WAL, any history erases what is overdue, keeps what is live, frees 
 
 test('without a WAL, any history erases what is overdue, keeps what is live, frees space and rests', async () => {
   await checkHistories(12, (history) => playHistory(history, { hasWal: false }));
+});
+
+test('the same holds when jobs run in small steps and are interrupted', async (t) => {
+  const reached = stepsDuring(t);
+  await checkHistories(10, (history) => playHistory(history, { hasWal: true }), steppedHistory);
+  if (SEED === 1) assertReached(reached);
 });
 
 for (const hasWal of [true, false]) {

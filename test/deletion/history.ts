@@ -35,8 +35,15 @@ interface ToggleClock {
 export type Step =
   | Change
   | { readonly do: 'compact'; readonly force: boolean }
-  /** Makes the change while a job waits, before or after it writes its outputs. */
-  | { readonly do: 'interrupt'; readonly at: 'start' | 'end'; readonly change: Change | ToggleClock }
+  /** Makes the change while a job waits, before or after it writes its outputs. `skips` steps run first. */
+  | {
+      readonly do: 'interrupt';
+      readonly at: 'start' | 'end';
+      readonly change: Change | ToggleClock;
+      readonly skips?: number;
+    }
+  /** Ends a forced compaction after that many steps. */
+  | { readonly do: 'abort'; readonly steps: number }
   /** Dies after that many disk changes of a flush and a forced compaction. `power` seeds a power loss; 0 for a kill. */
   | { readonly do: 'crash'; readonly changes: number; readonly power: number }
   | { readonly do: 'reopen'; readonly downtime: number; readonly togglesClock: boolean }
@@ -50,6 +57,8 @@ export interface History {
   readonly flushesLate: boolean;
   /** Of the WAL: each process takes the next, in a circle. Default `'auto'`, which never compresses here. */
   readonly compression?: readonly WalCompression[];
+  /** Jobs have small limits, and outputs of this size. Default: both are as in production. */
+  readonly smallJobs?: { readonly targetBytes: number };
   /** What a stream is created with. */
   readonly streams: Readonly<Record<Name, StreamOptions>>;
   readonly steps: readonly Step[];
@@ -105,7 +114,7 @@ const step = weighted<Step>(
   [1, toggleClock],
 );
 
-export const anyHistory: fc.Arbitrary<History> = record<Required<History>>({
+export const anyHistory: fc.Arbitrary<History> = record<Required<Omit<History, 'smallJobs'>>>({
   by: oneOf('compact', 'background'),
   flushesLate: fc.boolean(),
   compression: oneOf<WalCompression[][]>(['auto'], ['auto'], ['always'], ['always', 'never', 'always']),
@@ -115,3 +124,34 @@ export const anyHistory: fc.Arbitrary<History> = record<Required<History>>({
     .tuple(fc.array(append, { maxLength: 8 }), fc.array(step, { maxLength: 40, size: 'max' }))
     .map((parts) => parts.flat()),
 });
+
+const wideBatch = record({
+  count: oneOf(2, 5, 12),
+  bytes: oneOf(16, 0, 1_000, 3_000),
+  key: fc.nat(30),
+  skew: oneOf(0),
+});
+const flushOfAll = wideBatch.map((keyed): Step[] => [
+  ...NAMES.map((stream): Step => ({
+    do: 'append',
+    stream,
+    batches: [stream === 'keyed' ? keyed : { ...keyed, bytes: 16 }],
+  })),
+  { do: 'flush' },
+]);
+const compaction = weighted<Step>(
+  [2, record({ do: oneOf('compact'), force: fc.boolean() })],
+  [3, record({ do: oneOf('abort'), steps: oneOf(1, 2, 3, 5) })],
+  [2, record({ do: oneOf('interrupt'), at: oneOf('start', 'end'), change, skips: fc.nat(5) })],
+  [1, record({ do: oneOf('crash'), changes: fc.integer({ min: 10, max: 80 }), power: fc.nat(3) })],
+);
+const round = fc.tuple(
+  fc.array(flushOfAll, { minLength: 1, maxLength: 4 }),
+  compaction,
+  fc.array(step, { maxLength: 5 }),
+);
+
+/** Rounds of flushes, a compaction in small steps that is often interrupted, and any other steps. */
+export const steppedHistory: fc.Arbitrary<History> = fc
+  .tuple(anyHistory, oneOf(16_384, 16_384, 1_048_576), fc.array(round, { minLength: 2, maxLength: 5 }))
+  .map(([history, targetBytes, rounds]) => ({ ...history, smallJobs: { targetBytes }, steps: rounds.flat(3) }));

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { SeededRandom } from '../../src/base/random.ts';
+import type { JobLimits } from '../../src/compaction/job-limits.ts';
 import type { OpenOptions, Store } from '../../src/index.ts';
 import type { JobPool } from '../../src/store/config/environment.ts';
 import {
@@ -52,11 +53,11 @@ export class Machine {
     return START + this.time.monotonic();
   }
 
-  open(options: Partial<OpenOptions>): Promise<Store> {
+  open(options: Partial<OpenOptions>, jobLimits?: Partial<JobLimits>): Promise<Store> {
     const { time, disk } = this;
     const environment = new SimulatedEnvironment({ fileSystem: disk, time, seed: (this.#processes += 1) });
     const pool = this.#watch(environment.makePool());
-    environment.makePool = () => pool;
+    Object.assign(environment, { makePool: () => pool, jobLimits });
     const network = new UnreliableService(environment.random, {});
     const call = network.call.bind(network);
     network.call = (effect) => this.#track(call(effect));

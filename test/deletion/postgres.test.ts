@@ -4,7 +4,10 @@ import { COORDINATOR_TIMES_DEFAULT } from '../../src/coordinator/coordinator.ts'
 import type { OpenedCoordinator } from '../../src/testing/index.ts';
 import { openForContract } from '../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
+import { assertReached, stepsDuring } from '../support/job-steps.ts';
+import { SEED } from '../support/seed.ts';
 import { futureRecordTests } from './future-records.ts';
+import { steppedHistory } from './history.ts';
 import type { Connect } from './machine.ts';
 import { checkHistories, playHistory } from './run.ts';
 
@@ -32,4 +35,20 @@ test('on PostgreSQL, any history erases what is overdue, keeps what is live, fre
   t.after(() => server.stop());
   await checkHistories(8, (history) => playOn(server, (connect) => playHistory(history, { hasWal: false, connect })));
   for (const [name, play] of futureRecordTests(false)) await t.test(name, () => playOn(server, play));
+});
+
+test('on PostgreSQL, the same holds when jobs run in small steps and are interrupted', async (t) => {
+  if ('missing' in postgres) {
+    t.skip(postgres.missing);
+    return;
+  }
+  const server = await PostgresServer.start(postgres.bin);
+  t.after(() => server.stop());
+  const reached = stepsDuring(t);
+  await checkHistories(
+    3,
+    (history) => playOn(server, (connect) => playHistory(history, { hasWal: false, connect })),
+    steppedHistory,
+  );
+  if (SEED === 1) assertReached(reached);
 });

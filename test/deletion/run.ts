@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import type { CompactRequest } from '../../src/compaction/agent.ts';
 import { SEED } from '../support/seed.ts';
+import { coded } from '../support/test-store.ts';
 import { anyHistory, DAY, type History, HOUR, MINUTE, type Step, YEAR } from './history.ts';
 import { CATCH_UP, type Connect, DIRECTORY, Machine } from './machine.ts';
 import { checkErased, checkSpace, checkStored, MARKER } from './oracle.ts';
@@ -26,10 +27,14 @@ export interface Backend {
 }
 
 /** Tries random histories, five times as many with a seed other than the gate's. Prints a failing one, shrunk. */
-export async function checkHistories(count: number, play: (history: History) => Promise<unknown>): Promise<void> {
+export async function checkHistories(
+  count: number,
+  play: (history: History) => Promise<unknown>,
+  histories: fc.Arbitrary<History> = anyHistory,
+): Promise<void> {
   // Shrinking has a budget, or a failure would end in the runner's timeout instead of a report.
   let attemptsLeft = Infinity;
-  const property = fc.asyncProperty(anyHistory, async (history) => {
+  const property = fc.asyncProperty(histories, async (history) => {
     if ((attemptsLeft -= 1) < 0) return;
     try {
       await play(history);
@@ -93,6 +98,7 @@ class Run {
   async #take(step: Step): Promise<void> {
     if (step.do === 'compact') await this.#compact(step.force);
     else if (step.do === 'interrupt') await this.#interrupt(step);
+    else if (step.do === 'abort') await this.#abort(step.steps);
     else if (step.do === 'crash') await this.#crash(step);
     else if (step.do === 'reopen') await this.#reopen(step);
     else if (step.do === 'toggleClock') await this.#jump();
@@ -138,13 +144,26 @@ class Run {
     await this.#open();
   }
 
-  async #interrupt({ at, change }: Extract<Step, { do: 'interrupt' }>): Promise<void> {
+  async #abort(steps: number): Promise<void> {
+    const machine = this.#machine;
+    const abort = new AbortController();
+    let left = steps;
+    machine.onJob = (point): undefined => {
+      if (point === 'end' && (left -= 1) === 0) abort.abort();
+    };
+    const compacting = this.#subject.store.compact({ force: true, signal: abort.signal });
+    await machine.finish(compacting.catch(coded('ERR_MILLRACE_ABORTED')));
+    machine.onJob = undefined;
+  }
+
+  async #interrupt({ at, change, skips = 0 }: Extract<Step, { do: 'interrupt' }>): Promise<void> {
     const machine = this.#machine;
     await machine.finish(this.#subject.store.flush());
     let resume = (): void => undefined;
     const resumed = new Promise<void>((resolve) => (resume = resolve));
+    let left = skips;
     const reached = new Promise((resolve) => {
-      machine.onJob = (point) => (point === at ? (resolve(undefined), resumed) : undefined);
+      machine.onJob = (point) => (point === at && (left -= 1) < 0 ? (resolve(undefined), resumed) : undefined);
     });
     const compacting = this.#subject.store.compact({ force: true });
     await machine.finish(Promise.race([reached, compacting]));

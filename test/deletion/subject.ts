@@ -1,6 +1,7 @@
 /** A store and its model, changed together. */
 import { SeededRandom } from '../../src/base/random.ts';
 import type { OpenOptions, Store, Stream, StreamOptions } from '../../src/index.ts';
+import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
 import { collect } from '../support/test-store.ts';
 import type { Batch, Change, History, Name } from './history.ts';
 import type { Machine } from './machine.ts';
@@ -37,10 +38,11 @@ export class Subject {
     const isManual = this.#history.by === 'compact';
     this.#opened.clear();
     const { wal } = this.#options;
-    const { compression: modes = [] } = this.#history;
+    const { compression: modes = [], smallJobs } = this.#history;
     const compression = modes[this.#opens++ % modes.length] ?? 'auto';
     const options = { ...this.#options, wal: typeof wal === 'object' && { ...wal, compression } };
-    this.store = await this.#machine.open({ ...options, ...(isManual && { compaction: { deleteGrace: 0 } }) });
+    const compaction = { ...smallJobs, ...(isManual && { deleteGrace: 0 }) };
+    this.store = await this.#machine.open({ ...options, compaction }, smallJobs && SMALL_JOB_LIMITS);
     if (isManual) this.store.pauseCompaction();
     // Size retention removes whole runs, so only the store can say when a record dies of it.
     this.store.on('trim', ({ stream, firstOffset }) => this.#retained(stream, firstOffset));

@@ -11,6 +11,7 @@ import { NO_FAULT, runFaultCase } from './disk-errors.ts';
 import { type Counts, explore, newCounts } from './explore.ts';
 import { runSharedCase } from './shared.ts';
 import type { Mode } from './steps.ts';
+import { assertReached, stepsDuring } from '../support/job-steps.ts';
 import type { Fate } from '../support/ledger.ts';
 import { SEED } from '../support/seed.ts';
 
@@ -124,6 +125,17 @@ describe('transfers between accounts', () => {
       for (const fate of (await runSharedCase({ seed, steps: 60, rings })).fates) met.add(fate);
     }
     assert.deepEqual(met, new Set(['acknowledged', 'refused', 'unknown']));
+  });
+});
+
+describe('compaction in small steps', () => {
+  before(loadChecksum);
+
+  // If the seed no longer reaches every kind of step, look for one that does.
+  it('keeps all that was acknowledged after every power loss', async (t) => {
+    const [seed, reached] = [63, stepsDuring(t)];
+    await explore({ seed, workload: workloadOf(seed), counts: newCounts(), rings: new RingSupply() });
+    assertReached(reached);
   });
 });
 

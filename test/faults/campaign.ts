@@ -8,7 +8,7 @@ import { RingSupply } from '../../src/testing/simulated-environment.ts';
 import { type FaultPlan, NO_FAULT, runFaultCase } from './disk-errors.ts';
 import { type Counts, explore, type ExploreOptions, newCounts } from './explore.ts';
 import { runSharedCase } from './shared.ts';
-import { drawWorkload, withTransfers, type Workload } from './steps.ts';
+import { drawWorkload, withSmallJobs, withTransfers, type Workload } from './steps.ts';
 
 const STEPS_MIN = 4;
 const STEPS_MAX = 40;
@@ -23,10 +23,11 @@ const SHARED_STEPS = 60;
 /** Milliseconds after which a failure is as small as it gets. */
 const SHRINK_MAX = 60_000;
 
-/** The workload of one seed. One seed in eight has transfers between accounts. */
+/** The workload of one seed. One seed in eight has transfers between accounts, and one has small jobs. */
 export function workloadOf(seed: number): Workload {
   const random = new SeededRandom(seed);
   const workload = drawWorkload(random, STEPS_MIN + random.below(STEPS_MAX - STEPS_MIN));
+  if (seed % 8 === 7) return withSmallJobs(random, workload);
   return seed % 8 === 6 ? withTransfers(random, workload) : workload;
 }
 

@@ -96,13 +96,16 @@ class FaultyCalls {
 
 /** Resolves with how many calls could have failed; rejects with what is wrong. */
 export async function runFaultCase({ seed, workload, plan, rings }: FaultCase): Promise<number> {
-  const { mode, direct, compression, slotBytes } = workload;
+  const { mode, direct, compression, slotBytes, hasSmallJobs } = workload;
   const random = new SeededRandom(seed);
   const time = new SimulatedTime();
   const disk = new SimulatedDisk({ direct, now: () => time.now() });
   const faulty = new FaultyCalls(plan, time);
   disk.onCall = faulty.onCall;
-  const worker = new Worker({ disk, time, mode, compression, slotBytes, seed: random.uint32(), rings }, new Oracle());
+  const worker = new Worker(
+    { disk, time, mode, compression, slotBytes, hasSmallJobs, seed: random.uint32(), rings },
+    new Oracle(),
+  );
   try {
     const isOpen = await attempt(() => worker.open());
     if (isOpen) await work(worker, workload);

@@ -117,12 +117,12 @@ export interface ExploreOptions {
 /** Rejects with what is wrong. */
 export async function explore(options: ExploreOptions): Promise<void> {
   const { workload, seed, counts, rings } = options;
-  const { mode, direct, compression, slotBytes } = workload;
+  const { mode, direct, compression, slotBytes, hasSmallJobs } = workload;
   const random = new SeededRandom(seed);
   const time = new SimulatedTime();
   counts.workloads += 1;
   const begin = (disk: SimulatedDisk, slots: number, oracle: Oracle): Worker => {
-    const common = { time, mode, compression, slotBytes, rings, counts };
+    const common = { time, mode, compression, slotBytes, hasSmallJobs, rings, counts };
     const worker = new Worker({ ...common, disk, seed: random.uint32(), slots }, oracle);
     disk.onCall = options.onCall;
     disk.onStep = ({ operation, path, position }) => {

@@ -67,6 +67,8 @@ export interface Workload {
   /** Of the WAL. Each opening takes one of them. */
   readonly compression: readonly WalCompression[];
   readonly slotBytes: number;
+  /** Compaction has small limits and outputs, and there are more keys. Default false. */
+  readonly hasSmallJobs?: boolean;
 }
 
 export const SLOT_BYTES: number = 64 * 1024;
@@ -106,6 +108,22 @@ export function withTransfers(random: Random, workload: Workload): Workload {
     return { do: 'transfer', ticks, fullRing: !large && random.below(5) === 0, wait: random.below(3) > 0 };
   });
   return { ...workload, steps, slotBytes: large ? LARGE_SLOT_BYTES : SLOT_BYTES };
+}
+
+/** Three rounds of flushes that hold several streams, a compaction in small steps, and a few of the workload's steps. */
+export function withSmallJobs(random: Random, workload: Workload): Workload {
+  const flush = (size: number): Step[] => [
+    ...PLAIN.map((stream): Step => ({ do: 'append', stream, sizes: [20], wait: false })),
+    { do: 'appendMany', stream: KEYED, sizes: Array.from({ length: 6 + random.below(6) }, () => size), wait: true },
+    { do: 'flush', wait: true },
+  ];
+  const steps = [20, 700, 20].flatMap((size, round): Step[] => [
+    ...flush(size),
+    ...flush(size),
+    { do: 'compact', wait: random.below(3) > 0 },
+    ...workload.steps.slice(3 * round, 3 * round + 3),
+  ]);
+  return { ...workload, steps, hasSmallJobs: true };
 }
 
 /** Makes backlogs of some appends, and sets deadlines, so that the gaps behind compressed writes are erased. */

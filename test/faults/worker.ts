@@ -17,6 +17,7 @@ import { type RingSupply, SimulatedEnvironment } from '../../src/testing/simulat
 import type { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import type { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { isLedger } from '../support/ledger.ts';
+import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
 import { type Commit, prepareTransfer } from '../support/teller.ts';
 import { CONSUMERS, contentOf, PUBLISHER } from './check.ts';
 import { HeldWal } from './held-wal.ts';
@@ -54,6 +55,7 @@ export interface WorkerOptions {
   /** Slots to open with. Default 2. */
   readonly slots?: number;
   readonly slotBytes: number;
+  readonly hasSmallJobs?: boolean | undefined;
   /** Where it counts its transfers. */
   readonly counts?: TransferCounts;
 }
@@ -111,6 +113,7 @@ export class Worker {
       rings,
       schedule,
     });
+    if (options.hasSmallJobs === true) Object.assign(this.environment, { jobLimits: SMALL_JOB_LIMITS });
   }
 
   /** The store while it is open. */
@@ -123,9 +126,11 @@ export class Worker {
   }
 
   async open(): Promise<Store> {
-    const { mode, time, compression } = this.#options;
+    const { mode, time, compression, hasSmallJobs = false } = this.#options;
     const chosen = compression.length > 1 ? compression[this.#random.below(compression.length)] : compression[0];
-    this.#store = await settle(time, openIn(this.environment, optionsFor(mode, this.geometry, chosen)));
+    const options = { ...optionsFor(mode, this.geometry, chosen), compaction: hasSmallJobs && { targetBytes: 8_192 } };
+    this.#store = await settle(time, openIn(this.environment, options));
+    if (hasSmallJobs) this.#store.pauseCompaction();
     return this.#store;
   }
 
@@ -297,7 +302,7 @@ export class Worker {
       case 'append':
         return Promise.all(step.sizes.map((size) => this.#append(stream, history, [size])));
       case 'appendMany':
-        return this.#append(stream, history, step.sizes);
+        return this.#append(stream, history, step.sizes, this.#options.hasSmallJobs === true ? 100 : 0);
       case 'publish':
         return this.#publish(stream, history, step.count, step.again);
       case 'delete': {
@@ -352,7 +357,7 @@ export class Worker {
       const noisy = Buffer.from(this.#random.bytes(Math.floor((size * noise * 3) / 400))).toString('base64');
       const text = `${this.#options.seed}.${this.#values} ${noisy}`.padEnd(size, 'x');
       return {
-        key: keyed ? `key ${this.#random.below(4)}` : null,
+        key: keyed ? `key ${this.#random.below(this.#options.hasSmallJobs === true ? 64 : 4)}` : null,
         value: keyed && this.#random.below(8) === 0 ? null : text,
       };
     });

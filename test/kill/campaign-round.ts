@@ -100,6 +100,10 @@ function walOptions({ random, workload, compression }: RoundOptions): WalOptions
   return { ...(another ? GEOMETRIES[random.below(GEOMETRIES.length)] : {}), flushInterval: 20, compression };
 }
 
+function isProgress(report: TimedReport, moment: Moment): boolean {
+  return 'of' in moment ? report.type === 'compacted' && report.trait === moment.of : !isIntention(report);
+}
+
 function workUntilKilled(options: RoundOptions): Promise<Death> {
   const { dir, scratch, random, expectation, workload, moment, disk, byProgress = false } = options;
   const publishFrom = expectation.publishFrom();
@@ -146,7 +150,7 @@ function workUntilKilled(options: RoundOptions): Promise<Death> {
         wait(isTimed(moment) ? moment.milliseconds : 4 * longest);
       }
       reports.push(report);
-      if (isIntention(report)) continue;
+      if (!isProgress(report, moment)) continue;
       outstanding -= 1;
       if (outstanding === 0) wait(0);
     }

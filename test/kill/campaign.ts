@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import type { OperationCounts } from '../support/fault-shim.ts';
+import { STEP_TRAITS } from '../support/job-steps.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { type Death, killRound } from './campaign-round.ts';
 import { CuttableDisk } from './cuttable-disk.ts';
@@ -30,6 +31,8 @@ export interface CampaignOptions {
   readonly every?: number;
   /** No process is killed by the clock, so the same moments come on a machine of any speed. Default false. */
   readonly byProgress?: boolean;
+  /** The moments of the first kills. Default none. */
+  readonly moments?: readonly Moment[];
   /** Cut the power of a disk with this file system, too. */
   readonly power?: FileSystemName;
   readonly weapon?: Weapon;
@@ -48,6 +51,16 @@ export interface CampaignFigures {
   /** The operation that a process of each workload is killed at next, where that goes one by one. */
   readonly operation: number;
 }
+
+/** One kill after each kind of compaction step. It fails if one of them never comes. */
+export const AFTER_EACH_STEP: Omit<CampaignOptions, 'seed'> = {
+  seconds: Infinity,
+  byProgress: true,
+  workloads: ['small jobs'],
+  moments: STEP_TRAITS.map((of) => ({ acknowledgements: 1, of })),
+  kills: STEP_TRAITS.length,
+  killsPerStore: 1,
+};
 
 function shuffled(names: readonly string[], random: SeededRandom): string[] {
   const left = [...names];
@@ -102,6 +115,7 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignFig
     for (let round = 0; round < rounds && !isDone(); round += 1) {
       const next = every === undefined ? undefined : sweeps.get(workload)?.next();
       const moment: Moment =
+        options.moments?.[figures.kills] ??
         next?.value ??
         (byProgress
           ? progressMoment(random, weapon, round, workloadNamed(workload).work)

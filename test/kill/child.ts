@@ -7,7 +7,11 @@ import { Worker } from 'node:worker_threads';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { type ErrorData, unpackError } from '../../src/errors/millrace-error.ts';
-import { type MillraceError, open, type WalOptions } from '../../src/index.ts';
+import type { MillraceError, WalOptions } from '../../src/index.ts';
+import { systemEnvironment } from '../../src/store/config/environment.ts';
+import { openIn } from '../../src/store/open/open.ts';
+import { watchSteps } from '../support/job-steps.ts';
+import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
 import { Actors, type Cast } from './actors.ts';
 import { own } from './owner.ts';
 import type { ProducerTask } from './producer.worker.ts';
@@ -57,7 +61,11 @@ if (process.argv[1] === import.meta.filename) {
   const task = JSON.parse(process.argv[2] ?? '') as Task;
   const workload = workloadNamed(task.workload);
   const { dir, wal, seed, publishFrom } = task;
-  const store = await open(openOptions(workload, { dir, wal, compaction: { deleteGrace: 50 } }));
+  const { smallJobs = false } = workload;
+  if (smallJobs) watchSteps((trait) => report({ type: 'compacted', trait }));
+  const environment = { ...systemEnvironment, jobLimits: smallJobs ? SMALL_JOB_LIMITS : undefined };
+  const compaction = { deleteGrace: 50, ...(smallJobs && { targetBytes: 16_384 }) };
+  const store = await openIn(environment, openOptions(workload, { dir, wal, compaction }));
   report({ type: 'open' });
   let appends = 0;
   const nextName = (): string => {

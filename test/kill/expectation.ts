@@ -48,13 +48,13 @@ export class Expectation {
     const keyed = workload.owned?.keyed === true;
     const retained = this.#retained;
     this.#owned = new Map([
-      ...ownedNames(workload).map((name) => [name, new OwnedStream({ keyed })] as const),
+      ...ownedNames(workload).map((name) => [name, new OwnedStream({ keys: workload.owned?.keys, keyed })] as const),
       ...producedNames(workload).map((name) => [name, new OwnedStream({ retained })] as const),
     ]);
   }
 
   add(report: Report): void {
-    if (report.type === 'open' || report.type === 'survived') return;
+    if (report.type === 'open' || report.type === 'survived' || report.type === 'compacted') return;
     if (report.type === 'sample') {
       this.forget(report.starts);
       return;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { test } from 'node:test';
-import { runCampaign } from './campaign.ts';
+import { AFTER_EACH_STEP, runCampaign } from './campaign.ts';
 import { chooseWeapon, whyNoTracer } from './moment.ts';
 import { WORKLOADS } from './workloads.ts';
 import { SEED } from '../support/seed.ts';
@@ -29,6 +29,10 @@ test('a process killed at any moment loses nothing that it was told is durable',
   if (SEED === 1) assert.ok(transfers.large > 0 && transfers.refused > 0, JSON.stringify(transfers));
   assert.ok(compressed > 0, 'kills left compressed blocks');
   assert.ok(countDescriptors() <= descriptors + 3, 'opening after a kill leaves no descriptor behind');
+});
+
+test('a process killed while it compacts in small steps loses nothing', async () => {
+  assert.ok((await runCampaign({ ...AFTER_EACH_STEP, seed: SEED })).records > 0);
 });
 
 const noTracer = whyNoTracer() ?? false;

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import type { Random } from '../../src/base/random.ts';
 import { hasProgram } from '../support/child-processes.ts';
 import { type FaultRule, Faults, type OperationCounts, whyNoShim } from '../support/fault-shim.ts';
+import type { StepTrait } from '../support/job-steps.ts';
 
 /** At a file operation, counted from the start of the process over all threads. */
 export interface OperationMoment {
@@ -20,6 +21,8 @@ export interface TimedMoment {
 export interface ProgressMoment {
   /** Killed once it has reported this many durable changes. */
   readonly acknowledgements: number;
+  /** Only compaction steps with this trait count. Default: every change does. */
+  readonly of?: StepTrait;
 }
 
 export type Moment = OperationMoment | TimedMoment | ProgressMoment;

@@ -65,20 +65,23 @@ interface FoundStream {
 export interface OwnedStreamTraits {
   /** Compaction may have removed records whose key has a later one. Default false. */
   readonly keyed?: boolean;
+  readonly keys?: number | undefined;
   /** Retention may have removed the first records. Default false. */
   readonly retained?: boolean;
 }
 
 export class OwnedStream {
   readonly #keyed: boolean;
+  readonly #keys: number | undefined;
   readonly #retained: boolean;
   /** What the stream may be like. */
   #states: readonly StreamState[] = [NEW_STREAM];
   /** Those of `#states` in which the step under way is done. */
   #done: readonly StreamState[] = this.#states;
 
-  constructor({ keyed = false, retained = false }: OwnedStreamTraits) {
+  constructor({ keyed = false, keys, retained = false }: OwnedStreamTraits) {
     this.#keyed = keyed;
+    this.#keys = keys;
     this.#retained = retained;
   }
 
@@ -137,7 +140,9 @@ export class OwnedStream {
     if (!isPart || !increases) return false;
     if (!this.#keyed) return content.length === values.length;
     const offsets = new Set(content.map(({ offset }) => offset));
-    const latest = new Map(values.map((value, index) => [keyOf(markOf(value).append), firstOffset + index]));
+    const latest = new Map(
+      values.map((value, index) => [keyOf(markOf(value).append, this.#keys), firstOffset + index]),
+    );
     return [...latest.values()].every((offset) => offsets.has(offset));
   }
 

@@ -50,7 +50,7 @@ async function take({ store, workload }: Cast, name: string, step: Step): Promis
   const stream = await store.stream(name, keyed ? { cleanup: 'compact' } : {});
   if (step.kind === 'append') {
     const recordsOf = (append: string, count: number): RecordInput[] =>
-      valuesOf(append, count).map((value) => (keyed ? { value, key: keyOf(append) } : value));
+      valuesOf(append, count).map((value) => (keyed ? { value, key: keyOf(append, workload.owned?.keys) } : value));
     await Promise.all(step.appends.map(({ append, count }) => stream.appendMany(recordsOf(append, count))));
   } else if (step.kind === 'truncate') {
     await stream.truncate({ after: step.offset - 1 });

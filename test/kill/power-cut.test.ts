@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SEED } from '../support/seed.ts';
-import { runCampaign } from './campaign.ts';
+import { AFTER_EACH_STEP, runCampaign } from './campaign.ts';
 import { type FileSystemName, whyNoImageMounts } from './image-mounts.ts';
 
 for (const power of ['ext4', 'xfs'] satisfies FileSystemName[]) {
@@ -12,5 +12,9 @@ for (const power of ['ext4', 'xfs'] satisfies FileSystemName[]) {
     const { records, compressed } = await runCampaign(options);
     assert.ok(records > 0);
     assert.ok(compressed > 0, 'power cuts left compressed blocks');
+  });
+
+  test(`a power cut on ${power} during compaction in small steps loses nothing`, { skip }, async () => {
+    assert.ok((await runCampaign({ ...AFTER_EACH_STEP, seed: SEED, power })).records > 0);
   });
 }

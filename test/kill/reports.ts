@@ -1,5 +1,6 @@
 /** What the process that will be killed tells its parent, a line each: everything in it is durable. */
 import { writeSync } from 'node:fs';
+import type { StepTrait } from '../support/job-steps.ts';
 import type { Fate } from '../support/ledger.ts';
 import type { Step } from './owned-stream.ts';
 import type { Sample } from './sampler.ts';
@@ -49,6 +50,8 @@ export type Report =
       readonly records: number;
       readonly large: boolean;
     }
+  /** A step of a compaction job was committed. */
+  | { readonly type: 'compacted'; readonly trait: StepTrait }
   /** Once a second, from processes that are asked for it. */
   | Sample
   /** The last one, of a process that was to survive. */

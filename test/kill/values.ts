@@ -39,8 +39,8 @@ export function valuesOf(append: string, count: number): string[] {
 }
 
 /** Where records have keys: the key of all those of an append, one of a few. */
-export function keyOf(append: string): string {
-  return `key ${Number(xxh64(Buffer.from(append)) % 4n)}`;
+export function keyOf(append: string, keys = 4): string {
+  return `key ${Number(xxh64(Buffer.from(append)) % BigInt(keys))}`;
 }
 
 /** Throws when the value is not one that `valueOf` made. */

@@ -19,6 +19,8 @@ export interface Workload {
     readonly steps: readonly StepKind[];
     /** Records have few keys, and compaction keeps the latest of each. Default false. */
     readonly keyed?: boolean;
+    /** How many. Default 4. */
+    readonly keys?: number;
   };
   /** Streams that other threads append to, each thread through a lane of its own. Default none. */
   readonly produced?: {
@@ -43,6 +45,8 @@ export interface Workload {
   readonly largeTransfers?: number;
   /** The ring has two slots of this size, whatever a process wants. Default: it varies. */
   readonly slotBytes?: number;
+  /** A process that is to be killed compacts with small limits and outputs. Default false. */
+  readonly smallJobs?: boolean;
 }
 
 const APPENDS: readonly ActorName[] = ['append', 'append', 'append', 'group', 'group', 'group'];
@@ -127,6 +131,14 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     largeTransfers: 10,
     slotBytes: 2 * 1024 * 1024,
     diskless: true,
+  },
+  'small jobs': {
+    shared: 3,
+    actors: ['append', 'store-offsets', 'trim', 'flush', 'compact'],
+    owned: { streams: 2, steps: ['append'], keyed: true, keys: 64 },
+    smallJobs: true,
+    rest: 200,
+    work: 2_000,
   },
 };
 

@@ -8,7 +8,11 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import fc from 'fast-check';
 import type { OpenOptions, Store, Stream, StreamRecord } from '../../src/index.ts';
+import { systemEnvironment } from '../../src/store/config/environment.ts';
 import { anyShare } from '../support/any-share.ts';
+import { assertReached, stepsDuring, watchSteps } from '../support/job-steps.ts';
+import { SEED } from '../support/seed.ts';
+import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
 import { coded, collect, flushesSettled, numbered, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
 import { BackupHistory } from './backup-history.ts';
 
@@ -144,8 +148,8 @@ class Run {
     this.#backups = new BackupHistory(folder, CONSUMER);
   }
 
-  static async start(t: TestContext, diskless = false): Promise<Run> {
-    const folder = new StoreFolder(t);
+  static async start(t: TestContext, diskless = false, environment = systemEnvironment): Promise<Run> {
+    const folder = new StoreFolder(t, environment);
     return new Run(folder, await folder.open(optionsOf(SMALL_WAL, diskless)), diskless);
   }
 
@@ -162,6 +166,18 @@ class Run {
     else if (action.does === 'configure') await this.#configure(action);
     else if (action.does !== 'truncate' || !this.#diskless) await this.#cutOrRead(action);
     this.#changed();
+  }
+
+  /** Stops `steps` steps into jobs. Stream `c` goes through key compaction, which keeps its records: they have no keys. */
+  async compact(steps: number, force: boolean): Promise<void> {
+    const store = this.#store;
+    if (this.#model.has('c')) await store.stream('c', { cleanup: 'compact' });
+    const abort = new AbortController();
+    let left = steps;
+    const unwatch = watchSteps((trait) => {
+      if (trait === 'unfinished job' && (left -= 1) === 0) abort.abort();
+    });
+    await store.compact({ force, signal: abort.signal }).catch(coded('ERR_MILLRACE_ABORTED')).finally(unwatch);
   }
 
   /** Called after each change of the model that a backup may see by itself. */
@@ -372,6 +388,32 @@ for (const [kind, diskless, numRuns] of [
     await fc.assert(property, { numRuns, endOnFailure: true });
   });
 }
+
+test('any history reads as plain lists would when jobs run in small steps and stop between them', async (t) => {
+  const reached = stepsDuring(t);
+  const round = fc.record({
+    flushes: fc.integer({ min: 2, max: 4 }),
+    jobSteps: fc.constantFrom(1, 2, Infinity),
+    force: fc.boolean(),
+    actions: fc.array(step, { maxLength: 4 }),
+  });
+  const rounds = fc.array(round, { minLength: 3, maxLength: 5 });
+  const appends = NAMES.map((name): Append => ({ name, count: 4, bytes: 50, headers: [], miss: 0 }));
+  const property = fc.asyncProperty(fc.boolean(), rounds, async (diskless, rounds) => {
+    const run = await Run.start(t, diskless, { ...systemEnvironment, jobLimits: SMALL_JOB_LIMITS });
+    for (const { flushes, jobSteps, force, actions } of rounds) {
+      for (let flush = 0; flush < flushes; flush += 1) {
+        await run.take({ does: 'write', writes: appends });
+        await run.take({ does: 'flush' });
+      }
+      await run.compact(jobSteps, force);
+      for (const action of actions) await run.take(action);
+    }
+    await run.finish();
+  });
+  await fc.assert(property, { numRuns: 4, endOnFailure: true });
+  if (SEED === 1) assertReached(reached, ['unfinished job', 'sweep', 'piled-up runs']);
+});
 
 test('truncating the small records of a run never counts fewer user bytes than its large ones hold', async (t) => {
   const run = await Run.start(t);
