@@ -45,9 +45,9 @@ export class Loader {
   }
 
   /** Locks those of the streams that exist. */
-  async lockStreams(ids: Iterable<number>): Promise<void> {
+  async lockStreams(ids: Iterable<number>, skipsLocked: boolean = false): Promise<void> {
     this.#enter(1);
-    for await (const record of this.#streams(ids, 'FOR UPDATE')) {
+    for await (const record of this.#streams(ids, skipsLocked ? 'FOR UPDATE SKIP LOCKED' : 'FOR UPDATE')) {
       this.excerpt.addStream(record);
       this.excerpt.lockedStreams.add(record.stream_id);
     }

@@ -26,38 +26,61 @@ interface Trim {
 export class TrimBatches {
   readonly #database: Database;
   readonly #waiting = new Set<Trim>();
-  #draining: Promise<void> | undefined;
+  readonly #unanswered: Set<Promise<Trimmed>> = new Set();
+  #isDraining: boolean = false;
 
   constructor(database: Database) {
     this.#database = database;
   }
 
   trim(streamId: number, beforeOffset: number): Promise<Trimmed> {
-    return new Promise((resolve, reject) => {
-      this.#waiting.add({ streamId, beforeOffset, resolve, reject, runs: 0, bytes: 0 });
-      this.#draining ??= Promise.resolve().then(() => this.#drain());
+    const trimmed = new Promise<Trimmed>((resolve, reject) => {
+      this.#enqueue({ streamId, beforeOffset, resolve, reject, runs: 0, bytes: 0 });
     });
+    this.#unanswered.add(trimmed);
+    return trimmed.finally(() => this.#unanswered.delete(trimmed));
   }
 
-  /** Resolves when no trim is left; `undefined` if there is none now. */
-  get draining(): Promise<void> | undefined {
-    return this.#draining;
+  /** Resolves when the trims so far are answered; `undefined` if there is none now. */
+  get draining(): Promise<unknown> | undefined {
+    return this.#unanswered.size === 0 ? undefined : Promise.allSettled(this.#unanswered);
+  }
+
+  #enqueue(trim: Trim): void {
+    this.#waiting.add(trim);
+    if (this.#isDraining) return;
+    this.#isDraining = true;
+    void Promise.resolve().then(() => this.#drain());
   }
 
   async #drain(): Promise<void> {
-    while (this.#waiting.size > 0) {
-      const batch = this.#nextBatch();
-      let targets = new Map<Trim, number>();
-      const load = async (loader: Loader): Promise<void> => {
-        targets = await loadFronts(loader, batch);
-      };
-      try {
-        for (const answer of await change(this.#database, load, (state) => this.#judge(state, targets))) answer();
-      } catch (error) {
-        for (const trim of batch) this.#fail(trim, error);
-      }
+    while (this.#waiting.size > 0) await this.#step(this.#nextBatch(), true);
+    this.#isDraining = false;
+  }
+
+  /** With `skipsLocked`, the trims of streams that somebody else has locked wait for them beside the queue. */
+  async #step(batch: readonly Trim[], skipsLocked: boolean): Promise<void> {
+    let targets = new Map<Trim, number>();
+    let skipped: Trim[] = [];
+    const load = async (loader: Loader): Promise<void> => {
+      await loader.lockStreams(
+        batch.map(({ streamId }) => streamId),
+        skipsLocked,
+      );
+      skipped = batch.filter(({ streamId }) => skipsLocked && !loader.excerpt.lockedStreams.has(streamId));
+      targets = await loadFronts(
+        loader,
+        batch.filter((trim) => !skipped.includes(trim)),
+      );
+    };
+    try {
+      const answers = await change(this.#database, load, (state) => this.#judge(state, targets));
+      for (const trim of batch) if (!targets.has(trim) && !skipped.includes(trim)) this.#enqueue(trim);
+      for (const answer of answers) answer();
+      if (skipped.length > 0) void this.#step(skipped, false);
+    } catch (error) {
+      for (const trim of batch) trim.reject(error);
     }
-    this.#draining = undefined;
   }
 
   /** One trim of each stream, because all are judged against the same state. */
@@ -67,6 +90,7 @@ export class TrimBatches {
       if (!batch.has(trim.streamId)) batch.set(trim.streamId, trim);
       if (batch.size === STREAMS_MAX) break;
     }
+    for (const trim of batch.values()) this.#waiting.delete(trim);
     return [...batch.values()];
   }
 
@@ -79,7 +103,7 @@ export class TrimBatches {
         events.push(...decision.events);
         return () => this.#advance(trim, target, decision.answer);
       } catch (error) {
-        return () => this.#fail(trim, error);
+        return () => trim.reject(error);
       }
     });
     return { events, answer };
@@ -88,14 +112,8 @@ export class TrimBatches {
   #advance(trim: Trim, target: number, { firstOffset, runs, bytes }: Trimmed): void {
     trim.runs += runs;
     trim.bytes += bytes;
-    if (target !== trim.beforeOffset) return;
-    this.#waiting.delete(trim);
-    trim.resolve({ firstOffset, runs: trim.runs, bytes: trim.bytes });
-  }
-
-  #fail(trim: Trim, error: unknown): void {
-    this.#waiting.delete(trim);
-    trim.reject(error);
+    if (target !== trim.beforeOffset) this.#enqueue(trim);
+    else trim.resolve({ firstOffset, runs: trim.runs, bytes: trim.bytes });
   }
 }
 
@@ -103,7 +121,6 @@ export class TrimBatches {
 async function loadFronts(loader: Loader, batch: readonly Trim[]): Promise<Map<Trim, number>> {
   const { excerpt } = loader;
   const targets = new Map<Trim, number>();
-  await loader.lockStreams(batch.map(({ streamId }) => streamId));
   let runs = 0;
   for (const trim of batch) {
     const { streamId, beforeOffset } = trim;

@@ -70,6 +70,21 @@ describe('PostgreSQL coordinator with several writers', { skip }, () => {
     assert.deepEqual(await coordinators[1]!.verify(), []);
   });
 
+  test('a trim that waits for the lock of its stream holds up no trim of another', async () => {
+    const [locked, free] = [await makeStream(first(), 'locked'), await makeStream(first(), 'free')];
+    await commitRuns(first(), [sampleRun(locked, 0, 10), sampleRun(free, 0, 10)]);
+    const holder = await server.connect();
+    await holder.query(`BEGIN; SELECT FROM ${schema}.streams WHERE stream_id = ${locked} FOR UPDATE`);
+    const trimFree = async (): Promise<void> => {
+      for (const offset of [1, 2]) assert.equal((await first().trim(free, offset)).firstOffset, offset);
+    };
+    const [waited] = await Promise.all([
+      first().trim(locked, 5),
+      trimFree().finally(() => Promise.all([first().close(), holder.end()])),
+    ]);
+    assert.equal(waited.firstOffset, 5);
+  });
+
   test('all commit to the same streams, named in any order, and every record finds its offsets', async () => {
     const rounds = 12;
     const streamIds = await Promise.all(['a', 'b', 'c'].map((name) => makeStream(first(), name)));

@@ -8,7 +8,7 @@ export const POSTGRES_BUGS: readonly PlantedBug[] = [
   {
     name: 'row of a stream read without its lock',
     file: LOADER,
-    source: `for await (const record of this.#streams(ids, 'FOR UPDATE')) {`,
+    source: `for await (const record of this.#streams(ids, skipsLocked ? 'FOR UPDATE SKIP LOCKED' : 'FOR UPDATE')) {`,
     replacement: `for await (const record of this.#streams(ids, '')) {`,
     breaks: 'of processes that commit to a stream at once, each gets offsets of its own',
     caughtBy: test(
