@@ -3,6 +3,7 @@
  * batch, so that a refused one takes nothing else with it.
  */
 import { assert, required } from '../base/assert.ts';
+import { inSlices, mapped, type Sliced, visit } from '../base/slices.ts';
 import type { BatchAnswer, BatchPart } from '../coordinator/batches.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import type { BatchCommit, CommitAnswer } from '../coordinator/coordinator.ts';
@@ -23,13 +24,14 @@ export interface LocalBatch {
 }
 
 /** By stream id, the ascending local offsets at which a new run starts. */
-export function cutsOf(batches: readonly LocalBatch[]): Map<number, number[]> {
+export function* cutsOf(batches: readonly LocalBatch[]): Sliced<Map<number, number[]>> {
   const cuts = new Map<number, number[]>();
   for (const { parts } of batches) {
     for (const { streamId, localOffset, records } of parts) {
       const ofStream = cuts.get(streamId) ?? [];
       cuts.set(streamId, ofStream);
       for (const cut of [localOffset, localOffset + records]) if (cut !== ofStream.at(-1)) ofStream.push(cut);
+      yield 1;
     }
   }
   return cuts;
@@ -46,7 +48,7 @@ export async function commitLocalBatches(
   local: readonly LocalBatch[],
 ): Promise<CommitAnswer> {
   await Promise.all(local.flatMap((batch) => batch.prepare() ?? []));
-  const { batches, indexes } = inLogOrder(runs, local);
+  const { batches, indexes } = await inSlices(inLogOrder(runs, local));
   const { key, bytes, checksum } = commit;
   const answer = await coordinator.commitBatches({ key, bytes, checksum, runs: commit.runs, batches });
   const answers = [...answer.runs];
@@ -60,13 +62,13 @@ export async function commitLocalBatches(
 }
 
 /** A plain run that was appended before a batch of its stream becomes a batch of its own, without conditions. */
-function inLogOrder(
+function* inLogOrder(
   runs: readonly FlushedRun[],
   local: readonly LocalBatch[],
-): { readonly batches: BatchPart[][]; readonly indexes: Map<LocalBatch, number> } {
+): Sliced<{ readonly batches: BatchPart[][]; readonly indexes: Map<LocalBatch, number> }> {
   /** By stream id, the index of its first run that is in no batch yet. */
   const next = new Map<number, number>();
-  for (const [index, { streamId }] of runs.entries()) if (!next.has(streamId)) next.set(streamId, index);
+  yield* visit(runs, 0.5, ({ streamId }, index) => next.has(streamId) || next.set(streamId, index));
   const batches: BatchPart[][] = [];
   const indexes = new Map<LocalBatch, number>();
   const partOf = ({ streamId, localOffset, records, expectedOffset, offsets }: LocalPart): BatchPart => {
@@ -79,7 +81,7 @@ function inLogOrder(
     return { streamId, expectedOffset, offsets, run };
   };
   for (const batch of local) {
-    const parts = batch.parts.map(partOf);
+    const parts = yield* mapped(batch.parts, 1, partOf);
     indexes.set(batch, batches.push(parts) - 1);
   }
   return { batches, indexes };

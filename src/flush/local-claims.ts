@@ -1,4 +1,5 @@
 /** What a filling whose offsets the coordinator assigns claims of publishers. */
+import { mapped, type Sliced } from '../base/slices.ts';
 import type { CommitRun, PublisherClaim } from '../coordinator/coordinator.ts';
 import type { FlushedRun } from './flush-job.ts';
 
@@ -6,9 +7,9 @@ import type { FlushedRun } from './flush-job.ts';
 export type LocalClaims = ReadonlyMap<number, readonly PublisherClaim[]>;
 
 /** Gives each run the claims of its records. Their offsets then count from the start of the run, like its own. */
-export function withClaims(runs: readonly FlushedRun[], claims: LocalClaims): CommitRun[] {
+export function withClaims(runs: readonly FlushedRun[], claims: LocalClaims): Sliced<CommitRun[]> {
   let taken = 0;
-  return runs.map((run, index) => {
+  return mapped(runs, claims.size === 0 ? 0.1 : 2, (run, index) => {
     const ofStream = claims.get(run.streamId);
     if (ofStream === undefined) return run;
     if (runs[index - 1]?.streamId !== run.streamId) taken = 0;

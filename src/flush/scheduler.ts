@@ -60,13 +60,13 @@ export interface FlushOptions {
   readonly claims?: (slot: SealedSlot) => LocalClaims;
   /** Atomic batches in such a filling, in log order. Default none. */
   readonly batches?: (slot: SealedSlot) => readonly LocalBatch[];
-  /** A filling is committed: its memory is free. Without an answer there was nothing to commit. */
+  /** A filling is committed: its memory is free. Without an answer there was nothing to commit. It is awaited. */
   readonly committed: (
     slot: SealedSlot,
     segment: FlushedSegment,
     answer: CommitAnswer | undefined,
     lane: FlushLane,
-  ) => void;
+  ) => unknown;
   /** What the commit of so many runs is to wait for. Default nothing. */
   readonly admit?: ((runs: number) => Promise<void> | undefined) | undefined;
   /** Flushing cannot go on. */
@@ -244,6 +244,7 @@ export class FlushScheduler {
     const { objects, storeId, clock, relative } = this.#options;
     const createdAt = clock.now();
     const compression = await inSlices(codecsIn(lane, slots, this.#options.compression()));
+    const cuts = await inSlices(cutsOf(slots.flatMap((slot) => this.#options.batches?.(slot) ?? [])));
     return {
       type: 'flush',
       ring,
@@ -258,7 +259,7 @@ export class FlushScheduler {
       logStarts: this.#logStarts.get(slots),
       omitted: new Set(this.omitted),
       relative,
-      cuts: cutsOf(slots.flatMap((slot) => this.#options.batches?.(slot) ?? [])),
+      cuts,
       gentle: !this.#hurried && this.#options.isPressed?.(lane.lane) === false,
     };
   }
@@ -304,13 +305,13 @@ export class FlushScheduler {
       const unwritten = { key, bytes, checksum: NO_CHECKSUM, runs };
       if (batches.length === 0) await this.#giveUp(key);
       else await this.#persist(() => commitLocalBatches(coordinator, unwritten, runs, batches));
-      this.#options.committed(slot, segment, undefined, from);
+      await this.#options.committed(slot, segment, undefined, from);
       return;
     }
     const admitted = this.#hurried ? undefined : this.#options.admit?.(runs.length);
     if (admitted !== undefined) await admitted;
     const claims = this.#options.claims?.(slot);
-    const claiming = claims === undefined ? runs : withClaims(runs, claims);
+    const claiming = claims === undefined ? runs : await inSlices(withClaims(runs, claims));
     const commit = { key, bytes, checksum, runs: claiming, truncations, relative, ...(relative ? {} : { wal }) };
     const committing = (): Promise<CommitAnswer> =>
       batches.length === 0 ? coordinator.commitObject(commit) : commitLocalBatches(coordinator, commit, runs, batches);
@@ -324,7 +325,7 @@ export class FlushScheduler {
       const duration = this.#options.clock.monotonic() - written.startedAt;
       return { objectKey: key, runs: runs.length, records, bytes, duration };
     });
-    this.#options.committed(slot, segment, answer, from);
+    await this.#options.committed(slot, segment, answer, from);
   }
 
   /**

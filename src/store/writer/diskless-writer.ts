@@ -4,6 +4,7 @@
  * offset.
  */
 import { required } from '../../base/assert.ts';
+import { type Sliced, startSlices, visit } from '../../base/slices.ts';
 import type { CommitAnswer } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { FlushedSegment } from '../../flush/flush-job.ts';
@@ -13,7 +14,7 @@ import type { Followers } from '../../read/followers.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
 import type { SealedSlot } from '../../ring/producer.ts';
-import { CommitDurability, type RunOutcome } from '../../append/commit-durability.ts';
+import { CommitDurability, type RunOutcome, type RunOutcomes } from '../../append/commit-durability.ts';
 import { Lane } from '../../append/lane.ts';
 import { recordBytesMax } from '../config/geometry.ts';
 import { type FillingNotes, SharedFilling } from '../../tracking/shared-filling.ts';
@@ -143,9 +144,8 @@ export class DisklessWriter implements StoreWriter {
       compression: this.#options.compression,
       claims: (slot) => this.#notesOf(slot).claims,
       batches: (slot) => this.#notesOf(slot).batches,
-      committed: (slot, segment, answer) => {
-        this.#committed(slot, segment, answer);
-      },
+      committed: (slot, segment, answer) =>
+        startSlices(outcomesOf(segment, answer), (outcomes) => this.#committed(slot, outcomes)),
       failed: (error) => {
         this.fail(error);
       },
@@ -164,19 +164,8 @@ export class DisklessWriter implements StoreWriter {
     this.flush.add({ lane: LANE, ring: this.#ring, geometry }, [slot], Promise.resolve());
   }
 
-  #committed(slot: SealedSlot, segment: FlushedSegment, answer: CommitAnswer | undefined): void {
-    const outcomes = new Map<number, RunOutcome[]>();
-    for (const [index, { streamId, localOffset }] of segment.runs.entries()) {
-      const { firstOffset, refused: isRefused } = answer?.runs[index] ?? {};
-      if (firstOffset === undefined && isRefused !== true) continue;
-      const outcome =
-        firstOffset === undefined
-          ? { localOffset, refused: refused(streamId) }
-          : { localOffset, shift: firstOffset - localOffset };
-      const ofStream = outcomes.get(streamId);
-      if (ofStream === undefined) outcomes.set(streamId, [outcome]);
-      else ofStream.push(outcome);
-    }
+  /** In one piece: a caller that appends again on its answer must find the slot free. */
+  #committed(slot: SealedSlot, outcomes: RunOutcomes): void {
     this.#notes.delete(slot.slotSequence);
     this.#durability.committed(slot, outcomes);
     this.lane.release(slot.slotSequence);
@@ -193,6 +182,22 @@ export class DisklessWriter implements StoreWriter {
     this.#release ??= this.#options.environment.timers.hold();
     this.#age.start();
   }
+}
+
+function* outcomesOf(segment: FlushedSegment, answer: CommitAnswer | undefined): Sliced<RunOutcomes> {
+  const outcomes = new Map<number, RunOutcome[]>();
+  yield* visit(segment.runs, 1, ({ streamId, localOffset }, index) => {
+    const { firstOffset, refused: isRefused } = answer?.runs[index] ?? {};
+    if (firstOffset === undefined && isRefused !== true) return;
+    const outcome =
+      firstOffset === undefined
+        ? { localOffset, refused: refused(streamId) }
+        : { localOffset, shift: firstOffset - localOffset };
+    const ofStream = outcomes.get(streamId);
+    if (ofStream === undefined) outcomes.set(streamId, [outcome]);
+    else ofStream.push(outcome);
+  });
+  return outcomes;
 }
 
 function refused(streamId: number): MillraceError {

@@ -70,6 +70,19 @@ suite('conditional appends without a WAL', () => {
     assert.deepEqual((await store.verify()).problems, []);
   });
 
+  test('the answers to many runs are prepared in slices, and a flush waits for them', async (t) => {
+    const store = await new StoreFolder(t).open(UNHURRIED);
+    const stream = await store.stream('s');
+    const offsets = Array.from({ length: 9_000 }, (_, offset) => offset);
+    const answers: number[] = [];
+    let afterOneTurn: number | undefined;
+    store.once('flush', () => setImmediate(() => (afterOneTurn = answers.length)));
+    for (const expectedOffset of offsets) void stream.append('x', { expectedOffset }).then((at) => answers.push(at));
+    await store.flush();
+    assert.equal(afterOneTurn, 0);
+    assert.deepEqual(answers, offsets);
+  });
+
   test('of racing stores exactly one wins each offset, and the others can read it', async (t) => {
     const join = await share(t);
     const streams = await Promise.all([0, 1, 2].map(async () => (await join()).stream('s')));
