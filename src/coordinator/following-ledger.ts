@@ -42,14 +42,24 @@ export class FollowingLedger implements Ledger {
     return this.change();
   }
 
-  async read<Answer>(query: Query<Answer>): Promise<Answer> {
-    this.#refuseClosed();
-    return this.#gate.read(() => this.#ask(query));
+  read<Answer>(query: Query<Answer>): Promise<Answer> {
+    return this.#withState(() => this.#gate.read(() => this.#ask(query)));
   }
 
-  async scan<Answer>(query: Query<Sliced<Answer>>): Promise<Answer> {
+  scan<Answer>(query: Query<Sliced<Answer>>): Promise<Answer> {
+    return this.#withState(() => this.#gate.scan(() => this.#ask(query)));
+  }
+
+  /** A load may fail for a reason that passes, so a question that finds no state tries another. */
+  async #withState<Answer>(ask: () => Promise<Answer>): Promise<Answer> {
     this.#refuseClosed();
-    return this.#gate.scan(() => this.#ask(query));
+    try {
+      return await ask();
+    } catch (error) {
+      if (error !== this.#loadFailure) throw error;
+      await this.refresh();
+      return ask();
+    }
   }
 
   #ask<Answer>(query: Query<Answer>): Answer {

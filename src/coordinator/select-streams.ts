@@ -1,5 +1,5 @@
 /** What a `StreamFilter` means, for any coordinator. */
-import { atOnce, inSlices, type Sliced, sorted, visit } from '../base/slices.ts';
+import { inSlices, type Sliced, sorted, visit } from '../base/slices.ts';
 import { STREAM_CONFIG_DEFAULT, type StreamConfig, type StreamDescription } from '../record/stream-config.ts';
 import type { Coordinator, StreamFilter } from './coordinator.ts';
 
@@ -19,18 +19,16 @@ export async function* pagesOfStreams(
   streamIds: readonly number[],
 ): AsyncGenerator<StreamDescription[]> {
   for (let from = 0; from < streamIds.length; from += PAGE_STREAMS) {
-    yield await selectStreams(coordinator, { streamIds: streamIds.slice(from, from + PAGE_STREAMS) });
+    const page = streamIds.slice(from, from + PAGE_STREAMS);
+    const streams = await coordinator.streams({ streamIds: page });
+    // A coordinator that ignores the filter would list all streams again for every page.
+    const isAll = streams.length > page.length;
+    yield await inSlices(applyFilterSliced(streams, { streamIds: isAll ? streamIds.slice(from) : page }));
+    if (isAll) return;
   }
 }
 
 /** Those of `streams` that pass, in the order that the filter asks for. */
-export function applyFilter<Stream extends StreamDescription>(
-  streams: Iterable<Stream>,
-  filter: StreamFilter,
-): Stream[] {
-  return atOnce(applyFilterSliced(streams, filter));
-}
-
 export function* applyFilterSliced<Stream extends StreamDescription>(
   streams: Iterable<Stream>,
   filter: StreamFilter,

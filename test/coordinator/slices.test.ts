@@ -4,12 +4,14 @@ import { test } from 'node:test';
 import { inSlices, type Sliced } from '../../src/base/slices.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import type { EmbeddedCoordinator, EmbeddedCoordinatorOptions } from '../../src/coordinator/embedded-coordinator.ts';
+import { pagesOfStreams } from '../../src/coordinator/select-streams.ts';
 import { StateGate } from '../../src/coordinator/state-gate.ts';
 import { heapBytesOf } from '../../src/coordinator/state/stream-limit.ts';
 import {
   commitRuns,
   makeStream,
   mergedOutput,
+  PLAIN,
   reserveKey,
   sampleBatches,
   sampleRun,
@@ -140,9 +142,18 @@ test('a follower without room for two states lets reads wait for the new one, an
   await assert.rejects(follower.refresh(), { code: 'ERR_MILLRACE_STORE_NOT_FOUND' });
   await assert.rejects(follower.stats(), { code: 'ERR_MILLRACE_STORE_NOT_FOUND' });
   disk.renameSync(`${CURRENT_PATH}.away`, CURRENT_PATH);
-  await follower.refresh();
   await seesNewState();
   await follower.close();
+});
+
+test('a coordinator that ignores filters is listed once for all pages', async (t) => {
+  const all = IDS.map((streamId) => ({ streamId, name: nameOf(streamId), config: PLAIN }));
+  const streams = t.mock.fn(async () => all);
+  const found: number[] = [];
+  for await (const page of pagesOfStreams({ streams }, IDS.slice(1)))
+    found.push(...page.map(({ streamId }) => streamId));
+  assert.deepEqual(found, IDS.slice(1));
+  assert.equal(streams.mock.callCount(), 1);
 });
 
 test('a manifest whose runs have died is replaced, once', async () => {

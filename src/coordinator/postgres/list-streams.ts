@@ -1,7 +1,8 @@
 /** A `StreamFilter` as one statement. */
+import { inSlices } from '../../base/slices.ts';
 import { STREAM_CONFIG_DEFAULT, type StreamDescription } from '../../record/stream-config.ts';
 import type { StreamFilter } from '../coordinator.ts';
-import { applyFilter, isByName } from '../select-streams.ts';
+import { applyFilterSliced, isByName } from '../select-streams.ts';
 import type { Database } from './database.ts';
 import { isStorable } from './records.ts';
 import { storedConfig } from './stored-config.ts';
@@ -34,7 +35,7 @@ export async function listStreams(database: Database, filter: StreamFilter): Pro
   if (withOffsets === true) conditions.push(`stream_id IN (SELECT stream_id FROM ${database.tables.consumer_offsets})`);
   // Sorting what is sorted already takes this thread only one pass.
   let order = `ORDER BY ${isByName(filter) ? NAME_KEY : 'stream_id'}`;
-  // Text that the server cannot take, such as half a surrogate pair, is left to `applyFilter`.
+  // Text that the server cannot take, such as half a surrogate pair, is left to `applyFilterSliced`.
   if (isByName(filter) && isStorable(prefix) && isStorable(after)) {
     if (prefix !== '') conditions.push(`starts_with(name, ${parameter(prefix)})`);
     if (after !== '') conditions.push(`${NAME_KEY} > ${parameter(nameKeyOf(after))}`);
@@ -42,5 +43,6 @@ export async function listStreams(database: Database, filter: StreamFilter): Pro
   }
   const text = `SELECT stream_id, name, config FROM ${database.tables.streams}
     WHERE ${conditions.join(' AND ')} ${order}`;
-  return applyFilter(await database.read((session) => session.list(text, values, descriptionOf)), filter);
+  const streams = await database.read((session) => session.list(text, values, descriptionOf));
+  return inSlices(applyFilterSliced(streams, filter));
 }
