@@ -6,6 +6,8 @@ import { entryIn } from '../peers/adapters/millrace.ts';
 import { type Engine, KEYS, type Reader, type Reading, type Scenario, type Writer } from './scenario.ts';
 
 const APPENDS_AT_ONCE = 1_000;
+/** A thousand calls of `store.stream()` in one tick would be the longest stall, and hide those of maintenance. */
+const OPENINGS_AT_ONCE = 100;
 /** Beyond this many streams, an application would not keep a handle for each. */
 const HANDLES_MAX = 100_000;
 const PEAK_FACTOR = 3;
@@ -41,7 +43,8 @@ function writerOf(store: Millrace.Store, { shape, streams }: Scenario): Writer {
       for (const reading of readings) {
         const handle = handles.get(reading.stream);
         pending.push(handle === undefined ? openAndAppend(reading) : appendTo(handle, reading));
-        if (pending.length === APPENDS_AT_ONCE) await Promise.all(pending.splice(0));
+        const most = handle === undefined ? OPENINGS_AT_ONCE : APPENDS_AT_ONCE;
+        if (pending.length >= most) await Promise.all(pending.splice(0));
       }
       await Promise.all(pending);
       await store.flush();
