@@ -17,6 +17,7 @@ import { JobCeiling } from './job-ceiling.ts';
 import { JOB_LIMITS, type JobLimits, WHOLE_JOB_LIMITS } from './job-limits.ts';
 import { type JobEnvironment, type JobReport, runPlan } from './job-run.ts';
 import { findJobs } from './plan.ts';
+import { PILED_UP } from './plan-runs.ts';
 import { planShare, type Room, within } from './plan-share.ts';
 import type { Plan, PlanRequest } from './plan-groups.ts';
 import { QuietKeys } from './quiet-keys.ts';
@@ -44,6 +45,8 @@ export interface CompactionAgentOptions extends Omit<JobEnvironment, 'signal' | 
   readonly trustsClock?: () => boolean;
   /** As in `PlanRequest`. */
   readonly isAgeGiven?: boolean;
+  /** On the disk that holds the objects, if that is known. */
+  readonly freeBytes?: () => number | undefined;
   /** For tests: smaller limits are hit sooner. */
   readonly limits?: Partial<JobLimits> | undefined;
 }
@@ -94,6 +97,8 @@ const SHARE_BYTES: number = 256 * MIB;
 const SHARE_SECONDS = 2;
 /** Key compaction reads its inputs up to three times, and has half of a reservation's hour for that. */
 const KEY_PASS_SECONDS = 600;
+/** Of the free space, for the copies of a merge. The rest is for appends, and for inputs that await their deletion. */
+const DOUBLED_SHARE = 1 / 4;
 
 export class CompactionAgent {
   readonly counters: CompactionCounters = newCounters();
@@ -326,11 +331,14 @@ export class CompactionAgent {
   }
 
   #jobsOf(plans: readonly Plan[], { view, settings }: PlanRequest): SteppedJob[] {
-    const objects = new Map(plans.length === 0 ? [] : view.objects.map((object) => [object.key, object]));
+    if (plans.length === 0) return [];
+    const objects = new Map(view.objects.map((object) => [object.key, object]));
     const limits = { ...this.#limits, maxBytes: settings.maxBytes };
     return plans.map((plan) => {
       const inputs = plan.inputKeys.flatMap((key) => objects.get(key) ?? []);
-      return new SteppedJob(plan, inputs, this.#options.coordinator, limits);
+      const freeBytes = plan.hints['reason'] === PILED_UP ? this.#options.freeBytes?.() : undefined;
+      const doubledBytes = (freeBytes ?? Infinity) * DOUBLED_SHARE;
+      return new SteppedJob(plan, inputs, this.#options.coordinator, { ...limits, doubledBytes });
     });
   }
 

@@ -18,12 +18,12 @@ export function deadlineStart(rewriteBy: number, settings: CompactionSettings): 
 /** What the rules of their streams say about any number of runs with dead records. */
 export class DeadDates {
   hasDeletedStream = false;
-  shortestDeadline = Infinity;
+  shortestDeadline: number = Number.POSITIVE_INFINITY;
   /** Under `retention.maxAge`: the earliest expiry plus deadline, and the latest first timestamp. */
-  expiredBy = Infinity;
+  expiredBy: number = Number.POSITIVE_INFINITY;
   latestTimestamp: number = -Infinity;
   /** Of keyed streams: the earliest first timestamp plus deadline. */
-  replacedBy = Infinity;
+  replacedBy: number = Number.POSITIVE_INFINITY;
 
   /** `config` is `undefined` for a deleted stream. */
   add(config: StreamConfig | undefined, firstTimestamp: number): void {

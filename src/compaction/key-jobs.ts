@@ -51,11 +51,12 @@ export class KeyJobs {
     this.#sweeps.push({ objects: swept.map(({ object }) => object), dirtyBytes: Infinity, sweep });
   }
 
-  /** Of jobs that need the same object, the later one waits for another round. */
+  /** Of jobs that need the same object, the one with the oldest object goes first, and so they take turns. */
   plans(isWorthwhile: (job: KeyJob) => boolean = () => true): Plan[] {
     const shared = [...new Set(this.#owners.values())].sort((left, right) => right.dirtyBytes - left.dirtyBytes || 0);
     const taken = new Set<ObjectFacts>();
-    return [...this.#sweeps, ...shared].filter(isWorthwhile).flatMap(({ objects, sweep }) => {
+    const jobs = this.#sweeps.length === 0 ? shared : oldestFirst([...this.#sweeps, ...shared]);
+    return jobs.filter(isWorthwhile).flatMap(({ objects, sweep }) => {
       if (objects.some((object) => taken.has(object))) return [];
       for (const object of objects) taken.add(object);
       return [{ ...planOf('keyCompaction', 'superseded keys', objects, this.#hints), ...(sweep && { sweep }) }];
@@ -87,6 +88,13 @@ export class KeyJobs {
     if (hasSteps) return true;
     return objects.length + joining.length <= streamInputs && liveRunsOf([...objects, ...joining]) <= stepRuns;
   }
+}
+
+function oldestFirst(jobs: readonly KeyJob[]): KeyJob[] {
+  return jobs
+    .map((job) => ({ job, since: job.objects.reduce((at, { committedAt }) => Math.min(at, committedAt), Infinity) }))
+    .sort((left, right) => left.since - right.since)
+    .map(({ job }) => job);
 }
 
 function keysOf(parts: readonly PlacedPart[]): string[] {

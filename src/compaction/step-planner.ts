@@ -9,12 +9,18 @@ import type { ObjectFacts } from './view.ts';
 
 export interface StepLimits extends JobLimits {
   readonly maxBytes: number;
+  /** Of the inputs that are partly copied at any time, and so take space twice. Default no limit. */
+  readonly doubledBytes?: number;
 }
+
+/** However short space is, a merge joins so many runs of a stream. */
+const DEPTH_MIN = 4;
 
 /** What the cutting needs to know of an input's live runs, outside the heap. */
 export class InputRuns implements StreamList {
   readonly key: string;
   length = 0;
+  totalBytes = 0;
   readonly bytes: Float32Array;
   readonly firstOffsets: Float64Array;
   readonly #streamIds: Uint32Array;
@@ -33,6 +39,7 @@ export class InputRuns implements StreamList {
       this.#streamIds[this.length] = streamId;
       this.firstOffsets[this.length] = firstOffset;
       this.bytes[this.length] = byteLength;
+      this.totalBytes += byteLength;
       this.length += 1;
     }
     return this;
@@ -99,7 +106,7 @@ export function* cutSteps(plan: JobPlan, inputs: readonly InputRuns[], limits: S
     finish();
     return step.take(entries, within);
   };
-  for (const layer of isKeyed ? [inputs] : yield* layersOf(inputs, limits.streamInputs)) {
+  for (const layer of isKeyed ? [inputs] : yield* layersOf(inputs, limits)) {
     for (const entries of inStreamOrder(layer, (input) => input)) {
       yield entries.length / 4;
       if (add(entries, limits)) continue;
@@ -117,27 +124,35 @@ function firstOffsetOf({ source, from }: StreamEntries<InputRuns>): number {
 }
 
 /**
- * Groups the inputs, in order, so that at most `depth` of a group span any one stream. Otherwise each step would read
- * a few runs from each of thousands of objects.
+ * Groups the inputs, in order, so that those of a group that span any one stream are within the limits. Otherwise each
+ * step would read a few runs from each of thousands of objects, and none of them could be deleted before the end.
  */
-function* layersOf(all: readonly InputRuns[], depth: number): Sliced<InputRuns[][]> {
+function* layersOf(all: readonly InputRuns[], limits: StepLimits): Sliced<InputRuns[][]> {
+  const { streamInputs, doubledBytes = Infinity } = limits;
   const inputs = all.filter(({ length }) => length > 0);
   // The most inputs overlap where one of them begins.
   const starts = Uint32Array.from(inputs, (input) => input.streamIdAt(0)).sort();
   const depths = new Uint32Array(starts.length);
+  const bytes = new Float64Array(starts.length);
   const layers: InputRuns[][] = [[]];
   for (const input of inputs) {
     const last = input.streamIdAt(input.length - 1);
     const from = starts.indexOf(input.streamIdAt(0));
     let to = from;
     while (to < starts.length && (starts[to] as number) <= last) to += 1;
-    if (depths.subarray(from, to).includes(depth)) {
+    const isFull = (depth: number, at: number): boolean =>
+      depth === streamInputs || (depth >= DEPTH_MIN && (bytes[from + at] as number) + input.totalBytes > doubledBytes);
+    if (depths.subarray(from, to).some(isFull)) {
       layers.push([]);
       depths.fill(0);
+      bytes.fill(0);
     }
-    for (let place = from; place < to; place += 1) depths[place] = (depths[place] as number) + 1;
+    for (let place = from; place < to; place += 1) {
+      depths[place] = (depths[place] as number) + 1;
+      bytes[place] = (bytes[place] as number) + input.totalBytes;
+    }
     layers.at(-1)?.push(input);
-    yield 1 + to / 256;
+    yield 1 + to / 64;
   }
   return layers;
 }

@@ -36,9 +36,10 @@ export class SteppedJob {
     return this.#steps?.length === 0;
   }
 
-  /** The objects that other jobs are to leave alone. */
+  /** The objects that other jobs are to leave alone. Those that a sweep has left may hold other streams. */
   get keys(): readonly string[] {
-    return [...this.plan.inputKeys, ...this.#window];
+    if (this.plan.sweep === undefined || this.#steps === undefined) return this.plan.inputKeys;
+    return [...this.#steps.flatMap(({ inputKeys }) => inputKeys), ...this.#window];
   }
 
   /** Runs the next step. */

@@ -71,6 +71,22 @@ test('large runs are set apart, so that later merges of small ones leave them al
   );
 });
 
+test('a store that takes two thirds of its disk reaches the bound without filling it', async () => {
+  const crowd = await Crowd.of(STREAMS, { compression: 'none' });
+  const { world } = crowd;
+  await crowd.flush(40, () => ({ records: plain(1, 'r', 2_000), compression: 'none' }));
+  const before = (await world.coordinator.stats()).committedBytes;
+  let most = 0;
+  const rewrite: CompactionRunner['rewrite'] = async (job) => {
+    most = Math.max(most, (await world.coordinator.stats()).committedBytes);
+    return world.rewrite(job);
+  };
+  const environment = { limits: { stepRuns: 40, storeRuns: 10 }, freeBytes: () => before / 2, runner: { rewrite } };
+  await world.agent({}, environment).compact();
+  assert.ok((await crowd.runs()) <= BOUND);
+  assert.ok(most < 1.25 * before, `it grew to ${most / before} times its size`);
+});
+
 test('a minFirstGenerationAge that was given is honoured', async () => {
   const crowd = await Crowd.of(STREAMS);
   await crowd.flush(10);

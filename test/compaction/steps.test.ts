@@ -144,6 +144,43 @@ suite('key compaction in steps', () => {
     assert.deepEqual([jobs, recordsDropped], [1, 2]);
   });
 
+  for (const stepTime of [1_000, 11_000]) {
+    test(`sweeps with steps of ${stepTime} ms let the other streams of their objects have a turn`, async (t) => {
+      const crowd = await Crowd.of(2, { cleanup: 'compact', deletionDeadline: 1_000, compression: 'none' });
+      const { world } = crowd;
+      const [large = 0, small = 0] = crowd.ids;
+      const options = { targetBytes: 4_096, maxConcurrentJobs: 1 };
+      for (let key = 0; key < 20; key += 1) {
+        const records = [{ key: String(key), value: 'x'.repeat(5_000) }];
+        await world.append({ streamId: large, records, compression: 'none' });
+      }
+      await world.agent(options).compact({ force: true });
+      const flush = () => crowd.flush(1, () => ({ records: keyed(2, 1) }));
+      await flush();
+      let waitedSteps = 0;
+      const rewrite: CompactionRunner['rewrite'] = async (job) => {
+        if ((await world.read(small))[0]?.offset === 0) waitedSteps += 1;
+        world.clock.advance(stepTime);
+        await flush();
+        return world.rewrite(job);
+      };
+      const agent = world.agent(options, { limits: { streamInputs: 16 }, runner: { rewrite } });
+      t.after(() => agent.stop());
+      agent.start();
+      await crowd.until(async () => {
+        if (agent.counters.running === 0) world.clock.advance(500);
+        return world.jobs.length > 24;
+      });
+      await agent.stop();
+      assert.equal(agent.counters.failures, 0);
+      if (stepTime > 10_000) assert.ok(waitedSteps <= 3, 'it waited for all three steps of the first sweep');
+      for (const id of [large, small]) {
+        const values = (await world.read(id)).filter(({ key }) => key === 'key0').length;
+        assert.ok(values <= 20, `stream ${id} has ${values} values of one key`);
+      }
+    });
+  }
+
   test('does not copy all streams for the sake of a few', async () => {
     const crowd = await Crowd.of(64, { cleanup: 'compact' });
     const agent = crowd.world.agent({}, { limits });

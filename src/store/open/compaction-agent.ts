@@ -2,6 +2,7 @@
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { CompactionAgent } from '../../compaction/agent.ts';
+import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
 import type { JobContext } from '../config/job-context.ts';
 import { ClockTrust } from '../maintenance/clock-trust.ts';
@@ -21,6 +22,8 @@ export function makeCompactionAgent(parts: JobContext, segments: SegmentAccess):
     sleep: (milliseconds, signal) => environment.timers.sleep(milliseconds, signal),
     settings: settings.compaction,
     isAgeGiven: settings.isAgeGiven,
+    freeBytes: () =>
+      objects.module === DIRECTORY_MODULE ? environment.freeBytes?.(String(objects.options['root'])) : undefined,
     limits: environment.jobLimits,
     spillDirectory: settings.dir === undefined ? undefined : resolve(settings.dir),
     worker: `${hostname()}:${process.pid}`,
