@@ -110,7 +110,7 @@ export function withTransfers(random: Random, workload: Workload): Workload {
   return { ...workload, steps, slotBytes: large ? LARGE_SLOT_BYTES : SLOT_BYTES };
 }
 
-/** Three rounds of flushes that hold several streams, a compaction in small steps, and a few of the workload's steps. */
+/** Three rounds of flushes of several streams, a compaction in small steps, and a few of the workload's steps. */
 export function withSmallJobs(random: Random, workload: Workload): Workload {
   const flush = (size: number): Step[] => [
     ...PLAIN.map((stream): Step => ({ do: 'append', stream, sizes: [20], wait: false })),

@@ -168,7 +168,7 @@ class Run {
     this.#changed();
   }
 
-  /** Stops `steps` steps into jobs. Stream `c` goes through key compaction, which keeps its records: they have no keys. */
+  /** Stops `steps` steps into jobs. Stream `c` goes through key compaction, which keeps its keyless records. */
   async compact(steps: number, force: boolean): Promise<void> {
     const store = this.#store;
     if (this.#model.has('c')) await store.stream('c', { cleanup: 'compact' });
