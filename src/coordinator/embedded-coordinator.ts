@@ -13,7 +13,7 @@ import { commitJobSliced } from './commands/commit-job.ts';
 import { commitObjectSliced } from './commands/commit-object.ts';
 import type { Decision } from './commands/decision.ts';
 import { findStreamRow } from './commands/decision.ts';
-import { claimJobSliced, releaseJob, renewJob } from './commands/job-commands.ts';
+import { claimJobSliced, endJobs, releaseJob, renewJob } from './commands/job-commands.ts';
 import { abortObject, advanceFlushed, confirmDeleted, expire, reserveObjects } from './commands/object-commands.ts';
 import { storeOffsets, trackedOffsets } from './commands/offset-commands.ts';
 import { enforceRetentionSliced, streamsWithExcessRuns } from './commands/retention.ts';
@@ -341,6 +341,11 @@ export class EmbeddedCoordinator implements Coordinator {
 
   releaseJob(jobId: number, token: string): Promise<boolean> {
     return this.#ledger.change((state) => releaseJob(state, jobId, token));
+  }
+
+  /** For the only writer as it opens: the jobs of its predecessor would keep their inputs for the rest of a lease. */
+  endJobs(): Promise<void> {
+    return this.#ledger.change(endJobs);
   }
 
   jobs(): Promise<JobDescription[]> {

@@ -137,3 +137,7 @@ export function releaseJob(state: State, jobId: number, token: string): Decision
   if (findJob(state, jobId, token) === undefined) return decide(false);
   return decide(true, { type: 'jobEnded', jobId });
 }
+
+export function endJobs(state: State): Decision<void> {
+  return decide(undefined, ...Array.from(state.jobs.keys(), (jobId): StateEvent => ({ type: 'jobEnded', jobId })));
+}

@@ -115,6 +115,7 @@ async function finishRecovery(
 ): Promise<void> {
   // The store's own directory of objects was swept as it was opened.
   await removeUnfinished(local.coordinator, objects, settings.objects !== undefined && !local.isNew);
+  if ((await local.coordinator.stats()).jobs > 0) await local.coordinator.endJobs();
   if (local.isNew) writeIdentity(environment.fileSystem, local.paths.root, local.storeId, { wal: local.hasWal });
 }
 

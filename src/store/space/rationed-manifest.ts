@@ -102,6 +102,7 @@ export function rationed(inner: EmbeddedCoordinator, reserve: Reserve, directory
     advanceFlushed: lending,
     abortObject: lending,
     releaseJob: lending,
+    endJobs: lending,
     confirmDeleted: lending,
     close: (call) =>
       call().catch((error: unknown) => {

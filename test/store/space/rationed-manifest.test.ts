@@ -70,6 +70,7 @@ const BORROWING: Calls = {
   advanceFlushed: (manifest) => manifest.advanceFlushed({ lane: 0, slotSequence: 1, blockSequence: 1 }),
   abortObject: (manifest, { key }) => manifest.abortObject(key),
   releaseJob: (manifest, { job }) => manifest.releaseJob(job.jobId, job.token),
+  endJobs: (manifest) => manifest.endJobs(),
   confirmDeleted: (manifest, { garbage }) => manifest.confirmDeleted([garbage]),
 };
 
