@@ -187,8 +187,13 @@ export class CompactionAgent {
    * While the disk is full, runs the jobs that free space. Without a signal, `stop` ends it. Key compaction changes
    * what readers see, so it runs only where compaction is on, or for the call of `compact` that has `asked`.
    */
-  async reclaim(room: Room, signal: AbortSignal = this.#stopping.signal, asked?: CompactRequest): Promise<void> {
-    if (signal.aborted || !room.isFull()) return;
+  async reclaim(
+    room: Room,
+    signal: AbortSignal = this.#stopping.signal,
+    asked?: CompactRequest,
+  ): Promise<CompactSummary> {
+    const summary = newSummary();
+    if (signal.aborted || !room.isFull()) return summary;
     const streamId = asked === undefined ? undefined : await this.#check(asked);
     const step = async (): Promise<boolean> => {
       throwIfAborted(asked?.signal);
@@ -206,11 +211,13 @@ export class CompactionAgent {
           }),
         run: async (plan) => {
           const { reports, errors } = await this.#runJobs(this.#jobsOf([plan], request), signal);
+          addRound(summary, { reports });
           return reports.length > 0 && errors.length === 0;
         },
       });
     };
-    while (!signal.aborted && room.isFull()) if (!(await this.#turns.take(step))) return;
+    while (!signal.aborted && room.isFull()) if (!(await this.#turns.take(step))) break;
+    return summary;
   }
 
   /** Starts no more jobs in the background of this process; running ones go on, and so does `compact`. */
@@ -227,12 +234,11 @@ export class CompactionAgent {
 
   /**
    * Runs jobs until none is due. Rejects with the error of a job that cannot succeed (an input is missing or damaged)
-   * once the others have ended; `ERR_MILLRACE_STREAM_NOT_FOUND`, `ERR_MILLRACE_CLOSED`.
+   * once the others have ended; `ERR_MILLRACE_STREAM_NOT_FOUND`, `ERR_MILLRACE_CLOSED`. Adds to `summary`.
    */
-  async compact(request: CompactRequest = {}): Promise<CompactSummary> {
+  async compact(request: CompactRequest = {}, summary: CompactSummary = newSummary()): Promise<CompactSummary> {
     const streamId = await this.#check(request);
     const force = flag('force', request.force);
-    const summary = { jobs: 0, inputs: 0, outputs: 0, readBytes: 0, writtenBytes: 0, recordsDropped: 0 };
     const { now: requestedAt } = await this.#options.coordinator.stats();
     for (let fruitless = 0; ;) {
       this.#throwIfStopped();
@@ -423,10 +429,15 @@ function byUrgency({ plan: left }: SteppedJob, { plan: right }: SteppedJob): num
   return (left.rank ?? 0) - (right.rank ?? 0);
 }
 
-function addRound(summary: CompactSummary, { reports }: Round): void {
-  for (const { inputs, outputs, result } of reports) {
+function newSummary(): CompactSummary {
+  return { jobs: 0, inputs: 0, outputs: 0, readBytes: 0, writtenBytes: 0, recordsDropped: 0 };
+}
+
+function addRound(summary: CompactSummary, { reports }: Pick<Round, 'reports'>): void {
+  // Several steps read the same object.
+  summary.inputs += new Set(reports.flatMap(({ plan }) => plan.inputKeys)).size;
+  for (const { outputs, result } of reports) {
     summary.jobs += 1;
-    summary.inputs += inputs;
     summary.outputs += outputs;
     summary.readBytes += result.counters.readBytes;
     summary.writtenBytes += result.counters.writtenBytes;

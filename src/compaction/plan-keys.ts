@@ -11,6 +11,9 @@ import { liveBytesOf, liveRunsOf, type Plan, type PlanContext } from './plan-gro
 import { hasOutlastedTombstones } from './plan-tombstones.ts';
 import type { ObjectFacts } from './view.ts';
 
+/** So many steps of compacted runs are copied for any stream that is due. */
+const CHEAP_STEPS = 8;
+
 export function* planKeyCompaction(context: PlanContext): Sliced<Plan[]> {
   const { view, settings, limits, force, streamId: only } = context;
   const settled = context.available.filter((object) => object.keyedParts.length > 0 && isSettled(object, context));
@@ -80,7 +83,7 @@ function isSettled({ generation, committedAt }: ObjectFacts, { force, view, sett
 /** Among many streams some are always due, and they must not have the compacted data of all others copied each time. */
 function isWorthwhile({ objects, dirtyBytes }: KeyJob, { settings, limits }: PlanContext): boolean {
   const compacted = objects.filter(isCompacted);
-  if (!limits.hasSteps || liveRunsOf(compacted) <= limits.stepRuns) return true;
+  if (!limits.hasSteps || liveRunsOf(compacted) <= CHEAP_STEPS * limits.stepRuns) return true;
   return dirtyBytes >= (dirtyBytes + liveBytesOf(compacted)) * settings.dirtyRatio;
 }
 

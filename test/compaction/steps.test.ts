@@ -46,7 +46,8 @@ suite('a merge in steps', () => {
     await crowd.flush(4);
     const before = await crowd.read();
     crowd.world.clock.advance(HOUR);
-    assert.ok((await crowd.world.agent({}, { limits }).compact()).jobs >= 10);
+    const { jobs, inputs } = await crowd.world.agent({ minInputs: 8 }, { limits }).compact();
+    assert.deepEqual([jobs, inputs], [10, 4]);
     assert.equal(await crowd.runs(), 20);
     assert.deepEqual(await crowd.read(), before);
     await crowd.world.check();
@@ -182,7 +183,7 @@ suite('key compaction in steps', () => {
   }
 
   test('does not copy all streams for the sake of a few', async () => {
-    const crowd = await Crowd.of(64, { cleanup: 'compact' });
+    const crowd = await Crowd.of(72, { cleanup: 'compact' });
     const agent = crowd.world.agent({}, { limits });
     await crowd.flush(1, () => ({ records: keyed(1, 1) }));
     await agent.compact({ force: true });
@@ -190,7 +191,7 @@ suite('key compaction in steps', () => {
     crowd.world.clock.advance(HOUR);
     assert.equal((await agent.compact()).jobs, 0);
     crowd.world.clock.advance(DAY);
-    assert.equal((await agent.compact()).recordsDropped, 16);
+    assert.equal((await agent.compact()).recordsDropped, 18);
   });
 
   test('finds a deadline that was not yet due when it last looked', async () => {

@@ -389,7 +389,7 @@ for (const [kind, diskless, numRuns] of [
   });
 }
 
-test('any history reads as plain lists would when jobs run in small steps and stop between them', async (t) => {
+test('histories read as plain lists would when jobs run in small steps and stop between them', async (t) => {
   const reached = stepsDuring(t);
   const round = fc.record({
     flushes: fc.integer({ min: 2, max: 4 }),

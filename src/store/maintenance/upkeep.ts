@@ -63,8 +63,8 @@ export class Upkeep {
     const { janitor, compaction, room } = this.#parts;
     await janitor.round();
     await this.#expiry.round(true);
-    await compaction.reclaim(room, undefined, request);
-    const summary = await compaction.compact(request);
+    const reclaimed = await compaction.reclaim(room, undefined, request);
+    const summary = await compaction.compact(request, reclaimed);
     await janitor.round();
     await room.adjustReserve();
     return summary;

@@ -92,6 +92,11 @@ test('keys that repeat only across segments are compacted, unless compaction is 
   await machine.life(async (store) => assert.equal(await stateRecords(store), 40));
 });
 
+test('compact() counts the jobs that free space', async () => {
+  const machine = await keyed((_, index) => index);
+  await machine.life(async (store) => assert.equal((await store.compact()).recordsDropped, 280));
+});
+
 test('keys are compacted segment by segment when the other streams do not fit at once', async () => {
   const machine = await keyed(() => 0, 30);
   await machine.life(compact);
