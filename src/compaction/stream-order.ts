@@ -37,7 +37,7 @@ export function* inStreamOrder<Source>(
     while (cursor.index < list.length && list.streamIdAt(cursor.index) === streamId) cursor.index += 1;
     entries.push({ source, streamId, from, to: cursor.index });
     if (cursor.index < list.length) cursor.streamId = list.streamIdAt(cursor.index);
-    else cursor = heap.pop() as Cursor<Source>;
+    else cursor = heap.pop() ?? cursor;
     if (heap.length > 0) replaceRoot(heap, cursor);
     if (heap[0]?.streamId === streamId) continue;
     yield entries;
