@@ -488,7 +488,8 @@ export class Lane {
   readonly #closeTick = (): void => {
     this.#closeScheduled = false;
     if (this.#failure !== undefined) return;
-    if (isCrowded(this.memtable.streamsAtLeastIn(this.producer.slotSequence))) this.seal();
+    const slot = this.producer.slotSequence;
+    if (isCrowded(this.memtable.streamsAtMostIn(slot)) && isCrowded(this.memtable.streamsIn(slot))) this.seal();
     else this.producer.closeBlock();
   };
 }

@@ -64,12 +64,12 @@ export class Memtable {
   /** Streams with frames in a filling. */
   streamsIn(slotSequence: number): number {
     this.#indexRecent();
-    return this.streamsAtLeastIn(slotSequence);
+    return this.streamsAtMostIn(slotSequence);
   }
 
-  /** As `streamsIn`, without the frames that are not indexed yet: cheap enough for every tick. */
-  streamsAtLeastIn(slotSequence: number): number {
-    return this.#slots.get(slotSequence)?.length ?? 0;
+  /** As `streamsIn`, but each frame that is not indexed yet counts as a stream: cheap enough for every tick. */
+  streamsAtMostIn(slotSequence: number): number {
+    return (this.#slots.get(slotSequence)?.length ?? 0) + this.#recentEnd / 3;
   }
 
   /** Adds a frame with offsets that was just started at log position `position`. */

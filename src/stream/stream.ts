@@ -62,7 +62,7 @@ const NO_OPTIONS: AppendOptions & AppendControl = {};
  * with `ERR_MILLRACE_STREAM_NOT_FOUND` once the stream is deleted.
  */
 export class Stream {
-  #description: StreamDescription;
+  #config: StreamConfig;
   readonly #state: StreamState;
   readonly #context: StreamContext;
   #publishers: PublisherHandles | undefined;
@@ -77,14 +77,14 @@ export class Stream {
 
   /** @internal */
   constructor(description: StreamDescription, state: StreamState, context: StreamContext) {
-    this.#description = description;
+    this.#config = description.config;
     this.#state = state;
     this.#context = context;
   }
 
   /** Its name, unique in the store. */
   get name(): string {
-    return this.#description.name;
+    return this.#state.name;
   }
 
   /** @internal */
@@ -94,7 +94,11 @@ export class Stream {
 
   /** Its settings now. */
   get config(): StreamConfig {
-    return this.#description.config;
+    return this.#config;
+  }
+
+  get #description(): StreamDescription {
+    return { streamId: this.streamId, name: this.name, config: this.#config };
   }
 
   /** @internal For `console.log`. */
@@ -242,7 +246,7 @@ export class Stream {
   }
 
   #iterate(options: BatchReadOptions, watch?: StartWatch): BatchIterator {
-    const { streamId, name } = this.#description;
+    const { streamId, name } = this.#state;
     const stream: ReadStream = {
       begunAt: watch?.begunAt,
       started: watch?.started,
@@ -343,7 +347,7 @@ export class Stream {
   #position(reference: string): Promise<ConsumerPosition> {
     this.#check();
     checkReference(reference);
-    return consumerPosition(this.#context, this.#description.streamId, this.#references, reference);
+    return consumerPosition(this.#context, this.streamId, this.#references, reference);
   }
 
   /** Forgets a consumer. Returns false when `queryOffset` knows none of that name. */
@@ -360,7 +364,7 @@ export class Stream {
   /** All consumers but overtaken ones, with their offsets and how far they are behind, by reference. */
   async offsets(): Promise<ConsumerOffset[]> {
     this.#check();
-    const consumers = await consumerOffsets(this.#context, this.#description.streamId, this.#references);
+    const consumers = await consumerOffsets(this.#context, this.streamId, this.#references);
     return lagToNewestRecord(this.#context, this.#description, consumers);
   }
 
@@ -424,15 +428,14 @@ export class Stream {
     this.#writer();
     const { coordinator } = this.#context;
     checkMetadataSupport(coordinator, options);
-    const change = (config: StreamConfig): StreamConfig => configOf(options, config);
-    this.#description = await coordinator.configureStream(this.#description.streamId, change);
+    this.#config = (await coordinator.configureStream(this.streamId, (config) => configOf(options, config))).config;
     this.#context.configured(this.#description);
   }
 
   /** @internal Takes over what another process has set. */
   reconfigured(description: StreamDescription): void {
     if (JSON.stringify(description.config) === JSON.stringify(this.config)) return;
-    this.#description = description;
+    this.#config = description.config;
     this.#context.configured(description);
   }
 

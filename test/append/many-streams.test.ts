@@ -35,10 +35,11 @@ test('a filling ends with the tick in which it has very many streams, although i
     return sealed;
   };
   assert.equal(await sealedAfter(HELD_STREAMS_MAX), 0);
-  assert.equal(await sealedAfter(HELD_STREAMS_MAX + 10_000), 1);
+  assert.equal(await sealedAfter(HELD_STREAMS_MAX + 1), 1);
 });
 
 test('a filling of many streams ends sooner where the heap has no room for their runs', () => {
-  const crowded = (streams: number, freeMib: number): boolean => isCrowded(streams, () => freeMib * MIB);
-  assert.deepEqual([crowded(20_000, 100), crowded(20_000, 30), crowded(5_000, 0)], [false, true, false]);
+  const crowded = (streams: number, freeMib: number): boolean => isCrowded(streams, 128 * MIB, () => freeMib * MIB);
+  assert.deepEqual([crowded(20_000, 100), crowded(20_000, 30)], [false, true]);
+  assert.deepEqual([crowded(1_000, 0), crowded(1_100, 0)], [false, true]);
 });

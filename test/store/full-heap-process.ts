@@ -1,9 +1,11 @@
 /** A program whose store has as many streams as its heap allows. `fill` kills itself, and `recover` goes on. */
+import assert from 'node:assert/strict';
+import { subscribe } from 'node:diagnostics_channel';
 import { writeSync } from 'node:fs';
 import { heapBytesOf } from '../../src/coordinator/state/stream-limit.ts';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
 import { open, type Stream } from '../../src/index.ts';
-import { oldSpaceBytes } from '../../src/limits/heap.ts';
+import { oldSpaceBytes, usedOldBytes } from '../../src/limits/heap.ts';
 
 const [dir = '', target = '', step] = process.argv.slice(2);
 const nameOf = (index: number): string => String(index).padStart(6, '0');
@@ -23,6 +25,13 @@ if (step === 'fill') {
     } catch (error) {
       if (!isMillraceError(error, 'ERR_MILLRACE_TOO_MANY_STREAMS')) throw error;
     }
+  });
+  // Beyond this share, V8 ends the process or not, depending on how long its collections take.
+  let commits = 0;
+  subscribe('millrace:flush', () => {
+    if (commits++ % 8 !== 0) return;
+    gc!();
+    assert.ok(usedOldBytes() < 0.8 * oldSpaceBytes(), `a commit leaves ${usedOldBytes()} bytes in the old space`);
   });
   await each(held.length, (index) => held[index]!.append('x'));
   // A change beside the flush makes the backup load a second copy of the streams, for which there is no room.

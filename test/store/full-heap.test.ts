@@ -6,7 +6,7 @@ import { StoreFolder } from '../support/test-store.ts';
 
 test('a store at its stream limit flushes, recovers, backs up and verifies within the heap', (t) => {
   const program = fileURLToPath(new URL('full-heap-process.js', import.meta.url));
-  const command = ['--max-old-space-size=64', program, new StoreFolder(t).dir, new StoreFolder(t).dir];
+  const command = ['--expose-gc', '--max-old-space-size=64', program, new StoreFolder(t).dir, new StoreFolder(t).dir];
   const run = (step: string): SpawnSyncReturns<string> =>
     spawnSync(process.execPath, [...command, step], { encoding: 'utf8' });
   const filled = run('fill');

@@ -17,7 +17,7 @@ import { SharedConfigs } from './shared-config.ts';
 import { checkRoomToLoad, heapBytesOf, metadataHeapBytes } from './stream-limit.ts';
 import { StreamTable } from './stream-table.ts';
 
-const GROWTH_STREAMS: number = 4096;
+const GROWTH_STREAMS: number = 1024;
 
 export class State {
   /** The coordinator's time; never less than before. It counts from 1, since rows say 0 for "never". */
@@ -72,7 +72,7 @@ export class State {
 
   /**
    * `heapBytes`: the size of the heap that it lives in, which limits the number of streams.
-   * `grown` is called after every few thousand streams.
+   * `grown` is called after about every thousandth stream.
    */
   constructor(heapBytes: number = Infinity, grown?: () => void) {
     this.#grown = grown;

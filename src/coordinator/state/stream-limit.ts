@@ -1,5 +1,6 @@
 /** The catalogue lives on the JavaScript heap, whose exhaustion ends the process. It is refused well before that. */
 import { MillraceError } from '../../errors/millrace-error.ts';
+import { spareHeapBytes } from '../../limits/heap.ts';
 import { MIB, STREAMS_MAX } from '../../limits/limits.ts';
 import type { StreamRow } from './rows.ts';
 
@@ -11,6 +12,8 @@ const METADATA_HEAP_BYTES = 128;
 const CREATE_SHARE = 0.5;
 /** A store that a process with a larger heap has filled opens as long as it fits at all. */
 const LOAD_SHARE = 0.9;
+/** A second copy leaves this much for what goes on beside its loading. */
+const SPARE_SHARE = 1 / 32;
 
 /** What the limit looks at. */
 interface Catalogue {
@@ -61,7 +64,13 @@ export function checkRoomToLoad({ streams, catalogueBytes, heapBytes }: Catalogu
   throw tooMany(`${problem}: ${remedy(heapBytes)}`, streams, heapBytes);
 }
 
-/** Whether a second copy may be loaded beside it. */
+/** Throws when the heap is in fact nearly full. The reckoning knows nothing of what the program holds, like handles. */
+export function checkSpareHeap(heapBytes: number): void {
+  if (spareHeapBytes(heapBytes) > heapBytes * SPARE_SHARE) return;
+  throw new MillraceError('ERR_MILLRACE_TOO_MANY_STREAMS', `${heapOf(heapBytes)} is nearly full: ${remedy(heapBytes)}`);
+}
+
+/** Whether the reckoning leaves room for a second copy beside it. */
 export function fitsTwice({ catalogueBytes, heapBytes }: Catalogue): boolean {
   return 2 * catalogueBytes <= heapBytes * LOAD_SHARE;
 }

@@ -15,10 +15,11 @@ import type { FileSystem } from '../../base/file-system.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { factsOf } from '../../coordinator/manifest/image.ts';
+import { checkSpareHeap } from '../../coordinator/state/stream-limit.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
-import { oldSpaceBytes, usedOldBytes } from '../../limits/heap.ts';
+import { oldSpaceBytes } from '../../limits/heap.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import { MIB, SLOT_BYTES_DEFAULT, SLOTS_DEFAULT } from '../../limits/limits.ts';
+import { SLOT_BYTES_DEFAULT, SLOTS_DEFAULT } from '../../limits/limits.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import { existingGeometry } from '../../wal/slot-files.ts';
@@ -90,7 +91,7 @@ export function backupSourceOf(
         directory,
         storeId,
         heapBytes: oldSpaceBytes() - catalogueBytes,
-        whileLoading: checkFreeHeap,
+        whileLoading: () => checkSpareHeap(oldSpaceBytes()),
       };
       try {
         return await capturedInstant({ manifest, walDirectory, clock, rings: writer?.rings }, into);
@@ -101,14 +102,6 @@ export function backupSourceOf(
     };
     return { storeId, objects, clock, isFollower, wal: () => log && shapeOf(log), instant };
   };
-}
-
-const FREE_HEAP_BYTES_MIN: number = 8 * MIB;
-
-/** The reckoning of the catalogue knows nothing of what the program holds, such as the handles of its streams. */
-function checkFreeHeap(): void {
-  if (oldSpaceBytes() - usedOldBytes() >= FREE_HEAP_BYTES_MIN) return;
-  throw new MillraceError('ERR_MILLRACE_TOO_MANY_STREAMS', 'the heap is nearly full');
 }
 
 interface LogPlace {
