@@ -7,7 +7,7 @@ import type { Ledger, Query } from './ledger.ts';
 import { loadManifest, readCurrent, type LoadedManifest } from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
 import { StateGate } from './state-gate.ts';
-import { fitsTwice } from './state/stream-limit.ts';
+import { checkSpareHeap, fitsTwice } from './state/stream-limit.ts';
 
 export class FollowingLedger implements Ledger {
   readonly #place: ManifestPlace;
@@ -17,6 +17,7 @@ export class FollowingLedger implements Ledger {
   #loadFailure: unknown;
   readonly #gate: StateGate = new StateGate();
   #closed = false;
+  #hasWarned = false;
   readonly #refreshes = new Turns();
   /** The refresh that has not started yet, shared by the callers that came too late for the one under way. */
   #waiting: Promise<void> | undefined;
@@ -97,13 +98,38 @@ export class FollowingLedger implements Ledger {
     }
   }
 
-  /** Reads go on with the old state meanwhile, if the heap has room for both. */
   async #reload(): Promise<void> {
     const logHandle = this.#loaded?.logHandle;
-    if (this.#loaded === undefined || !fitsTwice(this.#loaded.state)) {
-      await this.#gate.shut();
-      this.#loaded = undefined;
+    try {
+      if (!(await this.#loadBeside())) await this.#loadInstead();
+    } finally {
+      if (this.#loaded?.logHandle !== logHandle) await logHandle?.close();
     }
+  }
+
+  /** Reads go on with the old state meanwhile. False when the two would exhaust the heap. */
+  async #loadBeside(): Promise<boolean> {
+    if (this.#loaded === undefined) return false;
+    const { heapBytes } = this.#loaded.state;
+    let isTight = !fitsTwice(this.#loaded.state);
+    const whileLoading = (): void => (isTight ? checkSpareHeap(heapBytes) : undefined);
+    try {
+      this.#loaded = await loadManifest({ ...this.#place, whileLoading }, 'read');
+      // The state goes on calling as it grows.
+      isTight = false;
+      return true;
+    } catch (error) {
+      if (!isTight || !isMillraceError(error, 'ERR_MILLRACE_TOO_MANY_STREAMS')) throw error;
+      const message = `reads wait while millrace reloads its manifest, because ${error.message}`;
+      if (!this.#hasWarned) process.emitWarning(message, { code: 'MILLRACE_HEAP_LOW' });
+      this.#hasWarned = true;
+      return false;
+    }
+  }
+
+  async #loadInstead(): Promise<void> {
+    await this.#gate.shut();
+    this.#loaded = undefined;
     try {
       this.#loaded = await loadManifest(this.#place, 'read');
     } catch (error) {
@@ -111,7 +137,6 @@ export class FollowingLedger implements Ledger {
       throw error;
     } finally {
       await this.#gate.open();
-      if (this.#loaded?.logHandle !== logHandle) await logHandle?.close();
     }
   }
 

@@ -131,18 +131,28 @@ test('a change that waits for a scan lets reads pass, and goes before later scan
   assert.deepEqual(order, ['read', 'failing scan', 'change', 'later scan']);
 });
 
-test('a follower without room for two states lets reads wait for the new one, and gets over a failed load', async () => {
+test('a follower that is reckoned too large for two states keeps the old one when a load fails', async () => {
+  const [writer, disk] = await filled({ logBytesMin: 1 });
+  const follower = await openOver(disk, { readOnly: true, heapBytes: 2 * STREAMS * heapBytesOf('s1000') });
+  await writer.close();
+  disk.renameSync(CURRENT_PATH, `${CURRENT_PATH}.away`);
+  await assert.rejects(follower.refresh(), { code: 'ERR_MILLRACE_STORE_NOT_FOUND' });
+  assert.equal((await follower.stats()).streams, STREAMS);
+  await follower.close();
+});
+
+test('a follower whose heap is full warns, lets reads wait for the new state, and gets over a failed load', async (t) => {
   const [writer, disk] = await filled({ logBytesMin: 1 });
   const follower = await openOver(disk, { readOnly: true, heapBytes: 2 * STREAMS * heapBytesOf('s1000') });
   await Promise.all([flush(writer, 0), flush(writer, 1)]);
   await writer.close();
-  const seesNewState = async (): Promise<void> => assert.equal((await follower.stats()).runs, 2 * STREAMS);
-  await sliced(() => follower.refresh(), seesNewState);
-  disk.renameSync(CURRENT_PATH, `${CURRENT_PATH}.away`);
+  const warn = t.mock.method(process, 'emitWarning', () => disk.renameSync(CURRENT_PATH, `${CURRENT_PATH}.away`));
   await assert.rejects(follower.refresh(), { code: 'ERR_MILLRACE_STORE_NOT_FOUND' });
+  assert.deepEqual(warn.mock.calls[0]?.arguments[1], { code: 'MILLRACE_HEAP_LOW' });
   await assert.rejects(follower.stats(), { code: 'ERR_MILLRACE_STORE_NOT_FOUND' });
   disk.renameSync(`${CURRENT_PATH}.away`, CURRENT_PATH);
-  await seesNewState();
+  const seesNewState = async (): Promise<void> => assert.equal((await follower.stats()).runs, 2 * STREAMS);
+  await sliced(seesNewState, seesNewState);
   await follower.close();
 });
 
