@@ -21,6 +21,7 @@ export type { StoreStats } from './store/stats/stats.ts';
 export type { DescribedObject } from './store/maintenance/describe-object.ts';
 export type { OrphanOptions, OrphanReport } from './store/maintenance/orphans.ts';
 export type { FoundRun, ObjectDescription, ObjectFilter, ObjectState } from './coordinator/coordinator.ts';
+export type { ObjectDeadline } from './coordinator/object-deadline.ts';
 export type { ObjectEntry } from './object/object-store.ts';
 export type { HeldRange, VerifyOptions, VerifyProblem, VerifyReport } from './store/maintenance/verify.ts';
 export type { ConsumerOffset } from './tracking/consumers.ts';

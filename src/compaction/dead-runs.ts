@@ -3,6 +3,7 @@ import { Turns } from '../base/turns.ts';
 import { PAGE_RUNS } from '../coordinator/complete/run-pages.ts';
 import type { ObjectDescription } from '../coordinator/coordinator.ts';
 import type { SegmentFooter } from '../segment/footer.ts';
+import { mayBeDue } from '../coordinator/object-deadline.ts';
 import { DeadDates } from './deadlines.ts';
 import { NumberRows } from './number-rows.ts';
 import { configsOf, type Poll, sideBySide } from './view-poll.ts';
@@ -29,12 +30,9 @@ export class DeadRuns {
   async load(poll: Poll, footersMax: number): Promise<Map<string, DeadDates>> {
     const { changed, shortestDeadline } = poll;
     const setBeforeListing = this.#deadlinesSet;
-    if (changed === 'all' || [...changed.values()].some((config) => config?.deletionDeadline !== undefined)) {
-      this.#deadlinesSet += 1;
-    }
-    const objects = [...poll.objects.values()].filter(
-      ({ rewriteBy }) => rewriteBy !== undefined || shortestDeadline < Infinity,
-    );
+    const configs = changed === 'all' ? [] : [...changed.values()];
+    if (changed === 'all' || configs.some((config) => config?.deletionDeadline !== undefined)) this.#deadlinesSet += 1;
+    const objects = [...poll.objects.values()].filter((object) => mayBeDue(object) || shortestDeadline < Infinity);
     const outdated = objects.filter((object) => this.#isOutdated(object));
     await this.#read(poll, outdated.sort((left, right) => suspicionOf(right) - suspicionOf(left)).slice(0, footersMax));
     const [kept, dates] = [new Map<string, Known>(), new Map<string, DeadDates>()];
@@ -52,13 +50,14 @@ export class DeadRuns {
     return dates;
   }
 
-  #isOutdated({ key, liveRuns, rewriteBy, jobId }: ObjectDescription): boolean {
+  #isOutdated(object: ObjectDescription): boolean {
+    const { key, liveRuns, jobId } = object;
     const known = this.#known.get(key);
     if (known === undefined) return true;
     // The input of a job loses runs with every step, and no other job can be planned for it.
     if (known.liveRuns === liveRuns || jobId !== undefined) return false;
     // A run that dies under a deadline dates its object. Others matter only once their stream is given a deadline.
-    return rewriteBy !== undefined || known.completeAt !== this.#deadlinesSet;
+    return mayBeDue(object) || known.completeAt !== this.#deadlinesSet;
   }
 
   async #read(poll: Poll, objects: readonly ObjectDescription[]): Promise<void> {

@@ -1,6 +1,7 @@
 /** When the dead bytes of an object are due to go, and when the job that removes them starts. Pure. */
 import type { ObjectDescription } from '../coordinator/coordinator.ts';
 import type { StreamConfig } from '../record/stream-config.ts';
+import { mayBeDue } from '../coordinator/object-deadline.ts';
 import type { PlanRequest } from './plan-groups.ts';
 import type { CompactionSettings } from './settings.ts';
 import { COMPACTED_GENERATION } from './stream-class.ts';
@@ -43,16 +44,17 @@ export class DeadDates {
  * they may have expired or been replaced by key long before, or their deadline been set or shortened since.
  */
 export function rewriteByOf(
-  { rewriteBy, committedAt }: ObjectDescription,
+  object: ObjectDescription,
   dead: readonly DeadDates[],
   now: number,
   settings: CompactionSettings,
 ): number | undefined {
+  const { rewriteBy, committedAt } = object;
   const startingNow = now - deadlineStart(0, settings);
   let due = rewriteBy ?? Infinity;
   for (const dates of dead) {
     // The rules of a deleted stream are unknown, so nothing is gained by waiting.
-    if (dates.hasDeletedStream && rewriteBy !== undefined) due = Math.min(due, startingNow);
+    if (dates.hasDeletedStream && mayBeDue(object)) due = Math.min(due, startingNow);
     // A record from the future has expired with a later one, and any keyed record may have been replaced at once.
     if (dates.latestTimestamp > now) due = Math.min(due, startingNow);
     due = Math.min(due, dates.expiredBy, Math.max(startingNow, dates.replacedBy));

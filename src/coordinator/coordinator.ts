@@ -12,6 +12,7 @@
  */
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { BatchAnswer, BatchPart } from './batches.ts';
+import type { ObjectDeadline } from './object-deadline.ts';
 import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan, SteppedJobs } from './job.ts';
 import type { CommitRun, CutRun, FoundRun, PublisherMark } from './runs.ts';
 
@@ -214,7 +215,7 @@ export type ObjectState =
   | 'gone';
 
 /** What planners decide from. */
-export interface ObjectDescription {
+export interface ObjectDescription extends ObjectDeadline {
   /** Its name in the object store; never used twice. */
   readonly key: string;
   /** Where it is in its life. */
@@ -239,8 +240,6 @@ export interface ObjectDescription {
   readonly firstTimestamp: number;
   /** Largest timestamp of its records when it was committed; 0 without any. */
   readonly lastTimestamp: number;
-  /** Coordinator time by which a deletion deadline wants dead bytes of this object gone. */
-  readonly rewriteBy: number | undefined;
   /** The live job that has it as an input. */
   readonly jobId: number | undefined;
 }

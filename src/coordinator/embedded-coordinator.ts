@@ -8,6 +8,7 @@ import { systemRandom, type Random } from '../base/random.ts';
 import { mapped } from '../base/slices.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
+import { describeDeadline } from './object-deadline.ts';
 import { commitBatchesSliced } from './commands/commit-batches.ts';
 import { commitJobSliced } from './commands/commit-job.ts';
 import { commitObjectSliced } from './commands/commit-object.ts';
@@ -399,7 +400,9 @@ export class EmbeddedCoordinator implements Coordinator {
   deletionTraces(): Promise<{ readonly hasDeletedStreams: boolean; readonly hasDeadlineObjects: boolean }> {
     return this.#ledger.read((state) => ({
       hasDeletedStreams: state.streams.size < state.nextStreamId - 1,
-      hasDeadlineObjects: [...state.objects.values()].some(({ rewriteBy }) => rewriteBy !== undefined),
+      hasDeadlineObjects: [...state.objects.values()].some(
+        ({ rewriteBy }) => describeDeadline(rewriteBy).rewriteBy !== undefined,
+      ),
     }));
   }
 

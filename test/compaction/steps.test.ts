@@ -59,22 +59,25 @@ suite('a merge in steps', () => {
     assert.equal((await crowd.world.agent({}, { limits }).compact({ force: true })).jobs, 1);
   });
 
-  test('keeps its steps when it is aborted, and the copies in its inputs meet their deadline', async () => {
-    const crowd = await Crowd.of(20, { deletionDeadline: DAY, compression: 'none' });
-    const { world, ids } = crowd;
-    await crowd.flush(1, (streamId) => ({ records: plain(1, `of ${streamId}.`), compression: 'none' }));
-    await crowd.flush(1);
-    const abort = new AbortController();
-    const runner: CompactionRunner = { rewrite: (job) => world.rewrite(job).finally(() => abort.abort()) };
-    const compaction = world.agent({}, { limits, runner }).compact({ force: true, signal: abort.signal });
-    await assert.rejects(compaction, coded('ERR_MILLRACE_ABORTED'));
-    assert.equal(await crowd.runs(), 36);
-    await world.coordinator.deleteStream(ids[0]!);
-    world.clock.advance(DAY);
-    await world.agent({ minFirstGenerationAge: 9 * DAY, maxFirstGenerationAge: 9 * DAY }, { limits }).compact();
-    await world.check();
-    assert.deepEqual([await world.holds('of 1.'), await world.holds('of 2.')], [false, true]);
-  });
+  for (const [when, config] of Object.entries({ before: { deletionDeadline: DAY }, after: {} })) {
+    test(`keeps its steps when it is aborted, and the copies in its inputs meet a deadline set ${when}`, async () => {
+      const crowd = await Crowd.of(20, { ...config, compression: 'none' });
+      const { world, ids } = crowd;
+      await crowd.flush(1, (streamId) => ({ records: plain(1, `of ${streamId}.`), compression: 'none' }));
+      await crowd.flush(1);
+      const abort = new AbortController();
+      const runner: CompactionRunner = { rewrite: (job) => world.rewrite(job).finally(() => abort.abort()) };
+      const compaction = world.agent({}, { limits, runner }).compact({ force: true, signal: abort.signal });
+      await assert.rejects(compaction, coded('ERR_MILLRACE_ABORTED'));
+      assert.equal(await crowd.runs(), 36);
+      await world.coordinator.configureStream(ids[0]!, (old) => ({ ...old, deletionDeadline: DAY }));
+      await world.coordinator.deleteStream(ids[0]!);
+      world.clock.advance(DAY);
+      await world.agent({ minFirstGenerationAge: 9 * DAY, maxFirstGenerationAge: 9 * DAY }, { limits }).compact();
+      await world.check();
+      assert.deepEqual([await world.holds('of 1.'), await world.holds('of 2.')], [false, true]);
+    });
+  }
 
   test('lets a deadline take an input between two steps, and goes on without it', async (t) => {
     const crowd = await Crowd.of(40, { compression: 'none' });

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StreamOptions } from '../../src/index.ts';
 import { type Batch, DAY, HOUR, MINUTE, type Name, type Step, YEAR } from './history.ts';
+import { LATE_DEADLINES } from './late-deadline.ts';
 import { playHistory } from './run.ts';
 
 function append(stream: Name, batch: Partial<Batch> = {}): Step {
@@ -80,4 +81,8 @@ test('a deleted value is erased from the gap behind a compressed write that is n
     const history = { by, flushesLate: true, streams, steps, compression: ['always'] } as const;
     assert.ok((await playHistory(history, { hasWal: true })) >= 4);
   }
+});
+
+test('records trimmed before the first deadline are erased although the stream is deleted at once', async () => {
+  for (const history of LATE_DEADLINES) await playHistory(history, { hasWal: true });
 });

@@ -8,6 +8,7 @@ import { assertReached, stepsDuring } from '../support/job-steps.ts';
 import { SEED } from '../support/seed.ts';
 import { futureRecordTests } from './future-records.ts';
 import { steppedHistory } from './history.ts';
+import { LATE_DEADLINES } from './late-deadline.ts';
 import type { Connect } from './machine.ts';
 import { checkHistories, playHistory } from './run.ts';
 
@@ -34,6 +35,8 @@ test('on PostgreSQL, any history erases what is overdue, keeps what is live, fre
   const server = await PostgresServer.start(postgres.bin);
   t.after(() => server.stop());
   await checkHistories(8, (history) => playOn(server, (connect) => playHistory(history, { hasWal: false, connect })));
+  for (const history of LATE_DEADLINES)
+    await playOn(server, (connect) => playHistory(history, { hasWal: false, connect }));
   for (const [name, play] of futureRecordTests(false)) await t.test(name, () => playOn(server, play));
 });
 

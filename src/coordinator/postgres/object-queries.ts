@@ -11,6 +11,7 @@ import type {
   ObjectState,
 } from '../coordinator.ts';
 import type { JobDescription, StreamRange } from '../job.ts';
+import { describeDeadline } from '../object-deadline.ts';
 import { timeOf } from './change.ts';
 import type { Database } from './database.ts';
 import { ALL_STREAMS, FAR } from './loader.ts';
@@ -62,7 +63,7 @@ function describeObject(record: DescribedObject): ObjectDescription {
     liveTrackingBytes: record.live_tracking_bytes,
     firstTimestamp: record.first_timestamp,
     lastTimestamp: record.last_timestamp,
-    rewriteBy: record.rewrite_by ?? undefined,
+    ...describeDeadline(record.rewrite_by ?? undefined),
     jobId: record.job_id ?? undefined,
   };
 }

@@ -1,11 +1,13 @@
 /** Changes of streams and of what they keep. */
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
+import type { Decision } from '../commands/decision.ts';
 import { configureStream, createStream, deleteStream, truncateStream } from '../commands/stream-commands.ts';
 import type { Truncation } from '../coordinator.ts';
+import { isFirstDeadline } from '../state/first-deadline.ts';
 import { change } from './change.ts';
 import type { Database } from './database.ts';
-import { FAR } from './loader.ts';
+import { FAR, type Loader } from './loader.ts';
 import { isStorable } from './records.ts';
 import { streamFact } from './find-stream.ts';
 import { loadTail } from './stream-places.ts';
@@ -42,15 +44,26 @@ export function configure(
   streamId: number,
   configOf: (config: StreamConfig) => StreamConfig,
 ): Promise<StreamDescription> {
+  let decision: Decision<StreamDescription>;
   return change(
     database,
-    (loader) => loader.lockStreams([streamId]),
-    (state) => configureStream(state, streamId, configOf),
+    async (loader) => {
+      await loader.lockStreams([streamId]);
+      const { state } = loader.excerpt;
+      decision = configureStream(state, streamId, configOf);
+      if (isFirstDeadline(state.stream(streamId), decision.answer.config)) await lockUndatedObjects(loader);
+    },
+    () => decision,
   ).catch((error: unknown) => {
     // Whoever opens the stream with these options again finds them set, and configures nothing.
     if (isMillraceError(error) && error.details['inDoubt'] === true) database.noteDoubt(streamId);
     throw error;
   });
+}
+
+async function lockUndatedObjects(loader: Loader): Promise<void> {
+  const text = `SELECT number FROM ${loader.tables.objects} WHERE state = 'committed' AND rewrite_by IS NULL`;
+  await loader.lockObjects((await loader.session.rows<{ number: number }>(text)).map(({ number }) => number));
 }
 
 export function removeStream(database: Database, streamId: number): Promise<boolean> {

@@ -17,6 +17,7 @@ import type { ObjectRow, StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import { keyOf, type State } from '../state/state.ts';
 import { buildIndex } from '../state/stream-index.ts';
+import { describeDeadline } from '../object-deadline.ts';
 import { foundRun } from './stream-queries.ts';
 
 function describeObject(object: ObjectRow): ObjectDescription {
@@ -35,7 +36,7 @@ function describeObject(object: ObjectRow): ObjectDescription {
     liveTrackingBytes,
     firstTimestamp,
     lastTimestamp,
-    rewriteBy,
+    ...describeDeadline(rewriteBy),
     jobId,
   };
 }

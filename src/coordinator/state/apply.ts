@@ -4,6 +4,7 @@ import { atOnce, type Sliced, visit } from '../../base/slices.ts';
 import type { FlushedSlot, Truncation } from '../coordinator.ts';
 import { applyJobCommitted } from './apply-job.ts';
 import type { StateEvent } from './event.ts';
+import { isFirstDeadline, markOlderObjects } from './first-deadline.ts';
 import { countObject, endJob, markCommitted, moveObject, settleObject } from './object-changes.ts';
 import { addPendingTrim, applyPendingTrims } from './pending-trims.ts';
 import { ANSWER_DELETED, ANSWER_REFUSED, newObjectRow } from './rows.ts';
@@ -20,7 +21,7 @@ type SmallType = Exclude<StateEvent['type'], 'objectCommitted' | 'jobCommitted' 
 
 const CHANGES: { readonly [Type in SmallType]: (state: State, event: EventOf<Type>) => void } = {
   streamCreated: createStream,
-  streamConfigured: (state, { streamId, config }) => state.setConfig(state.stream(streamId), config),
+  streamConfigured: configureStream,
   metadataSet: (state, { streamId, metadata }) => state.setMetadata(state.stream(streamId), metadata),
   streamDeleted: deleteStream,
   streamTrimmed: (state, { streamId, firstOffset }) => trimRuns(state, state.stream(streamId), firstOffset),
@@ -57,7 +58,8 @@ export function* applySliced(state: State, event: StateEvent): Sliced<void> {
     state.edits += 1;
     reindex(state, event.streamId);
   }
-  yield 3 + runsBefore - state.runs.count;
+  const marking = event.type === 'streamConfigured' ? state.byState.committed.size / 64 : 0;
+  yield 3 + runsBefore - state.runs.count + marking;
 }
 
 /** Sets the time of the events that follow. */
@@ -70,6 +72,12 @@ function createStream(state: State, { streamId, name, config }: EventOf<'streamC
   assert(streamId === state.nextStreamId, 'stream ids count up');
   state.addStream(streamId, name, config);
   state.nextStreamId = streamId + 1;
+}
+
+function configureStream(state: State, { streamId, config }: EventOf<'streamConfigured'>): void {
+  const stream = state.stream(streamId);
+  if (isFirstDeadline(stream, config)) markOlderObjects(state);
+  state.setConfig(stream, config);
 }
 
 function deleteStream(state: State, { streamId }: EventOf<'streamDeleted'>): void {
