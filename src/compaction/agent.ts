@@ -45,6 +45,7 @@ export interface CompactionAgentOptions extends Omit<JobEnvironment, 'signal' | 
   readonly trustsClock?: () => boolean;
   /** As in `PlanRequest`. */
   readonly isAgeGiven?: boolean;
+  readonly areGenerationsGiven?: boolean;
   /** On the disk that holds the objects, if that is known. */
   readonly freeBytes?: () => number | undefined;
   /** For tests: smaller limits are hit sooner. */
@@ -333,7 +334,8 @@ export class CompactionAgent {
     const readable = (settings.bytesPerSecond / settings.maxConcurrentJobs) * KEY_PASS_SECONDS;
     const keyedBytes = Math.min(this.#limits.keyedBytes, this.#ceiling.bytes, readable);
     const limits = this.#limits.hasSteps ? { ...this.#limits, keyedBytes } : this.#limits;
-    return { view, settings, limits, isAgeGiven: this.#options.isAgeGiven };
+    const { isAgeGiven, areGenerationsGiven } = this.#options;
+    return { view, settings, limits, isAgeGiven, areGenerationsGiven };
   }
 
   #jobsOf(plans: readonly Plan[], { view, settings }: PlanRequest): SteppedJob[] {

@@ -37,6 +37,8 @@ export interface PlanRequest {
   readonly limits?: JobLimits;
   /** The user has set `minFirstGenerationAge`: it then holds even when runs pile up. */
   readonly isAgeGiven?: boolean | undefined;
+  /** Likewise `maxGenerations`. */
+  readonly areGenerationsGiven?: boolean | undefined;
   /** The objects of jobs that have steps left, with the kinds of those jobs. */
   readonly busy?: ReadonlyMap<string, JobPlan['kind']>;
   /** What earlier rounds found. It saves work, and changes no plan. */

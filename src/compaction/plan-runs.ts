@@ -16,7 +16,7 @@ export const PILED_UP = 'piled-up runs';
 const GAIN_SHARE = 1 / 6;
 
 export function planPiledRuns(context: PlanContext): JobPlan[] {
-  const { view, settings, limits, force, available, isAgeGiven = false } = context;
+  const { view, settings, limits, force, available, isAgeGiven = false, areGenerationsGiven = false } = context;
   if (!limits.hasSteps) return [];
   const ripeBy = isAgeGiven && !force ? view.now - settings.minFirstGenerationAge : Infinity;
   const ripe = available.filter(({ generation, committedAt }) => generation > 0 || committedAt <= ripeBy);
@@ -30,10 +30,13 @@ export function planPiledRuns(context: PlanContext): JobPlan[] {
   const bound = runBound(view.streams, liveBytesOf(view.objects), limits);
   if (liveRunsOf(ripe) <= bound) return [];
   const wanted = bound * GAIN_SHARE + runsBetween(small, context, ripeBy);
+  const allowed = small.filter((object) => !areGenerationsGiven || mayMergeAgain(object, settings));
   // Runs of higher generations may lie between those of the inputs. The outputs then rise until they meet them.
-  for (const highest of Uint16Array.from(new Set(small.map(({ generation }) => generation))).sort()) {
-    const inputs = small.filter(({ generation }) => generation <= highest);
-    if (gainOf(inputs, context) >= wanted) return [mergeOf(inputs)];
+  for (const highest of Uint16Array.from(new Set(allowed.map(({ generation }) => generation))).sort()) {
+    const inputs = allowed.filter(({ generation }) => generation <= highest);
+    // Tiny outputs could rise for ever, since they never meet the objects that may not be merged again.
+    const barred = highest < settings.maxGenerations ? 0 : liveRunsOf(small) - liveRunsOf(allowed);
+    if (gainOf(inputs, context) >= wanted + barred) return [mergeOf(inputs)];
   }
   return [];
 }

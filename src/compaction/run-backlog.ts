@@ -1,17 +1,16 @@
 /**
- * Keeps flushes from adding runs faster than merges remove them. Beyond the store's bound it starts a round early, and
- * beyond twice the bound a flush waits until merges have removed as many runs as it brings.
+ * Watches for flushes that add runs faster than merges remove them. Beyond the store's bound it starts a round early.
+ * Beyond twice the bound a flush may wait until merges have removed as many runs as it brings.
  */
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { type JobLimits, runBound } from './job-limits.ts';
 import type { Sleep } from './pace.ts';
-
-/** However slow merges are, a flush waits no longer. */
-const WAIT_MAX = 4_000;
+import type { CompactionSettings } from './settings.ts';
 
 export interface BacklogParts {
   readonly coordinator: Pick<Coordinator, 'stats'>;
   readonly limits: JobLimits;
+  readonly settings: Pick<CompactionSettings, 'maxFlushDelay'>;
   readonly sleep: Sleep;
   /** Starts a round now. Returns whether flushes may wait for it. */
   readonly wake: () => boolean;
@@ -21,6 +20,7 @@ export class RunBacklog {
   readonly #parts: BacklogParts;
   /** Runs flushed since the store's runs were last counted. */
   #added = 0;
+  #hasWarned = false;
   #waiting: { owed: number; readonly end: AbortController } | undefined;
 
   constructor(parts: BacklogParts) {
@@ -31,7 +31,8 @@ export class RunBacklog {
   admit(runs: number): Promise<void> | undefined {
     const added = this.#added + runs;
     this.#added = added < this.#parts.limits.stepRuns ? added : 0;
-    return this.#added === 0 ? this.#check(added).catch(() => undefined) : undefined;
+    const checked = this.#added === 0 ? this.#check(added).catch(() => undefined) : undefined;
+    return this.#parts.settings.maxFlushDelay > 0 ? checked : undefined;
   }
 
   /** A step has removed so many runs. `Infinity` says that no more will follow for now. */
@@ -42,11 +43,22 @@ export class RunBacklog {
   }
 
   async #check(added: number): Promise<void> {
-    const { coordinator, limits, sleep, wake } = this.#parts;
+    const { coordinator, limits, settings, sleep, wake } = this.#parts;
     const { runs, streams, liveBytes } = await coordinator.stats();
     const bound = runBound(streams, liveBytes, limits);
     if (runs <= bound || !wake() || runs <= 2 * bound) return;
+    if (runs > 3 * bound) this.#warn(runs);
+    if (settings.maxFlushDelay === 0) return;
     this.#waiting = { owed: added, end: new AbortController() };
-    await sleep(WAIT_MAX, this.#waiting.end.signal);
+    await sleep(settings.maxFlushDelay, this.#waiting.end.signal);
+  }
+
+  #warn(runs: number): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    const advice = 'if their number keeps growing, raise compaction.maxFlushDelay so that appends wait for merges';
+    process.emitWarning(`millrace has ${runs} runs, more than three times its bound: ${advice}`, {
+      code: 'MILLRACE_MERGES_BEHIND',
+    });
   }
 }

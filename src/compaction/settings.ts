@@ -34,8 +34,9 @@ export interface CompactionSettings {
    */
   readonly maxFirstGenerationInputs: number;
   /**
-   * How often a byte is merged at most, unless its object is below an eighth of `targetBytes` or runs pile up: the
-   * bound of write amplification. More: fewer objects and requests of readers. Default 2.
+   * How often a byte is merged at most, unless its object is below an eighth of `targetBytes`: the bound of write
+   * amplification. More: fewer objects and requests of readers. Default 2, and more where runs pile up; a value that is
+   * given is always honoured.
    */
   readonly maxGenerations: number;
   /**
@@ -87,6 +88,11 @@ export interface CompactionSettings {
   readonly maxConcurrentJobs: number;
   /** Input bytes per second, all jobs together. Half of the write rate keeps up with it. Default unlimited. */
   readonly bytesPerSecond: number;
+  /**
+   * How long a flush may wait for merges once the store has twice its bound of runs. Longer: the bound holds even when
+   * appends outrun the merges, because they are slowed down. Default 0.
+   */
+  readonly maxFlushDelay: number;
 }
 
 /** What users may set. */
@@ -127,6 +133,7 @@ export const COMPACTION_OPTIONS: Readonly<Record<keyof CompactionSettings, Optio
   jobBytes: { default: 64 * MIB, least: 64 * MIB, most: 4 * GIB, unit: 'bytes' },
   maxConcurrentJobs: { default: 2, least: 1, most: 64, unit: 'count' },
   bytesPerSecond: { default: Infinity, least: KIB, most: Infinity, unit: 'bytes per second' },
+  maxFlushDelay: { default: 0, least: 0, most: MINUTE, unit: 'milliseconds' },
 };
 
 /** A job's outputs are reserved for an hour: half of that is left for everything but reading at the set rate. */

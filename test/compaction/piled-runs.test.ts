@@ -15,6 +15,7 @@ import { HOUR, MINUTE, plain } from './world.ts';
 const STREAMS = 24;
 const limits = { stepRuns: 40, storeRuns: 10, streamInputs: 16 };
 const BOUND = limits.storeRuns + 6 * STREAMS;
+const DELAYED = { maxFlushDelay: 4_000 };
 const settings = compactionSettings();
 
 const random = new SeededRandom(3);
@@ -97,6 +98,22 @@ test('a minFirstGenerationAge that was given is honoured', async () => {
   assert.equal(await crowd.runs(), STREAMS);
 });
 
+test('a maxGenerations that was given is honoured, and less merged objects are still merged', () => {
+  const eight = (generation: number): ReturnType<typeof object>[] =>
+    Array.from({ length: 8 }, () => object(0, { generation, bytes: 20 * MIB, liveRuns: 100_000 }));
+  const merged = (objects: ReturnType<typeof eight>, areGenerationsGiven: boolean): string[] =>
+    planJobs({ view: viewOf(objects, undefined, 100_000), settings, areGenerationsGiven }).flatMap(
+      (plan) => plan.inputKeys,
+    );
+  const [old, young] = [eight(2), eight(0)];
+  assert.equal(merged(old, false).length, 8);
+  assert.deepEqual(merged(old, true), []);
+  assert.deepEqual(
+    merged([...old, ...young], true),
+    young.map(({ key }) => key),
+  );
+});
+
 test('processes that each have time for only a few steps reach the bound', async () => {
   const crowd = await Crowd.of(STREAMS);
   await crowd.flush(16);
@@ -138,13 +155,28 @@ suite('in the background', () => {
     assert.deepEqual(await crowd.read(), before);
   });
 
-  test('flushes that outrun the merges stay within three times the bound', async (t) => {
+  test('by default no flush waits, and a store far beyond the bound warns once', async (t) => {
+    const warn = t.mock.method(process, 'emitWarning', () => undefined);
+    const crowd = await Crowd.of(STREAMS);
+    await crowd.flush(20);
+    const agent = crowd.world.agent({}, { limits });
+    t.after(() => agent.stop());
+    agent.start();
+    assert.deepEqual([agent.admit(100), agent.admit(100)], [undefined, undefined]);
+    await crowd.until(async () => (await crowd.runs()) <= BOUND);
+    assert.deepEqual(
+      warn.mock.calls.map((call) => call.arguments[1]),
+      [{ code: 'MILLRACE_MERGES_BEHIND' }],
+    );
+  });
+
+  test('with maxFlushDelay, flushes that outrun the merges stay within three times the bound', async (t) => {
     const crowd = await Crowd.of(STREAMS);
     const rewrite: CompactionRunner['rewrite'] = async (job) => {
       for (let turn = 0; turn < 50; turn += 1) await nextTurn();
       return crowd.world.rewrite(job);
     };
-    const agent = crowd.world.agent({}, { limits, runner: { rewrite } });
+    const agent = crowd.world.agent(DELAYED, { limits, runner: { rewrite } });
     t.after(() => agent.stop());
     agent.start();
     let peak = 0;
@@ -166,7 +198,10 @@ suite('in the background', () => {
       return world.rewrite(job);
     };
     const environment = { limits, runner: { rewrite } };
-    const [agent, throttled] = [world.agent({}, environment), world.agent({ bytesPerSecond: 10 * MIB }, environment)];
+    const [agent, throttled] = [
+      world.agent(DELAYED, environment),
+      world.agent({ ...DELAYED, bytesPerSecond: 10 * MIB }, environment),
+    ];
     t.after(() => {
       isStuck = false;
       return Promise.all([agent.stop(), throttled.stop()]);

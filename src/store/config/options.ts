@@ -104,6 +104,11 @@ export interface OpenOptions {
    * three quarters, and blocks of objects use whatever they leave.
    */
   readonly cacheBytes?: number;
+  /**
+   * Whether the reserve grows with the store, so that a full disk has room to rewrite a segment. `false` keeps it at
+   * 1 MiB. By default it grows, with a warning if less than 1 GiB is free.
+   */
+  readonly growReserve?: boolean;
   /** Consumer offsets: `budget` 0.05 of user bytes, `maxInterval` 5,000 ms. */
   readonly tracking?: Partial<TrackingSettings>;
   /**
@@ -139,6 +144,10 @@ export interface Settings {
   readonly isGraceGiven: boolean;
   /** Whether `compaction.minFirstGenerationAge` was given: nothing is merged earlier then. */
   readonly isAgeGiven: boolean;
+  /** Whether `compaction.maxGenerations` was given: nothing is merged more often then. */
+  readonly areGenerationsGiven: boolean;
+  /** As given. */
+  readonly growReserve: boolean | undefined;
 }
 
 export const OPTION_NAMES: ReadonlySet<string> = new Set([
@@ -152,6 +161,7 @@ export const OPTION_NAMES: ReadonlySet<string> = new Set([
   'coordinator',
   'maxRecordBytes',
   'cacheBytes',
+  'growReserve',
   'tracking',
   'compaction',
 ]);
@@ -207,10 +217,12 @@ export function settingsOf(input: string | OpenOptions): Settings {
     coordinator: coordinatorGiven(options.coordinator),
     maxRecordBytes: optional('maxRecordBytes', options.maxRecordBytes, 1, SLOT_BYTES_MAX),
     cacheBytes: whole('cacheBytes', options.cacheBytes, CACHE_BYTES_DEFAULT, 0, Number.MAX_SAFE_INTEGER),
+    growReserve: options.growReserve === undefined ? undefined : flag('growReserve', options.growReserve),
     tracking: trackingOf(options.tracking ?? {}),
     compaction: compactionSettings(options.compaction === false ? {} : options.compaction),
     compactInBackground: options.compaction !== false,
     isAgeGiven: options.compaction !== false && options.compaction?.minFirstGenerationAge !== undefined,
+    areGenerationsGiven: options.compaction !== false && options.compaction?.maxGenerations !== undefined,
     isGraceGiven: options.compaction !== false && options.compaction?.deleteGrace !== undefined,
   };
 }

@@ -22,6 +22,7 @@ export function makeCompactionAgent(parts: JobContext, segments: SegmentAccess):
     sleep: (milliseconds, signal) => environment.timers.sleep(milliseconds, signal),
     settings: settings.compaction,
     isAgeGiven: settings.isAgeGiven,
+    areGenerationsGiven: settings.areGenerationsGiven,
     freeBytes: () =>
       objects.module === DIRECTORY_MODULE ? environment.freeBytes?.(String(objects.options['root'])) : undefined,
     limits: environment.jobLimits,

@@ -44,7 +44,7 @@ export class GarbageWatch implements Room {
     const allowanceBytes = parts.settings.isGraceGiven ? undefined : (): number => this.#allowanceBytes();
     this.collector = new Collector(parts.coordinator, parts.objects, allowanceBytes, parts.guard);
     if (parts.reserve !== undefined && sharesDisk(parts, parts.reserve))
-      this.#size = new ReserveSize(parts.reserve, parts.coordinator);
+      this.#size = new ReserveSize(parts.reserve, parts.coordinator, parts.settings.growReserve);
   }
 
   /** The coordinator through which the store makes its changes. */

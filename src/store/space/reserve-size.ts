@@ -21,13 +21,18 @@ type Sized = Pick<ObjectDescription, 'bytes' | 'liveRuns' | 'generation'>;
 export class ReserveSize {
   readonly #reserve: Reserve;
   readonly #coordinator: Coordinator;
+  readonly #grows: boolean;
+  #owesWarning: boolean;
   #wantedBytes = RESERVE_BYTES;
   /** The largest flushed segment. */
   #flushBytes = MIB;
   /** The size of the store when its objects were last listed. */
   #listedBytes = 0;
 
-  constructor(reserve: Reserve, coordinator: Coordinator) {
+  /** `grows`: the option `growReserve`. */
+  constructor(reserve: Reserve, coordinator: Coordinator, grows: boolean | undefined) {
+    this.#grows = grows ?? true;
+    this.#owesWarning = grows === undefined;
     this.#reserve = reserve;
     this.#coordinator = coordinator;
   }
@@ -58,8 +63,16 @@ export class ReserveSize {
     await this.#grow(Math.min(this.#wantedBytes, most));
   }
 
-  #grow(bytes: number): Promise<void> {
-    return this.#reserve.growTo(bytes, this.#flushBytes + Math.min(this.#flushBytes, SPARE_BYTES_MAX));
+  async #grow(bytes: number): Promise<void> {
+    const before = Math.max(RESERVE_BYTES, this.#reserve.bytes);
+    await this.#reserve.growTo(bytes, this.#flushBytes + Math.min(this.#flushBytes, SPARE_BYTES_MAX));
+    if (!this.#owesWarning || this.#reserve.bytes <= before || this.#isRoomy()) return;
+    this.#owesWarning = false;
+    process.emitWarning(
+      `millrace sets ${Math.ceil(this.#reserve.bytes / MIB)} MiB aside on a disk with less than 1 GiB free, so that ` +
+        'it can free space when the disk is full: set growReserve to true to accept that, or to false to keep 1 MiB',
+      { code: 'MILLRACE_RESERVE_GROWN' },
+    );
   }
 
   #isRoomy(): boolean {
@@ -67,6 +80,7 @@ export class ReserveSize {
   }
 
   #count({ bytes, liveRuns, generation }: Sized): void {
+    if (!this.#grows) return;
     // A rewrite that needs more than the segment's size frees nothing.
     const rewriteBytes = Math.min(bytes, bytes / 2 + liveRuns * RUN_BYTES);
     this.#wantedBytes = Math.max(this.#wantedBytes, alignUp(Math.ceil(rewriteBytes) + RESERVE_BYTES / 2, MIB));
