@@ -4,10 +4,10 @@ import { usedOldBytes } from '../limits/heap.ts';
 import { MIB } from '../limits/limits.ts';
 
 /** About what an open stream takes, and its tracker besides. */
-const STREAM_HEAP_BYTES = 448;
+const STREAM_HEAP_BYTES = 400;
 const TRACKER_HEAP_BYTES = 1_536;
-/** Kept free for each open stream, towards the flushes that follow when all of them are written. */
-const FLUSH_HEAP_BYTES = 20;
+/** Kept free towards the code that the first flush loads, which matters in a small heap. */
+const FLUSH_HEAP_BYTES: number = MIB;
 /**
  * Both must be exceeded. V8 collects before half of the free heap is garbage, so streams that only await their
  * collection cannot exceed the first share in a heap that exceeds the second.
@@ -34,7 +34,7 @@ export function checkRoomToOpen(
   usedBytes: () => number = usedOldBytes,
 ): void {
   if (streams * STREAM_HEAP_BYTES + trackers * TRACKER_HEAP_BYTES <= heapBytes * OPEN_SHARE) return;
-  if (usedBytes() + streams * FLUSH_HEAP_BYTES <= heapBytes * USED_SHARE) return;
+  if (usedBytes() + FLUSH_HEAP_BYTES <= heapBytes * USED_SHARE) return;
   throw new MillraceError(
     'ERR_MILLRACE_TOO_MANY_STREAMS',
     `cannot open stream ${name}: ${streams} streams are open, and the heap of ${Math.round(heapBytes / MIB)} MiB is ` +
