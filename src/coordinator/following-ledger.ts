@@ -98,12 +98,17 @@ export class FollowingLedger implements Ledger {
     }
   }
 
+  /** A waiting function keeps its temporary values alive, so `#reload` must not touch the old state itself. */
+  #logHandle(): LoadedManifest['logHandle'] | undefined {
+    return this.#loaded?.logHandle;
+  }
+
   async #reload(): Promise<void> {
-    const logHandle = this.#loaded?.logHandle;
+    const logHandle = this.#logHandle();
     try {
       if (!(await this.#loadBeside())) await this.#loadInstead();
     } finally {
-      if (this.#loaded?.logHandle !== logHandle) await logHandle?.close();
+      if (this.#logHandle() !== logHandle) await logHandle?.close();
     }
   }
 

@@ -5,6 +5,7 @@ import { completeCoordinator } from '../../src/coordinator/complete/complete-coo
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { ByteReader, PayloadError } from '../../src/coordinator/manifest/byte-reader.ts';
 import { streamMetadata } from '../../src/coordinator/manifest/shared-codecs.ts';
+import { State } from '../../src/coordinator/state/state.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
 import { makeStream, PLAIN } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
@@ -101,4 +102,13 @@ suite('a deletion deadline erases metadata', () => {
       await third.close();
     });
   }
+});
+
+test('a loading state has the heap checked as metadata grows, but not while it is small', (t) => {
+  const check = t.mock.fn();
+  const state = new State(64_000_000, check);
+  const streams = Array.from({ length: 1_100 }, (_, index) => state.addStream(index + 1, `s${index}`, PLAIN));
+  assert.equal(check.mock.callCount(), 0);
+  for (const stream of streams.slice(0, 100)) state.setMetadata(stream, 'x'.repeat(15_000));
+  assert.equal(check.mock.callCount(), 3);
 });

@@ -1,9 +1,11 @@
 /** Work that grows with the store gives the event loop turns, in which nobody sees it half done. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ManualClock } from '../../src/base/clock.ts';
 import { inSlices, type Sliced } from '../../src/base/slices.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import type { EmbeddedCoordinator, EmbeddedCoordinatorOptions } from '../../src/coordinator/embedded-coordinator.ts';
+import { FollowingLedger } from '../../src/coordinator/following-ledger.ts';
 import { pagesOfStreams } from '../../src/coordinator/select-streams.ts';
 import { StateGate } from '../../src/coordinator/state-gate.ts';
 import { heapBytesOf } from '../../src/coordinator/state/stream-limit.ts';
@@ -17,6 +19,7 @@ import {
   sampleRun,
 } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
+import { collectGarbage } from '../support/garbage.ts';
 import { CURRENT_PATH, DIRECTORY, openOver } from './fixture.ts';
 
 const STREAMS = 8_192;
@@ -153,6 +156,29 @@ test('a follower whose heap is full warns, lets reads wait for the new state, an
   disk.renameSync(`${CURRENT_PATH}.away`, CURRENT_PATH);
   const seesNewState = async (): Promise<void> => assert.equal((await follower.stats()).runs, 2 * STREAMS);
   await sliced(seesNewState, seesNewState);
+  await follower.close();
+});
+
+test('the state that such a follower drops can be collected while the next one loads', async (t) => {
+  const [writer, fileSystem] = await filled({ logBytesMin: 1 });
+  const heapBytes = 2 * STREAMS * heapBytesOf('s1000');
+  const follower = await FollowingLedger.open(
+    { fileSystem, directory: DIRECTORY, storeId: writer.storeId, heapBytes },
+    new ManualClock(),
+  );
+  const old = await follower.read((state) => new WeakRef(state));
+  await Promise.all([flush(writer, 0), flush(writer, 1)]);
+  await writer.close();
+  t.mock.method(process, 'emitWarning', () => undefined);
+  let isCollected = false;
+  await sliced(
+    () => follower.refresh(),
+    () => {
+      if (!isCollected) collectGarbage();
+      isCollected = old.deref() === undefined;
+    },
+  );
+  assert.ok(isCollected);
   await follower.close();
 });
 

@@ -17,7 +17,7 @@ import { SharedConfigs } from './shared-config.ts';
 import { checkRoomToLoad, heapBytesOf, metadataHeapBytes } from './stream-limit.ts';
 import { StreamTable } from './stream-table.ts';
 
-const GROWTH_STREAMS: number = 1024;
+const GROWTH_SHARE: number = 1 / 64;
 
 export class State {
   /** The coordinator's time; never less than before. It counts from 1, since rows say 0 for "never". */
@@ -72,7 +72,7 @@ export class State {
 
   /**
    * `heapBytes`: the size of the heap that it lives in, which limits the number of streams.
-   * `grown` is called after about every thousandth stream.
+   * `grown` is called whenever the catalogue has grown by another `GROWTH_SHARE` of the heap.
    */
   constructor(heapBytes: number = Infinity, grown?: () => void) {
     this.#grown = grown;
@@ -101,9 +101,7 @@ export class State {
     this.streams.add(stream);
     this.#names?.add(name);
     if (isConfigured(config)) this.configured.add(stream);
-    this.catalogueBytes += heapBytesOf(name);
-    checkRoomToLoad(this);
-    if (this.streams.size % GROWTH_STREAMS === 0) this.#grown?.();
+    this.#grow(heapBytesOf(name));
     return stream;
   }
 
@@ -127,9 +125,17 @@ export class State {
   /** Throws `ERR_MILLRACE_TOO_MANY_STREAMS` when the heap cannot hold it. */
   setMetadata(stream: StreamRow, metadata: string | undefined): void {
     this.deadMetadata.replaced(stream, this.now);
-    this.catalogueBytes += metadataHeapBytes(metadata) - metadataHeapBytes(stream.metadata);
+    const growth = metadataHeapBytes(metadata) - metadataHeapBytes(stream.metadata);
     (stream.extras ??= {}).metadata = metadata;
+    this.#grow(growth);
+  }
+
+  #grow(bytes: number): void {
+    const step = this.heapBytes * GROWTH_SHARE;
+    const passesStep = (this.catalogueBytes % step) + bytes >= step;
+    this.catalogueBytes += bytes;
     checkRoomToLoad(this);
+    if (passesStep) this.#grown?.();
   }
 
   addPendingTrim(stream: StreamRow, trim: PendingTrim): void {
