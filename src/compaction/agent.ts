@@ -297,12 +297,12 @@ export class CompactionAgent {
     }
   }
 
-  /** Flushes do not wait for merges that the user has slowed down or put off. */
+  /** Flushes do not wait for merges that the user has slowed down, put off or limited. */
   #wakeForRuns(): boolean {
-    const { settings, isAgeGiven = false } = this.#options;
+    const { settings, isAgeGiven = false, areGenerationsGiven = false } = this.#options;
     this.#waking.abort();
     const isHeldBack = settings.bytesPerSecond < Infinity || (isAgeGiven && settings.minFirstGenerationAge > 0);
-    return !isHeldBack && !this.#stopping.signal.aborted;
+    return !isHeldBack && !areGenerationsGiven && !this.#stopping.signal.aborted;
   }
 
   /**

@@ -8,7 +8,7 @@ import { runBound } from './job-limits.ts';
 import { liveBytesOf, liveRunsOf, planOf, type PlanContext } from './plan-groups.ts';
 import { mayMergeAgain } from './plan-merge.ts';
 import { largeRunBytes } from './sizes.ts';
-import { COMPACTED_GENERATION } from './stream-class.ts';
+import { COMPACTED_GENERATION, mergesOf } from './stream-class.ts';
 import type { ObjectFacts } from './view.ts';
 
 export const PILED_UP = 'piled-up runs';
@@ -35,8 +35,9 @@ export function planPiledRuns(context: PlanContext): JobPlan[] {
   for (const highest of Uint16Array.from(new Set(allowed.map(({ generation }) => generation))).sort()) {
     const inputs = allowed.filter(({ generation }) => generation <= highest);
     // Tiny outputs could rise for ever, since they never meet the objects that may not be merged again.
-    const barred = highest < settings.maxGenerations ? 0 : liveRunsOf(small) - liveRunsOf(allowed);
-    if (gainOf(inputs, context) >= wanted + barred) return [mergeOf(inputs)];
+    const rising = inputs.filter(({ generation }) => mergesOf(generation) < settings.maxGenerations);
+    const gain = Math.max(gainOf(rising, context), gainOf(inputs, context) - liveRunsOf(small) + liveRunsOf(allowed));
+    if (gain >= wanted) return [mergeOf(inputs)];
   }
   return [];
 }

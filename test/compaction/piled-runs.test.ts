@@ -106,6 +106,7 @@ test('a maxGenerations that was given is honoured, and less merged objects are s
       (plan) => plan.inputKeys,
     );
   const [old, young] = [eight(2), eight(0)];
+  assert.equal(merged([...eight(258), ...eight(257)], true).length, 8);
   assert.equal(merged(old, false).length, 8);
   assert.deepEqual(merged(old, true), []);
   assert.deepEqual(

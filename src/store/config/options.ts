@@ -144,7 +144,7 @@ export interface Settings {
   readonly isGraceGiven: boolean;
   /** Whether `compaction.minFirstGenerationAge` was given: nothing is merged earlier then. */
   readonly isAgeGiven: boolean;
-  /** Whether `compaction.maxGenerations` was given: nothing is merged more often then. */
+  /** Whether `compaction.maxGenerations` was given: it then holds even when runs pile up. */
   readonly areGenerationsGiven: boolean;
   /** As given. */
   readonly growReserve: boolean | undefined;
