@@ -5,22 +5,27 @@ export interface ObjectDeadline {
   /** Coordinator time by which a deletion deadline wants dead bytes of this object gone. */
   readonly rewriteBy: number | undefined;
   /**
-   * It has no `rewriteBy`, but is older than some stream's deadline. What it holds of deleted streams is erased at
-   * once, because it may be of that stream.
+   * Of an object without `rewriteBy`: the shortest deadline, in milliseconds, that an existing stream was given after
+   * the object was written. What it holds of deleted streams is erased at once, because it may be of that stream.
    */
-  readonly predatesDeadline?: true;
+  readonly laterDeadline?: number;
 }
 
-/** Stands for `predatesDeadline` in a stored `rewriteBy`: the last valid date, so that any real one replaces it. */
-export const PREDATES_DEADLINE: number = 8_640_000_000_000_000;
+const MARK_BASE: number = 8e15;
+const LAST_DATE: number = 8.64e15;
+
+/** A `laterDeadline` as a stored `rewriteBy`: a valid date, but so far off that any real one replaces it. */
+export function markOf(deadline: number): number {
+  return Math.min(MARK_BASE + deadline, LAST_DATE);
+}
 
 export function describeDeadline(stored: number | undefined): ObjectDeadline {
-  // A correction of the clock moves it a little, like every stored time.
-  const isMark = stored !== undefined && stored > PREDATES_DEADLINE / 2;
-  return isMark ? { rewriteBy: undefined, predatesDeadline: true } : { rewriteBy: stored };
+  // A correction of the clock lowers a mark like every stored time, which only shortens the object's grace.
+  const isMark = stored !== undefined && stored > MARK_BASE / 2;
+  return isMark ? { rewriteBy: undefined, laterDeadline: Math.max(0, stored - MARK_BASE) } : { rewriteBy: stored };
 }
 
 /** Whether the records that the object holds of deleted streams may be under a deadline. */
-export function mayBeDue({ rewriteBy, predatesDeadline }: ObjectDeadline): boolean {
-  return rewriteBy !== undefined || predatesDeadline === true;
+export function mayBeDue({ rewriteBy, laterDeadline }: ObjectDeadline): boolean {
+  return (rewriteBy ?? laterDeadline) !== undefined;
 }

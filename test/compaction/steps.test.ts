@@ -73,7 +73,12 @@ suite('a merge in steps', () => {
       await world.coordinator.configureStream(ids[0]!, (old) => ({ ...old, deletionDeadline: DAY }));
       await world.coordinator.deleteStream(ids[0]!);
       world.clock.advance(DAY);
-      await world.agent({ minFirstGenerationAge: 9 * DAY, maxFirstGenerationAge: 9 * DAY }, { limits }).compact();
+      await world
+        .agent(
+          { minFirstGenerationAge: 9 * DAY, maxFirstGenerationAge: 9 * DAY },
+          { limits, readFooter: (key) => world.footer(key) },
+        )
+        .compact();
       await world.check();
       assert.deepEqual([await world.holds('of 1.'), await world.holds('of 2.')], [false, true]);
     });

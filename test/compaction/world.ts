@@ -26,6 +26,8 @@ import { CHUNK_TYPE } from '../../src/segment/chunk-format.ts';
 import { chunkBody, chunkTracking } from '../../src/segment/chunk-reader.ts';
 import { streamChunks } from '../../src/segment/chunk-stream.ts';
 import { FrameChunker } from '../../src/segment/frame-chunker.ts';
+import { SegmentReader } from '../../src/segment/reader.ts';
+import type { SegmentSource } from '../../src/segment/source.ts';
 import { verifySegment } from '../../src/segment/verify.ts';
 import { SegmentWriter } from '../../src/segment/writer.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
@@ -275,10 +277,18 @@ export class World {
     assert.deepEqual(await this.storedKeys(), committed, 'what is stored is what is committed');
     assert.deepEqual(await this.coordinator.jobs(), []);
     for (const objectKey of committed) {
-      const size = (await this.memory.size(objectKey)) ?? 0;
-      const source = { size, read: (at: number, bytes: number) => this.memory.read(objectKey, at, bytes) };
+      const source = await this.#sourceOf(objectKey);
       assert.deepEqual((await verifySegment(source, { objectKey, storeId: STORE_ID })).problems, []);
     }
+  }
+
+  async footer(objectKey: string): Promise<SegmentReader['footer']> {
+    return (await SegmentReader.open(await this.#sourceOf(objectKey), { objectKey, storeId: STORE_ID })).footer;
+  }
+
+  async #sourceOf(objectKey: string): Promise<SegmentSource> {
+    const size = (await this.memory.size(objectKey)) ?? 0;
+    return { size, read: (at, bytes) => this.memory.read(objectKey, at, bytes) };
   }
 }
 

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import type { StreamOptions } from '../../src/index.ts';
 import { type Batch, DAY, HOUR, MINUTE, type Name, type Step, YEAR } from './history.ts';
 import { LATE_DEADLINES } from './late-deadline.ts';
+import { Machine } from './machine.ts';
 import { playHistory } from './run.ts';
 
 function append(stream: Name, batch: Partial<Batch> = {}): Step {
@@ -85,4 +86,23 @@ test('a deleted value is erased from the gap behind a compressed write that is n
 
 test('records trimmed before the first deadline are erased although the stream is deleted at once', async () => {
   for (const history of LATE_DEADLINES) await playHistory(history, { hasWal: true });
+});
+
+test('garbage follows a short deadline that was set just before its stream was deleted', async (t) => {
+  const machine = new Machine();
+  t.after(() => machine.kill());
+  const store = await machine.open({});
+  const play = async (): Promise<void> => {
+    const stream = await store.stream('a');
+    await stream.append('secret');
+    await store.flush();
+    await stream.trim(1);
+    assert.equal((await store.objects({ state: 'deleting' })).length, 1);
+    await stream.configure({ deletionDeadline: 4_000 });
+    await store.deleteStream('a');
+    await store.compact();
+    assert.deepEqual(await store.objects({ state: 'deleting' }), []);
+    await store.close();
+  };
+  await machine.finish(play());
 });

@@ -4,7 +4,7 @@ import type { StreamConfig, StreamDescription } from '../../record/stream-config
 import type { Decision } from '../commands/decision.ts';
 import { configureStream, createStream, deleteStream, truncateStream } from '../commands/stream-commands.ts';
 import type { Truncation } from '../coordinator.ts';
-import { isFirstDeadline } from '../state/first-deadline.ts';
+import { markFor } from '../state/later-deadline.ts';
 import { change } from './change.ts';
 import type { Database } from './database.ts';
 import { FAR, type Loader } from './loader.ts';
@@ -51,7 +51,8 @@ export function configure(
       await loader.lockStreams([streamId]);
       const { state } = loader.excerpt;
       decision = configureStream(state, streamId, configOf);
-      if (isFirstDeadline(state.stream(streamId), decision.answer.config)) await lockUndatedObjects(loader);
+      const mark = markFor(state.stream(streamId), decision.answer.config);
+      if (mark !== undefined) await lockObjectsToMark(loader, mark);
     },
     () => decision,
   ).catch((error: unknown) => {
@@ -61,9 +62,10 @@ export function configure(
   });
 }
 
-async function lockUndatedObjects(loader: Loader): Promise<void> {
-  const text = `SELECT number FROM ${loader.tables.objects} WHERE state = 'committed' AND rewrite_by IS NULL`;
-  await loader.lockObjects((await loader.session.rows<{ number: number }>(text)).map(({ number }) => number));
+async function lockObjectsToMark(loader: Loader, mark: number): Promise<void> {
+  const text = `SELECT number FROM ${loader.tables.objects}
+    WHERE state IN ('committed', 'deleting') AND (rewrite_by IS NULL OR rewrite_by > $1)`;
+  await loader.lockObjects((await loader.session.rows<{ number: number }>(text, [mark])).map(({ number }) => number));
 }
 
 export function removeStream(database: Database, streamId: number): Promise<boolean> {

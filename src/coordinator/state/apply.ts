@@ -4,7 +4,7 @@ import { atOnce, type Sliced, visit } from '../../base/slices.ts';
 import type { FlushedSlot, Truncation } from '../coordinator.ts';
 import { applyJobCommitted } from './apply-job.ts';
 import type { StateEvent } from './event.ts';
-import { isFirstDeadline, markOlderObjects } from './first-deadline.ts';
+import { markFor, markObjects } from './later-deadline.ts';
 import { countObject, endJob, markCommitted, moveObject, settleObject } from './object-changes.ts';
 import { addPendingTrim, applyPendingTrims } from './pending-trims.ts';
 import { ANSWER_DELETED, ANSWER_REFUSED, newObjectRow } from './rows.ts';
@@ -76,7 +76,8 @@ function createStream(state: State, { streamId, name, config }: EventOf<'streamC
 
 function configureStream(state: State, { streamId, config }: EventOf<'streamConfigured'>): void {
   const stream = state.stream(streamId);
-  if (isFirstDeadline(stream, config)) markOlderObjects(state);
+  const mark = markFor(stream, config);
+  if (mark !== undefined) markObjects(state, mark);
   state.setConfig(stream, config);
 }
 

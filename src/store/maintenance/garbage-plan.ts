@@ -4,7 +4,10 @@ import type { ObjectDescription } from '../../coordinator/coordinator.ts';
 /** The grace, and the pause between two rounds, each take at most this share of a deletion deadline. */
 export const DEADLINE_SHARE: number = 1 / 4;
 
-export type GarbageObject = Pick<ObjectDescription, 'key' | 'bytes' | 'stateAt' | 'rewriteBy' | 'jobId'>;
+export type GarbageObject = Pick<
+  ObjectDescription,
+  'key' | 'bytes' | 'stateAt' | 'rewriteBy' | 'laterDeadline' | 'jobId'
+>;
 
 export interface GarbageLimits {
   /** Coordinator time. */
@@ -18,8 +21,8 @@ export interface GarbageLimits {
 }
 
 /** The time that a deadline left the object when it became garbage. It outlives the stream that set it. */
-export function timeLeft({ rewriteBy = Infinity, stateAt }: GarbageObject): number {
-  return Math.max(0, rewriteBy - stateAt);
+export function timeLeft({ rewriteBy = Infinity, laterDeadline, stateAt }: GarbageObject): number {
+  return laterDeadline ?? Math.max(0, rewriteBy - stateAt);
 }
 
 /** Oldest first. */
