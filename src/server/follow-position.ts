@@ -3,6 +3,8 @@ import { systemClock } from '../base/clock.ts';
 import { quote } from '../errors/quote.ts';
 import type { CursorStart } from '../read/batch-cursor.ts';
 import type { ReadFrom } from '../read/read-options.ts';
+import type { RecordBatch } from '../record/record-batch.ts';
+import { type Evidence, fingerprintOf, suffixOf } from './evidence.ts';
 import { type History, NO_HISTORY } from './history.ts';
 import { badRequest } from './problem.ts';
 
@@ -32,8 +34,10 @@ export class FollowPosition {
   #isNew = true;
   #progress: 'asked' | 'started' | 'skipped' = 'asked';
   #untoldEvents = '';
-  /** Of the record before `#next`, as it was looked up. */
-  #timestamp: number | undefined;
+  /** Of the records below `#next`, as it was looked up. */
+  #evidence: Evidence | undefined;
+  /** Of the records that were sent. */
+  #ceiling = -Infinity;
   #hasDelivered = false;
   readonly #since: number | undefined;
 
@@ -71,14 +75,25 @@ export class FollowPosition {
     this.#hasDelivered = true;
   }
 
-  /** Adds the timestamp of the record before the start to the id: a client without a record has no other evidence. */
+  /** The id of the next record to be sent, whose data is `line`. */
+  idOf(batch: RecordBatch, index: number, line: string): number | string {
+    if (this.history === undefined) return batch.offset(index);
+    const timestamp = batch.timestamp(index);
+    this.#ceiling = Math.max(this.#ceiling, timestamp);
+    // No record lies below offset 0, and those below a start by time are earlier than the first that is sent.
+    const below = (this.#next ?? 0) === 0 ? -Infinity : (this.#knownEvidence()?.ceiling ?? Infinity);
+    const suffix = suffixOf({ last: fingerprintOf(timestamp, line), ceiling: Math.max(below, this.#ceiling) });
+    return `${batch.offset(index)}:${this.history.tokenAt(batch.epoch(index))}${suffix}`;
+  }
+
+  /** Adds the evidence of the records below the start to the ids, unless the client has brought it. */
   async completeToken(): Promise<void> {
     const next = this.#next;
-    if (next === undefined || this.#knownTimestamp() !== undefined) return;
-    const timestamp = await this.history?.timestampBefore(next);
-    if (timestamp === undefined || next !== this.#next || this.#hasDelivered) return;
-    this.#timestamp = timestamp;
-    this.#isNew = true;
+    if (next === undefined || Number.isFinite(this.#knownEvidence()?.ceiling)) return;
+    const evidence = await this.history?.evidenceBelow(next);
+    if (evidence === undefined || next !== this.#next) return;
+    this.#evidence = evidence;
+    if (!this.#hasDelivered) this.#isNew = true;
   }
 
   /** A start by time gets no id: records before that time may still come, and the same query finds the same start. */
@@ -107,7 +122,7 @@ export class FollowPosition {
     if (offset === this.#next) return;
     this.#isNew = true;
     this.#next = offset;
-    this.#timestamp = undefined;
+    this.#evidence = undefined;
   }
 
   /**
@@ -124,11 +139,11 @@ export class FollowPosition {
   #suffix(): string {
     if (this.history === undefined)
       return this.token === undefined || this.token === NO_HISTORY ? '' : `:${this.token}`;
-    const timestamp = this.#knownTimestamp();
-    return `:${this.history.token}${timestamp === undefined ? '' : `.${timestamp}`}`;
+    const evidence = this.#knownEvidence();
+    return `:${this.history.token}${evidence === undefined ? '' : suffixOf(evidence)}`;
   }
 
-  #knownTimestamp(): number | undefined {
-    return (this.#next === this.from ? this.history?.seenTimestamp : undefined) ?? this.#timestamp;
+  #knownEvidence(): Evidence | undefined {
+    return this.#evidence ?? (this.#next === this.from ? this.history?.seen : undefined);
   }
 }

@@ -10,7 +10,7 @@ import type { Stream } from '../stream/stream.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { FollowPosition } from './follow-position.ts';
-import { checkedHistory, type History, NO_HISTORY, tokenOf } from './history.ts';
+import { checkedHistory, NO_HISTORY, tokenOf } from './history.ts';
 import { HttpError, problemOf } from './problem.ts';
 import { partsOf, readOptionsOf } from './read.ts';
 
@@ -61,9 +61,9 @@ export async function follow(exchange: Exchange): Promise<void> {
 async function findStart(exchange: Exchange, position: FollowPosition): Promise<void> {
   if (position.next !== undefined) return;
   const stream = await followedStream(exchange, position);
-  const { batches, first, started } = startReading(stream, { from: position.from, follow: true }, position);
+  const { batches, started } = startReading(stream, { from: position.from, follow: true }, position);
   try {
-    await within(START_WAIT, first, started);
+    await within(START_WAIT, started);
   } finally {
     await batches.return(undefined);
   }
@@ -119,7 +119,7 @@ async function send(
   } as ReadOptions;
   const { batches, first, started } = startReading(stream, reading, position, tell);
   // What cannot be begun is refused with a status; what waits for its first record has begun.
-  await within(START_WAIT, first, started);
+  await within(START_WAIT, started);
   await within(READ_WAIT, first);
   if (!exchange.begin(EVENTS_MEDIA_TYPE, { 'x-accel-buffering': 'no' })) {
     await batches.return(undefined);
@@ -132,7 +132,7 @@ async function send(
     await exchange.write(position.tell());
     for (let next = await first; next.done !== true; next = await batches.next()) {
       position.delivered();
-      for (const part of partsOf(next.value)) await exchange.write(eventsOf(part, position.history));
+      for (const part of partsOf(next.value)) await exchange.write(eventsOf(part, position));
     }
     await exchange.write(event('end', {}));
   } catch (error) {
@@ -153,11 +153,12 @@ async function send(
 interface Reading {
   readonly batches: AsyncGenerator<RecordBatch, undefined>;
   readonly first: Promise<IteratorResult<RecordBatch, undefined>>;
+  /** Settles once the start and its evidence are known, or the reading has ended without them. */
   readonly started: Promise<void>;
 }
 
 function startReading(stream: Stream, options: ReadOptions, position: FollowPosition, onStart?: () => void): Reading {
-  let resolve: (completed: Promise<void>) => void;
+  let resolve: (completed?: Promise<void>) => void;
   const started = new Promise<void>((settle) => (resolve = settle));
   const batches = stream.readWatched(options, {
     begunAt: position.begunAt,
@@ -168,19 +169,21 @@ function startReading(stream: Stream, options: ReadOptions, position: FollowPosi
       resolve(position.completeToken().then(onStart));
     },
   });
-  return { batches, first: batches.next(), started };
+  const first = batches.next();
+  const read = first.then(() => resolve()).then(() => started);
+  return { batches, first, started: Promise.race([started, read]) };
 }
 
-/** Waits for the first of them, but no longer than this. */
-async function within(milliseconds: number, ...awaited: Promise<unknown>[]): Promise<void> {
-  await finishesWithin(Promise.race(awaited), milliseconds, systemTimers, { keepAlive: true });
+/** Waits for it, but no longer than this. */
+async function within(milliseconds: number, awaited: Promise<unknown>): Promise<void> {
+  await finishesWithin(awaited, milliseconds, systemTimers, { keepAlive: true });
 }
 
-function eventsOf(batch: RecordBatch, history: History | undefined): string {
+function eventsOf(batch: RecordBatch, position: FollowPosition): string {
   let events = '';
   for (let index = 0; index < batch.length; index += 1) {
-    const token = history === undefined ? '' : `:${history.tokenBehind(batch, index)}`;
-    events += `id: ${batch.offset(index)}${token}\ndata: ${jsonRecordOf(batch, index)}\n\n`;
+    const line = jsonRecordOf(batch, index);
+    events += `id: ${position.idOf(batch, index, line)}\ndata: ${line}\n\n`;
   }
   return events;
 }

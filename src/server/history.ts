@@ -1,17 +1,18 @@
 /**
  * Tells a reader that comes back whether the records before its offset are still those that it has read. It brings a
- * token: `<store>-<stream id>.<epoch>-<copy>`, and `.<timestamp>` of the record before its offset if there is one.
+ * token: `<store>-<stream id>.<epoch>-<copy>`, and then its `Evidence` if it has any.
  */
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { fileIdentity } from '../base/node-file-system.ts';
+import { loadChecksum } from '../codec/checksum.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import type { CursorStart } from '../read/batch-cursor.ts';
-import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
 import { STORE_FILE } from '../store/directory/identity.ts';
 import type { Store } from '../store/store.ts';
 import type { Stream } from '../stream/stream.ts';
+import { describes, type Evidence, evidenceBelow, firstRecord, GONE, isCeiling } from './evidence.ts';
 import type { Exchange } from './exchange.ts';
 import { badRequest } from './problem.ts';
 
@@ -20,7 +21,9 @@ export const HISTORY_HEADER = 'millrace-history';
 export const NO_HISTORY = 'new';
 
 const COPY_DIGITS = 8;
-const TOKEN = /^(?<identity>[\da-f]+-\d+)\.(?<epoch>\d{1,16})-(?<copy>[\da-f]+)(?:\.(?<timestamp>-?\d{1,16}))?$/;
+const VERSION = /(?<identity>[\da-f]+-\d+)\.(?<epoch>\d{1,16})-(?<copy>[\da-f]+)/;
+const EVIDENCE = /\.(?<last>gone|-?\d{1,16}(?:\.[\da-f]{16})?)(?:_(?<ceiling>-?\d{1,16}))?/;
+const TOKEN = new RegExp(`^${VERSION.source}(?:${EVIDENCE.source})?$`);
 
 /** As long as neither changes, no record is replaced. */
 interface Version {
@@ -30,8 +33,8 @@ interface Version {
 
 /** A stream as it was when a request looked. */
 export class History {
-  /** Of the record before the reader's offset, if its token had one. */
-  readonly seenTimestamp: number | undefined;
+  /** From the reader's token. */
+  readonly seen: Evidence | undefined;
   readonly #stream: Stream;
   readonly #identity: string;
   readonly #epoch: number;
@@ -42,11 +45,11 @@ export class History {
     stream: Stream,
     identity: string,
     { epoch, copy }: Version,
-    seenTimestamp: number | undefined,
+    seen: Evidence | undefined,
     signal: AbortSignal,
   ) {
     this.#signal = signal;
-    this.seenTimestamp = seenTimestamp;
+    this.seen = seen;
     this.#stream = stream;
     this.#identity = identity;
     this.#epoch = epoch;
@@ -57,17 +60,16 @@ export class History {
     return `${this.#identity}.${this.#epoch}-${this.#copy}`;
   }
 
-  /** Of a reader that has had this record. It may have gone on past truncations that cut nothing which it had read. */
-  tokenBehind(batch: RecordBatch, index: number): string {
-    return `${this.#identity}.${Math.max(this.#epoch, batch.epoch(index))}-${this.#copy}.${batch.timestamp(index)}`;
+  /** Behind a record of this epoch: a reader may have gone on past truncations that cut nothing which it had read. */
+  tokenAt(epoch: number): string {
+    return `${this.#identity}.${Math.max(this.#epoch, epoch)}-${this.#copy}`;
   }
 
-  /** `undefined` where there is no such record, or it cannot be read now: a follower must start all the same. */
-  async timestampBefore(offset: number): Promise<number | undefined> {
+  /** `undefined` where there is none, or it cannot be read now: a follower must start all the same. */
+  async evidenceBelow(offset: number): Promise<Evidence | undefined> {
     if (offset === 0) return undefined;
     try {
-      const record = await firstRecord(this.#stream, offset - 1, this.#signal);
-      return record?.offset === offset - 1 ? record.timestamp : undefined;
+      return await evidenceBelow(this.#stream, offset, this.#signal);
     } catch (error) {
       if (isMillraceError(error)) return undefined;
       throw error;
@@ -100,20 +102,20 @@ export async function checkedHistory(
   if (seen === undefined && token !== NO_HISTORY) {
     throw badRequest(400, `a history token must be ${NO_HISTORY} or one that the server sent, got ${quote(token)}`);
   }
+  await loadChecksum();
   const { store } = exchange.context;
   const identity = `${store.id}-${stream.streamId}`;
   const { epoch, nextOffset } = await stream.info();
   if (seen !== undefined && seen['identity'] !== identity) throw replaced(stream.name);
   const signal = endOf(exchange);
   const now = { epoch, copy: copyOf(store), nextOffset };
-  const timestamp = seen?.['timestamp'] === undefined ? undefined : Number(seen['timestamp']);
+  const evidence =
+    seen?.['last'] === undefined ? undefined : { last: seen['last'], ceiling: Number(seen['ceiling'] ?? Infinity) };
   if (seen !== undefined && offset > 0) {
-    const place = { offset, epoch: Number(seen['epoch']), copy: String(seen['copy']), timestamp };
-    // A read-only store may only lag behind the writer's, which has shown the record.
-    const isLost = offset > nextOffset && timestamp !== undefined && store.stats().appends !== undefined;
-    if (isLost || !(await isUnchanged(stream, now, place, signal))) throw truncated(stream.name, offset);
+    const place = { offset, epoch: Number(seen['epoch']), copy: String(seen['copy']), evidence };
+    if (!(await isUnchanged(store, stream, now, place, signal))) throw truncated(stream.name, offset);
   }
-  const history = new History(stream, identity, now, timestamp, signal);
+  const history = new History(stream, identity, now, evidence, signal);
   exchange.response.setHeader(HISTORY_HEADER, history.token);
   return history;
 }
@@ -125,11 +127,6 @@ function endOf({ gone, response }: Exchange): AbortSignal {
   return AbortSignal.any([gone, answered.signal]);
 }
 
-async function firstRecord(stream: Stream, from: number, signal: AbortSignal): Promise<StreamRecord | undefined> {
-  for await (const record of stream.read({ from, onTrimmed: 'skip', limit: 1, signal })) return record;
-  return undefined;
-}
-
 /** Tells a store's directory from a restore or a copy of it, which have the same id. A restart or a rename keeps it. */
 function copyOf({ directory }: Store): string {
   const facts = directory === undefined ? {} : fileIdentity(join(directory, STORE_FILE));
@@ -138,24 +135,27 @@ function copyOf({ directory }: Store): string {
 
 /**
  * A record of the reader's epoch or an earlier one proves that no later truncation has reached it, or any before it.
- * A rollback, as by a restore, leaves the epoch as it is. The timestamp of the reader's last record gives it away, and
- * without that record, no other copy of the store can be trusted.
+ * A rollback, as by a restore, leaves the epoch as it is. The evidence gives it away, but is weaker without the
+ * reader's last record, so then no other copy of the store is trusted.
  */
 async function isUnchanged(
+  store: Store,
   stream: Stream,
   now: Version & { readonly nextOffset: number },
-  seen: Version & { readonly offset: number; readonly timestamp: number | undefined },
+  seen: Version & { readonly offset: number; readonly evidence: Evidence | undefined },
   signal: AbortSignal,
 ): Promise<boolean> {
+  const { offset, evidence } = seen;
   const [isSameCopy, isSameEpoch] = [now.copy === seen.copy, now.epoch === seen.epoch];
-  if (seen.offset > now.nextOffset || (isSameEpoch && seen.timestamp === undefined)) return isSameCopy && isSameEpoch;
-  const last = seen.offset - 1;
-  const record = await firstRecord(stream, last, signal);
-  if (record === undefined) return isSameCopy && isSameEpoch;
-  const isComparable = record.offset === last && seen.timestamp !== undefined;
-  return (
-    (isComparable ? record.timestamp === seen.timestamp : isSameCopy) && (isSameEpoch || record.epoch <= seen.epoch)
-  );
+  // A read-only store may not have seen an append or a trim yet that the writer's has shown.
+  const mayLag = (): boolean => store.stats().appends === undefined;
+  if (isSameEpoch && evidence === undefined) return isSameCopy;
+  if (offset > now.nextOffset) return isSameCopy && isSameEpoch && mayLag();
+  const batch = await firstRecord(stream, offset - 1, signal);
+  if (!isSameEpoch && (batch === undefined || batch.epoch(0) > seen.epoch)) return false;
+  if (evidence === undefined || (evidence.last === GONE && mayLag())) return isSameCopy;
+  if (batch?.firstOffset === offset - 1) return describes(evidence.last, batch);
+  return isSameCopy && isCeiling(stream, offset, evidence.ceiling, signal);
 }
 
 function replaced(name: string): MillraceError {

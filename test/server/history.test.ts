@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { xxh64 } from '../../src/codec/checksum.ts';
 import { restore, type ReadOptions, type Stream } from '../../src/index.ts';
 import { until } from '../support/child-processes.ts';
 import { FOLLOW } from './follower.ts';
@@ -98,7 +99,7 @@ async function startId(client: ServedStore, query: string): Promise<string> {
     const id = /^id: (.*:.*\..*\..*)\n/m.exec(text)?.[1];
     if (id !== undefined) return id;
   }
-  assert.fail(`no id with a timestamp in ${text}`);
+  assert.fail(`no id with evidence in ${text}`);
 }
 
 test('a follower is refused by an older state of its store that has grown again', async (t) => {
@@ -131,6 +132,118 @@ for (const query of ['from=next', 'from=7', 'consumer=c']) {
     }
   });
 }
+
+const SEEN = { key: 'k', value: 'f', headers: [['h', '1']] as const, timestamp: 1 };
+
+for (const change of [{ key: 'K' }, { value: 'F' }, { value: null }, { headers: [['h', '2']] as const }]) {
+  test(`a rollback is noticed although the timestamp is the same: ${JSON.stringify(change)}`, async (t) => {
+    const { client } = await followed(t);
+    const rollBack = await snapshot(client);
+    await (await client.store.stream('orders')).appendMany([SEEN]);
+    const ids = await idsAt(client, 6);
+    await (await rollBack()).appendMany([{ ...SEEN, ...change }, 'G']);
+    await assertResumed(client, ids, TRUNCATED);
+  });
+}
+
+/** Of followers that have had no record, the last one, and all of them. */
+async function idsAt(client: ServedStore, offset: number): Promise<string[]> {
+  const after = async (query: string): Promise<string> => lastIdOf(await client.get(`${FOLLOW}?history=true&${query}`));
+  return [
+    await startId(client, `from=${offset}`),
+    await after(`from=${offset - 1}&limit=1`),
+    await after(`from=0&limit=${offset}`),
+  ];
+}
+
+async function assertResumed(client: ServedStore, ids: string[], expected: unknown[]): Promise<void> {
+  for (const id of ids) {
+    const { status, code } = await client.get(`${FOLLOW}?limit=0`, { 'last-event-id': id });
+    assert.deepEqual([status, code], expected, id);
+  }
+}
+
+/** Removes the stream's last record, which has the key `k`, by key compaction. */
+async function supersede(client: ServedStore): Promise<void> {
+  const orders = await client.store.stream('orders');
+  await orders.configure({ cleanup: 'compact' });
+  await client.store.flush();
+  const offset = await orders.append('newer', { key: 'k' });
+  await client.store.flush();
+  await client.store.compact({ force: true });
+  assert.equal(await orders.get(offset - 1), undefined);
+}
+
+const FUTURE = 4e12;
+
+for (const [what, earlier, last, replacing] of [
+  ['ascend', 2, 3, 4],
+  ['descend', 3, -2, FUTURE],
+  ['descend from the future', FUTURE, 2, FUTURE + 1],
+] as const) {
+  test(`a rollback is told from key compaction of the last record, where timestamps ${what}`, async (t) => {
+    const { client } = await followed(t);
+    const rollBack = await snapshot(client);
+    const recordsAt = (timestamp: number) => [
+      { value: 'f', timestamp },
+      { ...SEEN, timestamp: last },
+    ];
+    await (await client.store.stream('orders')).appendMany(recordsAt(earlier));
+    await client.store.flush();
+    const ids = await idsAt(client, 7);
+    await supersede(client);
+    await client.reopen();
+    await assertResumed(client, ids, FINE);
+    await (await rollBack()).appendMany(recordsAt(replacing));
+    await supersede(client);
+    await assertResumed(client, ids, TRUNCATED);
+  });
+}
+
+test('unflushed records from the future are not taken for a rollback', async (t) => {
+  const { client, orders } = await followed(t);
+  await orders.appendMany([{ value: 'f', timestamp: FUTURE }, SEEN]);
+  const ids = await idsAt(client, 7);
+  await supersede(client);
+  await assertResumed(client, ids, FINE);
+});
+
+test('a follower that began in an emptied stream notices a rollback', async (t) => {
+  const { client } = await followed(t);
+  const rollBack = await snapshot(client);
+  const before = await client.store.stream('orders');
+  await append(before, 'f', 'g');
+  await before.trim(7);
+  const id = await startId(client, 'from=next');
+  await client.reopen();
+  await assertResumed(client, [id], FINE);
+  const orders = await rollBack();
+  for (const value of ['F', 'G', 'H']) {
+    await append(orders, value);
+    await assertResumed(client, [id], TRUNCATED);
+  }
+});
+
+test('a client can complete a token with a timestamp, or also with the checksum of its last line', async (t) => {
+  const { client } = await followed(t);
+  const read = (from: number, token: string): Promise<Answer> =>
+    client.get(`/v1/streams/orders/records?from=${from}`, { 'millrace-history': token });
+  const token = String((await read(0, 'new')).headers['millrace-history']);
+  // Tokens outlive an upgrade of the server, so this line must not change.
+  const checksum = xxh64(Buffer.from('{"offset":2,"timestamp":1,"key":null,"value":"c"}'))
+    .toString(16)
+    .padStart(16, '0');
+  for (const [suffix, status] of [
+    ['', 200],
+    ['.1', 200],
+    [`.1.${checksum}`, 200],
+    ['.2', 409],
+    [`.1.${'0'.repeat(16)}`, 409],
+    ['.1.x', 400],
+  ]) {
+    assert.equal((await read(3, `${token}${suffix}`)).status, status, String(suffix));
+  }
+});
 
 /** Puts a `sameStore` restore of the backup in the place of the store. */
 async function restoreOver(client: ServedStore, target: string): Promise<Stream> {
@@ -189,9 +302,9 @@ test('a token that the server did not send is a 400', async (t) => {
 test('the lookup of the record before the start ends when the follower goes or has its answer', async (t) => {
   const { client, orders, id } = await followed(t);
   let waiting = 0;
-  const read = orders.read.bind(orders);
+  const read = orders.readBatches.bind(orders);
   // As in an outage, a read ends only by its signal.
-  t.mock.method(orders, 'read', async function* (options: ReadOptions) {
+  t.mock.method(orders, 'readBatches', async function* (options: ReadOptions) {
     waiting += 1;
     await once(options.signal ?? new EventTarget(), 'abort');
     waiting -= 1;

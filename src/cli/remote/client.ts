@@ -102,8 +102,9 @@ export class Client {
     if (statusCode >= 300) throw answerFailure(this.url, response, await this.#objectOf(response, call));
     noteProgress();
     const token = response.headers[HISTORY_HEADER]?.toString();
-    // A token that goes on from the answer's says more, and still holds.
-    if (call.history && call.history.token?.startsWith(`${token}.`) !== true) call.history.token = token;
+    // The evidence behind a token's first two parts has passed the server's check, and still holds.
+    const evidence = call.history?.token?.split('.').slice(2) ?? [];
+    if (call.history) call.history.token = token && [token, ...evidence].join('.');
     return response;
   }
 

@@ -6,11 +6,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert } from '../../base/assert.ts';
 import { backoff } from '../../base/backoff.ts';
+import { loadChecksum } from '../../codec/checksum.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import type { ErrorCode } from '../../errors/codes.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { type ReadFrom, timestampOf } from '../../read/read-options.ts';
 import type { StreamInfo } from '../../read/stream-info.ts';
+import { fingerprintOf } from '../../server/evidence.ts';
 import { note } from '../output.ts';
 import type { LinesRequest } from '../store-access.ts';
 import { type Call, type Client, type HistoryToken, objectIn } from './client.ts';
@@ -64,6 +66,7 @@ export class RemoteReader {
   }
 
   async *#read(): AsyncGenerator<WireRecord[]> {
+    await loadChecksum();
     // An error right behind the first records can abort the answer before they are sent: one record alone gets through.
     for (let isProbing = false; ;) {
       const left = this.#left;
@@ -113,9 +116,10 @@ export class RemoteReader {
     return this.#left === 0 || (typeof this.#from === 'number' && this.#from >= this.#end);
   }
 
-  /** A token has two parts, and then the timestamp of the record before the reader's offset. */
-  #hasRead({ fields }: WireRecord): void {
-    this.#history.token &&= [...this.#history.token.split('.', 2), fields.timestamp].join('.');
+  /** A token has two parts, and then the evidence. A follower gets that in its ids, and a backward read has none. */
+  #hasRead({ fields, line }: WireRecord): void {
+    if (this.#request.reverse === true || this.#request.followUntil !== undefined) return;
+    this.#history.token &&= [...this.#history.token.split('.', 2), fingerprintOf(fields.timestamp, line)].join('.');
   }
 
   #call(route: string, limit: number): Call {
@@ -136,7 +140,7 @@ export class RemoteReader {
     }
     this.#left -= records.length;
     const last = records.at(-1);
-    if (last !== undefined && this.#request.reverse !== true) this.#hasRead(last);
+    if (last !== undefined) this.#hasRead(last);
     if (records.length > 0) yield records;
   }
 }

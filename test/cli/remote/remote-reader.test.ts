@@ -170,3 +170,26 @@ for (const reverse of [false, true]) {
     await assert.rejects(reading(), { code: 'ERR_MILLRACE_STREAM_TRUNCATED' });
   });
 }
+
+for (const follows of [false, true]) {
+  test(`a reader resumes with the evidence of its last record: follow ${follows}`, async (t) => {
+    const { site, proxy, local, remote } = await proxiedStream(t);
+    await local.appendMany(VALUES);
+    const tokens = new Map<number, string>();
+    proxy.plan(({ url, headers }) => {
+      const from = /from=(\d+)/.exec(url)?.[1];
+      if (from !== undefined) tokens.set(Number(from), String(headers['millrace-history']));
+      return url.includes('from=') ? { kind: 'cut', at: 8_000 } : undefined;
+    });
+    const following = follows && { followUntil: new AbortController().signal };
+    let printed = '';
+    for await (const { text } of remote.lines({ from: 'first', limit: VALUES.length, json: false, ...following })) {
+      printed += text.toString();
+    }
+    assert.equal(printed, PRINTED);
+    assert.ok(tokens.size > 0);
+    const { text } = await site.get(`/v1/streams/s/follow?history=true&from=0&limit=${VALUES.length}`);
+    for (const [from, token] of tokens)
+      assert.ok(text.includes(`id: ${from - 1}:${token}${follows ? '\n' : '_'}`), token);
+  });
+}
