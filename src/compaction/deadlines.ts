@@ -64,6 +64,11 @@ export function rewriteByOf(
   return due === Infinity ? undefined : due;
 }
 
+export function orphanedDeadlineOf(object: ObjectDescription, dead: readonly DeadDates[]): number {
+  const { rewriteBy = Infinity, laterDeadline, committedAt } = object;
+  return dead.some(({ hasDeletedStream }) => hasDeletedStream) ? (laterDeadline ?? rewriteBy - committedAt) : Infinity;
+}
+
 /**
  * When the values that a part's records may replace must be gone; `Infinity` without a deadline. A record is no younger
  * than its object, and its timestamp outlasts the merges that renew that.
@@ -98,7 +103,11 @@ export function deadlineOf({ rewriteBy = Infinity, generation, committedAt, keye
  * Whether a job's output of that time may be rewritten for a deadline. It waits a little, so that steady deletions
  * share a job, unless `compact` was called since.
  */
-export function hasWaited(writtenAt: number, { view, settings, requestedAt = 0 }: PlanRequest): boolean {
-  const pause = Math.min(settings.deadlineMargin / 2, (view.shortestDeadline ?? Infinity) / 4);
+export function hasWaited(
+  writtenAt: number,
+  { view, settings, requestedAt = 0 }: PlanRequest,
+  orphanedDeadline: number = Infinity,
+): boolean {
+  const pause = Math.min(settings.deadlineMargin / 2, (view.shortestDeadline ?? Infinity) / 4, orphanedDeadline / 4);
   return writtenAt < requestedAt || view.now >= writtenAt + pause;
 }

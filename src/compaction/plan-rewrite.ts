@@ -9,9 +9,9 @@ import { dirtyRatioOf, type ObjectFacts } from './view.ts';
 /** Objects whose dead bytes a deadline wants gone. An output inherits it when something died while it was written. */
 export function planDeadlines(context: PlanContext): JobPlan[] {
   const { available, settings, view } = context;
-  const due = available.filter(({ rewriteBy, committedAt, generation }) => {
+  const due = available.filter(({ rewriteBy, committedAt, generation, orphanedDeadline }) => {
     if (rewriteBy === undefined || view.now < deadlineStart(rewriteBy, settings)) return false;
-    return generation === 0 || hasWaited(committedAt, context);
+    return generation === 0 || hasWaited(committedAt, context, orphanedDeadline);
   });
   return rewrites(due, context, 'rewrite', 'deletion deadline');
 }

@@ -9,7 +9,7 @@ import { CHANGED_STREAMS_MAX, type ConfigChanges } from '../coordinator/complete
 import { unlessAborted } from '../errors/aborted.ts';
 import { DeadRecords, type FooterReader } from './dead-records.ts';
 import { DeadRuns } from './dead-runs.ts';
-import { rewriteByOf } from './deadlines.ts';
+import { orphanedDeadlineOf, rewriteByOf } from './deadlines.ts';
 import { KnownObjects } from './known-objects.ts';
 import type { CompactionSettings } from './settings.ts';
 import { SupersededTracking } from './superseded-tracking.ts';
@@ -78,6 +78,7 @@ export class ViewLoader {
         streamIds,
         claimed: object.jobId !== undefined,
         rewriteBy: rewriteByOf(object, dead, now, this.#settings),
+        orphanedDeadline: orphanedDeadlineOf(object, dead),
         cleanBytes: cleanBytesOf(liveBytes - deadBytes, liveRuns, liveRuns + extraChunks),
         supersededBytes: superseded.get(key) ?? 0,
       });

@@ -21,6 +21,8 @@ export interface ObjectFacts {
   readonly claimed: boolean;
   /** Coordinator time by which a deletion deadline wants its dead bytes gone. */
   readonly rewriteBy: number | undefined;
+  /** With records of deleted streams, whose rules are gone: the time that deadlines give it from its commit. */
+  readonly orphanedDeadline?: number;
   readonly liveRuns: number;
   readonly liveBytes: number;
   /** What it would take with nothing but its live records: exactly its size as long as all of them live. */

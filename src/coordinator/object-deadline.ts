@@ -12,17 +12,27 @@ export interface ObjectDeadline {
 }
 
 const MARK_BASE: number = 8e15;
+/** A stored `rewriteBy` above this is a mark. */
+export const MARKS_FROM: number = MARK_BASE / 2;
 const LAST_DATE: number = 8.64e15;
 
-/** A `laterDeadline` as a stored `rewriteBy`: a valid date, but so far off that any real one replaces it. */
+/** A `laterDeadline` as a stored `rewriteBy`: a valid date, but far beyond any real one. */
 export function markOf(deadline: number): number {
   return Math.min(MARK_BASE + deadline, LAST_DATE);
 }
 
 export function describeDeadline(stored: number | undefined): ObjectDeadline {
   // A correction of the clock lowers a mark like every stored time, which only shortens the object's grace.
-  const isMark = stored !== undefined && stored > MARK_BASE / 2;
+  const isMark = stored !== undefined && stored > MARKS_FROM;
   return isMark ? { rewriteBy: undefined, laterDeadline: Math.max(0, stored - MARK_BASE) } : { rewriteBy: stored };
+}
+
+/** The stored `rewriteBy` that satisfies both. Only one fits, so beside a date a mark counts from `now`. */
+export function stricter(stored: number | undefined, wanted: number, now: number): number {
+  if (stored === undefined) return wanted;
+  const least = Math.min(stored, wanted);
+  const { laterDeadline = Infinity } = describeDeadline(Math.max(stored, wanted));
+  return least > MARKS_FROM ? least : Math.min(least, now + laterDeadline);
 }
 
 /** Whether the records that the object holds of deleted streams may be under a deadline. */

@@ -6,6 +6,7 @@ import { SEED } from '../support/seed.ts';
 import { futureRecordTests } from './future-records.ts';
 import { steppedHistory } from './history.ts';
 import { checkHistories, playHistory } from './run.ts';
+import { SHORT_DEADLINE_TESTS } from './short-deadline.ts';
 
 test('with a WAL, any history erases what is overdue, keeps what is live, frees space and rests', async () => {
   const compressedBlocks: number[] = [];
@@ -27,3 +28,5 @@ for (const hasWal of [true, false]) {
   for (const [name, play] of futureRecordTests(hasWal))
     test(`${hasWal ? 'with' : 'without'} a WAL, ${name}`, () => play());
 }
+
+for (const [name, play] of SHORT_DEADLINE_TESTS) test(name, () => play());

@@ -11,6 +11,7 @@ import { steppedHistory } from './history.ts';
 import { LATE_DEADLINES } from './late-deadline.ts';
 import type { Connect } from './machine.ts';
 import { checkHistories, playHistory } from './run.ts';
+import { SHORT_DEADLINE_TESTS } from './short-deadline.ts';
 
 const postgres = findPostgres();
 
@@ -37,7 +38,8 @@ test('on PostgreSQL, any history erases what is overdue, keeps what is live, fre
   await checkHistories(8, (history) => playOn(server, (connect) => playHistory(history, { hasWal: false, connect })));
   for (const history of LATE_DEADLINES)
     await playOn(server, (connect) => playHistory(history, { hasWal: false, connect }));
-  for (const [name, play] of futureRecordTests(false)) await t.test(name, () => playOn(server, play));
+  for (const [name, play] of [...futureRecordTests(false), ...SHORT_DEADLINE_TESTS])
+    await t.test(name, () => playOn(server, play));
 });
 
 test('on PostgreSQL, the same holds when jobs run in small steps and are interrupted', async (t) => {

@@ -4,8 +4,9 @@ import type { StreamConfig, StreamDescription } from '../../record/stream-config
 import type { Decision } from '../commands/decision.ts';
 import { configureStream, createStream, deleteStream, truncateStream } from '../commands/stream-commands.ts';
 import type { Truncation } from '../coordinator.ts';
+import { describeDeadline, MARKS_FROM } from '../object-deadline.ts';
 import { markFor } from '../state/later-deadline.ts';
-import { change } from './change.ts';
+import { change, timeOf } from './change.ts';
 import type { Database } from './database.ts';
 import { FAR, type Loader } from './loader.ts';
 import { isStorable } from './records.ts';
@@ -64,8 +65,10 @@ export function configure(
 
 async function lockObjectsToMark(loader: Loader, mark: number): Promise<void> {
   const text = `SELECT number FROM ${loader.tables.objects}
-    WHERE state IN ('committed', 'deleting') AND (rewrite_by IS NULL OR rewrite_by > $1)`;
-  await loader.lockObjects((await loader.session.rows<{ number: number }>(text, [mark])).map(({ number }) => number));
+    WHERE state IN ('committed', 'deleting') AND (rewrite_by IS NULL OR rewrite_by > $1
+      OR rewrite_by BETWEEN (SELECT ${timeOf(loader.tables)}) + $2::bigint AND ${MARKS_FROM})`;
+  const values = [mark, describeDeadline(mark).laterDeadline];
+  await loader.lockObjects((await loader.session.rows<{ number: number }>(text, values)).map(({ number }) => number));
 }
 
 export function removeStream(database: Database, streamId: number): Promise<boolean> {

@@ -1,6 +1,7 @@
 /** Applies a committed job: outputs take the place of what is still live of the inputs. */
 import { assert } from '../../base/assert.ts';
 import { type Sliced, visit } from '../../base/slices.ts';
+import { stricter } from '../object-deadline.ts';
 import type { JobCommitted, RangeCommitted } from './event.ts';
 import { findRow, type JobRows, rowsOfJob } from './input-rows.ts';
 import { endJob, markCommitted, settleObject } from './object-changes.ts';
@@ -74,7 +75,9 @@ export function* planJob(
 export function* applyJobCommitted(state: State, event: JobCommitted | RangeCommitted): Sliced<void> {
   const job = state.job(event.jobId);
   const inputs = job.inputs.map((number) => state.objects.get(number)).filter((object) => object !== undefined);
-  const rewriteBy = inputs.reduce((least, object) => Math.min(least, object.rewriteBy ?? Infinity), Infinity);
+  let rewriteBy: number | undefined;
+  for (const input of inputs)
+    if (input.rewriteBy !== undefined) rewriteBy = stricter(rewriteBy, input.rewriteBy, state.now);
   const range = event.type === 'rangeCommitted' ? event.range : undefined;
   const { plans, outputs } = yield* planJob(state, event, yield* rowsOfJob(state, job, range));
   for (const [index, output] of event.outputs.entries()) {
@@ -97,7 +100,7 @@ export function* applyJobCommitted(state: State, event: JobCommitted | RangeComm
   );
   for (const output of event.outputs) {
     const object = state.object(output.objectNumber);
-    if (rewriteBy !== Infinity && mayHoldDeadBytes(state, object, output)) object.rewriteBy = rewriteBy;
+    if (rewriteBy !== undefined && mayHoldDeadBytes(state, object, output)) object.rewriteBy = rewriteBy;
     settleObject(state, object);
     yield output.runs.length / 4;
   }

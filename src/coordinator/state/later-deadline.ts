@@ -3,7 +3,7 @@
  * they are. If the stream is deleted before compaction has read those, a mark on the objects is all that is left.
  */
 import type { StreamConfig } from '../../record/stream-config.ts';
-import { markOf } from '../object-deadline.ts';
+import { markOf, stricter } from '../object-deadline.ts';
 import type { StreamRow } from './rows.ts';
 import type { State } from './state.ts';
 
@@ -14,8 +14,8 @@ export function markFor(stream: StreamRow, { deletionDeadline = Infinity }: Stre
   return hasHistory && isShorter ? markOf(deletionDeadline) : undefined;
 }
 
-export function markObjects({ byState }: State, mark: number): void {
+export function markObjects({ byState, now }: State, mark: number): void {
   for (const objects of [byState.committed, byState.deleting]) {
-    for (const object of objects) object.rewriteBy = Math.min(object.rewriteBy ?? Infinity, mark);
+    for (const object of objects) object.rewriteBy = stricter(object.rewriteBy, mark, now);
   }
 }

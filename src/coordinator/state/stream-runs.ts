@@ -1,5 +1,6 @@
 /** Changes to the run list of a stream, and the searches in it. */
 import { assert } from '../../base/assert.ts';
+import { stricter } from '../object-deadline.ts';
 import type { ObjectRow, StreamRow } from './rows.ts';
 import { countTracking, countVisible, isBelow, killRun } from './run-links.ts';
 import { RUN } from './run-table.ts';
@@ -164,5 +165,5 @@ export function wantObjectRewrite(state: State, stream: StreamRow, object: Objec
   const { deletionDeadline } = stream.config;
   if (deletionDeadline === undefined) return;
   const diedAt = stream.pendingTrims[0]?.trimmedAt ?? state.now;
-  object.rewriteBy = Math.min(object.rewriteBy ?? Infinity, diedAt + deletionDeadline);
+  object.rewriteBy = stricter(object.rewriteBy, diedAt + deletionDeadline, state.now);
 }
