@@ -1,7 +1,7 @@
 /** When the dead bytes of an object are due to go, and when the job that removes them starts. Pure. */
 import type { ObjectDescription } from '../coordinator/coordinator.ts';
 import type { StreamConfig } from '../record/stream-config.ts';
-import { mayBeDue } from '../coordinator/object-deadline.ts';
+import { mayBeDue, REWRITE_LEAD_MIN } from '../coordinator/object-deadline.ts';
 import type { PlanRequest } from './plan-groups.ts';
 import type { CompactionSettings } from './settings.ts';
 import { COMPACTED_GENERATION } from './stream-class.ts';
@@ -9,7 +9,7 @@ import type { StreamPart } from './stream-parts.ts';
 import type { ObjectFacts } from './view.ts';
 
 /** How often objects whose grace has passed are deleted, at the latest. */
-export const CLEANER_INTERVAL = 120_000;
+export const CLEANER_INTERVAL: number = REWRITE_LEAD_MIN;
 
 /** When a rewrite starts so that the bytes are physically gone by `rewriteBy`. */
 export function deadlineStart(rewriteBy: number, settings: CompactionSettings): number {

@@ -11,6 +11,9 @@ export interface ObjectDeadline {
   readonly laterDeadline?: number;
 }
 
+/** Under any settings, the rewrite of an object starts at least this long before its `rewriteBy`. */
+export const REWRITE_LEAD_MIN: number = 120_000;
+
 const MARK_BASE: number = 8e15;
 /** A stored `rewriteBy` above this is a mark. */
 export const MARKS_FROM: number = MARK_BASE / 2;
