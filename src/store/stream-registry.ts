@@ -3,14 +3,10 @@
  * released, so there is never a second state while anything can still reach the first.
  */
 import { lru } from '../base/lru.ts';
+import { type Named, StreamTable } from '../base/stream-table.ts';
 
 /** These stay open although nobody holds them: a program with fewer streams never depends on the collector. */
 export const RECENT_STREAMS = 1_024;
-
-interface Named {
-  readonly name: string;
-  readonly streamId: number;
-}
 
 /** A weak reference that still knows its stream's name and id when that is gone. */
 export interface WeakStream<Open> extends Named {
@@ -41,29 +37,28 @@ function byCollector<Open extends Named>(collected: (weak: WeakStream<Open>) => 
 }
 
 export class StreamRegistry<Open extends Named> {
-  readonly #byName = new Map<string, WeakStream<Open>>();
-  readonly #byId = new Map<number, WeakStream<Open>>();
+  readonly #table = new StreamTable<WeakStream<Open>>();
   readonly #recent = lru<number, Open>(RECENT_STREAMS);
   readonly #weaken: (open: Open) => WeakStream<Open>;
   readonly #released: (streamId: number) => void;
-  #cursor: Iterator<number, undefined> | undefined;
+  #cursor: Iterator<Named, undefined> | undefined;
 
   /** `released` is called once for a stream that was collected, before it can be added again. */
   constructor(released: (streamId: number) => void, weakener: Weakener<Open> = byCollector) {
     this.#released = released;
     this.#weaken = weakener((weak) => {
-      if (this.#byName.get(weak.name) === weak) this.#release(weak);
+      if (this.#table.get(weak.streamId) === weak) this.#release(weak);
     });
   }
 
   /** Streams that are open, or collected and not yet reported. */
   get size(): number {
-    return this.#byId.size;
+    return this.#table.size;
   }
 
   /** The open stream of that name, which counts as recently used from now on. */
   use(name: string): Open | undefined {
-    const weak = this.#byName.get(name);
+    const weak = this.#table.named(name);
     if (weak === undefined) return undefined;
     const recent = this.#recent.get(weak.streamId);
     if (recent !== undefined) return recent;
@@ -74,20 +69,20 @@ export class StreamRegistry<Open extends Named> {
   }
 
   find(streamId: number): Open | undefined {
-    return this.#recent.peek(streamId) ?? this.#byId.get(streamId)?.deref();
+    return this.#recent.peek(streamId) ?? this.#table.get(streamId)?.deref();
   }
 
   /** `use` has found none of its name. */
   add(open: Open): void {
-    const weak = this.#weaken(open);
-    this.#byName.set(open.name, weak);
-    this.#byId.set(open.streamId, weak);
+    // A coordinator that was rolled back gives ids out again.
+    this.remove(open);
+    this.#table.add(this.#weaken(open));
     this.#recent.set(open.streamId, open);
   }
 
-  remove({ name, streamId }: Named): void {
-    this.#byName.delete(name);
-    this.#byId.delete(streamId);
+  remove({ streamId }: Named): void {
+    const weak = this.#table.get(streamId);
+    if (weak !== undefined) this.#table.delete(weak);
     this.#recent.delete(streamId);
   }
 
@@ -99,10 +94,10 @@ export class StreamRegistry<Open extends Named> {
   nextIds(limit: number): number[] {
     const ids = new Set(this.#recent.keys());
     for (let left = Math.min(limit, this.size); left > 0;) {
-      const { value } = (this.#cursor ??= this.#byId.keys()).next();
+      const { value } = (this.#cursor ??= this.#table.values()).next();
       if (value === undefined) this.#cursor = undefined;
       else {
-        ids.add(value);
+        ids.add(value.streamId);
         left -= 1;
       }
     }

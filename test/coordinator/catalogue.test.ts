@@ -11,7 +11,7 @@ import { NameIndex } from '../../src/coordinator/state/name-index.ts';
 import { StreamRow } from '../../src/coordinator/state/rows.ts';
 import { setTimeBack } from '../../src/coordinator/state/set-time-back.ts';
 import { State } from '../../src/coordinator/state/state.ts';
-import { StreamTable } from '../../src/coordinator/state/stream-table.ts';
+import { StreamTable } from '../../src/base/stream-table.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
 import { PLAIN, sampleRun } from '../../src/testing/coordinator/samples.ts';
 
@@ -84,6 +84,14 @@ suite('the catalogue', () => {
     for (let streamId = 1; streamId <= 200_000; streamId += 1)
       table.add(new StreamRow(streamId, nameOf(streamId), PLAIN));
     for (const stream of table.values()) assert.equal(table.named(stream.name), stream);
+  });
+
+  test('a stream table grows in small pieces', (t) => {
+    const table = new StreamTable();
+    const arrays = t.mock.method(globalThis, 'Float64Array');
+    for (let streamId = 1; streamId <= 50_000; streamId += 1) table.add({ streamId, name: `s${streamId}` });
+    const longest = Math.max(...arrays.mock.calls.map(({ result }) => (result as Float64Array).length));
+    assert.ok(longest > 0 && longest < table.size / 4, `${longest} numbers at once`);
   });
 
   test('after the first listing, no page, filter or pending trim walks all streams', (t) => {

@@ -82,3 +82,10 @@ test('pages of ids are bounded, include the recently used streams, and go round 
   assert.equal(seen.size, registry.size);
   assert.deepEqual(new Subject(0).registry.nextIds(100), []);
 });
+
+test('a stream whose id is given out again is not mistaken for the new one', () => {
+  const { registry } = new Subject(1);
+  const other = { name: 'other', streamId: 1 };
+  registry.add(other);
+  assert.deepEqual([registry.use('s1'), registry.use('other'), registry.size], [undefined, other, 1]);
+});

@@ -15,7 +15,7 @@ import { RunTable } from './run-table.ts';
 import type { StreamIndex, StreamKey } from './stream-index.ts';
 import { SharedConfigs } from './shared-config.ts';
 import { checkRoomToLoad, heapBytesOf, metadataHeapBytes } from './stream-limit.ts';
-import { StreamTable } from './stream-table.ts';
+import { StreamTable } from '../../base/stream-table.ts';
 
 const GROWTH_SHARE: number = 1 / 64;
 
@@ -27,7 +27,7 @@ export class State {
   nextJobId = 1;
 
   readonly runs: RunTable = new RunTable();
-  readonly streams: StreamTable = new StreamTable();
+  readonly streams: StreamTable<StreamRow> = new StreamTable();
   /** Streams with a setting that differs from its default. */
   readonly configured: Set<StreamRow> = new Set();
   /** Streams with pending trims. */

@@ -1,29 +1,43 @@
 /**
- * The rows of all streams, by id and by name. Filling two `Map`s takes longer than all the rest of opening a large
+ * Rows of streams, by id and by name. Filling two `Map`s takes longer than all the rest of opening a large
  * store: here ids index pages, and names are hashed into numbers that the garbage collector never sees.
  */
-import { assert } from '../../base/assert.ts';
-import { systemRandom } from '../../base/random.ts';
-import type { StreamRow } from './rows.ts';
+import { assert } from './assert.ts';
+import { systemRandom } from './random.ts';
 
 /** Consecutive ids that share a page. Few, because one stream that outlives its neighbours keeps the whole page. */
 const PAGE_STREAMS = 16;
+/** A hash table grows in one piece, so the top bits of a hash choose one of several. */
+const SHARD_BITS = 5;
 const SLOTS_MIN = 4;
+/** Shards fill evenly. Each grows at another load, or all would do so within one slice. */
 const LOAD_MAX = 0.75;
+const LOAD_STEP = 0.004;
 /** So that nobody can choose names that collide. No answer and no order depends on it. */
 const SEED = systemRandom.uint32() | 0;
 
-export class StreamTable {
-  readonly #pages: Map<number, (StreamRow | undefined)[]> = new Map();
+export interface Named {
+  readonly name: string;
+  readonly streamId: number;
+}
+
+interface Shard {
   /** Pairs of a name's hash and its stream's id, found by linear probing. A hash of 0 marks a free slot. */
-  #slots: Float64Array = new Float64Array(2 * SLOTS_MIN);
+  slots: Float64Array;
+  size: number;
+  readonly loadMax: number;
+}
+
+export class StreamTable<Row extends Named> {
+  readonly #pages: Map<number, (Row | undefined)[]> = new Map();
+  readonly #shards: (Shard | undefined)[] = [];
   #size = 0;
 
   get size(): number {
     return this.#size;
   }
 
-  get(streamId: number): StreamRow | undefined {
+  get(streamId: number): Row | undefined {
     const stream = this.#pages.get(Math.floor(streamId / PAGE_STREAMS))?.[streamId % PAGE_STREAMS];
     return stream?.streamId === streamId ? stream : undefined;
   }
@@ -32,55 +46,62 @@ export class StreamTable {
     return this.get(streamId) !== undefined;
   }
 
-  named(name: string): StreamRow | undefined {
-    const at = this.#find(name, hashOf(name));
-    return this.#slots[at] === 0 ? undefined : this.get(this.#slots[at + 1] as number);
+  named(name: string): Row | undefined {
+    const hash = hashOf(name);
+    const { slots } = this.#shardOf(hash);
+    const at = this.#find(slots, name, hash);
+    return slots[at] === 0 ? undefined : this.get(slots[at + 1] as number);
   }
 
   /** By ascending id, if they were added in that order. */
-  *values(): Generator<StreamRow> {
+  *values(): Generator<Row> {
     for (const page of this.#pages.values()) {
       for (const stream of page) if (stream !== undefined) yield stream;
     }
   }
 
-  add(stream: StreamRow): void {
+  add(stream: Row): void {
     const { streamId, name } = stream;
-    if (this.#size >= (this.#slots.length / 2) * LOAD_MAX) this.#grow();
     const hash = hashOf(name);
-    const at = this.#find(name, hash);
-    assert(this.#slots[at] === 0, 'a name belongs to one stream');
+    const shard = this.#shardOf(hash);
+    if (shard.size >= (shard.slots.length / 2) * shard.loadMax) shard.slots = doubled(shard.slots);
+    const { slots } = shard;
+    const at = this.#find(slots, name, hash);
+    assert(slots[at] === 0, 'a name belongs to one stream');
     const number = Math.floor(streamId / PAGE_STREAMS);
     let page = this.#pages.get(number);
-    if (page === undefined) this.#pages.set(number, (page = new Array<StreamRow | undefined>(PAGE_STREAMS)));
+    if (page === undefined) this.#pages.set(number, (page = new Array<Row | undefined>(PAGE_STREAMS)));
     assert(page[streamId % PAGE_STREAMS] === undefined, 'an id belongs to one stream');
     page[streamId % PAGE_STREAMS] = stream;
-    this.#slots[at] = hash;
-    this.#slots[at + 1] = streamId;
+    slots[at] = hash;
+    slots[at + 1] = streamId;
+    shard.size += 1;
     this.#size += 1;
   }
 
-  delete({ streamId, name }: StreamRow): void {
+  delete({ streamId, name }: Row): void {
     const number = Math.floor(streamId / PAGE_STREAMS);
     const page = this.#pages.get(number);
-    const at = this.#find(name, hashOf(name));
-    assert(page !== undefined && this.#slots[at] !== 0, 'only a stream that is there is removed');
+    const hash = hashOf(name);
+    const shard = this.#shardOf(hash);
+    const { slots } = shard;
+    const at = this.#find(slots, name, hash);
+    assert(page !== undefined && slots[at] !== 0, 'only a stream that is there is removed');
     page[streamId % PAGE_STREAMS] = undefined;
     if (page.every((stream) => stream === undefined)) this.#pages.delete(number);
     this.#size -= 1;
-    const slots = this.#slots;
+    shard.size -= 1;
     slots[at] = 0;
     // The gap would end the search for those behind it.
     for (let next = following(slots, at); slots[next] !== 0; next = following(slots, next)) {
-      const hash = slots[next] as number;
+      const moved = slots[next] as number;
       slots[next] = 0;
-      put(slots, hash, slots[next + 1] as number);
+      put(slots, moved, slots[next + 1] as number);
     }
   }
 
   /** The slot of the name, or the free one that it would take. */
-  #find(name: string, hash: number): number {
-    const slots = this.#slots;
+  #find(slots: Float64Array, name: string, hash: number): number {
     let at = homeOf(slots, hash);
     while (slots[at] !== 0 && (slots[at] !== hash || this.get(slots[at + 1] as number)?.name !== name)) {
       at = following(slots, at);
@@ -88,13 +109,19 @@ export class StreamTable {
     return at;
   }
 
-  #grow(): void {
-    const before = this.#slots;
-    this.#slots = new Float64Array(2 * before.length);
-    for (let at = 0; at < before.length; at += 2) {
-      if (before[at] !== 0) put(this.#slots, before[at] as number, before[at + 1] as number);
-    }
+  #shardOf(hash: number): Shard {
+    const index = hash >>> (32 - SHARD_BITS);
+    const loadMax = LOAD_MAX - index * LOAD_STEP;
+    return (this.#shards[index] ??= { slots: new Float64Array(2 * SLOTS_MIN), size: 0, loadMax });
   }
+}
+
+function doubled(before: Float64Array): Float64Array {
+  const slots = new Float64Array(2 * before.length);
+  for (let at = 0; at < before.length; at += 2) {
+    if (before[at] !== 0) put(slots, before[at] as number, before[at + 1] as number);
+  }
+  return slots;
 }
 
 function put(slots: Float64Array, hash: number, streamId: number): void {
