@@ -3,6 +3,7 @@
  * released, so there is never a second state while anything can still reach the first.
  */
 import { lru } from '../base/lru.ts';
+import { Slicer } from '../base/slices.ts';
 import { type Named, StreamTable } from '../base/stream-table.ts';
 
 /** These stay open although nobody holds them: a program with fewer streams never depends on the collector. */
@@ -41,13 +42,16 @@ export class StreamRegistry<Open extends Named> {
   readonly #recent = lru<number, Open>(RECENT_STREAMS);
   readonly #weaken: (open: Open) => WeakStream<Open>;
   readonly #released: (streamId: number) => void;
+  /** The collector reports all that it has found in one task, which may be hundreds of thousands. */
+  readonly #collected: WeakStream<Open>[] = [];
+  readonly #slicer = new Slicer();
   #cursor: Iterator<Named, undefined> | undefined;
 
   /** `released` is called once for a stream that was collected, before it can be added again. */
   constructor(released: (streamId: number) => void, weakener: Weakener<Open> = byCollector) {
     this.#released = released;
     this.#weaken = weakener((weak) => {
-      if (this.#table.get(weak.streamId) === weak) this.#release(weak);
+      if (this.#collected.push(weak) === 1) void this.#releaseCollected();
     });
   }
 
@@ -102,6 +106,15 @@ export class StreamRegistry<Open extends Named> {
       }
     }
     return [...ids];
+  }
+
+  async #releaseCollected(): Promise<void> {
+    for (const weak of this.#collected) {
+      if (this.#table.get(weak.streamId) === weak) this.#release(weak);
+      const pause = this.#slicer.spend(1);
+      if (pause !== undefined) await pause;
+    }
+    this.#collected.length = 0;
   }
 
   #release(weak: WeakStream<Open>): void {

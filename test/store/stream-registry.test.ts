@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { RECENT_STREAMS, StreamRegistry } from '../../src/store/stream-registry.ts';
 
 interface Open {
@@ -88,4 +89,15 @@ test('a stream whose id is given out again is not mistaken for the new one', () 
   const other = { name: 'other', streamId: 1 };
   registry.add(other);
   assert.deepEqual([registry.use('s1'), registry.use('other'), registry.size], [undefined, other, 1]);
+});
+
+test('streams that are collected together are released over several turns of the event loop', async () => {
+  const count = 20_000;
+  const subject = new Subject(RECENT_STREAMS + count);
+  for (let streamId = 1; streamId <= count; streamId += 1) subject.collect(streamId)();
+  assert.ok(subject.released.length < count / 2);
+  assert.equal(subject.registry.use(`s${count}`), undefined);
+  subject.registry.add({ name: `s${count}`, streamId: count });
+  for (let turn = 0; turn < 10; turn += 1) await setImmediate();
+  assert.deepEqual([subject.released.length, subject.registry.size], [count, RECENT_STREAMS + 1]);
 });
