@@ -5,6 +5,7 @@ import type { Coordinator, FoundRun } from '../coordinator/coordinator.ts';
 import type { CommitJob, Job, JobPlan } from '../coordinator/job.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
+import { DateMarkers, futureRunsOf } from './date-markers.ts';
 import type { Layout, PackedLayout } from './layout.ts';
 import { jobOutput, packLayout } from './layout-message.ts';
 import { planLayout } from './layout-planner.ts';
@@ -13,6 +14,7 @@ import type { CompactionRunner, RewriteCounters, RewriteJob, RewriteResult } fro
 import type { CompactionSettings } from './settings.ts';
 import { COMPACTED_GENERATION } from './stream-class.ts';
 import { neededTracking } from './tracking-runs.ts';
+import { sideBySide } from './view-poll.ts';
 
 export interface JobEnvironment {
   readonly coordinator: Coordinator;
@@ -83,6 +85,7 @@ class JobRun {
     try {
       if (signal.aborted) cancel();
       const inputRuns = this.#job.inputs.reduce((sum, { runs }) => sum + runs.length, 0);
+      await this.#saveDates();
       const { layout, dropped, completeTo } = await this.#layOut();
       const result = await this.#rewrite(layout);
       this.#throwIfLost();
@@ -116,6 +119,18 @@ class JobRun {
     const keys = this.#job.inputs.map(({ key }) => key);
     const classes = await this.#environment.coordinator.classifyKeys(keys).catch(() => []);
     return classes.some((keyClass) => keyClass !== 'committed');
+  }
+
+  async #saveDates(): Promise<void> {
+    const { coordinator, clock, settings, signal } = this.#environment;
+    // The earlier of the two clocks, as for expiry.
+    const now = Math.min(clock.now(), this.#job.leaseUntil - settings.lease);
+    const markers = new DateMarkers(coordinator);
+    await sideBySide(await inSlices(futureRunsOf(this.#job, now), this.#slicer), async (future) => {
+      if (signal.aborted) throw new MillraceError('ERR_MILLRACE_ABORTED', 'the job was cancelled');
+      await markers.save(future, now);
+      await this.#slicer.spend(40 + future.runs.length);
+    });
   }
 
   /** From here on the runs of the inputs are in the layout alone: there are many, and they would stay to the end. */

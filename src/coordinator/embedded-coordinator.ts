@@ -139,6 +139,7 @@ export class EmbeddedCoordinator implements Coordinator {
   readonly storeId: Uint8Array;
   readonly storesMetadata: boolean = true;
   readonly takesStreamRanges: boolean = true;
+  readonly storesDateMarkers: boolean = true;
   readonly #ledger: Ledger;
   readonly #random: Random;
   readonly #times: CoordinatorTimes;

@@ -10,6 +10,8 @@ import { OVERTAKEN_DAYS, REFERENCES_MAX } from '../limits/limits.ts';
 const DAY = 86_400_000;
 /** A control character: no user's reference has one. */
 const MARKER_PREFIX = '\u0001';
+/** Of the markers that date records. Only coordinators hold them, in the room that consumers leave. */
+export const DATE_MARKER_PREFIX: string = `${MARKER_PREFIX}@`;
 
 type Offsets = ReadonlyMap<string, number>;
 
@@ -22,6 +24,18 @@ export function isEvictionMarker(reference: string): boolean {
   return reference.startsWith(MARKER_PREFIX);
 }
 
+export function isDateMarker(reference: string): boolean {
+  return reference.startsWith(DATE_MARKER_PREFIX);
+}
+
+/** The date markers that go: those below the log start, and the lowest of those for which there is no `room`. */
+export function surplusDateMarkers(markers: Offsets, firstOffset: number, room: number): string[] {
+  return [...markers]
+    .sort(([, left], [, right]) => right - left)
+    .filter(([, offset], index) => offset < firstOffset || index >= room)
+    .map(([reference]) => reference);
+}
+
 /** Days since the epoch. */
 export function dayOf(time: number): number {
   return Math.floor(time / DAY);
@@ -29,7 +43,7 @@ export function dayOf(time: number): number {
 
 /**
  * The changes that evict consumers overtaken more than `OVERTAKEN_DAYS` ago and date those overtaken since the last
- * marker. `undefined` means removed.
+ * marker. `undefined` means removed. `offsets` holds no date markers.
  */
 export function ageOvertaken(offsets: Offsets, firstOffset: number, today: number): Map<string, number | undefined> {
   const changes = new Map<string, number | undefined>();
@@ -37,11 +51,6 @@ export function ageOvertaken(offsets: Offsets, firstOffset: number, today: numbe
   for (const [reference, offset] of offsets) {
     if (!isEvictionMarker(reference)) continue;
     const age = today - Number(reference.slice(MARKER_PREFIX.length));
-    // Another kind of marker, which dates records: it goes with them.
-    if (Number.isNaN(age)) {
-      if (offset < firstOffset) changes.set(reference, undefined);
-      continue;
-    }
     // The clock was ahead when it was written: its consumers are dated again.
     if (age < 0) changes.set(reference, undefined);
     else datedUpTo = Math.max(datedUpTo, offset);

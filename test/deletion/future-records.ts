@@ -85,6 +85,24 @@ const SCENES: Record<string, (scene: Scene) => Promise<void>> = {
       await scene.reopen(DAY + HOUR);
     }
   },
+  'future records that are merged before anything expires age from when each was stored': async (scene) => {
+    for (const round of [1, 2]) {
+      await scene.append(`ahead ${round}`, YEAR);
+      await scene.flush();
+      await scene.append(`behind ${round}`, -2 * HOUR);
+      await scene.flush();
+      await scene.reopen(DAY);
+      await scene.left();
+    }
+    await scene.reopen(MAX_AGE - 2 * DAY - HOUR);
+    assert.equal((await scene.left()).length, 4);
+    await scene.reopen(2 * HOUR);
+    assert.deepEqual(await scene.left(), ['ahead 2', 'behind 2']);
+    await scene.reopen(DAY - 2 * HOUR);
+    assert.deepEqual(await scene.left(), ['ahead 2', 'behind 2']);
+    await scene.reopen(2 * HOUR);
+    assert.deepEqual(await scene.left(), []);
+  },
   'a future record that replaces a truncated one does not inherit its age': async (scene) => {
     const appendBoth = async (): Promise<void> => {
       await scene.append('ahead', YEAR);

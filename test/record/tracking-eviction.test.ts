@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { OVERTAKEN_DAYS } from '../../src/limits/limits.ts';
-import { ageOvertaken, isEvictionMarker } from '../../src/record/tracking-eviction.ts';
+import { ageOvertaken, isEvictionMarker, surplusDateMarkers } from '../../src/record/tracking-eviction.ts';
 
 function age(offsets: Map<string, number>, firstOffset: number, today: number): void {
   for (const [reference, offset] of ageOvertaken(offsets, firstOffset, today)) {
@@ -44,12 +44,9 @@ test('a date from a clock that was years ahead does not keep a consumer', () => 
   assert.equal(offsets.size, 0);
 });
 
-test('a marker that dates records dates no consumer, and goes with its records', () => {
-  const offsets = new Map([
-    ['billing', 1],
-    ['\u0001@1000/0', 9],
-  ]);
-  age(offsets, 5, 20_000);
-  age(offsets, 10, 20_001 + OVERTAKEN_DAYS);
-  assert.deepEqual([...offsets], []);
+test('date markers go with their records, and the lowest go when room is short', () => {
+  const markers = new Map(Object.entries({ middle: 6, low: 4, high: 9 }));
+  assert.deepEqual(surplusDateMarkers(markers, 6, 3), ['low']);
+  assert.deepEqual(surplusDateMarkers(markers, 0, 1), ['middle', 'low']);
+  assert.equal(surplusDateMarkers(markers, 0, -1).length, 3);
 });

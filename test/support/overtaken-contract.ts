@@ -4,8 +4,9 @@ import { test, type TestContext } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { OVERTAKEN_DAYS, REFERENCES_MAX } from '../../src/limits/limits.ts';
+import { DATE_MARKER_PREFIX, isDateMarker } from '../../src/record/tracking-eviction.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
-import { commitRuns, makeStream, sampleRun } from '../../src/testing/coordinator/samples.ts';
+import { commitRuns, makeStream, reserveKey, sampleBatches, sampleRun } from '../../src/testing/coordinator/samples.ts';
 import { atEnd } from './at-end.ts';
 
 const DAY = 86_400_000;
@@ -62,5 +63,38 @@ export function overtakenContract(name: string, open: OpenCoordinator): void {
     assert.deepEqual([Object.keys(offsets).length, 'slow' in offsets], [REFERENCES_MAX, false]);
     await store({ second: 6 });
     assert.deepEqual(await kept(), { first: 5, second: 6 });
+  });
+
+  dateMarkerContract(name, open);
+}
+
+function dateMarkerContract(name: string, open: OpenCoordinator): void {
+  const markerAt = (offset: number): Record<string, number> => ({ [`${DATE_MARKER_PREFIX}${offset}/0`]: offset });
+
+  test(`${name}: date markers yield to consumers, stored alone or in a batch`, async (t) => {
+    const { streamId, coordinator, store, kept } = await subjectOf(t, open);
+    const dated = async (): Promise<number[]> => {
+      const { offsets } = await coordinator().trackedOffsets(streamId);
+      return [...offsets].flatMap(([reference, offset]) => (isDateMarker(reference) ? [offset] : []));
+    };
+    assert.ok(coordinator().storesDateMarkers);
+    await store({ ...markerAt(7), ...markerAt(8) });
+    await store(Object.fromEntries(Array.from({ length: REFERENCES_MAX - 1 }, (_, index) => [`${index}`, 4])));
+    assert.deepEqual(await dated(), [8]);
+    const batches = [[{ streamId, offsets: new Map([['last', 1]]) }]];
+    await coordinator().commitBatches?.(sampleBatches(await reserveKey(coordinator()), [], batches));
+    await coordinator().trim(streamId, 5);
+    await store(markerAt(9));
+    assert.deepEqual(await dated(), []);
+    assert.equal(Object.keys(await kept()).length, REFERENCES_MAX);
+  });
+
+  test(`${name}: storing a date marker does not age overtaken consumers`, async (t) => {
+    const { clock, streamId, coordinator, store, kept } = await subjectOf(t, open);
+    await coordinator().trim(streamId, 5);
+    await store({ slow: 1 });
+    clock.advance((OVERTAKEN_DAYS + 1) * DAY);
+    await store(markerAt(9));
+    assert.deepEqual(await kept(), { slow: 1 });
   });
 }

@@ -2,6 +2,7 @@
 import { mapped, type Sliced, visit } from '../../base/slices.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { REFERENCES_MAX } from '../../limits/limits.ts';
+import { isDateMarker } from '../../record/tracking-eviction.ts';
 import { type BatchAnswer, type BatchPart, type BatchRefusal, REFUSAL_REASONS } from '../batches.ts';
 import type { CommitRun, RunAnswer } from '../coordinator.ts';
 import type { StateEvent } from '../state/event.ts';
@@ -19,12 +20,14 @@ interface PlacedRun {
 class StagedConsumers {
   readonly changes: Map<string, number> = new Map();
   readonly #stream: StreamRow;
-  /** Those below the log start do not count against the limit. */
-  #count: number;
+  /** Date markers and those below the log start do not count against the limit. */
+  #count = 0;
 
   constructor(stream: StreamRow) {
     this.#stream = stream;
-    this.#count = [...stream.consumers.values()].filter((offset) => offset >= stream.firstOffset).length;
+    for (const [reference, offset] of stream.consumers) {
+      if (offset >= stream.firstOffset && !isDateMarker(reference)) this.#count += 1;
+    }
   }
 
   countWith(offsets: ReadonlyMap<string, number>): number {

@@ -1,7 +1,13 @@
 /** How far consumers have come, in stores whose logs carry no tracking. */
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { REFERENCES_MAX } from '../../limits/limits.ts';
-import { ageOvertaken, dayOf, isEvictionMarker } from '../../record/tracking-eviction.ts';
+import {
+  ageOvertaken,
+  dayOf,
+  isDateMarker,
+  isEvictionMarker,
+  surplusDateMarkers,
+} from '../../record/tracking-eviction.ts';
 import type { StreamRow } from '../state/rows.ts';
 import type { State } from '../state/state.ts';
 import { checkInteger, checkTrackingReference } from './checks.ts';
@@ -15,11 +21,13 @@ export function storeOffsets(
   nextOffset?: number,
 ): Decision<void> {
   const stream = findStreamRow(state, streamId);
-  const held = new Map(stream.consumers);
+  const [held, dates] = [new Map<string, number>(), new Map<string, number>()];
+  const groupOf = (reference: string): Map<string, number> => (isDateMarker(reference) ? dates : held);
+  for (const [reference, offset] of stream.consumers) groupOf(reference).set(reference, offset);
   const changed = new Set<string>();
   const change = (reference: string, offset: number | undefined): void => {
-    if (offset === undefined) held.delete(reference);
-    else held.set(reference, offset);
+    if (offset === undefined) groupOf(reference).delete(reference);
+    else groupOf(reference).set(reference, offset);
     if (offset === stream.consumers.get(reference)) changed.delete(reference);
     else changed.add(reference);
   };
@@ -33,10 +41,17 @@ export function storeOffsets(
   // Those below the log start make room when the event is applied.
   const count = [...held.values()].filter((offset) => offset >= stream.firstOffset).length;
   if (count > REFERENCES_MAX) throw tooMany(streamId, count);
-  for (const [reference, offset] of ageOvertaken(held, stream.firstOffset, dayOf(state.now))) change(reference, offset);
+  // A stream in which no consumer stores anything keeps its overtaken ones.
+  const isOnlyDates = offsets.size > 0 && [...offsets.keys()].every(isDateMarker);
+  const aged = isOnlyDates ? [] : ageOvertaken(held, stream.firstOffset, dayOf(state.now));
+  for (const [reference, offset] of aged) change(reference, offset);
+  const room = REFERENCES_MAX - held.size;
+  for (const reference of surplusDateMarkers(dates, stream.firstOffset, room)) change(reference, undefined);
   if (changed.size === 0) return decide(undefined);
-  const stored = [...held].filter(([name]) => changed.has(name)).map(([reference, offset]) => ({ reference, offset }));
-  const removed = [...changed].filter((reference) => !held.has(reference));
+  const stored = [...held, ...dates]
+    .filter(([name]) => changed.has(name))
+    .map(([reference, offset]) => ({ reference, offset }));
+  const removed = [...changed].filter((reference) => !groupOf(reference).has(reference));
   return decide(undefined, { type: 'offsetsStored', streamId, stored, removed });
 }
 

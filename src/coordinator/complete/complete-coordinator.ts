@@ -90,6 +90,9 @@ function completionOf(inner: Coordinator): Completion {
     get takesStreamRanges() {
       return inner.takesStreamRanges === true;
     },
+    get storesDateMarkers() {
+      return inner.storesDateMarkers === true;
+    },
     get hasIdentity() {
       return typeof inner.identity === 'function';
     },

@@ -115,6 +115,7 @@ export class PostgresCoordinator implements Coordinator {
   readonly storeId: Uint8Array;
   readonly storesMetadata: boolean = true;
   readonly takesStreamRanges: boolean = true;
+  readonly storesDateMarkers: boolean = true;
   readonly #database: Database;
   readonly #trims: TrimBatches;
   readonly #random: Random;

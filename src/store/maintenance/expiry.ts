@@ -5,12 +5,12 @@
 import type { Clock } from '../../base/clock.ts';
 import { Turns } from '../../base/turns.ts';
 import { inSlices, Slicer, visit } from '../../base/slices.ts';
+import { DateMarkers } from '../../compaction/date-markers.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import type { ConfigChanges } from '../../coordinator/complete/configs.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import { ClockTrust } from './clock-trust.ts';
-import { expiredPrefix, type RecordSource, type RetainedFrom } from './retained.ts';
-import { StorageDates } from './storage-dates.ts';
+import { expiredPrefix, type RecordSource, type RetainedFrom, type StoredPrefix } from './retained.ts';
 import type { Trimming } from './trimming.ts';
 
 /** Streams that are looked at side by side, and whose trims share a sync. */
@@ -82,13 +82,14 @@ export class Expiry {
   async #expire(streams: readonly StreamDescription[], now: number): Promise<Set<number>> {
     const done = new Set<number>();
     const starts = new Map<number, RetainedFrom>();
+    const dates = new DateMarkers(this.#source.coordinator);
     await Promise.allSettled(
       streams.map(async ({ streamId, config }) => {
-        const dates = new StorageDates(this.#source.coordinator, streamId);
         const cutoff = now - (config.retention.maxAge ?? Infinity);
-        const start = await expiredPrefix(this.#source, streamId, cutoff, now, dates);
+        let young: StoredPrefix | undefined;
+        const start = await expiredPrefix(this.#source, streamId, cutoff, now, (future) => (young = future));
         if (start !== undefined) starts.set(streamId, start);
-        await dates.settle(this.#clock);
+        if (young !== undefined) await dates.ensure({ streamId, config }, young.epoch, young.endOffset, this.#clock);
         done.add(streamId);
       }),
     );

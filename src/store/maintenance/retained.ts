@@ -1,10 +1,10 @@
 /** Where a stream's log would start if its retention were applied here, and not by the coordinator. */
+import { type DateMarker, DateMarkers, FUTURE_MAX, provesStored } from '../../compaction/date-markers.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { type Coordinator, type FoundRun, ONE_RUN } from '../../coordinator/coordinator.ts';
 import { selectStreams } from '../../coordinator/select-streams.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
-import { FUTURE_MAX, StorageDates, type StoredPrefix } from './storage-dates.ts';
 
 const MORE_RUNS = { maxRuns: 64, maxBytes: Number.MAX_SAFE_INTEGER };
 const READ_BYTES = 128 * 1024;
@@ -22,6 +22,14 @@ export interface RetainedFrom {
   readonly objectKey: string;
 }
 
+/** The records of a stream below `endOffset`. */
+export interface StoredPrefix {
+  readonly endOffset: number;
+  readonly epoch: number;
+  /** The segment with the last of them. */
+  readonly objectKey: string;
+}
+
 /** Deleted streams are left out. */
 export async function describeStreams(coordinator: Coordinator, streamIds: number[]): Promise<StreamDescription[]> {
   return streamIds.length === 0 ? [] : selectStreams(coordinator, { streamIds });
@@ -36,8 +44,15 @@ export async function expiredPrefix(
   streamId: number,
   cutoff: number,
   now: number,
-  dates: StorageDates = new StorageDates(source.coordinator, streamId),
+  onHeldUp?: (future: StoredPrefix) => void,
 ): Promise<RetainedFrom | undefined> {
+  const dates = new DateMarkers(source.coordinator);
+  let markers: DateMarker[] | undefined;
+  const isOld = async ({ endOffset, epoch, objectKey }: StoredPrefix): Promise<boolean> => {
+    if ((await dates.committedAt(objectKey)) < cutoff) return true;
+    markers ??= await dates.read(streamId);
+    return provesStored(markers, epoch, endOffset, cutoff);
+  };
   let found: RetainedFrom | undefined;
   let future: StoredPrefix | undefined;
   for await (const { isFuture, ...prefix } of leadingStretches(source, streamId, cutoff, now + FUTURE_MAX)) {
@@ -45,7 +60,10 @@ export async function expiredPrefix(
       future = prefix;
       continue;
     }
-    if (future !== undefined && !(await dates.isStoredBefore(future, cutoff))) break;
+    if (future !== undefined && !(await isOld(future))) {
+      onHeldUp?.(future);
+      break;
+    }
     future = undefined;
     found = { offset: prefix.endOffset, epoch: prefix.epoch, objectKey: found?.objectKey ?? prefix.objectKey };
   }
