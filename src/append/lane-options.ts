@@ -1,10 +1,17 @@
 /** What a lane is built from, and what it reports to its owner. */
 import type { Clock } from '../base/clock.ts';
-import type { Followed } from '../memtable/memtable.ts';
+import type { Followed, Memtable } from '../memtable/memtable.ts';
 import type { Doorbell } from '../ring/doorbell.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
+import type { LogPositions } from '../ring/log-positions.ts';
 import type { LaneIdentity, LaneStart, SealedSlot } from '../ring/producer.ts';
 import type { Durability, DurabilityObserver, WaitDurable } from './durability.ts';
+
+/** A memtable, and the log positions that it was built with. */
+export interface LaneIndex {
+  readonly memtable: Memtable;
+  readonly positions: LogPositions;
+}
 
 export interface LaneOptions {
   readonly ring: SharedArrayBuffer;
@@ -24,6 +31,8 @@ export interface LaneOptions {
   readonly waitDurable?: WaitDurable | undefined;
   /** Streams that readers follow. Default none. */
   readonly followed?: Followed;
+  /** Of the recovered frames before `start`. Its memtable has its own `followed`. Default an empty one. */
+  readonly index?: LaneIndex;
   /** How appends become durable. Default: when the WAL worker says so. */
   readonly durability?: (observer: DurabilityObserver) => Durability;
 }

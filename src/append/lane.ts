@@ -14,10 +14,9 @@ import { isCrowded } from './crowded-filling.ts';
 import type { LatencyHistogram } from '../metrics/latency-histogram.ts';
 import { Memtable } from '../memtable/memtable.ts';
 import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
-import { blockPayloadMax, slotBase } from '../ring/geometry.ts';
+import { blockPayloadMax } from '../ring/geometry.ts';
 import { RingProducer, type SealedSlot } from '../ring/producer.ts';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, RECORD_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
-import type { FrameHeader } from '../record/frame-reader.ts';
 import { type KeyField, keyRoom } from '../record/header-format.ts';
 import { checkRecord, checkTimestamp, type RecordValue, valueRoom } from '../record/record-input.ts';
 import { plainRecord } from '../record/record-snapshot.ts';
@@ -34,7 +33,6 @@ import { queueFull } from './lane-errors.ts';
 import type { GroupInput, GroupRoom, PlaceableGroup, PublishedBatch, RecordGroup } from './record-group.ts';
 import { groupOf } from './record-group.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
-import { indexRecovered } from './recovered-frame.ts';
 import { StagingArena } from './staging-arena.ts';
 import { UnflushedHolds } from './unflushed-holds.ts';
 
@@ -98,9 +96,10 @@ export class Lane {
           observer.sealed(slot);
         },
       },
+      options.index?.positions,
     );
     this.producer.words.reset(options.start.blockSequence);
-    this.memtable = new Memtable(options.ring, this.producer.positions, options.followed);
+    this.memtable = options.index?.memtable ?? new Memtable(options.ring, this.producer.positions, options.followed);
     this.holds = new UnflushedHolds(this.producer);
     this.#appender = new FrameAppender(options.ring, this.producer, this.memtable);
     this.#closedEnd = this.producer.logEnd;
@@ -281,12 +280,6 @@ export class Lane {
   /** Ends the current filling, so that it is flushed. */
   seal(): SealedSlot | undefined {
     return this.producer.sealSlot();
-  }
-
-  /** Takes over a frame that recovery found in the ring. Recovered frames are durable. */
-  recover(header: FrameHeader, slotSequence: number, at: number): void {
-    const position = this.producer.positions.of(slotSequence, at - slotBase(this.#options.geometry, slotSequence));
-    indexRecovered(this.memtable, header, position);
   }
 
   /** Resolves when everything before `logEnd` is durable; rejects when it never will be. */

@@ -7,6 +7,7 @@ import { systemClock } from '../base/clock.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { NodeFileSystem } from '../base/node-file-system.ts';
 import { systemRandom } from '../base/random.ts';
+import { atOnce } from '../base/slices.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { openEmbeddedCoordinator } from '../coordinator/embedded-coordinator.ts';
@@ -133,7 +134,7 @@ async function lookWith(view: LogView, coordinator: Coordinator): Promise<Look> 
     slots.map(({ blocks }) => blocks),
     flushed.slotSequence,
   );
-  const walk = walkLog(fillings, flushed.blockSequence + 1);
+  const walk = atOnce(walkLog(fillings, flushed.blockSequence + 1));
   const files = slots.flatMap(({ problem }) => (problem === undefined ? [] : [problem]));
   return {
     geometry,

@@ -5,7 +5,7 @@
 import { systemClock, type Clock } from '../base/clock.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { systemRandom, type Random } from '../base/random.ts';
-import { mapped } from '../base/slices.ts';
+import { mapped, visit } from '../base/slices.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import { describeDeadline } from './object-deadline.ts';
@@ -289,9 +289,9 @@ export class EmbeddedCoordinator implements Coordinator {
 
   /** The high watermarks, indexed by stream id. */
   watermarks(): Promise<Float64Array> {
-    return this.#ledger.read((state) => {
+    return this.#ledger.scan(function* (state) {
       const watermarks = new Float64Array(state.nextStreamId);
-      for (const { streamId, nextOffset } of state.streams.values()) watermarks[streamId] = nextOffset;
+      yield* visit(state.streams.values(), 0.25, ({ streamId, nextOffset }) => (watermarks[streamId] = nextOffset));
       return watermarks;
     });
   }

@@ -168,9 +168,12 @@ export class FlushScheduler {
     fillings: readonly SealedSlot[],
     snapshots: ReadonlyMap<number, FlushJob['snapshots']>,
   ): void {
+    // Side by side, every filling would add a slice to each turn of the event loop.
+    const lookups = new Turns();
     for (const slot of fillings) {
       const slots = [slot];
-      const found = logStartsOf(this.#options.coordinator, lane, slots, snapshots.get(slot.slotSequence)?.keys() ?? []);
+      const others = snapshots.get(slot.slotSequence)?.keys() ?? [];
+      const found = lookups.take(() => logStartsOf(this.#options.coordinator, lane, slots, others));
       const ready = found.then((logStarts) => void this.#logStarts.set(slots, logStarts));
       this.add(lane, slots, ready, snapshots.get(slot.slotSequence));
     }

@@ -83,12 +83,13 @@ export class RingProducer {
     released: number,
     doorbell: Pick<Doorbell, 'ring'>,
     observer: ProducerObserver,
+    positions: LogPositions = new LogPositions(geometry, start.slotSequence),
   ) {
     this.geometry = geometry;
     this.bytes = new Uint8Array(ring);
     this.view = new DataView(ring);
     this.words = new LaneWords(ring);
-    this.positions = new LogPositions(geometry, start.slotSequence);
+    this.positions = positions;
     this.#identity = identity;
     this.#doorbell = doorbell;
     this.#observer = observer;

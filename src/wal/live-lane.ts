@@ -1,7 +1,7 @@
 /** A private copy of a lane's log, which follows the files while their writer may go on. */
 import { join } from 'node:path';
 import type { FileHandle } from '../base/file-system.ts';
-import { inSlices } from '../base/slices.ts';
+import { inSlices, type Sliced } from '../base/slices.ts';
 import { BLOCK_VERSION_MAX } from '../ring/block-format.ts';
 import { ringBytes, type RingGeometry, slotBase } from '../ring/geometry.ts';
 import type { LaneStart } from '../ring/producer.ts';
@@ -41,7 +41,7 @@ export class LiveLane {
   }
 
   /** For each file, what reads its new blocks and returns whether there were any. */
-  readers(flushed: LaneStart): (() => boolean)[] {
+  readers(flushed: LaneStart): (() => Sliced<boolean>)[] {
     return this.#slots.map(
       ({ file, copy }) =>
         () =>

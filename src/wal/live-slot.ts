@@ -1,9 +1,10 @@
 /** Copies a slot file into a ring while its writer may go on. Needs only read access, and takes no lock. */
 import { viewOf } from '../base/bytes.ts';
 import type { FileHandle } from '../base/file-system.ts';
+import { inSlices, type Sliced } from '../base/slices.ts';
 import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, blockBytes, readBlockHeader } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
-import { blockAt, findBlocks, type FoundBlock, type ScanIdentity } from './scan.ts';
+import { blockAt, checkingWork, findBlocksSliced, type FoundBlock, type ScanIdentity } from './scan.ts';
 
 const HEADER = new Uint8Array(BLOCK_HEADER_BYTES);
 
@@ -36,7 +37,7 @@ export class LiveSlot {
     for (let position = 0, count = 1; count > 0 && position < image.length; position += count) {
       count = await file.read(image, position, image.length - position, position);
     }
-    for (const block of findBlocks(image, { ...this.#identity, flushedFilling })) {
+    for (const block of await inSlices(findBlocksSliced(image, { ...this.#identity, flushedFilling }))) {
       const filling = this.#chain[0]?.slotSequence ?? block.slotSequence;
       if ((block.stored ?? block).position === this.#end && block.slotSequence === filling) this.#extend(block);
       else this.#strays.push(block);
@@ -44,7 +45,7 @@ export class LiveSlot {
   }
 
   /** Reads the blocks that were written since. Returns whether there were any. */
-  advance(file: FileHandle, flushedFilling: number): boolean {
+  *advance(file: FileHandle, flushedFilling: number): Sliced<boolean> {
     const filling = headerAt(file, FIRST_BLOCK_POSITION)?.slotSequence ?? -1;
     if (!(filling > flushedFilling)) return false;
     if (filling !== this.#chain[0]?.slotSequence) {
@@ -55,6 +56,8 @@ export class LiveSlot {
     for (let block = this.#next(file, filling); block !== undefined; block = this.#next(file, filling)) {
       this.#extend(block);
       this.#strays = [];
+      // Reading a block costs about twice as much as checking it.
+      yield 3 * checkingWork(block);
     }
     return this.#chain.length > known;
   }

@@ -2,6 +2,7 @@
  * Follows a lane's log block by block through its fillings, deciding each place by `BLOCK_TABLE`. Pure: it is given the
  * blocks that were found and answers which of them are the log.
  */
+import { type Sliced, visit } from '../base/slices.ts';
 import { blockBytes } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
 import { BLOCK_TABLE, type BlockFacts, decide, LOG_ENDS } from './recovery-table.ts';
@@ -61,7 +62,7 @@ export function fillingsOf(slots: readonly (readonly FoundBlock[])[], flushed: n
 }
 
 /** Walks from block `firstBlock`. Behind a damage the walk goes on at the next intact block, for a salvage to use. */
-export function walkLog(fillings: readonly Filling[], firstBlock: number): LogWalk {
+export function* walkLog(fillings: readonly Filling[], firstBlock: number): Sliced<LogWalk> {
   const blocks: FoundBlock[] = [];
   const damages: Damage[] = [];
   let due = firstBlock;
@@ -69,9 +70,11 @@ export function walkLog(fillings: readonly Filling[], firstBlock: number): LogWa
   const youngest = fillings.findLastIndex((filling) => firstOf(filling) !== undefined);
   for (const [index, filling] of fillings.entries()) {
     const next = fillings[index + 1];
-    const byPosition = new Map(filling.blocks.map((block) => [block.position, block]));
+    const byPosition = new Map<number, FoundBlock>();
+    yield* visit(filling.blocks, 0.25, (block) => byPosition.set(block.position, block));
     let position = FIRST_BLOCK_POSITION;
     for (;;) {
+      yield 2;
       const here = byPosition.get(position);
       const row = decide(BLOCK_TABLE, factsAt({ filling, next, complete: index < youngest, here, position, due }));
       if (row.then === 'accept' && here !== undefined) {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { messageOf } from '../base/any-error.ts';
 import { bytesEqual, PAGE_BYTES } from '../base/bytes.ts';
 import type { FileHandle, FileStat } from '../base/file-system.ts';
-import { inSlices, type Sliced } from '../base/slices.ts';
+import { inSlices, mapped, type Sliced, visit } from '../base/slices.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -22,13 +22,15 @@ import { type Damage, fillingsOf, type LogWalk, walkLog } from './log-walk.ts';
 import { RecoveredFrames } from './recovered-frames.ts';
 import { decide, FILE_TABLE, type FileFacts } from './recovery-table.ts';
 import { type LostRange, type LostTruncation, Salvage, type SalvagedFrame } from './salvage.ts';
-import { findBlocks, type FoundBlock } from './scan.ts';
+import { findBlocksSliced, type FoundBlock } from './scan.ts';
 import { type LanePlace, slotFileName } from './slot-files.ts';
 import { fitsHeader, isSoundHeader, readSlotHeader, SLOT_VERSION_GROWING, writeSlotHeader } from './slot-format.ts';
 
 const READ_BYTES: number = 8 * MIB;
 /** As many as libuv has threads by default. */
 const FILES_AT_ONCE = 4;
+/** The block of an atomic batch may fill a slot. */
+const FRAMES_AT_ONCE = 256;
 /** So many power losses in a row may tear the first write of a filling; a header further away is damaged itself. */
 const TORN_FILLINGS_MAX: number = 2 ** 20;
 
@@ -102,7 +104,7 @@ export function* recoverSlots(
     slots.map(({ blocks }) => blocks),
     flushed.slotSequence,
   );
-  const walk = walkLog(fillings, flushed.blockSequence + 1);
+  const walk = yield* walkLog(fillings, flushed.blockSequence + 1);
   const [damage] = walk.damages;
   if (damage !== undefined && !input.salvage) {
     throw damageError(input, damage, wentRound(slots, flushed.slotSequence));
@@ -110,7 +112,7 @@ export function* recoverSlots(
   const lastWrite = copyLastWrite(input.ring, geometry, walk.blocks);
   yield* expandBlocks(input, walk);
   const { frames, covered, lost, lostTruncations } = yield* collectFrames(input, walk);
-  const sealed = sealedSlots(walk, covered);
+  const sealed = yield* sealedSlots(walk, covered);
   const newest = fillings.at(-1)?.slotSequence ?? flushed.slotSequence;
   const slotSequence = nextFilling(slots, newest, sealed[0], geometry);
   return {
@@ -191,8 +193,10 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   const torn = new Set<number>();
   const identity = { lane: input.lane, storeId: input.storeId, flushedFilling: input.flushed.slotSequence };
   // The rest of the slot stays untouched, and takes no memory. A truncated file is salvaged as if it ended in zeros.
-  const found = findBlocks(usable ? image.subarray(0, stat?.size) : image, identity, (slotSequence) =>
-    torn.add(slotSequence),
+  const found = await inSlices(
+    findBlocksSliced(usable ? image.subarray(0, stat?.size) : image, identity, (slotSequence) =>
+      torn.add(slotSequence),
+    ),
   );
   const blocks = found.filter(({ slotSequence }) => isHere(slotSequence));
   if (blocks.some(({ version }) => version > BLOCK_VERSION_MAX)) throw fileError(path, 'F4', 'too-new');
@@ -328,11 +332,16 @@ function* collectFrames(input: RecoveryInput, walk: LogWalk): Sliced<CollectedFr
     salvage.reach(block);
     const from = slotBase(input.geometry, block.slotSequence) + block.position + BLOCK_HEADER_BYTES;
     const corrupt = (problem: string, at: number): MillraceError => frameError(input, block, problem, at - from);
-    const known = frames.length;
-    walkFrames(view, from, from + block.payloadBytes, corrupt, (header, at) => {
-      add(header, block.slotSequence, at);
-    });
-    yield frames.length - known;
+    const end = from + block.payloadBytes;
+    for (let next = from; next < end;) {
+      let walked = 0;
+      walkFrames(view, next, end, corrupt, (header, at) => {
+        add(header, block.slotSequence, at);
+        next = at + header.frameBytes;
+        return ++walked < FRAMES_AT_ONCE;
+      });
+      yield walked;
+    }
   }
   const { lost, lostTruncations } = salvage;
   return { frames, covered: salvage.finish(), lost, lostTruncations };
@@ -349,17 +358,17 @@ function substituteFor(
   return epoch > expectedEpoch ? salvage.rewind(streamId, firstOffset, epoch) : undefined;
 }
 
-function sealedSlots(walk: LogWalk, covered: readonly SealedSlot[]): SealedSlot[] {
-  const ends = walk.blocks.map((block) => ({
+function* sealedSlots(walk: LogWalk, covered: readonly SealedSlot[]): Sliced<SealedSlot[]> {
+  const ends = yield* mapped(walk.blocks, 0.25, (block) => ({
     slotSequence: block.slotSequence,
     endPosition: block.position + blockBytes(block.payloadBytes),
     lastBlock: block.blockSequence,
   }));
   const slots = new Map<number, SealedSlot>();
-  for (const end of [...ends, ...covered]) {
+  yield* visit([...ends, ...covered], 0.25, (end) => {
     const slot = slots.get(end.slotSequence);
     if (slot === undefined || slot.endPosition < end.endPosition) slots.set(end.slotSequence, end);
-  }
+  });
   return [...slots.values()].sort((left, right) => left.slotSequence - right.slotSequence);
 }
 

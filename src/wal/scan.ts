@@ -1,5 +1,6 @@
 /** Finds the valid blocks in the image of a slot file, wherever they lie. Judges bytes only, not the log. */
 import { bytesEqual, PAGE_BYTES } from '../base/bytes.ts';
+import { atOnce, type Sliced } from '../base/slices.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import {
   BLOCK_CHECKED_FROM,
@@ -76,12 +77,12 @@ export type TornVisitor = (slotSequence: number) => void;
  * All valid blocks of the image, in order of position. Where none starts, the search goes on at the next page: a
  * damaged length must not hide the blocks behind it. `from`: the end of blocks that are known.
  */
-export function findBlocks(
+export function* findBlocksSliced(
   bytes: Uint8Array,
   identity: ScanIdentity,
   torn?: TornVisitor,
   from: number = FIRST_BLOCK_POSITION,
-): FoundBlock[] {
+): Sliced<FoundBlock[]> {
   const found: FoundBlock[] = [];
   let position = from;
   while (position + BLOCK_HEADER_BYTES <= bytes.byteLength) {
@@ -90,12 +91,24 @@ export function findBlocks(
       const claimed = torn === undefined ? NaN : claimedFilling(bytes, position, identity);
       if (!Number.isNaN(claimed)) torn?.(claimed);
       position += PAGE_BYTES;
+      yield 0.25;
     } else {
       found.push(block);
       position += blockBytes((block.stored ?? block).payloadBytes);
+      yield checkingWork(block);
     }
   }
   return found;
+}
+
+/** For callers that hold up no application. */
+export function findBlocks(...search: Parameters<typeof findBlocksSliced>): FoundBlock[] {
+  return atOnce(findBlocksSliced(...search));
+}
+
+/** What `blockAt` costs for a valid block, in the units of `Sliced`. */
+export function checkingWork(block: FoundBlock): number {
+  return 4 + (block.stored ?? block).payloadBytes / 2048;
 }
 
 /** The filling that a header without a valid checksum names; `NaN` when there is no header of this lane. */

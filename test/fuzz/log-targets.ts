@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { viewOf } from '../../src/base/bytes.ts';
+import { atOnce } from '../../src/base/slices.ts';
 import { xxh64 } from '../../src/codec/checksum.ts';
 import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, blockSeed, readBlockHeader, sealBlock } from '../../src/ring/block-format.ts';
 import { FIRST_BLOCK_POSITION } from '../../src/ring/geometry.ts';
@@ -115,7 +116,7 @@ async function slots(name: string, version: number, slotIndexes: readonly [numbe
   const originals = names.map((file) => goldenFile('killed', join('wal', file), version));
   const recover = async (salvage: boolean): Promise<void> => {
     const { fillings, frames } = await recoverLane({ ...input, salvage });
-    recoveredStreams(ring, frames);
+    atOnce(recoveredStreams(ring, frames));
     const view = new DataView(ring);
     for (const slot of fillings) {
       for (const { positions } of groupFrames(view, geometry, [slot])) settleFrames(view, positions);

@@ -4,6 +4,7 @@
  */
 import { setImmediate } from '../../base/event-loop.ts';
 import type { Clock } from '../../base/clock.ts';
+import { atOnce, inSlices, type Sliced } from '../../base/slices.ts';
 import { type LoadedManifest, loadManifest, readCurrent } from '../../coordinator/manifest/manifest.ts';
 import type { ManifestPlace } from '../../coordinator/manifest/place.ts';
 import type { State } from '../../coordinator/state/state.ts';
@@ -20,6 +21,8 @@ import { LANE } from '../recovery/open-log.ts';
 const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 /** Passes over all files without a turn of the event loop. */
 const PASSES_AT_ONCE = 8;
+/** Passes in slices before those. Each reads what was written during the previous one. */
+const PASSES_AHEAD = 3;
 /** How long another process's writes may keep ahead of the reading. */
 export const CAPTURE_PATIENCE = 10_000;
 
@@ -72,6 +75,7 @@ class Capture {
     let deadline: number | undefined;
     for (;;) {
       for (const lane of this.#unreadLanes()) await this.#load(lane);
+      await inSlices(this.#readAhead());
       deadline ??= clock.monotonic() + CAPTURE_PATIENCE;
       const isInstant = rings === undefined ? this.#readUntilStill() : this.#readUpToDurable(rings);
       await this.#manifest.replay.advance(this.#logBytes);
@@ -92,12 +96,17 @@ class Capture {
     for (const lane of this.#lanes.values()) await lane?.close();
   }
 
+  /** Finding the instant allows no turn of the event loop, so this leaves it only the newest blocks to read. */
+  *#readAhead(): Sliced<void> {
+    for (let pass = 0; pass < PASSES_AHEAD; pass += 1) for (const read of this.#readers()) yield* read();
+  }
+
   /**
    * Reads the files in turn until all others have stayed the same since one was read to its end: at that moment the
    * store was exactly what has been read. Returns false if there was no such moment.
    */
   #readUntilStill(): boolean {
-    const files = [() => this.#measureLog(), ...this.#readers()];
+    const files = [() => this.#measureLog(), ...this.#readers().map((read) => () => atOnce(read()))];
     let still = 0;
     for (let pass = 0; pass < PASSES_AT_ONCE; pass += 1) {
       for (const read of files) {
@@ -115,7 +124,7 @@ class Capture {
     this.#measureLog();
     this.#nextBlocks = new Map([...rings].map((entry) => [entry[0], durable(entry)]));
     if ([...rings].some((entry) => durable(entry) !== this.#nextBlocks.get(entry[0]))) return false;
-    for (const read of this.#readers()) read();
+    for (const read of this.#readers()) atOnce(read());
     return true;
   }
 
@@ -126,7 +135,7 @@ class Capture {
     return this.#logBytes !== before;
   }
 
-  #readers(): (() => boolean)[] {
+  #readers(): (() => Sliced<boolean>)[] {
     return [...this.#lanes.values()].flatMap((lane) => lane?.readers(this.#flushed(lane.lane)) ?? []);
   }
 

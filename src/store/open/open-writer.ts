@@ -1,4 +1,5 @@
 /** Recovers a writable store and starts its writer. */
+import { inSlices, visit } from '../../base/slices.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
@@ -14,6 +15,7 @@ import type { StoreParts } from '../parts.ts';
 import { NO_LANES, recoverLanes, withLanes } from '../recovery/lane-recovery.ts';
 import { settleLostTrims } from '../recovery/lost-trims.ts';
 import { codecsOf, openLog } from '../recovery/open-log.ts';
+import { recoveredMemtable } from '../recovery/recovered-memtable.ts';
 import { type RecoveredStream, recoveredStreams } from '../recovery/recovered-streams.ts';
 import { hasThreadDescriptors } from '../threads/thread-shortage.ts';
 import { DisklessWriter } from '../writer/diskless-writer.ts';
@@ -63,8 +65,9 @@ async function openLocalWriter(
   // Only now: a store with a corrupt WAL stays as it is.
   await finishRecovery(jobs, local, objects);
   const compression = await codecsOf(coordinator, recovered);
-  const streams = recoveredStreams(ring, recovered.frames);
-  for (const [streamId, stream] of stranded?.streams ?? []) streams.set(streamId, stream.recovered);
+  const streams = await inSlices(recoveredStreams(ring, recovered.frames));
+  await inSlices(visit(stranded?.streams ?? [], 0.5, ([streamId, stream]) => streams.set(streamId, stream.recovered)));
+  const index = await inSlices(recoveredMemtable(log, followers));
   const isShort = !hasThreadDescriptors(geometry.slots);
   const writer = new LocalWriter({
     ...jobs,
@@ -75,6 +78,7 @@ async function openLocalWriter(
     geometry,
     maxRecordBytes: recordBytesMax(jobs.settings, geometry),
     recovered,
+    index,
     cuts: await snapshotsOfCuts(base, ring, recovered),
     // A change of geometry replaces the files of all lanes.
     idleLanes: replaced ? [] : lanes.idle,
@@ -125,6 +129,6 @@ async function nextOffsetTable(
   recovered: ReadonlyMap<number, RecoveredStream>,
 ): Promise<Float64Array> {
   const next = await coordinator.watermarks();
-  for (const [streamId, { nextOffset }] of recovered) next[streamId] = nextOffset;
+  await inSlices(visit(recovered, 0.25, ([streamId, { nextOffset }]) => (next[streamId] = nextOffset)));
   return next;
 }

@@ -3,6 +3,7 @@
  * are gone. A stream's unflushed frames lie in one lane, so the order of lanes does not matter.
  */
 import type { FileSystem } from '../../base/file-system.ts';
+import { inSlices } from '../../base/slices.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { RecoveryReport } from '../../wal/recovery.ts';
@@ -42,7 +43,7 @@ export async function recoverLanes(base: OpenedBase): Promise<RecoveredLanes> {
     } catch (error) {
       if (!isDiskFull(error)) throw error;
       // Again, for some of its fillings may be in segments now.
-      stranded = strand(await recoverLog(base, lane, geometry), error, stranded);
+      stranded = await inSlices(strand(await recoverLog(base, lane, geometry), error, stranded));
     }
     reports.push(log.report);
     wereClean &&= log.wasClean;

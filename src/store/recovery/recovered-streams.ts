@@ -1,4 +1,5 @@
 /** What the WAL says of each stream behind its segments, gathered once at open. */
+import { type Sliced, visit } from '../../base/slices.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
 import { trackingIn } from '../../record/tracking-frames.ts';
 import type { TrackingEntry } from '../../record/tracking-format.ts';
@@ -22,13 +23,13 @@ function adding<Item>(list: readonly Item[], item: Item): readonly Item[] {
   return list;
 }
 
-export function recoveredStreams(
+export function* recoveredStreams(
   ring: SharedArrayBuffer,
   frames: Iterable<RecoveredFrame>,
-): Map<number, RecoveredStream> {
+): Sliced<Map<number, RecoveredStream>> {
   const view = new DataView(ring);
   const streams = new Map<number, RecoveredStream>();
-  for (const { header, at } of frames) {
+  yield* visit(frames, 1, ({ header, at }) => {
     const { kind, streamId, firstOffset, offsetSpan, epoch } = header;
     const stream = streams.get(streamId) ?? { nextOffset: 0, epoch: 0, truncated: NONE, tracking: NONE };
     streams.set(streamId, stream);
@@ -36,6 +37,6 @@ export function recoveredStreams(
     stream.epoch = Math.max(stream.epoch, epoch);
     if (kind === FRAME_KIND.truncation) stream.truncated = adding(stream.truncated, { nextOffset: firstOffset, epoch });
     for (const entry of trackingIn(view, at, header)) stream.tracking = adding(stream.tracking, entry);
-  }
+  });
   return streams;
 }

@@ -1,9 +1,9 @@
 /** Lanes of producers whose records find no room in segments. They stay in the WAL, and are read from their rings. */
+import { type Sliced, visit } from '../../base/slices.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
-import { Memtable } from '../../memtable/memtable.ts';
-import { slotBase } from '../../ring/geometry.ts';
-import { LogPositions } from '../../ring/log-positions.ts';
+import type { Memtable } from '../../memtable/memtable.ts';
 import type { OpenedLog } from './open-log.ts';
+import { recoveredMemtable } from './recovered-memtable.ts';
 import { type RecoveredStream, recoveredStreams } from './recovered-streams.ts';
 
 export interface StrandedStream {
@@ -19,19 +19,14 @@ export interface Stranded {
 }
 
 /** Adds the streams of a lane to those of others. */
-export function strand(log: OpenedLog, failure: MillraceError, others: Stranded | undefined): Stranded {
-  const { ring, geometry } = log;
+export function* strand(log: OpenedLog, failure: MillraceError, others: Stranded | undefined): Sliced<Stranded> {
   const { frames, start } = log.recovered;
-  const positions = new LogPositions(geometry, start.slotSequence);
-  const memtable = new Memtable(ring, positions);
-  for (const { header, slotSequence, at } of frames) {
-    const position = positions.of(slotSequence, at - slotBase(geometry, slotSequence));
-    if (header.offsetSpan > 0) memtable.add(header.streamId, header.firstOffset, position);
-  }
+  const { memtable, positions } = yield* recoveredMemtable(log);
   const durableEnd = positions.of(start.slotSequence, 0);
-  const streams = new Map(others?.streams);
-  for (const [streamId, recovered] of recoveredStreams(ring, frames)) {
-    streams.set(streamId, { recovered, memtable, durableEnd });
-  }
+  const streams = new Map<number, StrandedStream>();
+  yield* visit(others?.streams ?? [], 0.5, ([streamId, stream]) => streams.set(streamId, stream));
+  yield* visit(yield* recoveredStreams(log.ring, frames), 1, ([streamId, recovered]) =>
+    streams.set(streamId, { recovered, memtable, durableEnd }),
+  );
   return { failure, streams };
 }

@@ -19,6 +19,7 @@ import type { Compression } from '../../record/stream-config.ts';
 import { type AgingFilling, FillingAge } from '../../append/filling-age.ts';
 import type { Followers } from '../../read/followers.ts';
 import { Lane } from '../../append/lane.ts';
+import type { LaneIndex } from '../../append/lane-options.ts';
 import { lookBeforeWaiting } from '../../append/look-durable.ts';
 import { writeCleanMark } from '../../wal/clean-mark.ts';
 import { type CompressionState, mayCompress, newCompressionState } from '../../wal/compression-state.ts';
@@ -49,6 +50,8 @@ export interface LocalWriterOptions extends JobContext {
   readonly geometry: RingGeometry;
   readonly maxRecordBytes: number;
   readonly recovered: RecoveredLane;
+  /** Of the recovered frames, built with `followers`. */
+  readonly index: LaneIndex;
   /** Tracking that truncations in its fillings would take with them. */
   readonly cuts: CutSnapshots;
   /** Lanes of producers that an earlier opening made: all of their log is in segments. */
@@ -131,7 +134,7 @@ export class LocalWriter implements WalStoreWriter {
         released: recovered.released,
         doorbell: this.#wal.doorbell,
         waitDurable: this.#wal.waitDurable ?? lookBeforeWaiting(clock, () => this.#hasProcessor),
-        followed: options.followers,
+        index: options.index,
         clock,
         maxRecordBytes: options.maxRecordBytes,
         maxQueuedBytes: settings.wal.maxQueuedBytes,
@@ -149,7 +152,6 @@ export class LocalWriter implements WalStoreWriter {
         },
       },
     );
-    for (const { header, slotSequence, at } of recovered.frames) this.lane.recover(header, slotSequence, at);
     const logFence = options.fence?.pin(join(options.walDirectory, slotFileName(LANE, 0)));
     this.#walFileSystem = logFence ? fencedFileSystem(fileSystem, new Fence(logFence)) : fileSystem;
     this.#startWal(logFence);
