@@ -1,7 +1,7 @@
 /** When the dead bytes of an object are due to go, and when the job that removes them starts. Pure. */
 import type { ObjectDescription } from '../coordinator/coordinator.ts';
 import type { StreamConfig } from '../record/stream-config.ts';
-import { mayBeDue, REWRITE_LEAD_MIN } from '../coordinator/object-deadline.ts';
+import { mayBeDue, SHORT_DEADLINE } from '../coordinator/object-deadline.ts';
 import type { PlanRequest } from './plan-groups.ts';
 import type { CompactionSettings } from './settings.ts';
 import { COMPACTED_GENERATION } from './stream-class.ts';
@@ -9,7 +9,7 @@ import type { StreamPart } from './stream-parts.ts';
 import type { ObjectFacts } from './view.ts';
 
 /** How often objects whose grace has passed are deleted, at the latest. */
-export const CLEANER_INTERVAL: number = REWRITE_LEAD_MIN;
+export const CLEANER_INTERVAL = 120_000;
 
 /** When a rewrite starts so that the bytes are physically gone by `rewriteBy`. */
 export function deadlineStart(rewriteBy: number, settings: CompactionSettings): number {
@@ -66,7 +66,9 @@ export function rewriteByOf(
 
 export function orphanedDeadlineOf(object: ObjectDescription, dead: readonly DeadDates[]): number {
   const { rewriteBy = Infinity, laterDeadline, committedAt } = object;
-  return dead.some(({ hasDeletedStream }) => hasDeletedStream) ? (laterDeadline ?? rewriteBy - committedAt) : Infinity;
+  if (!mayBeDue(object) || !dead.some(({ hasDeletedStream }) => hasDeletedStream)) return Infinity;
+  // A date hides any later deadline that is not short. The pause is a quarter of the result.
+  return laterDeadline ?? Math.min(rewriteBy - committedAt, 2 * SHORT_DEADLINE);
 }
 
 /**

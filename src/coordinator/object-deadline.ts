@@ -11,8 +11,8 @@ export interface ObjectDeadline {
   readonly laterDeadline?: number;
 }
 
-/** Under any settings, the rewrite of an object starts at least this long before its `rewriteBy`. */
-export const REWRITE_LEAD_MIN: number = 120_000;
+/** A deleted stream's records leave a dated object sooner than this anyway, with the default grace. */
+export const SHORT_DEADLINE: number = 13 * 60_000;
 
 const MARK_BASE: number = 8e15;
 /** A stored `rewriteBy` above this is a mark. */
@@ -30,12 +30,12 @@ export function describeDeadline(stored: number | undefined): ObjectDeadline {
   return isMark ? { rewriteBy: undefined, laterDeadline: Math.max(0, stored - MARK_BASE) } : { rewriteBy: stored };
 }
 
-/** The stored `rewriteBy` that satisfies both. Only one fits, so beside a date a mark counts from `now`. */
+/** The stored `rewriteBy` that satisfies both. Only one fits, so beside a date a short mark counts from `now`. */
 export function stricter(stored: number | undefined, wanted: number, now: number): number {
   if (stored === undefined) return wanted;
   const least = Math.min(stored, wanted);
   const { laterDeadline = Infinity } = describeDeadline(Math.max(stored, wanted));
-  return least > MARKS_FROM ? least : Math.min(least, now + laterDeadline);
+  return least > MARKS_FROM || laterDeadline > SHORT_DEADLINE ? least : Math.min(least, now + laterDeadline);
 }
 
 /** Whether the records that the object holds of deleted streams may be under a deadline. */

@@ -3,7 +3,7 @@
  * they are. If the stream is deleted before compaction has read those, a mark on the objects is all that is left.
  */
 import type { StreamConfig } from '../../record/stream-config.ts';
-import { markOf, MARKS_FROM, REWRITE_LEAD_MIN, stricter } from '../object-deadline.ts';
+import { markOf, stricter } from '../object-deadline.ts';
 import type { StreamRow } from './rows.ts';
 import type { State } from './state.ts';
 
@@ -15,11 +15,7 @@ export function markFor(stream: StreamRow, { deletionDeadline = Infinity }: Stre
 }
 
 export function markObjects({ byState, now }: State, mark: number): void {
-  for (const object of byState.deleting) object.rewriteBy = stricter(object.rewriteBy, mark, now);
-  for (const object of byState.committed) {
-    const wanted = stricter(object.rewriteBy, mark, now);
-    // Its records may have been dead for longer than the new deadline, which a date counted from now would hide.
-    const wasTooLate = wanted <= MARKS_FROM && wanted !== object.rewriteBy;
-    object.rewriteBy = wasTooLate ? Math.min(wanted, now + REWRITE_LEAD_MIN) : wanted;
+  for (const objects of [byState.committed, byState.deleting]) {
+    for (const object of objects) object.rewriteBy = stricter(object.rewriteBy, mark, now);
   }
 }

@@ -96,6 +96,19 @@ suite('a deletion deadline', () => {
     });
   }
 
+  test('that is set later leaves the dead records of another stream until their own', async (t) => {
+    const host = new SimulatedHost(t);
+    const store = await host.open();
+    const stream = await store.stream('s', { compression: 'none', deletionDeadline: 30 * DAY });
+    const bulk = await store.stream('bulk');
+    await Promise.all([stream.appendMany(['SECRET', 'second']), bulk.append(noise(100_000))]);
+    await store.flush();
+    await stream.trim(1);
+    await bulk.configure({ deletionDeadline: HOUR });
+    await host.pass(2 * HOUR);
+    assert.deepEqual([host.holds('SECRET'), (await store.verify()).overdueBytes], [true, 0]);
+  });
+
   test('that has passed in a closed store is reported by verify, and met by the next short process', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
