@@ -213,6 +213,10 @@ export class OpenStreams {
   async #make(description: StreamDescription): Promise<OpenStream> {
     const { coordinator, writer, recovered } = this.#parts;
     const { streamId } = description;
+    // A coordinator that was rolled back has given the id out again: the old handle must not reach the new stream.
+    const displaced = this.#streams.find(streamId);
+    displaced?.handle.markDeleted();
+    if (displaced !== undefined) this.#forget(displaced);
     const removals = this.#context.removals.count;
     this.#context.configured(description);
     // Memory first: what a flush takes from there meanwhile is in the coordinator's answer.
