@@ -103,13 +103,13 @@ export class DateMarkers {
 
   /** A refusal, as on a full disk or for a deleted stream, must not stop the job: the records then age from its end. */
   async save(future: FutureRuns, now: number): Promise<void> {
-    if (this.#coordinator.storesDateMarkers !== true) return;
     await this.#save(future, now).catch((error: unknown) => {
       if (!isMillraceError(error) || error.code === 'ERR_MILLRACE_UNAVAILABLE') throw error;
     });
   }
 
   async #save({ config, runs }: FutureRuns, now: number): Promise<void> {
+    if ((await this.#coordinator.hasRoomForDates?.()) !== true) return;
     const last = runs.reduce((latest, run) => (run.endOffset > latest.endOffset ? run : latest));
     const { streamId } = last;
     const { epoch, runs: current } = await this.#coordinator.findRuns(streamId, last.endOffset - 1, ONE_RUN);
@@ -125,7 +125,6 @@ export class DateMarkers {
 
   /** Dates all records of the stream now, unless those below `endOffset` have a marker: commit times may be ahead. */
   async ensure(stream: DatedStream, epoch: number, endOffset: number, clock: Clock): Promise<void> {
-    if (this.#coordinator.storesDateMarkers !== true) return;
     if (provesStored(await this.read(stream.streamId), epoch, endOffset, clock.now() + FUTURE_MAX)) return;
     const { nextOffset } = await this.#coordinator.streamTotals(stream.streamId);
     const now = clock.now();

@@ -12,7 +12,7 @@ import type { SteppedJob } from './stepped-job.ts';
 export async function dryRun(job: SteppedJob, room: Room, environment: JobEnvironment): Promise<number | undefined> {
   let bytes = 0;
   const pretended: Partial<Coordinator> = {
-    storesDateMarkers: false,
+    hasRoomForDates: () => Promise.resolve(false),
     claimJob: (_, plan) => room.previewJob(plan),
     renewJob: async () => true,
     releaseJob: async () => true,

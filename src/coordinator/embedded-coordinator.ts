@@ -8,6 +8,7 @@ import { systemRandom, type Random } from '../base/random.ts';
 import { mapped, visit } from '../base/slices.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
+import { hasRoomForDates } from './state/stream-limit.ts';
 import { describeDeadline } from './object-deadline.ts';
 import { commitBatchesSliced } from './commands/commit-batches.ts';
 import { commitJobSliced } from './commands/commit-job.ts';
@@ -139,7 +140,6 @@ export class EmbeddedCoordinator implements Coordinator {
   readonly storeId: Uint8Array;
   readonly storesMetadata: boolean = true;
   readonly takesStreamRanges: boolean = true;
-  readonly storesDateMarkers: boolean = true;
   readonly #ledger: Ledger;
   readonly #random: Random;
   readonly #times: CoordinatorTimes;
@@ -190,6 +190,10 @@ export class EmbeddedCoordinator implements Coordinator {
 
   abortObject(key: string): Promise<boolean> {
     return this.#ledger.change((state) => abortObject(state, key));
+  }
+
+  hasRoomForDates(): Promise<boolean> {
+    return this.#ledger.read(hasRoomForDates);
   }
 
   flushedSlots(): Promise<FlushedSlot[]> {

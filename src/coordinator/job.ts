@@ -23,10 +23,10 @@ export interface SteppedJobs {
    */
   readonly takesStreamRanges?: boolean;
   /**
-   * Says that references starting with U+0001 `@` never cause a consumer to be refused or evicted. Optional: without
-   * it, none is stored, and a record with a future timestamp ages from the last rewrite of its segment.
+   * Whether a job may store more references that start with U+0001 `@`, which must never cause a consumer to be refused
+   * or evicted. Optional: without it, a record with a future timestamp may stay one `retention.maxAge` longer.
    */
-  readonly storesDateMarkers?: boolean;
+  hasRoomForDates?(): Promise<boolean>;
   /**
    * As `objectRuns`, but only the first `maxRuns` runs that begin at `fromByte` or later. Optional: without it, all
    * runs of an object are on the heap at once.

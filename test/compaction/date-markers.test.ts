@@ -43,14 +43,27 @@ test('a job asks nothing for streams without future records or without maxAge', 
   assert.equal(save.mock.callCount(), 0);
 });
 
-test('a custom coordinator, which may count markers as consumers, is given none', async () => {
+test('a custom coordinator, which may count markers as consumers, is given one only when expiry is held up', async () => {
   const world = await World.open();
-  const coordinator = Object.assign(world.coordinator, { storesDateMarkers: false });
+  const coordinator = Object.assign(world.coordinator, { hasRoomForDates: undefined });
   const streamId = await world.stream('s', CONFIG);
   assert.ok(await rewrite(world, await world.append({ streamId, records })));
   const markers = new DateMarkers(coordinator);
-  await markers.ensure((await coordinator.findStream('s'))!, 0, 1, world.clock);
   assert.deepEqual(await markers.read(streamId), []);
+  await markers.ensure((await coordinator.findStream('s'))!, 0, 1, world.clock);
+  assert.deepEqual(await markers.read(streamId), [{ time: world.clock.now(), epoch: 0, offset: 0 }]);
+});
+
+test('jobs go on without markers once those have their share of the heap, until some are removed', async () => {
+  const world = await World.open({ heapBytes: 64 * 1024 });
+  const markersOf = async (name: string) => {
+    const streamId = await world.stream(name, CONFIG);
+    assert.ok(await rewrite(world, await world.append({ streamId, records })));
+    return (await new DateMarkers(world.coordinator).read(streamId)).length;
+  };
+  assert.deepEqual([await markersOf('a'), await markersOf('b'), await markersOf('c')], [1, 1, 0]);
+  await world.coordinator.deleteStream(await world.stream('a'));
+  assert.deepEqual([await markersOf('d'), await markersOf('e')], [1, 0]);
 });
 
 test('a record that replaces one of a claimed run does not get its date', async () => {

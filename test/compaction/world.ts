@@ -88,7 +88,7 @@ export class World {
   }
 
   /** `takesStreamRanges: false` makes its coordinator pass for a custom one that knows no steps. */
-  static async open({ takesStreamRanges = true } = {}): Promise<World> {
+  static async open({ takesStreamRanges = true, heapBytes = Infinity } = {}): Promise<World> {
     await loadChecksum();
     const clock = new ManualClock(START);
     const coordinator = await openEmbeddedCoordinator({
@@ -97,6 +97,7 @@ export class World {
       storeId: STORE_ID,
       clock,
       random: new SeededRandom(5),
+      heapBytes,
     });
     return new World(Object.assign(coordinator, { takesStreamRanges }), clock);
   }

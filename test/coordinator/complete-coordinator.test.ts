@@ -19,7 +19,7 @@ import { openOver } from './fixture.ts';
 const START = 1_000_000;
 const OPTIONAL = new Set(
   `storesMetadata commitBatches findManyRuns findRunsBefore dueStreams streamRules cutRuns correctClock identity
-  storesDateMarkers takesStreamRanges objectRunsFrom cutStamps reconfiguredStreams`.split(/\s+/),
+  hasRoomForDates takesStreamRanges objectRunsFrom cutStamps reconfiguredStreams`.split(/\s+/),
 );
 const REQUIRED = Object.getOwnPropertyNames(EmbeddedCoordinator.prototype).filter(
   (name) => name !== 'constructor' && !OPTIONAL.has(name),

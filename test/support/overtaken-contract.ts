@@ -77,7 +77,7 @@ function dateMarkerContract(name: string, open: OpenCoordinator): void {
       const { offsets } = await coordinator().trackedOffsets(streamId);
       return [...offsets].flatMap(([reference, offset]) => (isDateMarker(reference) ? [offset] : []));
     };
-    assert.ok(coordinator().storesDateMarkers);
+    assert.ok(await coordinator().hasRoomForDates?.());
     await store({ ...markerAt(7), ...markerAt(8) });
     await store(Object.fromEntries(Array.from({ length: REFERENCES_MAX - 1 }, (_, index) => [`${index}`, 4])));
     assert.deepEqual(await dated(), [8]);

@@ -90,9 +90,6 @@ function completionOf(inner: Coordinator): Completion {
     get takesStreamRanges() {
       return inner.takesStreamRanges === true;
     },
-    get storesDateMarkers() {
-      return inner.storesDateMarkers === true;
-    },
     get hasIdentity() {
       return typeof inner.identity === 'function';
     },
@@ -103,6 +100,7 @@ function completionOf(inner: Coordinator): Completion {
     commitBatches: (commit) => inner.commitBatches?.(commit) ?? Promise.reject(unsupported('batches')),
     identity: () => inner.identity?.() ?? Promise.resolve({}),
     correctClock: () => inner.correctClock?.() ?? Promise.resolve(),
+    hasRoomForDates: () => inner.hasRoomForDates?.() ?? Promise.resolve(false),
     cutBlocks: () => cutBlocks(inner),
     dueStreams: async (unit) => (await inner.dueStreams?.(unit)) ?? streamsWithRetention(inner, unit),
     async expiringStreams(clock) {

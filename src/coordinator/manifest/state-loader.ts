@@ -53,7 +53,7 @@ export class StateLoader {
         this.#state.setMetadata(this.#lastStream(), row.metadata);
         break;
       case 'consumer':
-        this.#lastStream().writableConsumers().set(row.reference, row.offset);
+        this.#state.setConsumer(this.#lastStream(), row.reference, row.offset);
         break;
       case 'publisher':
         this.#addPublisher(row);

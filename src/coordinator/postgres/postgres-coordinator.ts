@@ -115,7 +115,6 @@ export class PostgresCoordinator implements Coordinator {
   readonly storeId: Uint8Array;
   readonly storesMetadata: boolean = true;
   readonly takesStreamRanges: boolean = true;
-  readonly storesDateMarkers: boolean = true;
   readonly #database: Database;
   readonly #trims: TrimBatches;
   readonly #random: Random;
@@ -236,6 +235,10 @@ export class PostgresCoordinator implements Coordinator {
 
   objectRunsFrom(key: string, fromByte: number, maxRuns: number): Promise<FoundRun[]> {
     return runsOfObject(this.#database, key, fromByte, maxRuns);
+  }
+
+  hasRoomForDates(): Promise<boolean> {
+    return Promise.resolve(true);
   }
 
   cutRuns(block?: StreamRange): Promise<CutRun[]> {

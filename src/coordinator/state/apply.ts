@@ -30,7 +30,7 @@ const CHANGES: { readonly [Type in SmallType]: (state: State, event: EventOf<Typ
   streamTruncated: truncateStream,
   objectsReserved: reserveObjects,
   batchesJudged: keepBatchAnswers,
-  offsetsStored: (state, event) => storeOffsets(state.stream(event.streamId), event),
+  offsetsStored: storeOffsets,
   publishersMarked: (state, event) => markPublishers(state.stream(event.streamId), event),
   objectsAbandoned: abandonObjects,
   objectsGone: forgetBytes,

@@ -4,13 +4,15 @@ import { PUBLISHERS_MAX, REFERENCES_MAX } from '../../limits/limits.ts';
 import { crowdedOut } from '../../record/tracking-eviction.ts';
 import type { OffsetsStored, PublishersMarked } from './event.ts';
 import type { StreamRow } from './rows.ts';
+import type { State } from './state.ts';
 
 /** Consumers below the log start were not counted against the limit: they go when they are too many. */
-export function storeOffsets(stream: StreamRow, { stored, removed }: OffsetsStored): void {
+export function storeOffsets(state: State, { streamId, stored, removed }: OffsetsStored): void {
+  const stream = state.stream(streamId);
   const consumers = stream.writableConsumers();
-  for (const reference of removed) consumers.delete(reference);
-  for (const { reference, offset } of stored) consumers.set(reference, offset);
-  for (const reference of crowdedOut(consumers, stream.firstOffset)) consumers.delete(reference);
+  for (const reference of removed) state.setConsumer(stream, reference, undefined);
+  for (const { reference, offset } of stored) state.setConsumer(stream, reference, offset);
+  for (const reference of crowdedOut(consumers, stream.firstOffset)) state.setConsumer(stream, reference, undefined);
   assert(consumers.size <= REFERENCES_MAX, 'the number of consumers was judged before');
 }
 

@@ -8,6 +8,7 @@ import type { StreamConfig } from '../../record/stream-config.ts';
 import type { FlushedSlot, ObjectState } from '../coordinator.ts';
 import { formatObjectKey, parseObjectKey } from '../object-key.ts';
 import { isConfigured } from '../select-streams.ts';
+import { isDateMarker } from '../../record/tracking-eviction.ts';
 import { DeadMetadata } from './dead-metadata.ts';
 import { NameIndex } from './name-index.ts';
 import { type FinishedJob, type JobRow, type ObjectRow, type PendingTrim, StreamRow } from './rows.ts';
@@ -63,6 +64,8 @@ export class State {
   readonly deadMetadata: DeadMetadata = new DeadMetadata();
   /** What the streams count against `heapBytes`. */
   catalogueBytes = 0;
+  /** Among the consumers of all streams. */
+  dateMarkers = 0;
   readonly heapBytes: number;
   readonly #grown: (() => void) | undefined;
   readonly #configs: SharedConfigs = new SharedConfigs();
@@ -111,8 +114,18 @@ export class State {
     this.configured.delete(stream);
     this.trimming.delete(stream);
     this.catalogueBytes -= heapBytesOf(stream.name) + metadataHeapBytes(stream.metadata);
+    for (const reference of stream.consumers.keys()) if (isDateMarker(reference)) this.dateMarkers -= 1;
     this.hasErasedStream ||= stream.config.deletionDeadline !== undefined;
     this.deadMetadata.deleted(stream, this.now);
+  }
+
+  /** `undefined` removes the consumer. */
+  setConsumer(stream: StreamRow, reference: string, offset: number | undefined): void {
+    const consumers = stream.writableConsumers();
+    const before = consumers.size;
+    if (offset === undefined) consumers.delete(reference);
+    else consumers.set(reference, offset);
+    if (isDateMarker(reference)) this.dateMarkers += consumers.size - before;
   }
 
   setConfig(stream: StreamRow, config: StreamConfig): void {

@@ -1,7 +1,7 @@
 /** The catalogue lives on the JavaScript heap, whose exhaustion ends the process. It is refused well before that. */
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { spareHeapBytes } from '../../limits/heap.ts';
-import { MIB, STREAMS_MAX } from '../../limits/limits.ts';
+import { KIB, MIB, STREAMS_MAX } from '../../limits/limits.ts';
 import type { StreamRow } from './rows.ts';
 
 /** More than a row, its run list and its index entries take. */
@@ -14,6 +14,8 @@ const CREATE_SHARE = 0.5;
 const LOAD_SHARE = 0.9;
 /** A second copy leaves this much for what goes on beside its loading. */
 const SPARE_SHARE = 1 / 32;
+/** The heap allows one date marker for so many bytes. One takes up to 512. */
+const HEAP_PER_DATE: number = 32 * KIB;
 
 /** What the limit looks at. */
 interface Catalogue {
@@ -55,6 +57,11 @@ export function checkRoomForMetadata(catalogue: Catalogue, stream: StreamRow, me
   const problem = `${streams.size} streams and their metadata are the limit for ${heapOf(heapBytes)}`;
   const message = `cannot store metadata of stream ${stream.name}: ${problem}: delete some, or ${remedy(heapBytes)}`;
   throw tooMany(message, streams, heapBytes);
+}
+
+/** Date markers have a share of their own, so that they never cause a stream to be refused. */
+export function hasRoomForDates({ dateMarkers, heapBytes }: Catalogue & { readonly dateMarkers: number }): boolean {
+  return dateMarkers * HEAP_PER_DATE < heapBytes;
 }
 
 /** Throws when the streams that are loaded so far leave no room. */

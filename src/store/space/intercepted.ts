@@ -2,7 +2,7 @@ import type { Coordinator } from '../../coordinator/coordinator.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 
 type Method = (...given: never[]) => Promise<unknown>;
-type Methods = Omit<EmbeddedCoordinator, 'storeId' | 'storesMetadata' | 'storesDateMarkers' | 'takesStreamRanges'>;
+type Methods = Omit<EmbeddedCoordinator, 'storeId' | 'storesMetadata' | 'takesStreamRanges'>;
 
 /** Runs in the place of a method. `call` makes the call as it was asked for. */
 export type Interceptors = {

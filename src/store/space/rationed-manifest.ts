@@ -34,6 +34,7 @@ const UNRATIONED = {
   listObjects: direct,
   objectRuns: direct,
   objectRunsFrom: direct,
+  hasRoomForDates: direct,
   cutRuns: direct,
   cutStamps: direct,
   reconfiguredStreams: direct,
