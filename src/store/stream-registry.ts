@@ -111,7 +111,7 @@ export class StreamRegistry<Open extends Named> {
   async #releaseCollected(): Promise<void> {
     for (const weak of this.#collected) {
       if (this.#table.get(weak.streamId) === weak) this.#release(weak);
-      const pause = this.#slicer.spend(1);
+      const pause = this.#slicer.spend(4);
       if (pause !== undefined) await pause;
     }
     this.#collected.length = 0;

@@ -98,6 +98,6 @@ test('streams that are collected together are released over several turns of the
   assert.ok(subject.released.length < count / 2);
   assert.equal(subject.registry.use(`s${count}`), undefined);
   subject.registry.add({ name: `s${count}`, streamId: count });
-  for (let turn = 0; turn < 10; turn += 1) await setImmediate();
+  for (let turn = 0; turn < 40; turn += 1) await setImmediate();
   assert.deepEqual([subject.released.length, subject.registry.size], [count, RECENT_STREAMS + 1]);
 });
