@@ -140,6 +140,7 @@ export class OpenStreams {
     const streamIds = this.#streams.nextIds(CONFIGS_AT_ONCE);
     if (streamIds.length === 0) return;
     for (const description of await selectStreams(this.#parts.coordinator, { streamIds })) {
+      this.#displace(description);
       this.#streams.find(description.streamId)?.handle.reconfigured(description);
     }
   }
@@ -191,10 +192,7 @@ export class OpenStreams {
       known.handle.reconfigured(description);
       return known;
     }
-    if (known !== undefined) {
-      known.handle.markDeleted();
-      this.#forget(known);
-    }
+    if (known !== undefined) this.#invalidate(known);
     return this.#make(description);
   }
 
@@ -213,10 +211,7 @@ export class OpenStreams {
   async #make(description: StreamDescription): Promise<OpenStream> {
     const { coordinator, writer, recovered } = this.#parts;
     const { streamId } = description;
-    // A coordinator that was rolled back has given the id out again: the old handle must not reach the new stream.
-    const displaced = this.#streams.find(streamId);
-    displaced?.handle.markDeleted();
-    if (displaced !== undefined) this.#forget(displaced);
+    this.#displace(description);
     const removals = this.#context.removals.count;
     this.#context.configured(description);
     // Memory first: what a flush takes from there meanwhile is in the coordinator's answer.
@@ -234,6 +229,18 @@ export class OpenStreams {
     // A trim meanwhile has not found the stream.
     if (removals !== this.#context.removals.count) await this.#context.tail.catchUp(open);
     return open;
+  }
+
+  /** A coordinator that was rolled back gives ids out again: the old handle must not reach the new stream. */
+  #displace({ streamId, name }: StreamDescription): void {
+    const open = this.#streams.find(streamId);
+    if (open !== undefined && open.name !== name) this.#invalidate(open);
+  }
+
+  #invalidate(open: OpenStream): void {
+    open.handle.markDeleted();
+    // Another stream may have been opened under its id meanwhile.
+    if (this.#streams.find(open.streamId) === open) this.#forget(open);
   }
 
   /** The stream was deleted. */
@@ -263,7 +270,7 @@ export class OpenStreams {
     }
     writer.lane.memtable.dropStream(streamId);
     // Another process may have replaced the stream that is open here.
-    if (open !== undefined && open.streamId !== streamId) this.#forget(open);
+    if (open !== undefined && open.streamId !== streamId) this.#invalidate(open);
     this.#forget(description);
     compression.delete(streamId);
     this.#context.deleted(description);
