@@ -1,7 +1,7 @@
 /** Changes to what a stream knows of its consumers and publishers. */
 import { assert } from '../../base/assert.ts';
 import { PUBLISHERS_MAX, REFERENCES_MAX } from '../../limits/limits.ts';
-import { crowdedOut } from '../../record/tracking-eviction.ts';
+import { crowdedOut, isDateMarker } from '../../record/tracking-eviction.ts';
 import type { OffsetsStored, PublishersMarked } from './event.ts';
 import type { StreamRow } from './rows.ts';
 import type { State } from './state.ts';
@@ -28,4 +28,12 @@ export function markPublishers(stream: StreamRow, { marks, forgotten }: Publishe
     stream.publisherCount -= 1;
   }
   assert(stream.publisherCount <= PUBLISHERS_MAX, 'the number of publishers was judged before');
+}
+
+/** A stream may never store an offset again, and its useless markers would keep the room from other streams. */
+export function dropTrimmedDates(state: State, stream: StreamRow): void {
+  if (state.dateMarkers === 0) return;
+  for (const [reference, offset] of stream.consumers) {
+    if (offset < stream.firstOffset && isDateMarker(reference)) state.setConsumer(stream, reference, undefined);
+  }
 }

@@ -1,6 +1,7 @@
 /** Changes to the run list of a stream, and the searches in it. */
 import { assert } from '../../base/assert.ts';
 import { stricter } from '../object-deadline.ts';
+import { dropTrimmedDates } from './references.ts';
 import type { ObjectRow, StreamRow } from './rows.ts';
 import { countTracking, countVisible, isBelow, killRun } from './run-links.ts';
 import { RUN } from './run-table.ts';
@@ -81,6 +82,7 @@ export function trimRuns(state: State, stream: StreamRow, firstOffset: number): 
   );
   const below = countBelow(state, stream, firstOffset);
   stream.firstOffset = firstOffset;
+  dropTrimmedDates(state, stream);
   for (let count = 0; count < below; count += 1) {
     const row = stream.runs.at(stream.heldRuns);
     countVisible(state, stream, row, -1);
