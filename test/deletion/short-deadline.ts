@@ -1,11 +1,16 @@
-/** A stream gets a deadline below the default grace and is deleted at once. Only background work erases it. */
+/** A stream gets a short deadline and is deleted at once. Only background work erases it. */
 import assert from 'node:assert/strict';
+import type { CompactionOptions } from '../../src/compaction/settings.ts';
+import { SHORT_DEADLINE } from '../../src/coordinator/object-deadline.ts';
 import type { Store, Stream } from '../../src/index.ts';
 import { texts } from '../support/test-store.ts';
 import { DAY } from './history.ts';
 import { type Connect, Machine } from './machine.ts';
 
+/** Below the default grace. */
 const DEADLINE = 30_000;
+/** Too long to lower the date of a segment. */
+const HIDDEN_DEADLINE = SHORT_DEADLINE + 30_000;
 const OPTIONS = { wal: false, diskless: { slots: 2, slotBytes: 64 * 1024 } } as const;
 
 type Act = (store: Store, doomed: Stream, other: Stream) => Promise<unknown>;
@@ -14,21 +19,34 @@ const trim: Act = (_, doomed) => doomed.trim(2);
 const merge: Act = (store) => store.compact({ force: true });
 const longDeadline: Act = (_, doomed) => doomed.configure({ deletionDeadline: DAY });
 const shortDeadline: Act = (_, doomed) => doomed.configure({ deletionDeadline: DEADLINE });
+const hiddenDeadline: Act = (_, doomed) => doomed.configure({ deletionDeadline: HIDDEN_DEADLINE });
 const trimOther: Act = async (_, __, other) => {
   await other.configure({ deletionDeadline: DAY });
   await other.trim(1);
 };
 
-const CASES: Record<string, readonly Act[]> = {
-  'was under a longer one': [longDeadline, trim, shortDeadline],
-  'comes under a longer one afterwards': [trim, shortDeadline, trimOther],
-  'has just been merged': [merge, trim, shortDeadline],
+interface Case {
+  readonly acts: readonly Act[];
+  readonly deadline?: number;
+  readonly compaction?: CompactionOptions;
+}
+
+const HIDDEN: Case = { acts: [merge, longDeadline, trim, hiddenDeadline], deadline: HIDDEN_DEADLINE };
+const CASES: Record<string, Case> = {
+  'was under a longer one': { acts: [longDeadline, trim, shortDeadline] },
+  'comes under a longer one afterwards': { acts: [trim, shortDeadline, trimOther] },
+  'has just been merged': { acts: [merge, trim, shortDeadline] },
+  'has just been merged and keeps a later date': HIDDEN,
+  'has just been merged and keeps a later date, with a large margin': {
+    ...HIDDEN,
+    compaction: { deadlineMargin: DAY / 4 },
+  },
 };
 
-async function play(acts: readonly Act[], connect?: Connect): Promise<void> {
+async function play({ acts, deadline = DEADLINE, compaction = {} }: Case, connect?: Connect): Promise<void> {
   const machine = new Machine(connect);
   try {
-    const store = await machine.open(OPTIONS);
+    const store = await machine.open({ ...OPTIONS, compaction });
     const [doomed, other] = await machine.finish(Promise.all([store.stream('doomed'), store.stream('other')]));
     for (const value of ['first', 'last'])
       await machine.finish(Promise.all([doomed.append('secret'), other.append(value)]));
@@ -37,7 +55,7 @@ async function play(acts: readonly Act[], connect?: Connect): Promise<void> {
       [...(await store.objects()), ...(await store.objects({ state: 'deleting' }))].map(({ key }) => key);
     const old = await machine.finish(stored());
     await machine.finish(store.deleteStream('doomed'));
-    for (let passed = 0; passed < DEADLINE; passed += 1_000) await machine.pass(1_000);
+    for (let step = 0; step < 30; step += 1) await machine.pass(deadline / 30);
     const left = (await machine.finish(stored())).filter((key) => old.includes(key));
     assert.deepEqual(left, []);
     assert.equal((await machine.finish(texts(other.read()))).at(-1), 'last');
@@ -49,8 +67,8 @@ async function play(acts: readonly Act[], connect?: Connect): Promise<void> {
 
 /** The tests, by name. Each needs a store of its own. */
 export const SHORT_DEADLINE_TESTS: [string, (connect?: Connect) => Promise<void>][] = Object.entries(CASES).map(
-  ([name, acts]) => [
+  ([name, given]) => [
     `a deleted stream's short deadline holds for a segment that ${name}`,
-    (connect) => play(acts, connect),
+    (connect) => play(given, connect),
   ],
 );
