@@ -6,6 +6,7 @@
 import type { Clock } from '../base/clock.ts';
 import { bytesEqual } from '../base/bytes.ts';
 import type { ImageObject, StateFacts, StateImage } from '../coordinator/manifest/image.ts';
+import { throwIfAborted } from '../errors/aborted.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { checkedDelete } from '../object/checked-delete.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
@@ -147,7 +148,9 @@ async function copyInstant(
         missing.push({ type: 'copy', from, to: descriptor, storeId, ...object });
       }
       await copyAll(missing, held, options, count);
+      throwIfAborted(options.signal);
       const image = await instant.complete(place);
+      throwIfAborted(options.signal);
       for (const object of image.objects) if (!there.has(object.key)) count(object);
       return { image, walProblem: instant.walProblem };
     } catch (error) {

@@ -85,6 +85,19 @@ suite('backup', () => {
     assert.deepEqual(await recordsOf(await work.restored('new'), 's'), numbered(200));
   });
 
+  test('one that is aborted with nothing to copy is not committed, and removes no older one', async (t) => {
+    const work = new Workplace(t);
+    const store = await work.open();
+    await (await store.stream('s')).append('record');
+    await store.backup(work.target);
+    const aborted = store.backup(work.target, { keep: 1, signal: AbortSignal.abort() });
+    await assert.rejects(aborted, coded('ERR_MILLRACE_ABORTED'));
+    assert.deepEqual(
+      (await backups(work.target)).map(({ backup }) => backup),
+      [1],
+    );
+  });
+
   test('while appends go on, it holds all that was acknowledged before the call', async (t) => {
     const work = new Workplace(t);
     const store = await work.open();
