@@ -110,6 +110,7 @@ export class OpenStreams {
 
   /** Returns false when there is none of that name. */
   delete(name: string): Promise<boolean> {
+    checkStreamName(name);
     const open = this.#streams.use(name);
     if (open === undefined) return this.#inTurn(name, () => this.#delete(name));
     // It takes its place among the calls on the handle, and among the openings of the name, at once.
