@@ -54,7 +54,7 @@ export class StreamTable<Row extends Named> {
   }
 
   /** By ascending id, if they were added in that order. */
-  *values(): Generator<Row> {
+  *values(): Generator<Row, undefined> {
     for (const page of this.#pages.values()) {
       for (const stream of page) if (stream !== undefined) yield stream;
     }
