@@ -3,6 +3,7 @@ import { bufferOver } from '../base/buffer-over.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { ABSENT, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND, paddedRecord } from './frame-format.ts';
+import { RecordCursor } from './record-cursor.ts';
 import { allocateFields, type BatchMemory, type RecordIndex } from './record-index.ts';
 import { type FrameHeader, recordHeaderBytes, walkFrames } from './frame-reader.ts';
 import {
@@ -167,6 +168,11 @@ export class RecordBatch implements Iterable<StreamRecord> {
   /** @internal The records of a forward batch, newest first. */
   reversed(): RecordBatch {
     return new RecordBatch(this.#index, this.#start + this.length - 1, this.length, this.firstOffset - 1, -1);
+  }
+
+  /** @internal Walks the records in the batch's order, as positions in its bytes. */
+  cursor(): RecordCursor {
+    return new RecordCursor(this.#index, this.#start, this.length, this.#step);
   }
 
   /** @internal The same records over bytes of their own. */
