@@ -25,23 +25,31 @@ export interface JudgedBudget extends Budget {
 /** A promise for each record: what most users of streams write. `appendMany` is shown beside it and not judged. */
 const JUDGED = 'millrace';
 
-/** The least rate of each ingest, as a ratio. Its p99 latency must also be at most the lowest of any other engine. */
-const INGEST_RATIOS: Readonly<Record<string, number>> = {
-  'ingest-1k-4096': 3,
-  'ingest-random-4096': 1.6,
-  'ingest-100-4096': 3.5,
-  'ingest-1k-64': 2.5,
-  'streams-1000': 5,
+/** The least rate of each ingest and its highest p99 latency, each as a ratio to the engine that is best in it. */
+const INGEST_RATIOS: Readonly<Record<string, { rate: number; p99?: number }>> = {
+  'text-publisher': { rate: 4 },
+  'text-headers': { rate: 3 },
+  'text-key': { rate: 4 },
+  'text-alone': { rate: 5.5 },
+  'text-10000': { rate: 10 },
+  'ingest-1k-1': { rate: 1.15, p99: 1.25 },
+  'ingest-1k-8': { rate: 1.5, p99: 1.25 },
+  'ingest-1k-64': { rate: 3, p99: 1 },
+  'ingest-1k-4096': { rate: 5, p99: 0.5 },
+  'ingest-random-4096': { rate: 3.2, p99: 0.5 },
+  'streams-1000': { rate: 8.5, p99: 1 },
+  'ingest-100-4096': { rate: 6, p99: 1 },
 };
 const NO_WORSE = { rival: AGAINST, bound: 'at most', limit: 1 } as const;
 
 const BUDGETS: readonly Budget[] = [
-  ...Object.entries(INGEST_RATIOS).flatMap(([workload, limit]): Budget[] => [
-    { workload, figure: 'rate', bound: 'at least', limit },
-    { workload, figure: 'ack p99', bound: 'at most', limit: 1 },
+  ...Object.entries(INGEST_RATIOS).flatMap(([workload, { rate, p99 }]): Budget[] => [
+    { workload, figure: 'rate', bound: 'at least', limit: rate },
+    ...(p99 === undefined ? [] : [{ workload, figure: 'ack p99', bound: 'at most', limit: p99 } as const]),
   ]),
+  { workload: 'ingest-1k-1', figure: 'processor time a million records', bound: 'at most', limit: 2 },
   { workload: 'conditional-10000', figure: 'rate', rival: 'better-sqlite3', bound: 'at least', limit: 2 },
-  { workload: 'read-1k', figure: 'scan', bound: 'at least', limit: 2.5 },
+  { workload: 'read-1k', figure: 'scan', bound: 'at least', limit: 3 },
   { workload: 'read-1k', figure: 'get p50', rival: 'lmdb', bound: 'at most', limit: 6 },
   { workload: 'ingest-1k-1', figure: 'ack p50', ...NO_WORSE },
   { workload: 'ingest-1k-4096', figure: 'peak memory', ...NO_WORSE },

@@ -5,7 +5,8 @@ import { allPeers } from './adapters.ts';
 import { type Corpus, poolOf } from './corpora.ts';
 import { diskBytes } from './disk.ts';
 import { Producer } from './ingest.ts';
-import type { Peer, PeerLog } from './peer.ts';
+import { messagePool, type Shape } from './messages.ts';
+import type { Peer, PeerLog, PeerOptions, PeerWriter } from './peer.ts';
 import { processorSeconds } from './processor.ts';
 import { getMany, getOneByOne, scanAll } from './reading.ts';
 import type { RunLength } from './run-length.ts';
@@ -16,6 +17,7 @@ export interface PeerJob {
   readonly dir: string;
   readonly against: string | undefined;
   readonly corpus: Corpus;
+  readonly shape: Shape | undefined;
   readonly recordBytes: number;
   readonly window: number;
   readonly streams: number;
@@ -46,17 +48,28 @@ function stepOf(step: PeerJob['step']): (peer: Peer, job: PeerJob) => Promise<Pe
   return { ingest, load, 'load and die': loadAndDie, read, reopen }[step];
 }
 
-async function ingest({ open, groups }: Peer, { dir, corpus, recordBytes, ...rest }: PeerJob): Promise<PeerValues> {
-  const producer = new Producer(poolOf(corpus, recordBytes));
-  const log = await open({ dir, recordBytes, ...rest, ...producer.answers });
-  const limits = { ...rest, groups };
+function ingest({ open, openText, groups }: Peer, job: PeerJob): Promise<PeerValues> {
+  const { corpus, shape, recordBytes } = job;
+  if (shape === undefined) return ingestPool(poolOf(corpus, recordBytes), open, groups, job);
+  return ingestPool(messagePool(recordBytes), (options) => openText!(options, shape), groups, job);
+}
+
+async function ingestPool<Value>(
+  pool: readonly Value[],
+  open: (options: PeerOptions) => Promise<PeerWriter<Value>>,
+  groups: Peer['groups'],
+  job: PeerJob,
+): Promise<PeerValues> {
+  const producer = new Producer(pool);
+  const log = await open({ ...job, ...producer.answers });
+  const limits = { ...job, groups };
   await producer.run(log, {
     ...limits,
-    records: Math.ceil(rest.records * WARM_UP_SHARE),
-    seconds: rest.seconds * WARM_UP_SHARE,
+    records: Math.ceil(job.records * WARM_UP_SHARE),
+    seconds: job.seconds * WARM_UP_SHARE,
   });
   const processorBefore = processorSeconds(log);
-  const { records, seconds, p50, p99 } = await producer.run(log, { ...limits, ...rest.timed });
+  const { records, seconds, p50, p99 } = await producer.run(log, { ...limits, ...job.timed });
   const processor = processorSeconds(log) - processorBefore;
   const peakBytes = process.resourceUsage().maxRSS * KIB + (log.server?.peakBytes() ?? 0);
   await log.close();

@@ -1,5 +1,5 @@
 /** The producer of the comparison: a closed loop with a window, in groups, the same for every peer. */
-import type { PeerLog, PeerOptions } from './peer.ts';
+import type { PeerOptions, PeerWriter } from './peer.ts';
 import { isOver, type RunLength } from './run-length.ts';
 
 export interface IngestLimits extends RunLength {
@@ -23,7 +23,7 @@ interface Group {
   left: number;
 }
 
-export class Producer {
+export class Producer<Value = Buffer> {
   /** What a peer reports to. */
   readonly answers: Pick<PeerOptions, 'acknowledged' | 'failed'> = {
     acknowledged: (count) => {
@@ -33,9 +33,9 @@ export class Producer {
       this.#settle?.reject(error);
     },
   };
-  readonly #pool: readonly Buffer[];
+  readonly #pool: readonly Value[];
   readonly #groups: Group[] = [];
-  #log: PeerLog | undefined;
+  #log: PeerWriter<Value> | undefined;
   #limits: IngestLimits | undefined;
   #begun = 0;
   #appended = 0;
@@ -48,12 +48,12 @@ export class Producer {
   #latencies: { milliseconds: number; records: number }[] = [];
   #settle: { resolve: (ingested: Ingested) => void; reject: (error: unknown) => void } | undefined;
 
-  constructor(pool: readonly Buffer[]) {
+  constructor(pool: readonly Value[]) {
     this.#pool = pool;
   }
 
   /** One run at a time. Resolves when everything appended is acknowledged. */
-  run(log: PeerLog, limits: IngestLimits): Promise<Ingested> {
+  run(log: PeerWriter<Value>, limits: IngestLimits): Promise<Ingested> {
     this.#log = log;
     this.#limits = limits;
     this.#appended = 0;
@@ -120,7 +120,7 @@ export class Producer {
 
   #append(count: number): void {
     const pool = this.#pool;
-    const values: Buffer[] = [];
+    const values: Value[] = [];
     for (let index = 0; index < count; index += 1) values.push(pool[(this.#appended + index) % pool.length]!);
     const firstStream = this.#nextStream;
     this.#appended += count;

@@ -1,4 +1,5 @@
 /** What a peer is: an engine behind one interface, whichever it is. */
+import type { Message, Shape } from './messages.ts';
 import type { ServerProgram } from './servers/program.ts';
 
 /** The name of the other millrace build that `--against` adds. */
@@ -27,6 +28,8 @@ export interface Peer {
   /** Loads its code, before anything is timed. */
   readonly load?: () => Promise<unknown>;
   readonly open: (options: PeerOptions) => Promise<PeerLog>;
+  /** Opens a new log for messages. Without it, the engine takes no part in their workloads. */
+  readonly openText?: (options: PeerOptions, shape: Shape) => Promise<PeerWriter<Message>>;
 }
 
 export interface PeerOptions {
@@ -53,18 +56,22 @@ export interface PeerServer {
   kill(): Promise<void>;
 }
 
-/** A log that is open. Records are numbered from 0 in each stream; reads are of stream 0. */
-export interface PeerLog {
+/** The writing side of a log that is open. */
+export interface PeerWriter<Value> {
   readonly server?: PeerServer;
   /** Appends a group: `values[i]` goes to the stream `(firstStream + i) % streams`. */
-  append(values: readonly Buffer[], firstStream: number): void;
+  append(values: readonly Value[], firstStream: number): void;
+  /** Everything acknowledged stays; what was not may be lost. */
+  close(): Promise<void>;
+}
+
+/** A log that is open. Records are numbered from 0 in each stream; reads are of stream 0. */
+export interface PeerLog extends PeerWriter<Buffer> {
   /** How many records there are. */
   count(): Promise<number>;
   get(index: number): Uint8Array | undefined | Promise<Uint8Array | undefined>;
   /** Calls `visit` with every record in order. */
   scan(visit: (value: Uint8Array) => void): Promise<void>;
-  /** Everything acknowledged stays; what was not may be lost. */
-  close(): Promise<void>;
 }
 
 /** Of stream and record: sorts as numbers do. */

@@ -4,6 +4,7 @@ import type { Figure } from '../workload.ts';
 import { isOwn } from './budgets.ts';
 import type { PeerJob } from './child.ts';
 import { type Corpus, REAL_RECORD_BYTES } from './corpora.ts';
+import type { Shape } from './messages.ts';
 import type { PeerBenchOptions } from './options.ts';
 import { AGAINST, type Peer } from './peer.ts';
 import type { RunLength } from './run-length.ts';
@@ -16,6 +17,8 @@ export interface PeerWorkload {
   readonly kind: PeerWorkloadKind;
   /** Default `json`. */
   readonly corpus?: Corpus;
+  /** Records are messages, not buffers. Only `alone` goes to several streams. */
+  readonly shape?: Shape;
   readonly recordBytes: number;
   readonly window: number;
   readonly streams: number;
@@ -59,6 +62,8 @@ const SIZES = [
 const WINDOWS = [4_096, 64, 1];
 const INGEST_BYTES = 1_024 * MIB;
 const READ_BYTES = 512 * MIB;
+/** With so few in flight, the sizes of a judged run would take minutes. */
+const FEW = 8;
 const WIDE = WINDOWS[0]!;
 /** A quick run moves this share. */
 const QUICK_SHARE = 1 / 128;
@@ -74,25 +79,40 @@ const JUDGED_MIN = { seconds: 5, bytes: 1e9, records: 5e6 };
 /** For a limit that is none: jobs travel as JSON, which has no infinity. */
 const UNLIMITED = Number.MAX_SAFE_INTEGER;
 
-const BESIDE_LOG = ['floor', 'lmdb', 'async-append-only-log'];
-const BESIDE_SQLITE = ['floor', 'lmdb', 'better-sqlite3'];
+const TEXTS = [
+  { name: 'text-publisher', shape: 'publisher', streams: 1, how: 'through a publisher' },
+  { name: 'text-headers', shape: 'headers', streams: 1, how: 'with a key and two headers' },
+  { name: 'text-key', shape: 'key', streams: 1, how: 'with a key' },
+  { name: 'text-alone', shape: 'alone', streams: 1, how: 'alone' },
+  { name: 'text-10000', shape: 'alone', streams: 10_000, how: 'to 10,000 streams round-robin' },
+] as const;
+
+const RIVALS = ['lmdb', 'better-sqlite3'];
 /** The judged workloads, and the engines that `--judged` runs beside millrace: those that can decide a verdict. */
 export const JUDGED_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map([
-  ['ingest-1k-4096', ['floor', 'lmdb', AGAINST]],
-  ['ingest-random-4096', ['floor', 'lmdb']],
-  ['ingest-real-4096', BESIDE_LOG],
-  ['ingest-100-4096', BESIDE_LOG],
-  ['ingest-1k-64', BESIDE_SQLITE],
-  ['ingest-1k-1', [AGAINST]],
-  ['streams-1000', BESIDE_SQLITE],
+  ...TEXTS.map(({ name }): [string, string[]] => [name, RIVALS]),
+  ['ingest-1k-4096', [...RIVALS, AGAINST]],
+  ['ingest-random-4096', RIVALS],
+  ['ingest-real-4096', RIVALS],
+  ['ingest-100-4096', RIVALS],
+  ['ingest-1k-64', RIVALS],
+  ['ingest-1k-8', RIVALS],
+  ['ingest-1k-1', [...RIVALS, AGAINST]],
+  ['streams-1000', RIVALS],
   ['conditional-10000', ['better-sqlite3']],
-  ['read-1k', BESIDE_LOG],
+  ['read-1k', RIVALS],
   ['reopen', [AGAINST]],
 ]);
 
 const WIDE_INGEST = { kind: 'ingest', window: WIDE, streams: 1, bytes: INGEST_BYTES, figures: INGEST_FIGURES } as const;
 
 export const PEER_WORKLOADS: readonly PeerWorkload[] = [
+  ...TEXTS.map(({ how, ...text }): PeerWorkload => ({
+    ...WIDE_INGEST,
+    ...text,
+    what: `100 B strings ${how}, 4,096 in flight`,
+    recordBytes: 100,
+  })),
   ...WINDOWS.flatMap((window) =>
     SIZES.map(({ label, text, bytes }): PeerWorkload => ({
       name: `ingest-${label}-${window}`,
@@ -105,6 +125,13 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
       figures: INGEST_FIGURES,
     })),
   ),
+  {
+    ...WIDE_INGEST,
+    name: `ingest-1k-${FEW}`,
+    what: `1 KiB JSON records, ${FEW} in flight, one stream`,
+    recordBytes: KIB,
+    window: FEW,
+  },
   {
     ...WIDE_INGEST,
     name: 'ingest-random-4096',
@@ -159,7 +186,8 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
 
 /** Whether a peer can do it at all, and is wanted: `--peers` overrides the choice that `--judged` makes. */
 export function takesPart(peer: Peer, workload: PeerWorkload, options: PeerBenchOptions): boolean {
-  const { name, kind, streams, conditional } = workload;
+  const { name, kind, streams, conditional, shape } = workload;
+  if (shape !== undefined && peer.openText === undefined) return false;
   if (conditional === true && peer.conditions !== true) return false;
   if (streams > (peer.streamsMax ?? Infinity) || (kind !== 'ingest' && !peer.reads)) return false;
   if (!options.judged || options.peers.length > 0 || peer.name === 'millrace') return true;
@@ -180,6 +208,7 @@ export function jobFor(
     against: options.against,
     dir,
     corpus,
+    shape: workload.shape,
     recordBytes,
     window,
     streams,
@@ -200,8 +229,7 @@ function judgedLength(peer: Peer, workload: PeerWorkload, options: PeerBenchOpti
   const { name, window, recordBytes } = workload;
   if (options.seconds !== undefined || !JUDGED_WORKLOADS.has(name)) return undefined;
   const share = options.quick ? QUICK_SHARE : 1;
-  // One append at a time would take minutes to reach either size.
-  const records = window === 1 ? 0 : Math.min(JUDGED_MIN.records, JUDGED_MIN.bytes / recordBytes);
+  const records = window <= FEW ? 0 : Math.min(JUDGED_MIN.records, JUDGED_MIN.bytes / recordBytes);
   return {
     records: UNLIMITED,
     seconds: isOwn(peer.name) ? UNLIMITED : options.capSeconds * share,
@@ -215,7 +243,7 @@ export function lengthText(options: PeerBenchOptions): string {
   if (options.quick || options.seconds !== undefined) return `Ingests last ${limit}, not the length that targets need.`;
   const { seconds, bytes, records } = JUDGED_MIN;
   return (
-    `Judged ingests and scans last at least ${seconds} s and, unless one append is in flight, ${bytes / 1e9} GB or ` +
+    `Judged ingests and scans last at least ${seconds} s and, with over ${FEW} in flight, ${bytes / 1e9} GB or ` +
     `${records / 1e6} million records. Other engines stop at ${options.capSeconds} s. Other ingests last ${limit}.`
   );
 }

@@ -1,7 +1,8 @@
 /** better-sqlite3: SQLite on the calling thread, a transaction for each group. */
 import { join } from 'node:path';
+import { headersOf, type Message, PUBLISHER, type Shape } from '../messages.ts';
 import { loadPackage } from '../packages.ts';
-import type { Peer } from '../peer.ts';
+import type { Peer, PeerOptions, PeerWriter } from '../peer.ts';
 
 /** What is used of the package. */
 export type Sqlite = new (path: string) => Database;
@@ -49,6 +50,7 @@ export const betterSqlite3: Peer = {
   reads: true,
   // The writer numbers the records, and the unique index refuses a number that is taken.
   conditions: true,
+  openText,
   open: async ({ dir, streams, acknowledged }) => {
     const database = openDatabase(dir, streams === 1 ? SINGLE : MANY);
     const insert = database.prepare(
@@ -85,3 +87,51 @@ export const betterSqlite3: Peer = {
     };
   },
 };
+
+async function openText({ dir, streams, acknowledged }: PeerOptions, shape: Shape): Promise<PeerWriter<Message>> {
+  const database = openDatabase(dir, streams === 1 ? SINGLE : MANY);
+  const insert = messageInsert(database, streams, shape);
+  database.exec('CREATE TABLE publishers (reference TEXT PRIMARY KEY, last_id INTEGER NOT NULL) WITHOUT ROWID');
+  const keepLastId = database.prepare('INSERT OR REPLACE INTO publishers VALUES (?, ?)');
+  const next = new Array<number>(streams).fill(0);
+  const insertGroup = database.transaction((messages: readonly Message[], firstStream: number) => {
+    for (let index = 0; index < messages.length; index += 1) {
+      const stream = (firstStream + index) % streams;
+      insert(next[stream]!++, messages[index]!, stream);
+    }
+    if (shape === 'publisher') keepLastId.run(PUBLISHER, next[0]);
+  });
+  return {
+    append: (messages, firstStream) => {
+      insertGroup(messages, firstStream);
+      acknowledged(messages.length);
+    },
+    close: async () => {
+      database.close();
+    },
+  };
+}
+
+/** Adds only the columns that the shape needs, without an index. Headers have any names, so they are JSON. */
+function messageInsert(
+  database: Database,
+  streams: number,
+  shape: Shape,
+): (sequence: number, message: Message, stream: number) => unknown {
+  if (shape === 'headers') {
+    database.exec('ALTER TABLE records ADD key TEXT; ALTER TABLE records ADD headers TEXT');
+    const insert = database.prepare('INSERT INTO records VALUES (?, ?, ?, ?)');
+    return (sequence, message) => insert.run(sequence, message.value, message.key, JSON.stringify(headersOf(message)));
+  }
+  if (shape === 'key') {
+    database.exec('ALTER TABLE records ADD key TEXT');
+    const insert = database.prepare('INSERT INTO records VALUES (?, ?, ?)');
+    return (sequence, { value, key }) => insert.run(sequence, value, key);
+  }
+  if (streams === 1) {
+    const insert = database.prepare('INSERT INTO records VALUES (?, ?)');
+    return (sequence, { value }) => insert.run(sequence, value);
+  }
+  const insert = database.prepare('INSERT INTO records (sequence, value, stream) VALUES (?, ?, ?)');
+  return (sequence, { value }, stream) => insert.run(sequence, value, stream);
+}

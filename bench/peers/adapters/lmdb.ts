@@ -1,15 +1,20 @@
 /** lmdb: a B+tree in a memory map, written by copy on write; transactions are batched on a thread of its own. */
 import { join } from 'node:path';
+import { headersOf, type Message, type Shape } from '../messages.ts';
 import { loadPackage } from '../packages.ts';
-import type { Peer } from '../peer.ts';
+import type { Peer, PeerOptions, PeerWriter } from '../peer.ts';
 
 /** What is used of the package. */
 interface Lmdb {
-  readonly open: (options: { path: string; encoding: 'binary'; separateFlushed: boolean }) => Database;
+  readonly open: (options: {
+    path: string;
+    encoding: 'binary' | 'string' | 'msgpack';
+    separateFlushed: boolean;
+  }) => Database;
 }
 
 interface Database {
-  put(key: number, value: Buffer): Promise<boolean> & { readonly flushed: PromiseLike<unknown> };
+  put(key: number, value: unknown): Promise<boolean> & { readonly flushed: PromiseLike<unknown> };
   getBinary(key: number): Buffer | undefined;
   getRange(range: { start: number; end: number }): Iterable<{ value: Buffer }>;
   getKeysCount(range: { start: number; end: number }): number;
@@ -18,6 +23,7 @@ interface Database {
 
 /** Keys are numbers: the stream in the upper bits, the record's index below. */
 const STREAM_SPAN = 2 ** 40;
+const LAST_ID_KEY = -1;
 
 export const lmdb: Peer = {
   name: 'lmdb',
@@ -26,6 +32,7 @@ export const lmdb: Peer = {
   durable: true,
   groups: 2,
   reads: true,
+  openText,
   open: async ({ dir, streams, acknowledged, failed }) => {
     const { open } = loadPackage<Lmdb>('lmdb');
     const database = open({ path: join(dir, 'log.mdb'), encoding: 'binary', separateFlushed: true });
@@ -54,3 +61,33 @@ export const lmdb: Peer = {
     };
   },
 };
+
+/** A record with several fields is an array in MessagePack, the package's default encoding. */
+async function openText(
+  { dir, streams, acknowledged, failed }: PeerOptions,
+  shape: Shape,
+): Promise<PeerWriter<Message>> {
+  const encoding = shape === 'key' || shape === 'headers' ? 'msgpack' : 'string';
+  const database = loadPackage<Lmdb>('lmdb').open({ path: join(dir, 'log.mdb'), encoding, separateFlushed: true });
+  const next = new Array<number>(streams).fill(0);
+  return {
+    append: (messages, firstStream) => {
+      let last: PromiseLike<unknown> | undefined;
+      for (let index = 0; index < messages.length; index += 1) {
+        const stream = (firstStream + index) % streams;
+        last = database.put(stream * STREAM_SPAN + next[stream]!++, stored(messages[index]!, shape)).flushed;
+      }
+      // Puts of one turn share a transaction. The key sorts before the records, which keep going to the tree's end.
+      if (shape === 'publisher') last = database.put(LAST_ID_KEY, String(next[0])).flushed;
+      last?.then(() => {
+        acknowledged(messages.length);
+      }, failed);
+    },
+    close: () => database.close(),
+  };
+}
+
+function stored(message: Message, shape: Shape): unknown {
+  if (shape === 'headers') return [message.value, message.key, headersOf(message)];
+  return shape === 'key' ? [message.value, message.key] : message.value;
+}

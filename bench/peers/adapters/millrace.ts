@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Millrace from '../../../src/index.ts';
 import { QUEUED_BYTES_DEFAULT } from '../../../src/limits/limits.ts';
-import { AGAINST, type Peer, type PeerLog, type PeerOptions } from '../peer.ts';
+import { headersOf, type Message, PUBLISHER, type Shape } from '../messages.ts';
+import { AGAINST, type Peer, type PeerLog, type PeerOptions, type PeerWriter } from '../peer.ts';
 
 /** Of this build. The code is loaded on demand, so that no process pays in memory for a build that it does not run. */
 export const CHECKOUT: string = join(import.meta.dirname, '..', '..', '..', '..');
@@ -18,6 +19,7 @@ export const millrace: Peer = {
   reads: true,
   conditions: true,
   ...buildIn(CHECKOUT, appendEach),
+  openText: textIn(CHECKOUT),
 };
 
 export const millraceMany: Peer = {
@@ -33,7 +35,13 @@ export const millraceMany: Peer = {
 
 /** The build in another checkout, with a promise for each record. */
 export function millraceIn(checkout: string): Peer {
-  return { ...millrace, name: AGAINST, conditions: false, ...buildIn(checkout, appendEach) };
+  return {
+    ...millrace,
+    name: AGAINST,
+    conditions: false,
+    ...buildIn(checkout, appendEach),
+    openText: textIn(checkout),
+  };
 }
 
 /** The bundle, as the package has it: loading hundreds of modules in each thread would count as the engine's time. */
@@ -54,15 +62,24 @@ export function openOptions({
 type Append = (streams: readonly Millrace.Stream[], options: PeerOptions) => PeerLog['append'];
 
 function buildIn(checkout: string, append: Append): Pick<Peer, 'load' | 'open'> {
-  const load = (): Promise<typeof Millrace> =>
-    import(pathToFileURL(entryIn(checkout)).href) as Promise<typeof Millrace>;
-  return { load, open: async (options) => openStore(await load(), options, append) };
+  return { load: () => load(checkout), open: (options) => openStore(checkout, options, append) };
 }
 
-async function openStore({ open }: typeof Millrace, options: PeerOptions, append: Append): Promise<PeerLog> {
-  const store = await open(openOptions(options));
+function load(checkout: string): Promise<typeof Millrace> {
+  return import(pathToFileURL(entryIn(checkout)).href) as Promise<typeof Millrace>;
+}
+
+async function openStreams(
+  checkout: string,
+  options: PeerOptions,
+): Promise<{ store: Millrace.Store; streams: Millrace.Stream[] }> {
+  const store = await (await load(checkout)).open(openOptions(options));
   const names = Array.from({ length: options.streams }, (_, index) => `stream-${index}`);
-  const streams = await Promise.all(names.map((name) => store.stream(name)));
+  return { store, streams: await Promise.all(names.map((name) => store.stream(name))) };
+}
+
+async function openStore(checkout: string, options: PeerOptions, append: Append): Promise<PeerLog> {
+  const { store, streams } = await openStreams(checkout, options);
   const first = streams[0]!;
   return {
     append: (options.conditional === true ? appendExpected : append)(streams, options),
@@ -107,4 +124,42 @@ function appendGroup(streams: readonly Millrace.Stream[], { acknowledged, failed
       acknowledged(values.length);
     }, failed);
   };
+}
+
+function textIn(checkout: string): (options: PeerOptions, shape: Shape) => Promise<PeerWriter<Message>> {
+  return async (options, shape) => {
+    const { acknowledged, failed } = options;
+    const { store, streams } = await openStreams(checkout, options);
+    const send = senderOf(shape, streams[0]!);
+    const done = (): void => {
+      acknowledged(1);
+    };
+    return {
+      append: (messages, firstStream) => {
+        for (let index = 0; index < messages.length; index += 1) {
+          send(messages[index]!, streams[(firstStream + index) % streams.length]!).then(done, failed);
+        }
+      },
+      close: () => store.close(),
+    };
+  };
+}
+
+function senderOf(
+  shape: Shape,
+  first: Millrace.Stream,
+): (message: Message, stream: Millrace.Stream) => Promise<unknown> {
+  switch (shape) {
+    case 'alone':
+      return ({ value }, stream) => stream.append(value);
+    case 'key':
+      return ({ value, key }, stream) => stream.append(value, { key });
+    case 'headers':
+      return (message, stream) => stream.append(message.value, { key: message.key, headers: headersOf(message) });
+    case 'publisher': {
+      const publisher = first.publisher(PUBLISHER);
+      let lastId = 0;
+      return ({ value }) => publisher.append(++lastId, value);
+    }
+  }
 }

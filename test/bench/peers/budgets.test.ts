@@ -47,16 +47,16 @@ function judgedFigure(name: string, figure: string, values: Readonly<Record<stri
 
 suite('budgets beside other engines', () => {
   test('are judged by the best of those that acknowledge what is on disk', () => {
-    const judged = judgedRate({ floor: [900], millrace: [310], 'millrace appendMany': [800], slow: [50], fast: [100] });
+    const judged = judgedRate({ floor: [900], millrace: [510], 'millrace appendMany': [800], slow: [50], fast: [100] });
     assert.deepEqual(judged.best, { peer: 'fast', value: 100 });
     assert.equal(judged.verdict, 'met');
-    assert.equal(judgedRate({ millrace: [310], 'early*': [300], fast: [100] }).verdict, 'met');
-    assert.equal(judgedRate({ millrace: [290], 'early*': [10], fast: [100] }).verdict, 'missed');
+    assert.equal(judgedRate({ millrace: [510], 'early*': [300], fast: [100] }).verdict, 'met');
+    assert.equal(judgedRate({ millrace: [490], 'early*': [10], fast: [100] }).verdict, 'missed');
   });
 
-  test('hold the p99 to the lowest of any durable engine', () => {
-    assert.equal(judgedFigure(NAME, 'ack p99', { millrace: 5, floor: 1, a: 5, b: 9 }).verdict, 'met');
-    assert.equal(judgedFigure(NAME, 'ack p99', { millrace: 6, floor: 1, a: 5, b: 9 }).verdict, 'missed');
+  test('hold the p99 to a share of the lowest of any durable engine', () => {
+    assert.equal(judgedFigure(NAME, 'ack p99', { millrace: 5, floor: 1, a: 10, b: 18 }).verdict, 'met');
+    assert.equal(judgedFigure(NAME, 'ack p99', { millrace: 6, floor: 1, a: 10, b: 18 }).verdict, 'missed');
   });
 
   test('compare a get with lmdb, whichever engine is best', () => {
@@ -66,31 +66,31 @@ suite('budgets beside other engines', () => {
   });
 
   test('compare with another build only where they name it', () => {
-    assert.equal(judgedRate({ millrace: [310], [AGAINST]: [300], fast: [100] }).best?.peer, 'fast');
+    assert.equal(judgedRate({ millrace: [510], [AGAINST]: [300], fast: [100] }).best?.peer, 'fast');
     assert.equal(judgedFigure(NAME, 'peak memory', { millrace: 9, [AGAINST]: 9, lean: 1 }).verdict, 'met');
     assert.equal(judgedFigure('reopen', 'time', { millrace: 10, [AGAINST]: 9, slow: 99 }).verdict, 'missed');
     assert.equal(judgedFigure('reopen', 'time', { millrace: 10, slow: 99 }).verdict, 'not measured');
   });
 
   test('are judged by medians', () => {
-    assert.equal(judgedRate({ millrace: [1, 310, 900], fast: [90, 100, 400] }).verdict, 'met');
-    assert.equal(judgedRate({ millrace: [299, 299, 900], fast: [100, 100, 100] }).verdict, 'missed');
+    assert.equal(judgedRate({ millrace: [1, 510, 900], fast: [90, 100, 400] }).verdict, 'met');
+    assert.equal(judgedRate({ millrace: [499, 499, 900], fast: [100, 100, 100] }).verdict, 'missed');
   });
 
   test('are not measured without millrace, or without an engine to compare with', () => {
-    assert.equal(judgedRate({ millrace: [310] }).verdict, 'not measured');
-    assert.equal(judgedRate({ fast: [310] }).verdict, 'not measured');
-    assert.equal(judgedRate({ millrace: [310], 'early*': [1] }).verdict, 'not measured');
+    assert.equal(judgedRate({ millrace: [510] }).verdict, 'not measured');
+    assert.equal(judgedRate({ fast: [510] }).verdict, 'not measured');
+    assert.equal(judgedRate({ millrace: [510], 'early*': [1] }).verdict, 'not measured');
     assert.deepEqual(judgeBudgets(ratesOf({}, { workloads: [] })), []);
   });
 
   test('stand in the output with what was measured, and so does what could not take part', () => {
     const results = ratesOf(
-      { millrace: [310], fast: [100] },
+      { millrace: [510], fast: [100] },
       { absent: [{ name: 'remote', reason: 'remote-server is not installed' }] },
     );
     const text = peerResultsText(results);
-    assert.match(text, /ingest-1k-4096 rate >= 3 x the best +met +310\/s +fast 100\/s +3\.10x/);
+    assert.match(text, /ingest-1k-4096 rate >= 5 x the best +met +510\/s +fast 100\/s +5\.10x/);
     assert.match(text, /1 of 4 targets met/);
     assert.match(text, /skipped remote: remote-server is not installed/);
   });
@@ -101,7 +101,7 @@ suite('budgets beside other engines', () => {
       { workloads: PEER_WORKLOADS.map(({ name, what, figures }) => ({ name, what, figures, rows: [] })) },
     );
     const judged = judgeBudgets(everything);
-    assert.equal(judged.length, 17);
+    assert.equal(judged.length, 27);
     for (const budget of judged) assert.equal(budgetCells(budget)[1], 'not measured');
     for (const { workload, rival = 'lmdb' } of judged) assert.ok(JUDGED_WORKLOADS.get(workload)?.includes(rival));
   });

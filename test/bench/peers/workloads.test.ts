@@ -50,6 +50,7 @@ suite('judged runs', () => {
     const small = lengthOf('millrace', 'ingest-100-4096')!;
     assert.deepEqual([isOver(small, 4_999_999, 60), isOver(small, 5e6, 5)], [false, true]);
     assert.ok(isOver(lengthOf('millrace', 'ingest-1k-1')!, 1, 5));
+    assert.ok(isOver(lengthOf('millrace', 'ingest-1k-8')!, 1, 5));
   });
 
   test('stop other engines at the cap, which the output states', () => {
@@ -65,7 +66,7 @@ suite('judged runs', () => {
   });
 
   test('have the engines that can decide them, unless --peers is given', () => {
-    assert.deepEqual(enginesOf('ingest-1k-64', '--judged'), ['floor', 'millrace', 'lmdb', 'better-sqlite3']);
+    assert.deepEqual(enginesOf('ingest-1k-64', '--judged'), ['millrace', 'lmdb', 'better-sqlite3']);
     assert.deepEqual(enginesOf('reopen', '--judged'), ['millrace', AGAINST]);
     assert.ok(enginesOf('reopen', '--judged', '--peers', 'lmdb').includes('lmdb'));
     for (const [workload, engines] of JUDGED_WORKLOADS) {
