@@ -1,23 +1,29 @@
 /** Measures one workload: warm-up rounds that are thrown away, then rounds in which both sides take turns. */
 import type { FigureResult, WorkloadResult } from './results.ts';
-import type { Round, Session, Setting, Workload } from './workload.ts';
+import { quietRound, type Steal } from './steal.ts';
+import type { Round, Series, Session, Setting, Workload } from './workload.ts';
 
 const WARM_UPS_DEFAULT = 1;
 
 /** Runs in the process of the workload. Throws what the workload throws. */
-export async function measure(workload: Workload, setting: Setting, rounds: number): Promise<WorkloadResult> {
+export async function measure(
+  workload: Workload,
+  setting: Setting,
+  rounds: number,
+  repeats: number,
+): Promise<WorkloadResult> {
   const begun = performance.now();
   const session = await workload.prepare(setting);
   try {
     for (let warmUp = 0; warmUp < (workload.warmUps ?? WARM_UPS_DEFAULT); warmUp += 1) await session.round();
-    const taken = await takeRounds(session, Math.min(rounds, workload.roundsMax ?? rounds));
-    const series = session.series?.();
+    const { taken, steal, series } = await takeRounds(session, Math.min(rounds, workload.roundsMax ?? rounds), repeats);
     return {
       name: workload.name,
       what: workload.what,
       floor: workload.floor,
       figures: workload.figures.map((figure) => ({ ...figure, ...samplesOf(figure.name, taken) })),
       ...(series === undefined ? {} : { series }),
+      steal,
       seconds: (performance.now() - begun) / 1_000,
     };
   } finally {
@@ -25,14 +31,23 @@ export async function measure(workload: Workload, setting: Setting, rounds: numb
   }
 }
 
-async function takeRounds(session: Session, rounds: number): Promise<Round[]> {
-  const taken: Round[] = [];
-  for (let round = 0; round < rounds; round += 1) {
+async function takeRounds(
+  session: Session,
+  rounds: number,
+  repeats: number,
+): Promise<{ taken: Round[]; steal: Steal[]; series: Series | undefined }> {
+  const attempt = async (): Promise<{ round: Round; series: Series | undefined }> => {
     // Garbage of a round is not the next one's to collect.
     (globalThis as { gc?: () => void }).gc?.();
-    taken.push(await session.round());
-  }
-  return taken;
+    return { round: await session.round(), series: session.series?.() };
+  };
+  const kept = [];
+  for (let round = 0; round < rounds; round += 1) kept.push(await quietRound(attempt, repeats));
+  return {
+    taken: kept.map(({ value }) => value.round),
+    steal: kept.map(({ steal }) => steal),
+    series: kept.at(-1)?.value.series,
+  };
 }
 
 function samplesOf(name: string, rounds: readonly Round[]): Pick<FigureResult, 'millrace' | 'floor'> {

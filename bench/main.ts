@@ -7,8 +7,10 @@ import { machineFacts, requireDisk } from '../src/cli/machine.ts';
 import { type BenchOptions, COMMITTED_RESULTS, HELP, makeDirectory, parseBenchOptions } from './options.ts';
 import { resultsText } from './output.ts';
 import { runChild } from './processes.ts';
+import { commandOf, millraceVersion } from './provenance.ts';
 import { readResults, type Results, RESULTS_VERSION, type WorkloadResult, writeResults } from './results.ts';
 import { makeScratch } from './scratch.ts';
+import { summariseSteal } from './steal.ts';
 import type { WorkloadJob } from './workload-child.ts';
 import type { Workload } from './workload.ts';
 import { WORKLOADS } from './workloads.ts';
@@ -62,6 +64,7 @@ async function run(
   ballast: Ballast,
 ): Promise<Results> {
   const startedAt = new Date().toISOString();
+  const engine = millraceVersion();
   const workloads: WorkloadResult[] = [];
   for (const [index, workload] of chosen.entries()) {
     process.stderr.write(`${index + 1}/${chosen.length} ${workload.name}: ${workload.what}\n`);
@@ -69,16 +72,26 @@ async function run(
     workloads.push(await runWorkload(workload, options, makeDirectory(join(dir, workload.name))));
     rmSync(join(dir, workload.name), { recursive: true, force: true });
   }
-  const command = ['npm run bench --', ...process.argv.slice(2)].join(' ');
+  const command = commandOf('bench', process.argv.slice(2));
   const { quick } = options;
-  return { version: RESULTS_VERSION, kind: 'bench', startedAt, command, quick, machine: machineFacts(dir), workloads };
+  return {
+    version: RESULTS_VERSION,
+    kind: 'bench',
+    startedAt,
+    command,
+    quick,
+    machine: machineFacts(dir),
+    engine,
+    steal: summariseSteal(workloads),
+    workloads,
+  };
 }
 
 /** A workload that fails says so and costs the others nothing. */
 async function runWorkload(workload: Workload, options: BenchOptions, dir: string): Promise<WorkloadResult> {
   const { name, what, floor } = workload;
-  const { quick, rounds, sustainedBytes } = options;
-  const job: WorkloadJob = { name, dir, quick, rounds, sustainedBytes };
+  const { quick, rounds, repeats, sustainedBytes } = options;
+  const job: WorkloadJob = { name, dir, quick, rounds, repeats, sustainedBytes };
   const begun = performance.now();
   try {
     return (await runChild(ENTRY, job, { timeout: quick ? TIMEOUT_QUICK : TIMEOUT })) as WorkloadResult;

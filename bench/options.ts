@@ -11,6 +11,8 @@ export interface BenchOptions {
   /** Parts of names; none means all. */
   readonly only: readonly string[];
   readonly rounds: number;
+  /** Of a round with too much steal time, at most. */
+  readonly repeats: number;
   readonly dir: string;
   readonly sustainedBytes: number;
   readonly ballastBytes: number;
@@ -25,6 +27,7 @@ Compares millrace with a baseline measured in the same run: the cost of a copy a
 
   --quick           smoke test with tiny sizes, under a minute; its figures are meaningless
   --rounds <n>      rounds of each workload (default 7, quick 2)
+  --repeats <n>     repeat a round with over 5% steal time at most this often (default 2, quick 0)
   --only <names>    run workloads whose name contains one of these comma-separated names; see --list
   --size <size>     user bytes of the sustained workload (default 8GB, quick 256MB)
   --ballast <size>  fill up to this much free memory before each workload, so that neither side pays for
@@ -38,6 +41,7 @@ Compares millrace with a baseline measured in the same run: the cost of a copy a
 
 const ROUNDS_DEFAULT = 7;
 const ROUNDS_QUICK = 2;
+const REPEATS_DEFAULT = 2;
 const SUSTAINED_DEFAULT = 8e9;
 const SUSTAINED_QUICK = 256 * MIB;
 export const BALLAST_DEFAULT: number = 64 * GIB;
@@ -51,6 +55,7 @@ export function parseBenchOptions(args: readonly string[]): BenchOptions {
     options: {
       quick: { type: 'boolean', default: false },
       rounds: { type: 'string' },
+      repeats: { type: 'string' },
       only: { type: 'string', multiple: true, default: [] },
       size: { type: 'string' },
       ballast: { type: 'string' },
@@ -67,6 +72,7 @@ export function parseBenchOptions(args: readonly string[]): BenchOptions {
     json: values.json,
     only: values.only.flatMap((names) => names.split(',')).filter((name) => name !== ''),
     rounds: values.rounds === undefined ? (quick ? ROUNDS_QUICK : ROUNDS_DEFAULT) : parseCount('rounds', values.rounds),
+    repeats: parseRepeats(values.repeats, quick),
     dir: workingDirectory(values.dir),
     sustainedBytes: parseSize('size', values.size, quick ? SUSTAINED_QUICK : SUSTAINED_DEFAULT),
     ballastBytes: parseSize('ballast', values.ballast, quick ? 0 : BALLAST_DEFAULT),
@@ -80,6 +86,12 @@ export function parseCount(name: string, text: string): number {
   const count = Number(text);
   if (Number.isSafeInteger(count) && count > 0) return count;
   throw new Error(`--${name} must be a positive integer, got ${JSON.stringify(text)}`);
+}
+
+export function parseRepeats(text: string | undefined, quick: boolean): number {
+  if (text === undefined) return quick ? 0 : REPEATS_DEFAULT;
+  if (/^\d+$/.test(text)) return Number(text);
+  throw new Error(`--repeats must be a non-negative integer, got ${JSON.stringify(text)}`);
 }
 
 export function parseSize(name: string, text: string | undefined, fallback: number): number {

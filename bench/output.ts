@@ -3,11 +3,12 @@ import { table } from '../src/cli/text.ts';
 import { machineText } from '../src/cli/machine.ts';
 import { FIGURE_HEADING, figureCells } from './figure-cells.ts';
 import { type Results, verdictOf, type WorkloadResult } from './results.ts';
+import { stealText } from './steal.ts';
 
 const HEADING = ['workload', ...FIGURE_HEADING];
 
 export function resultsText(results: Results): string {
-  const { workloads, quick, machine } = results;
+  const { workloads, quick, machine, engine, command, steal } = results;
   const figures = workloads.flatMap(({ figures: all }) => all);
   const verdicts = figures.map(verdictOf).filter((verdict) => verdict !== 'no target');
   const missed = verdicts.filter((verdict) => verdict === 'missed').length;
@@ -18,6 +19,9 @@ export function resultsText(results: Results): string {
     'Median and range over the rounds; ratios are millrace to baseline, computed per round.',
     `${verdicts.length - missed} of ${verdicts.length} targets met, ${missed} missed.`,
     ...failures.map(({ name, failure }) => `${name} failed: ${failure ?? ''}`),
+    ...(engine === undefined ? [] : [`Engine: ${engine}`]),
+    `Command: ${command}`,
+    stealText(steal),
     ...(quick ? ['This was a quick run: it is only a smoke test, and its figures are meaningless.'] : []),
     '',
   ].join('\n');

@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { Machine } from '../src/cli/machine.ts';
 import { type Spread, spreadOf } from './statistics.ts';
+import type { Steal, StealSummary } from './steal.ts';
 import type { Figure, Series, Subject, Target } from './workload.ts';
 
 export const RESULTS_VERSION = 1;
@@ -19,6 +20,8 @@ export interface WorkloadResult {
   readonly floor: string;
   readonly figures: readonly FigureResult[];
   readonly series?: Series;
+  /** One for each round. */
+  readonly steal?: readonly Steal[];
   /** Why there are no figures. */
   readonly failure?: string;
   readonly seconds: number;
@@ -31,6 +34,9 @@ export interface Results {
   readonly command: string;
   readonly quick: boolean;
   readonly machine: Machine;
+  /** The version of millrace. */
+  readonly engine?: string;
+  readonly steal?: StealSummary;
   readonly workloads: readonly WorkloadResult[];
 }
 

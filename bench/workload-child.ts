@@ -8,10 +8,11 @@ import { WORKLOADS } from './workloads.ts';
 export interface WorkloadJob extends Setting {
   readonly name: string;
   readonly rounds: number;
+  readonly repeats: number;
 }
 
 const job = jobOf<WorkloadJob>();
 const workload = WORKLOADS.find(({ name }) => name === job.name);
 if (workload === undefined) throw new Error(`unknown workload ${job.name}`);
 await loadChecksum();
-await answer(await measure(workload, job, job.rounds));
+await answer(await measure(workload, job, job.rounds, job.repeats));

@@ -48,6 +48,7 @@ const BUDGETS: readonly Budget[] = [
     ...(p99 === undefined ? [] : [{ workload, figure: 'ack p99', bound: 'at most', limit: p99 } as const]),
   ]),
   { workload: 'ingest-1k-1', figure: 'processor time a million records', bound: 'at most', limit: 2 },
+  { workload: 'open-loop', figure: 'ack p99', bound: 'at most', limit: 1 },
   { workload: 'conditional-10000', figure: 'rate', rival: 'better-sqlite3', bound: 'at least', limit: 2 },
   { workload: 'read-1k', figure: 'scan', bound: 'at least', limit: 3 },
   { workload: 'read-1k', figure: 'get p50', rival: 'lmdb', bound: 'at most', limit: 6 },

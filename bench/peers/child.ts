@@ -6,6 +6,7 @@ import { type Corpus, poolOf } from './corpora.ts';
 import { diskBytes } from './disk.ts';
 import { Producer } from './ingest.ts';
 import { messagePool, type Shape } from './messages.ts';
+import { OpenLoop } from './open-loop.ts';
 import type { Peer, PeerLog, PeerOptions, PeerWriter } from './peer.ts';
 import { processorSeconds } from './processor.ts';
 import { getMany, getOneByOne, scanAll } from './reading.ts';
@@ -13,7 +14,7 @@ import type { RunLength } from './run-length.ts';
 
 export interface PeerJob {
   readonly peer: string;
-  readonly step: 'ingest' | 'load' | 'load and die' | 'read' | 'reopen';
+  readonly step: 'ingest' | 'open loop' | 'load' | 'load and die' | 'read' | 'reopen';
   readonly dir: string;
   readonly against: string | undefined;
   readonly corpus: Corpus;
@@ -29,6 +30,8 @@ export interface PeerJob {
   /** Of a judged ingest, in place of both, or of a judged scan. */
   readonly timed: RunLength | undefined;
   readonly reads: number;
+  /** Records a second, of an open loop. */
+  readonly rate?: number | undefined;
 }
 
 /** What a step answers: values by figure. */
@@ -45,7 +48,7 @@ await peer.load?.();
 await answer(await stepOf(job.step)(peer, job));
 
 function stepOf(step: PeerJob['step']): (peer: Peer, job: PeerJob) => Promise<PeerValues> {
-  return { ingest, load, 'load and die': loadAndDie, read, reopen }[step];
+  return { ingest, 'open loop': openLoop, load, 'load and die': loadAndDie, read, reopen }[step];
 }
 
 function ingest({ open, openText, groups }: Peer, job: PeerJob): Promise<PeerValues> {
@@ -82,6 +85,17 @@ async function ingestPool<Value>(
     records,
     duration: seconds,
   });
+}
+
+async function openLoop({ open }: Peer, job: PeerJob): Promise<PeerValues> {
+  const offered = job.rate!;
+  const length = job.timed?.enough?.seconds ?? job.seconds;
+  const producer = new OpenLoop(poolOf(job.corpus, job.recordBytes));
+  const log = await open({ ...job, ...producer.answers });
+  await producer.run(log, offered, length * WARM_UP_SHARE);
+  const { records, seconds, p50, p99 } = await producer.run(log, offered, length);
+  await log.close();
+  return { offered, achieved: records / seconds, 'ack p50': p50, 'ack p99': p99, records };
 }
 
 async function load(peer: Peer, job: PeerJob): Promise<PeerValues> {

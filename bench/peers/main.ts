@@ -3,7 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { machineFacts, requireDisk } from '../../src/cli/machine.ts';
 import { makeDirectory } from '../options.ts';
+import { commandOf, millraceVersion } from '../provenance.ts';
 import { writeResults } from '../results.ts';
+import { summariseSteal } from '../steal.ts';
 import { allPeers } from './adapters.ts';
 import { chosen, parsePeerOptions, PEER_HELP, type PeerBenchOptions } from './options.ts';
 import { peerResultsText } from './output.ts';
@@ -12,7 +14,7 @@ import { AGAINST, type Peer } from './peer.ts';
 import { type AbsentPeer, PEER_RESULTS_VERSION, type PeerDescription, type PeerResults } from './results.ts';
 import { runRounds } from './rounds.ts';
 import { absenceOf, programVersion } from './servers/program.ts';
-import { ingestSeconds, JUDGED_WORKLOADS, lengthText, PEER_WORKLOADS, takesPart } from './workloads.ts';
+import { ingestSeconds, lengthText, takesPart, workloadsFor } from './workloads.ts';
 
 const EXIT_USAGE = 2;
 
@@ -26,8 +28,7 @@ try {
 }
 
 async function comparePeers(options: PeerBenchOptions, signal: AbortSignal): Promise<void> {
-  const offered = PEER_WORKLOADS.filter(({ name }) => !options.judged || JUDGED_WORKLOADS.has(name));
-  const workloads = chosen(offered, options.only);
+  const workloads = workloadsFor(options);
   const all = allPeers(options.against);
   const named = chosen(all, options.peers);
   const asked = all
@@ -44,15 +45,20 @@ async function comparePeers(options: PeerBenchOptions, signal: AbortSignal): Pro
   const dir = mkdtempSync(join(makeDirectory(options.dir), 'millrace-peers-'));
   try {
     requireDisk(dir);
-    const descriptions = peers.map(describe);
+    const descriptions = peers.map((peer) => describe(peer, options));
     const rows = await runRounds(options, peers, workloads, dir, signal);
     const results: PeerResults = {
       version: PEER_RESULTS_VERSION,
       kind: 'peers',
       startedAt: started.toISOString(),
-      command: ['npm run bench:peers --', ...process.argv.slice(2)].join(' '),
+      command: commandOf('bench:peers', process.argv.slice(2)),
       quick: options.quick,
       machine: machineFacts(dir),
+      steal: summariseSteal(
+        [...rows].flatMap(([workload, its]) =>
+          its.map(({ peer, steal }) => ({ name: `${workload} (${peer})`, steal })),
+        ),
+      ),
       seconds: ingestSeconds(options),
       lengths: lengthText(options),
       minutes: (Date.now() - started.getTime()) / 60_000,
@@ -67,11 +73,14 @@ async function comparePeers(options: PeerBenchOptions, signal: AbortSignal): Pro
   }
 }
 
-function describe({ name, packages, program, guarantee, durable }: Peer): PeerDescription {
+function describe(
+  { name, packages, program, guarantee, durable }: Peer,
+  { against }: PeerBenchOptions,
+): PeerDescription {
   const versions = [
     ...packages.map((used) => `${used} ${installedVersion(used) ?? 'of an unknown version'}`),
     ...(program === undefined ? [] : [programVersion(program)]),
-    ...(name === AGAINST ? ['the checkout given to --against'] : []),
+    ...(name.startsWith('millrace') ? [millraceVersion(name === AGAINST ? against : undefined)] : []),
   ];
   return { name, versions: versions.join(', '), guarantee, durable };
 }

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { BALLAST_DEFAULT, parseCount, parseSize, workingDirectory } from '../options.ts';
+import { BALLAST_DEFAULT, parseCount, parseRepeats, parseSize, workingDirectory } from '../options.ts';
 import { entryIn } from './adapters/millrace.ts';
 
 export interface PeerBenchOptions {
@@ -13,6 +13,8 @@ export interface PeerBenchOptions {
   readonly peers: readonly string[];
   /** Of engines that acknowledge what is on disk; the others have one. */
   readonly rounds: number;
+  /** Of a run with too much steal time, at most. */
+  readonly repeats: number;
   /** Only the judged workloads. */
   readonly judged: boolean;
   /** The checkout of another millrace build. */
@@ -35,14 +37,17 @@ machine. Rounds are interleaved, and each run has its own process.
 
   --quick           smoke test with tiny sizes; its figures are meaningless
   --rounds <n>      rounds (default 3, quick 1); engines that acknowledge before syncing run only one
+  --repeats <n>     repeat an engine's round with over 5% steal time at most this often (default 2, quick 0)
   --judged          run only the judged workloads, each with the engines that can decide it, unless --peers is given
   --against <dir>   also run the millrace build in this checkout, and judge regressions against it
   --cap <n>         judged runs last at least 5 s and 1 GB or 5 million records; stop other engines after this many
                     seconds (default 10)
   --seconds <n>     time limit for every ingest, judged or not (default 1, quick 0.15, for those not judged);
                     loading data for reads takes up to four times as long
-  --minutes <n>     skip rounds that would probably end after this limit (default 25); the first always runs
-  --only <names>    run workloads whose name contains one of these comma-separated names
+  --minutes <n>     skip rounds that would probably end after this limit (default 25), and repeat none after it;
+                    the first round and the open loop always run
+  --only <names>    run workloads whose name contains one of these comma-separated names; open-loop also runs
+                    the ingest that sets its rate
   --peers <names>   run engines whose name contains one of these; the baseline is named floor
   --ballast <size>  fill up to this much free memory before each run (default 64GB, quick 0)
   --dir <path>      working directory, on a real disk (default .data in the current directory)
@@ -61,6 +66,7 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
     options: {
       quick: { type: 'boolean', default: false },
       rounds: { type: 'string' },
+      repeats: { type: 'string' },
       judged: { type: 'boolean', default: false },
       against: { type: 'string' },
       cap: { type: 'string' },
@@ -81,6 +87,7 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
     only: split(values.only),
     peers: split(values.peers),
     rounds: values.rounds === undefined ? (quick ? ROUNDS_QUICK : ROUNDS_DEFAULT) : parseCount('rounds', values.rounds),
+    repeats: parseRepeats(values.repeats, quick),
     judged: values.judged,
     against: parseCheckout(values.against),
     seconds: parsePositive('seconds', values.seconds),

@@ -3,6 +3,7 @@ import { table } from '../../src/cli/text.ts';
 import { machineText } from '../../src/cli/machine.ts';
 import { figureLabel, formatSpread, formatValue, peerLabel } from '../format.ts';
 import { spreadOf } from '../statistics.ts';
+import { stealText } from '../steal.ts';
 import { BUDGET_HEADING, budgetCells, judgeBudgets } from './budgets.ts';
 import { lengthsOf, type PeerDescription, type PeerResults, type PeerRow, type PeerWorkloadResult } from './results.ts';
 
@@ -20,6 +21,8 @@ export function peerResultsText(results: PeerResults): string {
     'Median and range over the rounds. * marks engines that acknowledge before syncing: one round, not compared.',
     lengthsOf(results),
     `${minutes.toFixed(1)} minutes in total.`,
+    `Command: ${results.command}`,
+    stealText(results.steal),
     ...(quick ? ['This was a quick run: it is only a smoke test, and its figures are meaningless.'] : []),
     '',
   ].join('\n');

@@ -1,6 +1,7 @@
 /** The JSON file of a comparison. */
 import { readFileSync } from 'node:fs';
 import type { Machine } from '../../src/cli/machine.ts';
+import type { Steal, StealSummary } from '../steal.ts';
 import type { Figure } from '../workload.ts';
 
 export const PEER_RESULTS_VERSION = 2;
@@ -25,6 +26,8 @@ export interface PeerRow {
   readonly peer: string;
   /** One sample a round, by figure. */
   readonly samples: Readonly<Record<string, readonly number[]>>;
+  /** One for each round. */
+  readonly steal?: readonly Steal[];
   /** Why rounds are missing. */
   readonly failure?: string;
 }
@@ -43,6 +46,7 @@ export interface PeerResults {
   readonly command: string;
   readonly quick: boolean;
   readonly machine: Machine;
+  readonly steal?: StealSummary;
   /** Of each ingest, at most, unless `lengths` says otherwise. */
   readonly seconds: number;
   /** How long the runs were, as sentences. */

@@ -5,12 +5,15 @@ import { Ballast } from '../ballast.ts';
 import { peerLabel } from '../format.ts';
 import { makeDirectory } from '../options.ts';
 import { runChild } from '../processes.ts';
+import { quietRound, type Steal } from '../steal.ts';
+import { isOwn } from './budgets.ts';
 import type { PeerJob, PeerValues } from './child.ts';
 import type { PeerBenchOptions } from './options.ts';
+import { paceOf } from './pace.ts';
 import type { Peer } from './peer.ts';
 import type { PeerRow } from './results.ts';
 import { endLeftServers } from './servers/server.ts';
-import { jobFor, type PeerWorkload, takesPart } from './workloads.ts';
+import { jobFor, PACED_BY, type PeerWorkload, takesPart } from './workloads.ts';
 
 const ENTRY = 'peers/child.js';
 const TIMEOUT = 3 * 60_000;
@@ -18,6 +21,7 @@ const TIMEOUT = 3 * 60_000;
 /** The samples of a peer in a workload, as they come in. */
 export interface GrowingRow extends PeerRow {
   readonly samples: Record<string, number[]>;
+  readonly steal: Steal[];
   failure?: string;
 }
 
@@ -25,6 +29,17 @@ interface Run {
   readonly workload: PeerWorkload;
   readonly peer: Peer;
   readonly row: GrowingRow;
+  /** Of an open loop. */
+  readonly rate?: number;
+}
+
+interface Context {
+  readonly options: PeerBenchOptions;
+  readonly dir: string;
+  readonly signal: AbortSignal;
+  readonly ballast: Ballast;
+  /** Minutes since the comparison began. */
+  readonly elapsed: () => number;
 }
 
 /** Rows by workload. An engine that acknowledges early has one round: it is beside the comparison, not in it. */
@@ -36,14 +51,29 @@ export async function runRounds(
   signal: AbortSignal,
 ): Promise<Map<string, GrowingRow[]>> {
   const rows = new Map<string, GrowingRow[]>(workloads.map(({ name }) => [name, []]));
-  const first = firstRound(options, peers, workloads, rows);
-  const others = first.filter(({ peer }) => peer.durable);
-  const ballast = new Ballast(dir, options.ballastBytes);
   const begun = performance.now();
   const elapsed = (): number => (performance.now() - begun) / 60_000;
+  const context = { options, dir: join(dir, 'run'), signal, ballast: new Ballast(dir, options.ballastBytes), elapsed };
+  const paced = workloads.filter(({ kind }) => kind === 'open loop');
+  const unpaced = workloads.filter((workload) => !paced.includes(workload));
+  await takeRounds(firstRound(options, peers, unpaced, rows), options.minutes, context);
+  const pace = paceOf(rows.get(PACED_BY) ?? [], peers);
+  if (pace !== undefined) {
+    const compared = peers.filter(({ name }) => isOwn(name) || name === pace.peer);
+    const runs = firstRound(options, compared, paced, rows).map((run) => ({ ...run, rate: pace.rate }));
+    await takeRounds(runs, Infinity, context);
+  } else if (paced.length > 0) {
+    process.stderr.write(`skipping the open loop: no other durable engine has a rate in ${PACED_BY}\n`);
+  }
+  return rows;
+}
+
+async function takeRounds(first: readonly Run[], minutes: number, context: Context): Promise<void> {
+  const { options, signal, ballast, elapsed } = context;
+  const others = first.filter(({ peer }) => peer.durable);
   let next = 0;
   for (let round = 1; round <= options.rounds; round += 1) {
-    if (elapsed() + next > options.minutes) {
+    if (elapsed() + next > minutes) {
       process.stderr.write(`${round - 1} rounds took ${elapsed().toFixed(1)} min: another would exceed --minutes\n`);
       break;
     }
@@ -54,14 +84,12 @@ export async function runRounds(
       const place = `round ${round} of ${options.rounds}, run ${index + 1} of ${runs.length}`;
       process.stderr.write(`${runBegun.toFixed(1)} min: ${place}: ${run.workload.name}, ${peerLabel(run.peer.name)}\n`);
       await ballast.fill();
-      await runOnce(run, makeDirectory(join(dir, 'run')), options, signal);
-      rmSync(join(dir, 'run'), { recursive: true, force: true });
+      await takeSample(run, context);
       signal.throwIfAborted();
-      // What the next round will take.
-      if (run.peer.durable) next += elapsed() - runBegun;
+      // What the next round will take, if it repeats nothing.
+      if (run.peer.durable) next += (elapsed() - runBegun) / (1 + (run.row.steal.at(-1)?.repeats ?? 0));
     }
   }
-  return rows;
 }
 
 /** Makes the rows as well. */
@@ -75,7 +103,7 @@ function firstRound(
     peers
       .filter((peer) => takesPart(peer, workload, options))
       .map((peer): Run => {
-        const row: GrowingRow = { peer: peer.name, samples: {} };
+        const row: GrowingRow = { peer: peer.name, samples: {}, steal: [] };
         rows.get(workload.name)!.push(row);
         return { workload, peer, row };
       }),
@@ -83,16 +111,27 @@ function firstRound(
 }
 
 /** A peer that fails says so and costs the others nothing. */
-async function runOnce(run: Run, dir: string, options: PeerBenchOptions, signal: AbortSignal): Promise<void> {
-  const { row, workload, peer } = run;
+async function takeSample(run: Run, context: Context): Promise<void> {
+  const { row } = run;
+  const { options, elapsed } = context;
+  const repeats = elapsed() < options.minutes ? options.repeats : 0;
   try {
-    const values = await valuesOf(workload, jobFor(peer, workload, dir, options), signal);
+    const { value: values, steal } = await quietRound(() => runOnce(run, context), repeats);
+    row.steal.push(steal);
+    if (steal.repeats > 0) process.stderr.write(`  repeats for steal time: ${steal.repeats}\n`);
     for (const [figure, value] of Object.entries(values)) (row.samples[figure] ??= []).push(value);
   } catch (error) {
     row.failure = error instanceof Error ? error.message : String(error);
     process.stderr.write(`  failed: ${row.failure}\n`);
+  }
+}
+
+async function runOnce({ workload, peer, rate }: Run, { options, dir, signal }: Context): Promise<PeerValues> {
+  try {
+    return await valuesOf(workload, { ...jobFor(peer, workload, makeDirectory(dir), options), rate }, signal);
   } finally {
     endLeftServers(dir);
+    rmSync(dir, { recursive: true, force: true });
   }
 }
 
@@ -104,7 +143,8 @@ async function valuesOf({ kind }: PeerWorkload, job: Omit<PeerJob, 'step'>, sign
   };
   switch (kind) {
     case 'ingest':
-      return step('ingest');
+    case 'open loop':
+      return step(kind);
     case 'read': {
       const loaded = await step('load');
       return { ...(await step('read', loaded)), ...loaded };

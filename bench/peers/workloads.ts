@@ -5,11 +5,11 @@ import { isOwn } from './budgets.ts';
 import type { PeerJob } from './child.ts';
 import { type Corpus, REAL_RECORD_BYTES } from './corpora.ts';
 import type { Shape } from './messages.ts';
-import type { PeerBenchOptions } from './options.ts';
+import { chosen, type PeerBenchOptions } from './options.ts';
 import { AGAINST, type Peer } from './peer.ts';
 import type { RunLength } from './run-length.ts';
 
-export type PeerWorkloadKind = 'ingest' | 'read' | 'reopen';
+export type PeerWorkloadKind = 'ingest' | 'open loop' | 'read' | 'reopen';
 
 export interface PeerWorkload {
   readonly name: string;
@@ -38,6 +38,13 @@ const INGEST_FIGURES: readonly Figure[] = [
   { name: 'peak memory', unit: 'bytes', better: 'lower' },
   RECORDS,
   { name: 'duration', unit: 'seconds', better: 'lower' },
+];
+const OPEN_LOOP_FIGURES: readonly Figure[] = [
+  { name: 'offered', unit: 'records/s', better: 'higher' },
+  { name: 'achieved', unit: 'records/s', better: 'higher' },
+  { name: 'ack p50', unit: 'ms', better: 'lower' },
+  { name: 'ack p99', unit: 'ms', better: 'lower' },
+  RECORDS,
 ];
 const READ_FIGURES: readonly Figure[] = [
   { name: 'scan', unit: 'records/s', better: 'higher' },
@@ -87,6 +94,9 @@ const TEXTS = [
   { name: 'text-10000', shape: 'alone', streams: 10_000, how: 'to 10,000 streams round-robin' },
 ] as const;
 
+/** The workload whose fastest peer sets the rate of the open loop. */
+export const PACED_BY = 'ingest-1k-4096';
+
 const RIVALS = ['lmdb', 'better-sqlite3'];
 /** The judged workloads, and the engines that `--judged` runs beside millrace: those that can decide a verdict. */
 export const JUDGED_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map([
@@ -100,6 +110,7 @@ export const JUDGED_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map(
   ['ingest-1k-1', [...RIVALS, AGAINST]],
   ['streams-1000', RIVALS],
   ['conditional-10000', ['better-sqlite3']],
+  ['open-loop', RIVALS],
   ['read-1k', RIVALS],
   ['reopen', [AGAINST]],
 ]);
@@ -162,6 +173,14 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
     streams: 10_000,
     conditional: true,
   },
+  {
+    ...WIDE_INGEST,
+    name: 'open-loop',
+    what: `1 KiB JSON records at half the best peer's rate in ${PACED_BY}; latency counts from the scheduled time`,
+    kind: 'open loop',
+    recordBytes: KIB,
+    figures: OPEN_LOOP_FIGURES,
+  },
   ...SIZES.slice(0, 2).map(({ label, text, bytes }): PeerWorkload => ({
     name: `read-${label}`,
     what: `${text} records in one stream, in the page cache: a sequential scan and random gets`,
@@ -183,6 +202,14 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
     figures: REOPEN_FIGURES,
   },
 ];
+
+/** Those asked for, and the one that an open loop among them needs. */
+export function workloadsFor({ judged, only }: PeerBenchOptions): PeerWorkload[] {
+  const offered = PEER_WORKLOADS.filter(({ name }) => !judged || JUDGED_WORKLOADS.has(name));
+  const asked = chosen(offered, only);
+  const paced = asked.some(({ kind }) => kind === 'open loop');
+  return offered.filter((workload) => asked.includes(workload) || (paced && workload.name === PACED_BY));
+}
 
 /** Whether a peer can do it at all, and is wanted: `--peers` overrides the choice that `--judged` makes. */
 export function takesPart(peer: Peer, workload: PeerWorkload, options: PeerBenchOptions): boolean {
@@ -214,7 +241,7 @@ export function jobFor(
     streams,
     conditional,
     records: Math.floor((bytes * share) / recordBytes),
-    seconds: ingestSeconds(options) * (kind === 'ingest' ? 1 : LOAD_SHARE),
+    seconds: ingestSeconds(options) * (kind === 'ingest' || kind === 'open loop' ? 1 : LOAD_SHARE),
     timed: judgedLength(peer, workload, options),
     reads: Math.floor(READS * share),
   };

@@ -5,6 +5,7 @@ import { figureLabel, formatValue } from '../format.ts';
 import { BUDGET_HEADING, budgetCells, judgeBudgets, type JudgedBudget } from '../peers/budgets.ts';
 import { lengthsOf, type PeerResults } from '../peers/results.ts';
 import { type Results, verdictOf } from '../results.ts';
+import { isNoisy, stealText } from '../steal.ts';
 
 type Run = Results | PeerResults;
 
@@ -17,6 +18,9 @@ export function summarySection(bench: Results | undefined, peers: PeerResults | 
     quick
       ? '<p class="missed">This was a quick run: it is only a smoke test, and its figures are meaningless.</p>'
       : '',
+    ...[peers, bench]
+      .filter((run) => isNoisy(run?.steal))
+      .map((run) => `<p class="missed">${escape(stealText(run?.steal))}</p>`),
     ...(peers === undefined ? [] : budgetSection(peers)),
     ...(bench === undefined ? [] : [targetText(bench)]),
   ].join('\n');
@@ -50,7 +54,8 @@ function machineBlock(machine: Machine): string {
 
 function startText(run: Run): string {
   const duration = run.kind === 'peers' ? `, ${run.minutes.toFixed(0)} minutes. ${lengthsOf(run)}` : '';
-  return `${run.startedAt}${duration}`;
+  const engine = run.kind === 'bench' && run.engine !== undefined ? `, ${run.engine}` : '';
+  return `${run.startedAt}${engine}${duration}\n# ${stealText(run.steal)}`;
 }
 
 function budgetSection(peers: PeerResults): string[] {

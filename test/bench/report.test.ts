@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
+import { resultsText } from '../../bench/output.ts';
+import { peerResultsText } from '../../bench/peers/output.ts';
 import { reportPage } from '../../bench/report/page.ts';
 import { PEER_RESULTS_VERSION, type PeerResults } from '../../bench/peers/results.ts';
 import { figure, resultsOf, targeted } from './fixture.ts';
@@ -67,6 +69,23 @@ suite('the report', () => {
     assert.match(page, /remote-server is not installed/);
     assert.match(page, /Targets against the best engine/);
     assert.match(page, />not measured</);
+  });
+
+  test('marks a noisy run and gives the command, as the text does', () => {
+    for (const noisy of [[], ['burst']]) {
+      const steal = { highest: 0.27, repeats: 2, noisy };
+      const bench = resultsOf([figure()], { steal });
+      for (const output of [
+        resultsText(bench),
+        peerResultsText({ ...peers, steal }),
+        reportPage({ bench, peers }),
+        reportPage({ bench: undefined, peers: { ...peers, steal } }),
+      ]) {
+        assert.equal(output.includes('NOISY RUN: steal time stayed above 5% in burst'), noisy.length > 0);
+        assert.match(output, /at most 27\.0%/);
+        assert.match(output, /npm run bench(:peers)? --/);
+      }
+    }
   });
 
   test('leads to its parts', () => {

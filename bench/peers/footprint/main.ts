@@ -1,16 +1,14 @@
 /** `npm run bench:footprint`: what a small store and a store with many streams cost. */
-import { existsSync, readFileSync } from 'node:fs';
 import { machineFacts, machineText, requireDisk } from '../../../src/cli/machine.ts';
 import { writeResults } from '../../results.ts';
 import { makeScratch } from '../../scratch.ts';
+import { processorTicks, stealBetween } from '../../steal.ts';
 import { ensurePackages, installedVersion } from '../packages.ts';
 import { footprintText } from './output.ts';
 import { FOOTPRINT_HELP, parsePlan, type Plan } from './plan.ts';
 import { runPhases } from './rounds.ts';
 
 const EXIT_USAGE = 2;
-/** The column of /proc/stat. Those behind it count time a second time. */
-const STEAL = 7;
 
 try {
   const plan = parsePlan(process.argv.slice(2));
@@ -31,8 +29,7 @@ async function measure({ phases, streams, quick, json, dir: parent }: Plan): Pro
   const elapsed = (): number => (Date.now() - started.getTime()) / 60_000;
   const before = processorTicks();
   const series = await runPhases(phases, dir, (line) => process.stderr.write(`${elapsed().toFixed(1)} min: ${line}\n`));
-  const ticks = processorTicks().map((value, column) => value - before[column]!);
-  const steal = ticks.length === 0 ? undefined : ticks[STEAL]! / ticks.reduce((sum, value) => sum + value);
+  const steal = stealBetween(before, processorTicks());
   const machine = machineFacts(dir);
   const versions = packages.map((name) => `${name} ${installedVersion(name) ?? 'of an unknown version'}`);
   const minutes = elapsed();
@@ -51,11 +48,4 @@ async function measure({ phases, streams, quick, json, dir: parent }: Plan): Pro
   const facts = { startedAt: started.toISOString(), command, quick, machine, versions, steal, minutes };
   if (json !== undefined) writeResults(json, { kind: 'footprint', ...facts, series });
   if (series.some(({ failure }) => failure !== undefined)) process.exitCode = 1;
-}
-
-/** Of all processors, by kind of work; empty where the system does not tell. */
-function processorTicks(): number[] {
-  if (!existsSync('/proc/stat')) return [];
-  const [, ...columns] = readFileSync('/proc/stat', 'utf8').split(/\s+/, STEAL + 2);
-  return columns.map(Number);
 }
