@@ -1,7 +1,7 @@
 /** Steal time: the share of CPU time that a virtual machine's host gave to others. It slows engines unequally. */
 import { existsSync, readFileSync } from 'node:fs';
 
-export const STEAL_MAX = 0.05;
+const STEAL_MAX = 0.05;
 /** The column of /proc/stat. Those behind it count time a second time. */
 const STEAL = 7;
 

@@ -38,7 +38,7 @@ const INGEST_RATIOS: Readonly<Record<string, { rate: number; p99?: number }>> = 
   'ingest-1k-4096': { rate: 5, p99: 0.5 },
   'ingest-random-4096': { rate: 3.2, p99: 0.5 },
   'streams-1000': { rate: 8.5, p99: 1 },
-  'ingest-100-4096': { rate: 6, p99: 1 },
+  'ingest-100-4096': { rate: 3.5, p99: 1 },
 };
 const NO_WORSE = { rival: AGAINST, bound: 'at most', limit: 1 } as const;
 
@@ -47,10 +47,12 @@ const BUDGETS: readonly Budget[] = [
     { workload, figure: 'rate', bound: 'at least', limit: rate },
     ...(p99 === undefined ? [] : [{ workload, figure: 'ack p99', bound: 'at most', limit: p99 } as const]),
   ]),
+  { workload: 'ingest-100-4096', figure: 'rate', rival: 'lmdb', bound: 'at least', limit: 6 },
   { workload: 'ingest-1k-1', figure: 'processor time a million records', bound: 'at most', limit: 2 },
   { workload: 'open-loop', figure: 'ack p99', bound: 'at most', limit: 1 },
   { workload: 'conditional-10000', figure: 'rate', rival: 'better-sqlite3', bound: 'at least', limit: 2 },
-  { workload: 'read-1k', figure: 'scan', bound: 'at least', limit: 3 },
+  { workload: 'read-1k', figure: 'scan', bound: 'at least', limit: 2.5 },
+  { workload: 'read-1k', figure: 'scan', rival: 'lmdb', bound: 'at least', limit: 3 },
   { workload: 'read-1k', figure: 'get p50', rival: 'lmdb', bound: 'at most', limit: 6 },
   { workload: 'ingest-1k-1', figure: 'ack p50', ...NO_WORSE },
   { workload: 'ingest-1k-4096', figure: 'peak memory', ...NO_WORSE },

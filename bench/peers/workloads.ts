@@ -98,20 +98,26 @@ const TEXTS = [
 export const PACED_BY = 'ingest-1k-4096';
 
 const RIVALS = ['lmdb', 'better-sqlite3'];
+/** With small records in one stream, and in scans, SQLite has about half of lmdb's rate. */
+const BESIDE_LOG = ['lmdb', 'async-append-only-log'];
 /** The judged workloads, and the engines that `--judged` runs beside millrace: those that can decide a verdict. */
 export const JUDGED_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map([
-  ...TEXTS.map(({ name }): [string, string[]] => [name, RIVALS]),
+  ['text-publisher', RIVALS],
+  ['text-headers', RIVALS],
+  ['text-key', ['lmdb']],
+  ['text-alone', ['lmdb']],
+  ['text-10000', RIVALS],
   ['ingest-1k-4096', [...RIVALS, AGAINST]],
   ['ingest-random-4096', RIVALS],
-  ['ingest-real-4096', RIVALS],
-  ['ingest-100-4096', RIVALS],
+  ['ingest-real-4096', BESIDE_LOG],
+  ['ingest-100-4096', BESIDE_LOG],
   ['ingest-1k-64', RIVALS],
   ['ingest-1k-8', RIVALS],
   ['ingest-1k-1', [...RIVALS, AGAINST]],
   ['streams-1000', RIVALS],
   ['conditional-10000', ['better-sqlite3']],
   ['open-loop', RIVALS],
-  ['read-1k', RIVALS],
+  ['read-1k', BESIDE_LOG],
   ['reopen', [AGAINST]],
 ]);
 

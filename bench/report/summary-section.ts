@@ -67,7 +67,7 @@ function budgetSection(peers: PeerResults): string[] {
     .filter(({ figure }) => figure === 'rate' || figure === 'scan')
     .flatMap((budget) => card(budget, whats.get(budget.workload) ?? budget.workload));
   return [
-    `<dl class="cards">${cards.join('')}</dl>`,
+    `<dl class="cards">${[...new Set(cards)].join('')}</dl>`,
     '<h2 id="budgets">Targets against the best engine with the same durability</h2>',
     `<p>${met} of ${budgets.length} met, based on medians. Only engines that sync before acknowledging`,
     'can count as the best. millrace is measured with one promise per record.</p>',

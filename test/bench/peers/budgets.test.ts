@@ -101,7 +101,7 @@ suite('budgets beside other engines', () => {
       { workloads: PEER_WORKLOADS.map(({ name, what, figures }) => ({ name, what, figures, rows: [] })) },
     );
     const judged = judgeBudgets(everything);
-    assert.equal(judged.length, 28);
+    assert.equal(judged.length, 30);
     for (const budget of judged) assert.equal(budgetCells(budget)[1], 'not measured');
     for (const { workload, rival = 'lmdb' } of judged) assert.ok(JUDGED_WORKLOADS.get(workload)?.includes(rival));
   });
