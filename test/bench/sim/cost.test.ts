@@ -36,7 +36,7 @@ function readsOf(inputs: number, runs: number, byteLength: number): number {
   const layout = { outputs: [{ generation: 1, runs: Array.from({ length: runs }, (_, index) => runAt(index)) }] };
   const bytes = 128 + runs * byteLength;
   return rewriteRequests(
-    { ...layout, dropped: [] },
+    { ...layout, dropped: [], completeTo: 0 },
     keys.map((key) => ({ key, bytes })),
     64 * MIB,
   ).reads.gets;
