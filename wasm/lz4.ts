@@ -17,11 +17,18 @@ const TO_THE_END = 0xffff_ffff;
 
 let kernel: ChunkKernel | undefined;
 let unsupported = false;
+/** The kernel's memory and its first free byte, kept here because WebAssembly's getters are slow. */
+let buffer = new ArrayBuffer(0);
+let words = new Uint32Array(buffer);
+let input = 0;
 
 /** The kernel, with room for an input and an output; `undefined` where it cannot run. */
 function acquire(bytes: number): { kernel: ChunkKernel; input: number } | undefined {
   if (unsupported) return undefined;
-  if (kernel !== undefined && kernel.memory.buffer.byteLength > MEMORY_BYTES_KEPT) kernel = undefined;
+  if (words.byteLength > MEMORY_BYTES_KEPT) kernel = undefined;
+  if (kernel !== undefined && input + bytes <= words.byteLength) return { kernel, input };
+  // Empty until the end, in case starting or growing fails.
+  words = new Uint32Array((buffer = new ArrayBuffer(0)));
   try {
     kernel ??= startChunkKernel();
   } catch (error) {
@@ -30,9 +37,10 @@ function acquire(bytes: number): { kernel: ChunkKernel; input: number } | undefi
     unsupported = true;
     return undefined;
   }
-  const input = aligned(kernel.__heap_base.value);
+  input = aligned(kernel.__heap_base.value);
   const missing = input + bytes - kernel.memory.buffer.byteLength;
   if (missing > 0) kernel.memory.grow(Math.ceil(missing / MEMORY_PAGE_BYTES));
+  words = new Uint32Array((buffer = kernel.memory.buffer));
   return { kernel, input };
 }
 
@@ -51,8 +59,8 @@ export function compressLz4Block(bytes: Uint8Array): Uint8Array {
   if (acquired === undefined) return compressWithPackage(bytes);
   const { kernel, input } = acquired;
   const output = aligned(input + length + KERNEL_SLACK_BYTES);
-  new Uint8Array(kernel.memory.buffer).set(bytes, input);
-  return new Uint8Array(kernel.memory.buffer, output, kernel.compress(input, length, output));
+  new Uint8Array(buffer).set(bytes, input);
+  return new Uint8Array(buffer, output, kernel.compress(input, length, output));
 }
 
 /**
@@ -65,9 +73,9 @@ export function decompressLz4Block(block: Uint8Array, rawBytes: number): Uint8Ar
   if (acquired === undefined) return decompressWithPackage(block, rawBytes);
   const { kernel, input } = acquired;
   const output = aligned(input + length + KERNEL_SLACK_BYTES);
-  new Uint8Array(kernel.memory.buffer).set(block, input);
+  new Uint8Array(buffer).set(block, input);
   const restored = kernel.decompress(input, length, output, rawBytes);
-  return restored === rawBytes ? new Uint8Array(kernel.memory.buffer, output, rawBytes) : undefined;
+  return restored === rawBytes ? new Uint8Array(buffer, output, rawBytes) : undefined;
 }
 
 /**
@@ -76,7 +84,7 @@ export function decompressLz4Block(block: Uint8Array, rawBytes: number): Uint8Ar
  */
 export function kernelInput(bytes: number): Uint8Array | undefined {
   const acquired = acquire(bytes);
-  return acquired && new Uint8Array(acquired.kernel.memory.buffer, acquired.input, bytes);
+  return acquired && new Uint8Array(buffer, acquired.input, bytes);
 }
 
 /** XXH64 of a part of `kernelInput`; `undefined` for bytes that lie elsewhere. */
@@ -86,7 +94,7 @@ export function xxh64InKernel(bytes: Uint8Array): bigint | undefined {
 }
 
 function isInKernel(bytes: Uint8Array): boolean {
-  return bytes.buffer === kernel?.memory.buffer;
+  return bytes.buffer === buffer;
 }
 
 /** Bytes that are restored from the front, as far as they are asked for. */
@@ -114,9 +122,8 @@ export function decompressLz4Partly(block: Uint8Array, rawBytes: number): Partia
   const input = placed ?? acquired.input;
   const output = aligned(input + length + KERNEL_SLACK_BYTES);
   const progress = aligned(output + rawBytes + KERNEL_SLACK_BYTES);
-  const { buffer } = kernel.memory;
-  const memory = new Uint8Array(buffer).fill(0, progress, progress + PROGRESS_BYTES);
-  if (placed === undefined) memory.set(block, input);
+  words[progress / 4] = words[progress / 4 + 1] = 0;
+  if (placed === undefined) new Uint8Array(buffer).set(block, input);
   return {
     bytes: new Uint8Array(buffer, output, rawBytes),
     restore(wanted) {
