@@ -63,7 +63,7 @@ export class SegmentAccess {
   readonly #readMemory = new SpareMemory();
   /** Of point reads. */
   readonly #chunkMemory = new SpareMemory();
-  readonly #readers = lru<string, Promise<SegmentReader>>(READERS_MAX);
+  readonly #readers = lru<string, SegmentReader | Promise<SegmentReader>>(READERS_MAX);
   readonly #cache: BatchCache<number>;
   /** Chunks are named by numbers, which are looked up faster than strings: that of each object's first chunk. */
   readonly #firstNames = lru<string, number>(NAMED_OBJECTS_MAX);
@@ -128,7 +128,8 @@ export class SegmentAccess {
 
   /** The record at `offset`; `undefined` when the run holds none there. */
   async find(run: FoundRun, offset: number): Promise<StreamRecord | undefined> {
-    const reader = await this.#reader(run.objectKey);
+    const opened = this.#reader(run.objectKey);
+    const reader = opened instanceof SegmentReader ? opened : await opened;
     const entry = reader.footer.findRunAt(run.byteOffset);
     if (entry === undefined) throw missingRun(run);
     const index = reader.footer.chunkForOffset(entry, entry.relative ? offset - run.firstOffset : offset);
@@ -136,29 +137,12 @@ export class SegmentAccess {
     const name = this.#firstNameOf(reader) + index;
     const cached = this.#cache.get(name) ?? this.#loading.get(name);
     if (cached !== undefined) return copyRecord(await cached, offset);
-    if (!this.#cache.wasAskedFor(name)) return this.#findAlone(name, reader, index, run, offset);
-    const loading = this.#load(name, reader, index, run);
-    this.#loading.set(name, loading);
-    return copyRecord(await loading, offset);
-  }
-
-  #firstNameOf({ objectKey, footer }: SegmentReader): number {
-    let first = this.#firstNames.get(objectKey);
-    if (first === undefined) {
-      this.#firstNames.set(objectKey, (first = this.#nextName));
-      this.#nextName += footer.chunks;
+    if (this.#cache.wasAskedFor(name)) {
+      const loading = this.#load(name, reader, index, run);
+      this.#loading.set(name, loading);
+      return copyRecord(await loading, offset);
     }
-    return first;
-  }
-
-  /** Out of a chunk that is not kept: its memory is used again, and the one record is copied. */
-  async #findAlone(
-    name: number,
-    reader: SegmentReader,
-    index: number,
-    run: FoundRun,
-    offset: number,
-  ): Promise<StreamRecord | undefined> {
+    // The chunk is not kept: its memory is used again, and the one record is copied.
     try {
       // Nothing is awaited between such a read and the copy of its record, so reads share one memory.
       const now = reader.chunkNow(index, run.firstOffset);
@@ -172,6 +156,15 @@ export class SegmentAccess {
       this.#cache.failed(name);
       throw error;
     }
+  }
+
+  #firstNameOf({ objectKey, footer }: SegmentReader): number {
+    let first = this.#firstNames.get(objectKey);
+    if (first === undefined) {
+      this.#firstNames.set(objectKey, (first = this.#nextName));
+      this.#nextName += footer.chunks;
+    }
+    return first;
   }
 
   async #load(name: number, reader: SegmentReader, index: number, run: FoundRun): Promise<RecordBatch> {
@@ -248,12 +241,15 @@ export class SegmentAccess {
     };
   }
 
-  #reader(objectKey: string): Promise<SegmentReader> {
+  #reader(objectKey: string): SegmentReader | Promise<SegmentReader> {
     const open = this.#readers.get(objectKey);
     if (open !== undefined) return open;
     const opening = this.#open(objectKey);
     this.#readers.set(objectKey, opening);
-    opening.catch(() => this.#readers.delete(objectKey));
+    opening.then(
+      (reader) => this.#readers.set(objectKey, reader),
+      () => this.#readers.delete(objectKey),
+    );
     return opening;
   }
 
@@ -279,7 +275,7 @@ export function batchOf(chunk: StoredChunk, from: number, to: number, memory?: B
 
 function originOf({ objectKey, position, header }: StoredChunk): BatchOrigin {
   const endOffset = header.firstOffset + header.offsetSpan;
-  return { name: `${objectKey}@${position}`, baseOffset: header.frameBase, endOffset };
+  return { name: objectKey, position, baseOffset: header.frameBase, endOffset };
 }
 
 function missingRun(run: FoundRun): MillraceError {

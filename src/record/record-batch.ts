@@ -36,6 +36,8 @@ export interface StreamRecord {
 /** Where a batch's frames come from, for errors. */
 export interface BatchOrigin {
   readonly name: string;
+  /** @internal Of their chunk, in the object that `name` names. */
+  readonly position?: number;
   /** Added to every offset: frames of objects whose offsets the coordinator assigned start at 0. */
   readonly baseOffset: number;
   /** One past the last offset that they cover, where that is more than their records do: they may end in a gap. */
@@ -310,9 +312,11 @@ class RecordDecoder {
 }
 
 /** Errors about frames, for `walkFrames` and `walkRecords`. */
-export function segmentFramesCorrupt({ name }: BatchOrigin): (problem: string, at: number) => MillraceError {
-  return (problem, at) =>
-    new MillraceError('ERR_MILLRACE_SEGMENT_CORRUPT', `${name}: ${problem} at byte ${at} of its frames`, {
+export function segmentFramesCorrupt(origin: BatchOrigin): (problem: string, at: number) => MillraceError {
+  return (problem, at) => {
+    const name = origin.position === undefined ? origin.name : `${origin.name}@${origin.position}`;
+    return new MillraceError('ERR_MILLRACE_SEGMENT_CORRUPT', `${name}: ${problem} at byte ${at} of its frames`, {
       details: { file: name, position: at },
     });
+  };
 }

@@ -31,13 +31,18 @@ export function findRecord(
       return true;
     }
     if (delta < 0 || header.kind !== FRAME_KIND.records) return false;
-    reach?.(at + FRAME_HEADER_BYTES + header.extensionBytes + NEXT_HEADER_BYTES);
+    // One step is enough where records are of one size. Otherwise the walk asks for the rest.
+    const front = FRAME_HEADER_BYTES + header.extensionBytes;
+    const likelyEnd = at + front + Math.ceil(((header.frameBytes - front) * (delta + 1)) / header.offsetSpan);
+    reach?.(likelyEnd + NEXT_HEADER_BYTES);
     const visit = (place: RecordPlace): boolean => {
       if (place.delta < delta) return true;
       if (place.delta === delta) found = recordAt(bytes, view, place, offset, header.epoch);
       return false;
     };
-    walkRecords(view, at, header, corrupt, visit, reach && ((end) => reach(end + NEXT_HEADER_BYTES)));
+    walkRecords(view, at, header, corrupt, visit, (end) => {
+      if (end > likelyEnd) reach?.(end + NEXT_HEADER_BYTES);
+    });
     return false;
   });
   return found;

@@ -1,8 +1,18 @@
 /** Finds the record at one offset, in memory or in a segment. */
+import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
 import { findRecord } from '../record/record-find.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import type { StreamContext } from './context.ts';
+
+/** A store wraps its coordinator in several proxies, and looking a method up through them takes a microsecond. */
+const finders = new WeakMap<Coordinator, Coordinator['findRuns']>();
+
+function findRunsOf(coordinator: Coordinator): Coordinator['findRuns'] {
+  let findRuns = finders.get(coordinator);
+  if (findRuns === undefined) finders.set(coordinator, (findRuns = coordinator.findRuns.bind(coordinator)));
+  return findRuns;
+}
 
 /** `again` repeats the whole lookup. */
 export async function lookUpRecord(
@@ -19,11 +29,11 @@ export async function lookUpRecord(
     if (frames === undefined) return undefined;
     return findRecord(frames, { name: `the memtable of ${name}`, baseOffset: 0 }, offset);
   }
-  const found = await coordinator.findRuns(streamId, offset, { maxRuns: 1, maxBytes: 1 });
+  const found = await findRunsOf(coordinator)(streamId, offset, { maxRuns: 1, maxBytes: 1 });
   if (offset < found.firstOffset) return undefined;
   const [run] = found.runs;
   // A flush between the two lookups moves a record from where it was looked for first to where it was looked for last.
   if (run === undefined) return offset < tail.durableNextOffset(streamId, found) ? again() : undefined;
   if (offset >= Math.min(run.endOffset, unflushed.voidFrom(streamId, found.epoch))) return undefined;
-  return segments.find(run, offset);
+  return await segments.find(run, offset);
 }
