@@ -4,7 +4,7 @@ import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { ABSENT, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND, paddedRecord } from './frame-format.ts';
 import { RecordCursor } from './record-cursor.ts';
-import { allocateFields, type BatchMemory, type RecordIndex } from './record-index.ts';
+import { type BatchMemory, type RecordIndex, takeRows } from './record-index.ts';
 import { type FrameHeader, recordHeaderBytes, walkFrames } from './frame-reader.ts';
 import {
   headerCount,
@@ -77,7 +77,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
   static decode(bytes: Uint8Array, origin: BatchOrigin, from: number, to: number, memory?: BatchMemory): RecordBatch {
     const decoder = new RecordDecoder(bytes, origin, from, to, memory);
     const nextOffset = Math.max(decoder.nextOffset, origin.endOffset ?? 0);
-    return new RecordBatch(decoder.index, 0, decoder.count, Math.min(nextOffset, to));
+    return new RecordBatch(decoder.index, decoder.first, decoder.count, Math.min(nextOffset, to));
   }
 
   /** Offset of record 0, with `reverse` the highest; `nextOffset` when the batch is empty. */
@@ -226,6 +226,8 @@ function valueAt(records: RecordIndex, at: number): Buffer | null {
 /** Walks frames once and notes where the records in a range lie. */
 class RecordDecoder {
   readonly index: RecordIndex;
+  /** Row of the first record in the index. */
+  readonly first: number;
   count = 0;
   nextOffset: number;
   readonly #origin: BatchOrigin;
@@ -256,11 +258,13 @@ class RecordDecoder {
       if (!Number.isSafeInteger(end)) throw this.#corrupt('offset out of range', at);
       this.nextOffset = end;
     });
+    const rows = memory ? { fields: memory.fields(capacity), first: 0 } : takeRows(capacity, bytes.byteLength);
+    this.first = rows.first;
     this.index = {
       view,
       memory: bytes.buffer,
       start: bytes.byteOffset,
-      fields: memory?.fields(capacity) ?? allocateFields(capacity),
+      fields: rows.fields,
       hasHeaders: (flags & FRAME_FLAG.headers) !== 0,
     };
     for (const { header, at } of frames) {
@@ -300,14 +304,14 @@ class RecordDecoder {
   #addRecord(header: FrameHeader, position: number, headerBytes: number, delta: number): void {
     const offset = this.#origin.baseOffset + header.firstOffset + delta;
     if (offset < this.#from || offset >= this.#to) return;
-    const { count } = this;
+    const row = this.first + this.count;
     const { fields, view } = this.index;
-    fields.positions[count] = position;
-    fields.offsets[count] = offset;
-    fields.timestamps[count] = header.timestamp + view.getInt32(position + 8, true);
-    fields.epochs[count] = header.epoch;
-    fields.headerBytes[count] = headerBytes;
-    this.count = count + 1;
+    fields.positions[row] = position;
+    fields.offsets[row] = offset;
+    fields.timestamps[row] = header.timestamp + view.getInt32(position + 8, true);
+    fields.epochs[row] = header.epoch;
+    fields.headerBytes[row] = headerBytes;
+    this.count += 1;
   }
 }
 

@@ -1,7 +1,7 @@
 /** One record among frames: a point read needs no index of all the others, and keeps nothing of them alive. */
 import { segmentFramesCorrupt, type BatchOrigin, type RecordBatch, type StreamRecord } from './record-batch.ts';
 import { FRAME_BYTES_MIN, FRAME_HEADER_BYTES, FRAME_KIND } from './frame-format.ts';
-import { walkFrames } from './frame-reader.ts';
+import { type FrameHeader, walkFrames } from './frame-reader.ts';
 import { copyHeaders, headerCount, keyFieldBytes, NO_HEADERS, readHeaders } from './header-format.ts';
 import { type RecordPlace, walkRecords } from './record-walk.ts';
 
@@ -31,9 +31,7 @@ export function findRecord(
       return true;
     }
     if (delta < 0 || header.kind !== FRAME_KIND.records) return false;
-    // One step is enough where records are of one size. Otherwise the walk asks for the rest.
-    const front = FRAME_HEADER_BYTES + header.extensionBytes;
-    const likelyEnd = at + front + Math.ceil(((header.frameBytes - front) * (delta + 1)) / header.offsetSpan);
+    const likelyEnd = at + estimateEnd(header, delta);
     reach?.(likelyEnd + NEXT_HEADER_BYTES);
     const visit = (place: RecordPlace): boolean => {
       if (place.delta < delta) return true;
@@ -55,6 +53,12 @@ export function copyRecord(batch: RecordBatch, offset: number): StreamRecord | u
   const { timestamp, key, value, epoch } = found;
   const headers = copyHeaders(found.headers);
   return { offset, timestamp, key: key && Buffer.from(key), value: value && Buffer.from(value), headers, epoch };
+}
+
+/** Where a record ends in its frame if all are of one size. Gaps allow no estimate: that gives where records begin. */
+function estimateEnd({ frameBytes, extensionBytes, recordCount, offsetSpan }: FrameHeader, delta: number): number {
+  const front = FRAME_HEADER_BYTES + extensionBytes;
+  return recordCount < offsetSpan ? front : front + Math.ceil(((frameBytes - front) * (delta + 1)) / recordCount);
 }
 
 function recordAt(bytes: Uint8Array, view: DataView, place: RecordPlace, offset: number, epoch: number): StreamRecord {

@@ -9,7 +9,7 @@ export interface RecordIndex {
   readonly hasHeaders: boolean;
 }
 
-/** By number of the record. May be longer than the batch. */
+/** A row for each record. There may be rows of other batches before and after them. */
 export interface RecordFields {
   /** Index of each record's header in the bytes. */
   readonly positions: Uint32Array;
@@ -22,7 +22,7 @@ export interface RecordFields {
 const BYTES_PER_RECORD = 25;
 
 /** In one piece of memory: five would be five for the garbage collector to keep track of. */
-export function allocateFields(capacity: number): RecordFields {
+function allocateFields(capacity: number): RecordFields {
   const memory = new ArrayBuffer(capacity * BYTES_PER_RECORD);
   return {
     offsets: new Float64Array(memory, 0, capacity),
@@ -31,6 +31,32 @@ export function allocateFields(capacity: number): RecordFields {
     epochs: new Uint32Array(memory, capacity * 20, capacity),
     headerBytes: new Uint8Array(memory, capacity * 24, capacity),
   };
+}
+
+/** Rows of `fields` from `first` on. */
+export interface FieldRows {
+  readonly fields: RecordFields;
+  readonly first: number;
+}
+
+const SHARED_ROWS = 1_024;
+let shared: RecordFields = allocateFields(0);
+let taken = 0;
+
+/**
+ * Rows that are never used again. Allocating them costs more than filling a few, so batches of few large records share
+ * an allocation. It is at most half the size of each one's frames, which bounds what a retained batch keeps alive.
+ */
+export function takeRows(count: number, frameBytes: number): FieldRows {
+  if (count > SHARED_ROWS / 4 || frameBytes < 2 * SHARED_ROWS * BYTES_PER_RECORD) {
+    return { fields: allocateFields(count), first: 0 };
+  }
+  if (taken + count > shared.offsets.length) {
+    shared = allocateFields(SHARED_ROWS);
+    taken = 0;
+  }
+  taken += count;
+  return { fields: shared, first: taken - count };
 }
 
 /** What one batch is decoded into after the other: each overwrites the one before. */

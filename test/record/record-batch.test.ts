@@ -8,6 +8,7 @@ import { finishFrame, FrameMemory, writeRecord, writeTextRecord } from '../../sr
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
 import { findRecord } from '../../src/record/record-find.ts';
+import { takeRows } from '../../src/record/record-index.ts';
 import { valueRoom } from '../../src/record/record-input.ts';
 import { encodeFrame, type FrameRecord } from '../support/frames.ts';
 
@@ -109,6 +110,29 @@ describe('a batch of records', () => {
       }),
       { numRuns: 50 },
     );
+  });
+
+  it('is reached in one step after the frame header where records are of one size', (t) => {
+    const records = Array.from({ length: 60 }, () => ({ key: null, value: Buffer.alloc(1_024), timestamp: 0 }));
+    const reach = t.mock.fn<(end: number) => void>();
+    findRecord(encodeFrame(records), ORIGIN, 29, reach);
+    assert.equal(reach.mock.callCount(), 2);
+    assert.ok(reach.mock.calls[1]!.arguments[0] < 31 * 1_024);
+  });
+
+  it('keeps its records while later batches take rows of the same index', () => {
+    assert.ok(new Set([1, 2, 3].map(() => takeRows(60, 65_000).fields)).size < 3);
+    assert.equal(takeRows(2, 100).fields.offsets.length, 2, 'a small batch keeps nothing else alive');
+    const kept = Array.from({ length: 40 }, (_, round) => {
+      const value = Buffer.alloc(1_000 + round, round);
+      const records = Array.from({ length: 60 + round }, (_, timestamp) => ({ key: null, value, timestamp }));
+      const { frames: encoded, expected, end } = encodeAll([records], round * 100);
+      return { batch: RecordBatch.decode(encoded, ORIGIN, round * 101, end), expected: expected.slice(round) };
+    });
+    for (const { batch, expected } of kept) {
+      assert.deepEqual([...batch], expected);
+      assert.deepEqual([...batch.copy().rest(1).reversed()], expected.slice(1).reverse());
+    }
   });
 
   it('is refused or read alike by a search for one record, whatever byte of its frames is changed', () => {
