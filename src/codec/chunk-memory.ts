@@ -22,6 +22,8 @@ const SMALL_PART_BYTES: number = 8 * KIB;
 const PARTS_MAX: number = CHUNK_RAW_BYTES_TARGET / SMALL_PART_BYTES;
 /** No LZ4 block is larger than its input by more than a 255th and this. */
 const LZ4_EXTRA_BYTES = 16;
+/** `set` reads shared memory word by word. `Buffer.fill` is one `memcpy`, whose call pays from this size on. */
+const FILL_FROM_BYTES: number = 4 * KIB;
 
 export class ChunkMemory {
   readonly #kernel: ChunkKernel | undefined;
@@ -79,7 +81,10 @@ export class ChunkMemory {
   /** Appends [`from`, `from + length`) of `source` to the body. */
   gather(source: Uint8Array, from: number, length: number): void {
     this.#extend(length);
-    this.#bytes.set(source.subarray(from, from + length), this.#start + this.#gathered);
+    const part = source.subarray(from, from + length);
+    const at = this.#start + this.#gathered;
+    if (length < FILL_FROM_BYTES) this.#bytes.set(part, at);
+    else Buffer.from(this.#bytes.buffer, at, length).fill(part);
     this.#gathered += length;
   }
 

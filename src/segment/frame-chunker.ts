@@ -55,8 +55,9 @@ export class FrameChunker {
   /** Adds the frame that lies at `at` in `source`, whose view is `view`, by copying it. */
   add(source: Uint8Array, view: DataView, at: number, header: FrameHeader): void {
     assert(this.fits(header), 'the open chunk was written before');
-    this.#count(view, at, header);
+    // The copy comes first: it streams the frame into the cache, where a walk over its records would miss at each.
     this.#writer.memory.gather(source, at, header.frameBytes);
+    this.#count(view, at, header);
   }
 
   /** Fills the open chunk, which is empty, with the LZ4 block `stored` of the `frames` that lie in `view`. */

@@ -125,6 +125,22 @@ describe('the LZ4 kernel', () => {
     }
   });
 
+  it('hurries through records of noise, and searches closely again behind them', () => {
+    const framed = (value: Buffer): Buffer => Buffer.concat([Buffer.from('header, 12 B'), value]);
+    const noisy = Buffer.concat(Array.from({ length: 24 }, (_, seed) => framed(noise(1_024, seed))));
+    const addedBy = (tail: Buffer): number => {
+      const raw = Buffer.concat([noisy, tail]);
+      const block = compressLz4Block(raw).slice();
+      assert.ok(decodeStrictly(block).equals(raw));
+      return block.length - compressLz4Block(noisy).length;
+    };
+    // Only a search of nearly every position finds these repeats.
+    const pairs = Buffer.concat(Array.from({ length: 60 }, (_, index) => noise(11, 1_000 * (1 + (index >> 1)))));
+    assert.ok(addedBy(pairs) > 0.9 * pairs.length);
+    const text = records(40_000, 1);
+    assert.ok(addedBy(text) < 1.15 * compressLz4Block(text).length);
+  });
+
   it('keeps to the format where records, repeats and noise follow each other', () => {
     const parts = fc.array(
       fc.oneof(
