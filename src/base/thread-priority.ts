@@ -5,9 +5,12 @@ import { constants, getPriority, setPriority } from 'node:os';
 
 /**
  * How far background threads step back. Nine tenths of a contended processor go to the others: with two processors an
- * append that meets a flush keeps its own, and the flush takes what the log leaves.
+ * append that meets a merge keeps its own, and the merge takes what the log leaves.
  */
 const BACKGROUND_NICENESS = 10;
+
+/** The `workerData` of a pool thread that keeps the priority of the process, because appends may wait for it. */
+export const FOREGROUND_THREAD = 'millrace-foreground-pool';
 
 /**
  * Lets the calling thread step back behind the application and the WAL. Linux alone gives threads priorities of their

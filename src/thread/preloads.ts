@@ -3,6 +3,7 @@
  * store or listens on a port fails there, and ends the thread.
  */
 import { Worker, workerData } from 'node:worker_threads';
+import { FOREGROUND_THREAD } from '../base/thread-priority.ts';
 import { messageOf } from '../base/any-error.ts';
 
 /** Spaces separate words, except within double quotes, where a backslash escapes the next character. */
@@ -17,7 +18,8 @@ export const POOL_THREAD = 'millrace-pool';
 
 /** A store that a preload opens in a pool thread hands none on, or each thread would start another. */
 export function hasPreloadsToHandOn(): boolean {
-  return workerData !== POOL_THREAD && splitOptions(process.env['NODE_OPTIONS'] ?? '').some(isPreload);
+  const isInPool = workerData === POOL_THREAD || workerData === FOREGROUND_THREAD;
+  return !isInPool && splitOptions(process.env['NODE_OPTIONS'] ?? '').some(isPreload);
 }
 
 /** The `env` of a worker; `undefined` if it can inherit the environment as it is. */

@@ -55,8 +55,8 @@ export class WorkerPool implements JobRunner, CompactionRunner {
   constructor(threads: number, rewriteThreads: number, flushesAtOnce = 1, clock: Clock = systemClock) {
     this.#clock = clock;
     this.#flushedAt = clock.monotonic();
-    this.#flushes = new WorkerGroup(threads, flushesAtOnce);
-    this.#rewrites = new WorkerGroup(rewriteThreads, 1, REWRITE_YOUNG_MIB);
+    this.#flushes = new WorkerGroup(threads, flushesAtOnce, { isForeground: true });
+    this.#rewrites = new WorkerGroup(rewriteThreads, 1, { youngMib: REWRITE_YOUNG_MIB });
   }
 
   async flush(job: FlushJob, brief: boolean): Promise<FlushedSegment | PackedSegment> {

@@ -4,6 +4,7 @@ import type { Piscina } from 'piscina';
 import { isShortage } from '../../base/descriptors.ts';
 import { setImmediate } from '../../base/event-loop.ts';
 import { isSystemError } from '../../base/system-error.ts';
+import { FOREGROUND_THREAD } from '../../base/thread-priority.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { hasPreloadsToHandOn, POOL_THREAD } from '../../thread/preloads.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
@@ -15,6 +16,13 @@ const IDLE_TIMEOUT = 30_000;
 /** Threads may lack memory for a moment; a file that is missing or throws stays so. */
 const STARTS_MAX = 3;
 
+interface ThreadOptions {
+  /** What new objects of a thread take at most before they are collected. Default the engine's, 48 MiB. */
+  readonly youngMib?: number;
+  /** Whether the threads keep the priority of the process. Default `false`. */
+  readonly isForeground?: boolean;
+}
+
 /**
  * A pool forgets its queue when its last thread ends: those jobs would wait for a thread that nobody starts. So when
  * none is left, what was queued goes to a new pool, until threads have ended `STARTS_MAX` times in a row while they
@@ -24,6 +32,7 @@ export class WorkerGroup {
   readonly #threads: number;
   readonly #jobsPerThread: number;
   readonly #youngMib: number | undefined;
+  readonly #isForeground: boolean;
   readonly #file: string = fileURLToPath(workerFiles.pool);
   /** From the first job on. */
   #pool: Piscina | undefined;
@@ -40,11 +49,11 @@ export class WorkerGroup {
   #checking = false;
   #closed = false;
 
-  /** `youngMib`: what new objects of a thread take at most before they are collected. Default the engine's, 48 MiB. */
-  constructor(threads: number, jobsPerThread: number, youngMib?: number) {
+  constructor(threads: number, jobsPerThread: number, { youngMib, isForeground = false }: ThreadOptions = {}) {
     this.#threads = threads;
     this.#jobsPerThread = jobsPerThread;
     this.#youngMib = youngMib;
+    this.#isForeground = isForeground;
   }
 
   /** Whether a job finds one that runs, or is about to. */
@@ -97,7 +106,7 @@ export class WorkerGroup {
       filename: this.#file,
       ...options,
       name: 'run',
-      workerData: POOL_THREAD,
+      workerData: this.#isForeground ? FOREGROUND_THREAD : POOL_THREAD,
       minThreads: 0,
       maxThreads: threadsThatFit(this.#threads),
       idleTimeout: IDLE_TIMEOUT,

@@ -1,14 +1,14 @@
 /** How the pool and a worker of it start and end. What they do is tested where the jobs are. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { getPriority } from 'node:os';
+import { getPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Worker } from 'node:worker_threads';
-import { setWorkerFiles } from '../../../src/index.ts';
+import { open, setWorkerFiles } from '../../../src/index.ts';
 import { WorkerGroup } from '../../../src/store/threads/worker-group.ts';
 import { workerFiles } from '../../../src/thread/worker-files.ts';
 import { StoreFolder } from '../../support/test-store.ts';
@@ -42,7 +42,7 @@ test('a pool worker steps back behind the thread that started it, as far as ther
 test('a pool worker loads nothing before it steps back', () => {
   const source = readFileSync(fileURLToPath(ENTRY), 'utf8');
   const loaded = [...source.matchAll(/^(?:import|export)\b[^;]*?["']([^"']+)["'];/gm)].map(([, name]) => name);
-  assert.deepEqual(loaded, ['../src/base/thread-priority.js']);
+  assert.deepEqual(loaded, ['node:worker_threads', '../src/base/thread-priority.js']);
 });
 
 test('the library of the pool is loaded for the first job, and not to import, open, append and read', async (t) => {
@@ -70,4 +70,22 @@ test('a pool that is closed refuses jobs, those too for which it was still loade
   const early = unused.run({ value: 1 });
   await Promise.all([used.close(), unused.close(), assert.rejects(early, /closed/)]);
   for (const group of [used, unused]) await assert.rejects(group.run({ value: 1 }), /closed/);
+});
+
+test('a flush worker keeps the priority of the process', async (context) => {
+  if (process.platform !== 'linux') {
+    context.skip('threads have no priority of their own here');
+    return;
+  }
+  const dir = mkdtempSync(join(tmpdir(), 'millrace-priority-'));
+  const store = await open({ dir });
+  context.after(async () => {
+    await store.close();
+    rmSync(dir, { recursive: true });
+  });
+  await (await store.stream('s')).append(Buffer.alloc(100_000));
+  const before = new Set(readdirSync('/proc/self/task'));
+  await store.flush();
+  const started = readdirSync('/proc/self/task').filter((thread) => !before.has(thread));
+  assert.deepEqual(new Set(started.map((thread) => getPriority(Number(thread)))), new Set([getPriority()]));
 });
