@@ -17,6 +17,7 @@ import {
 } from '../record/frame-format.ts';
 import { type FrameFacts, FrameMemory, finishFrame, writeRecord, writeTextRecord } from '../record/frame-writer.ts';
 import { headerCount, KEY_FIELD_MASK, type KeyField, keyRoom, prefixBytes } from '../record/header-format.ts';
+import type { PackedRecords } from '../record/packed-records.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import { exactValueRoom, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import { publisherExtensionBytes, writePublisherExtension } from '../record/tracking-format.ts';
@@ -42,12 +43,12 @@ export interface PublisherTag {
   /** UTF-8 of the publisher's reference. */
   readonly reference: Uint8Array;
   publishingId: number;
+  /** Set as a record is written: whether it went into the frame of the one before. */
+  sharesFrame?: boolean;
 }
 
 /** Ends of frames are padded to 8 while records are padded to 4. */
 const FRAME_PADDING = 4;
-/** Up to here, copying word by word is cheaper than making a view to copy from. */
-const WORD_COPY_BYTES_MAX = 256;
 /** Behind a longer key field, the upper bound for a short text could exceed the smallest slot. */
 const ESTIMATED_KEY_BYTES_MAX = 32 * 1024;
 const DELTA_MAX = 2 ** 31 - 1;
@@ -115,11 +116,24 @@ export class FrameAppender {
     publisher?: PublisherTag,
   ): boolean {
     const needed = (key === null ? recordBytes(0, room) : keyedRecordBytes(key, value, room)) + FRAME_PADDING;
-    if (!this.#extends(stream, needed, timestamp, publisher)) {
-      if (!this.#begin(stream, needed, timestamp, publisher)) return false;
-    }
-    if (publisher !== undefined) this.#publishingId = publisher.publishingId;
+    if (!this.#enter(stream, needed, timestamp, publisher)) return false;
     this.#write(stream, key, value, timestamp);
+    return true;
+  }
+
+  /** As `append`, for record `index` of packed ones. */
+  appendFrom(
+    stream: WritableStreamState,
+    records: PackedRecords,
+    index: number,
+    now: number,
+    publisher?: PublisherTag,
+  ): boolean {
+    const timestamp = records.timestamp(index, now);
+    if (!this.#enter(stream, records.recordBytes(index) + FRAME_PADDING, timestamp, publisher)) return false;
+    const end = records.write(index, this.#memory, this.#end, timestamp - this.#timestamp);
+    if (records.headerCount(index) > 0) this.#flags = FRAME_FLAG.headers;
+    this.#wrote(stream, end, 1, records.userBytes(index));
     return true;
   }
 
@@ -152,9 +166,7 @@ export class FrameAppender {
     const { ranges, memory } = values;
     const length = (ranges[2 * index + 1] as number) - (ranges[2 * index] as number);
     const needed = recordBytes(0, length) + FRAME_PADDING;
-    if (!this.#extends(stream, needed, timestamp, undefined)) {
-      if (!this.#begin(stream, needed, timestamp, undefined)) return 0;
-    }
+    if (!this.#enter(stream, needed, timestamp, undefined)) return 0;
     const at = this.#end;
     const room = Math.min(this.#start + FRAME_BYTES_TARGET - at, this.#producer.room);
     // A record may be larger than a frame should be.
@@ -188,10 +200,7 @@ export class FrameAppender {
     const { chunk, at: from } = cursor;
     const { words } = chunk.memory;
     const needed = recordBytes(0, contentBytes(words, from)) + FRAME_PADDING;
-    if (!this.#extends(stream, needed, timestamp, publisher)) {
-      if (!this.#begin(stream, needed, timestamp, publisher)) return 0;
-    }
-    if (publisher !== undefined) this.#publishingId = publisher.publishingId;
+    if (!this.#enter(stream, needed, timestamp, publisher)) return 0;
     const room = Math.max(needed, Math.min(this.#start + FRAME_BYTES_TARGET - this.#end, this.#producer.room));
     let to = from;
     let count = 0;
@@ -210,7 +219,7 @@ export class FrameAppender {
       }
       to = next;
     }
-    copyRecords(this.#memory, this.#end, chunk.memory, from, to - from);
+    this.#memory.copy(chunk.memory.view, from, to - from, this.#end);
     cursor.at = to;
     this.#wrote(stream, this.#end + to - from, count, userBytes);
     return count;
@@ -224,7 +233,7 @@ export class FrameAppender {
         ? writeTextRecord(this.#memory, at, key, value, timestamp - this.#timestamp)
         : writeRecord(this.#memory, at, key, value, timestamp - this.#timestamp);
     const valueBytes = value === null ? 0 : (this.#memory.words[at >>> 2] as number);
-    if (key !== null && !ArrayBuffer.isView(key)) this.#flags = FRAME_FLAG.headers;
+    if (key !== null && !ArrayBuffer.isView(key) && key.word > KEY_FIELD_MASK) this.#flags = FRAME_FLAG.headers;
     this.#wrote(stream, end, 1, (key === null ? 0 : key.length) + valueBytes);
   }
 
@@ -291,6 +300,16 @@ export class FrameAppender {
     this.#publisher = undefined;
   }
 
+  /** Makes sure that the open frame takes the record. Returns false when the ring is full. */
+  #enter(stream: WritableStreamState, needed: number, timestamp: number, publisher: PublisherTag | undefined): boolean {
+    const sharesFrame = this.#extends(stream, needed, timestamp, publisher);
+    if (!sharesFrame && !this.#begin(stream, needed, timestamp, publisher)) return false;
+    if (publisher === undefined) return true;
+    this.#publishingId = publisher.publishingId;
+    publisher.sharesFrame = sharesFrame;
+    return true;
+  }
+
   #extends(
     stream: WritableStreamState,
     needed: number,
@@ -335,14 +354,4 @@ function keyedRecordBytes(key: KeyField, value: RecordValue, room: number): numb
 /** Bytes of the key field and the value of the record at `at`; an absent one has a negative length. */
 function contentBytes(words: Int32Array, at: number): number {
   return Math.max(0, words[at >>> 2] as number) + (Math.max(0, words[(at >>> 2) + 1] as number) & KEY_FIELD_MASK);
-}
-
-function copyRecords(target: FrameMemory, at: number, source: FrameMemory, from: number, bytes: number): void {
-  if (bytes > WORD_COPY_BYTES_MAX) {
-    target.set(new Uint8Array(source.view.buffer, from, bytes), at);
-    return;
-  }
-  for (let word = 0; word < bytes >>> 2; word += 1) {
-    target.words[(at >>> 2) + word] = source.words[(from >>> 2) + word] as number;
-  }
 }

@@ -4,6 +4,7 @@ import { FRAME_BYTES_TARGET } from '../limits/limits.ts';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import { keyRoom } from '../record/header-format.ts';
 import { keyField } from '../record/header-input.ts';
+import type { PackedRecords } from '../record/packed-records.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import {
   checkRecord,
@@ -85,6 +86,21 @@ export function measurePacked({ bytes, ranges }: PackedValues, context: GroupCon
     sum += recordBytes(0, end - start);
   }
   return withFrames(sum, 0, context);
+}
+
+/** As `measureGroup`. */
+export function measurePackedRecords(records: PackedRecords, context: GroupContext): GroupSize {
+  let bytes = 0;
+  let userBytes = 0;
+  const stretches = new TimeStretches();
+  for (let index = 0; index < records.length; index += 1) {
+    const size = records.userBytes(index);
+    if (size > context.maxRecordBytes) throw recordTooLarge(size, context.maxRecordBytes);
+    userBytes += size;
+    bytes += records.recordBytes(index);
+    stretches.add(records.timestamp(index, context.now));
+  }
+  return { bytes: withFrames(bytes, stretches.breaks, context), userBytes };
 }
 
 /** `extraFrames`: those that do not begin because one before is full. */

@@ -30,7 +30,7 @@ import { HeldFlushes } from './held-flushes.ts';
 import { type Settle, type Turn, TurnQueue, type Waiting, WaitingTurn } from './turn-queue.ts';
 import type { LaneObserver, LaneOptions } from './lane-options.ts';
 import { queueFull } from './lane-errors.ts';
-import type { GroupInput, GroupRoom, PlaceableGroup, PublishedBatch, RecordGroup } from './record-group.ts';
+import type { GroupInput, GroupRoom, PlaceableGroup, PublishedBatch, Publishing, RecordGroup } from './record-group.ts';
 import { groupOf } from './record-group.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
 import { StagingArena } from './staging-arena.ts';
@@ -170,6 +170,7 @@ export class Lane {
     key: KeyField,
     timestamp: number | undefined,
     signal?: AbortSignal,
+    publishing?: Publishing,
   ): Promise<number> {
     if (this.#failure !== undefined) throw this.#failure;
     checkRecord(value, key === null ? 0 : key.length, this.maxRecordBytes);
@@ -177,11 +178,18 @@ export class Lane {
     if (!this.#closeScheduled) this.#scheduleClose();
     const room = valueRoom(value);
     const offset = stream.nextOffset;
-    if (this.#queue.length === 0 && this.#appender.append(stream, key, value, room, timestamp ?? this.#now)) {
+    const tag = publishing?.tag;
+    if (this.#queue.length === 0 && this.#appender.append(stream, key, value, room, timestamp ?? this.#now, tag)) {
+      publishing?.placed(publishing.tag.publishingId, offset);
       this.#latency.placed(this.#tick);
-      const promise = this.#durability.add(stream.streamId, offset);
+      const shared = tag?.sharesFrame === true ? publishing?.frameDurable : undefined;
+      const promise = shared ?? this.#durability.add(stream.streamId, offset);
       this.producer.offer(this.#elapsed);
       return promise;
+    }
+    if (publishing !== undefined) {
+      const batch = { ...publishing, publishingIds: [publishing.tag.publishingId], bounded: true };
+      return this.appendMany(stream, [plainRecord(value, key, timestamp)], batch, undefined, signal);
     }
     const bytes = FRAME_HEADER_BYTES + recordBytes(keyRoom(key), room);
     this.#refuseFull(bytes);

@@ -2,6 +2,7 @@
 import { BLOCK_BYTES_TARGET, MIB } from '../limits/limits.ts';
 import type { KeyField } from '../record/header-format.ts';
 import { keyField } from '../record/header-input.ts';
+import { PackedRecords } from '../record/packed-records.ts';
 import { PackedValues } from '../record/packed-values.ts';
 import {
   exactValueRoom,
@@ -13,7 +14,7 @@ import {
 } from '../record/record-input.ts';
 import { RecordSpool } from '../record/record-spool.ts';
 import type { FrameAppender, PublisherTag, WritableStreamState } from './frame-appender.ts';
-import { type GroupContext, type GroupSize, measureGroup, measurePacked } from './group-size.ts';
+import { type GroupContext, type GroupSize, measureGroup, measurePacked, measurePackedRecords } from './group-size.ts';
 import { RECORD_HEADER_BYTES } from '../record/frame-format.ts';
 import type { StagingArena, StagingChunk, StagingCursor } from './staging-arena.ts';
 
@@ -28,12 +29,18 @@ export interface GroupRoom {
   readonly isAtomic: boolean;
 }
 
-/** Records of a publisher. Ids are in the order of the records. */
-export interface PublishedBatch {
+/** A publisher, as the lane sees it. */
+export interface Publishing {
   readonly tag: PublisherTag;
-  readonly publishingIds: readonly number[];
   /** Called for each record as it enters the log: from then on the id may be in a snapshot, and not before. */
   readonly placed: (publishingId: number, offset: number) => void;
+  /** What `Lane.append` returns, in place of a new promise, for a record that joins the frame of the one before. */
+  frameDurable?: Promise<number> | undefined;
+}
+
+/** Records of a publisher. Ids are in the order of the records. */
+export interface PublishedBatch extends Publishing {
+  readonly publishingIds: readonly number[];
   /** Whether a full queue refuses it. */
   readonly bounded: boolean;
 }
@@ -207,10 +214,48 @@ class PackedGroup implements RecordGroup {
   }
 }
 
-export type GroupInput = readonly RecordInput[] | PackedValues | RecordGroup;
+/** Whole records that lie together. */
+class PackedRecordGroup implements RecordGroup {
+  readonly #records: PackedRecords;
+  readonly #published: PublishedBatch | undefined;
+
+  constructor(records: PackedRecords, published: PublishedBatch | undefined) {
+    this.#records = records;
+    this.#published = published;
+  }
+
+  get length(): number {
+    return this.#records.length;
+  }
+
+  measure(context: GroupContext, blockBytes: number): GroupRoom {
+    const size = measurePackedRecords(this.#records, context);
+    return { bytes: size.bytes, isAtomic: isWithin(size, blockBytes, 1) };
+  }
+
+  place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {
+    const records = this.#records;
+    const published = this.#published;
+    for (let left = slice; index < records.length && left > 0; index += 1) {
+      if (published !== undefined) published.tag.publishingId = published.publishingIds[index] as number;
+      if (!appender.appendFrom(stream, records, index, now, published?.tag)) break;
+      published?.placed(published.tag.publishingId, stream.nextOffset - 1);
+      left -= records.userBytes(index) + RECORD_HEADER_BYTES;
+    }
+    return index;
+  }
+
+  held(): PlaceableGroup {
+    return new PackedRecordGroup(this.#records.kept(), this.#published);
+  }
+}
+
+export type Packed = PackedValues | PackedRecords;
+export type GroupInput = readonly RecordInput[] | Packed | RecordGroup;
 
 export function groupOf(records: GroupInput, published: PublishedBatch | undefined): RecordGroup {
   if (records instanceof PackedValues) return new PackedGroup(records);
+  if (records instanceof PackedRecords) return new PackedRecordGroup(records, published);
   return 'measure' in records ? records : new ListGroup(records, published, valueRoom);
 }
 

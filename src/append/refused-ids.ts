@@ -76,6 +76,11 @@ export class RefusedIds {
     return awaited.length === 0 && gaps.length === 0 && dropped[0] > dropped[1];
   }
 
+  /** Whether it may hold an id back. */
+  get isAwaiting(): boolean {
+    return this.state.awaited.length > 0;
+  }
+
   /** Only a retryable error holds higher ids back. */
   refused(ids: readonly number[], error: unknown, at: number): void {
     if (!isMillraceError(error) || !error.retryable) {
@@ -177,6 +182,7 @@ export class RefusedIds {
   /** The ids above `last` were truncated or not committed: gaps among them can be filled again. */
   rewind(last: number): void {
     const { gaps } = this.state;
+    if ((gaps.at(-1)?.[1] ?? last) <= last) return;
     for (const gap of gaps.splice(partitionPoint(gaps, ([, to]) => to <= last))) this.drop(gap);
   }
 

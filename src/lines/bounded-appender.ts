@@ -1,17 +1,23 @@
 /** Appends batch after batch with a bounded number of bytes on the way, and counts what is durable. */
+import type { GroupSplit } from '../append/durability.ts';
 import { Signal } from '../base/signal.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
 import { PackedValues } from '../record/packed-values.ts';
 import { exactValueRoom, isBareValue, type RecordInput } from '../record/record-input.ts';
-import type { Stream } from '../stream/stream.ts';
 
 /** Enough to keep the WAL worker busy with full writes. */
 const IN_FLIGHT_BYTES_MAX: number = 16 * MIB;
 /** What a record takes beside its value: short lines are mostly this. */
 const RECORD_OVERHEAD_BYTES = 16;
 
-export type AppendTarget = Pick<Stream, 'appendOrThrow'>;
+export interface AppendTarget {
+  appendOrThrow(
+    records: readonly RecordInput[] | PackedValues,
+    splits?: GroupSplit[],
+    signal?: AbortSignal,
+  ): Promise<number>;
+}
 type Records = readonly RecordInput[] | PackedValues;
 
 /** Records that are durable. */

@@ -8,6 +8,9 @@ import { ABSENT, FRAME_ALIGNMENT, FRAME_FIELD, FRAME_HEADER_BYTES, paddedRecord 
 import type { FrameKind } from './frame-format.ts';
 import type { KeyField } from './header-format.ts';
 
+/** Up to here, copying word by word is cheaper than making a view to copy from. */
+const WORD_COPY_BYTES_MAX = 256;
+
 /** Memory that frames are written to; both arrays cover the same buffer from its start. */
 export class FrameMemory {
   readonly bytes: Buffer;
@@ -26,6 +29,18 @@ export class FrameMemory {
   set(source: Uint8Array, at: number): void {
     if (this.#isShared) copyInto(this.bytes, at, source);
     else this.bytes.set(source, at);
+  }
+
+  /** As `set`, for the `bytes` of `source` from `from` on. */
+  copy(source: DataView, from: number, bytes: number, at: number): void {
+    if (bytes > WORD_COPY_BYTES_MAX) {
+      this.set(new Uint8Array(source.buffer, source.byteOffset + from, bytes), at);
+      return;
+    }
+    const { view } = this;
+    let done = 0;
+    for (; done + 4 <= bytes; done += 4) view.setInt32(at + done, source.getInt32(from + done, true), true);
+    for (; done < bytes; done += 1) view.setUint8(at + done, source.getUint8(from + done));
   }
 }
 
@@ -97,15 +112,18 @@ export function writeRecord(
 
 /** Writes the key field of the record at `at`, and its word. Returns the field's end. */
 function writeKey(memory: FrameMemory, at: number, key: NonNullable<KeyField>): number {
-  const isPlain = ArrayBuffer.isView(key);
-  const bytes = isPlain ? key : key.bytes;
-  memory.words[(at >>> 2) + 1] = isPlain ? key.length : key.word;
-  memory.set(bytes, at + 12);
-  return at + 12 + bytes.length;
+  if (ArrayBuffer.isView(key)) {
+    memory.words[(at >>> 2) + 1] = key.length;
+    memory.set(key, at + 12);
+    return at + 12 + key.length;
+  }
+  memory.words[(at >>> 2) + 1] = key.word;
+  memory.copy(key.page, key.at, key.size, at + 12);
+  return at + 12 + key.size;
 }
 
 /** Zeroes up to the next record: leftover bytes of an older filling would make equal records differ. */
-function padRecord(bytes: Uint8Array, at: number, end: number): number {
+export function padRecord(bytes: Uint8Array, at: number, end: number): number {
   const padded = at + paddedRecord(end - at);
   for (let index = end; index < padded; index += 1) bytes[index] = 0;
   return padded;

@@ -30,28 +30,42 @@ assert(KEY_BYTES_MAX + HEADERS_BYTES_MAX + prefixBytes(HEADERS_MAX) <= KEY_FIELD
 assert(HEADERS_MAX < 2 ** (31 - COUNT_SHIFT), 'a key word is positive as an i32, unless it is absent');
 assert(HEADER_NAME_BYTES_MAX < 2 ** 8 && HEADERS_BYTES_MAX <= 2 ** 16, 'lengths fit the prefix of a header');
 
-/** An encoded key field with headers, over bytes of its own. It goes wherever the bytes of a key go. */
-export class KeyWithHeaders {
-  readonly bytes: Uint8Array;
+/** A key field that was encoded from text or with headers. It never changes, and goes wherever a key's bytes go. */
+export class EncodedKey {
+  /** Where its `size` bytes lie, from `at` on. */
+  declare readonly page: DataView;
+  declare readonly at: number;
+  declare readonly size: number;
   /** What the record's header says of it. */
-  readonly word: number;
+  declare readonly word: number;
   /** User bytes: of the key, and of the headers' names and values. */
-  readonly length: number;
+  declare readonly length: number;
 
-  constructor(bytes: Uint8Array, count: number) {
-    this.bytes = bytes;
-    this.word = (count << COUNT_SHIFT) | bytes.length;
-    this.length = bytes.length - prefixBytes(count);
+  constructor(page: DataView, at: number, size: number, count: number) {
+    this.page = page;
+    this.at = at;
+    this.size = size;
+    this.word = keyWord(size, count);
+    this.length = size - prefixBytes(count);
+  }
+
+  get bytes(): Uint8Array {
+    return new Uint8Array(this.page.buffer, this.page.byteOffset + this.at, this.size);
   }
 }
 
+/** Of a key field with `bytes` and `count` headers. */
+export function keyWord(bytes: number, count: number): number {
+  return (count << COUNT_SHIFT) | bytes;
+}
+
 /** What a record has in front of its value. */
-export type KeyField = Uint8Array | KeyWithHeaders | null;
+export type KeyField = Uint8Array | EncodedKey | null;
 
 /** The bytes that a key field takes in its record. */
 export function keyRoom(key: KeyField): number {
   if (key === null) return 0;
-  return ArrayBuffer.isView(key) ? key.length : key.bytes.length;
+  return ArrayBuffer.isView(key) ? key.length : key.size;
 }
 
 /** The same by its key word. */

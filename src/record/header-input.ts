@@ -1,31 +1,29 @@
 /** Checks the headers that a caller hands in, and encodes them with the record's key. */
-import { Buffer } from 'node:buffer';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { HEADER_NAME_BYTES_MAX, HEADERS_BYTES_MAX, HEADERS_MAX, KEY_BYTES_MAX } from '../limits/limits.ts';
-import { ABSENT } from './frame-format.ts';
 import {
+  EncodedKey,
   HEADER_PREFIX_BYTES,
   KEY_PREFIX_BYTES,
   type KeyField,
-  KeyWithHeaders,
-  prefixBytes,
+  NO_HEADERS,
   writeHeaderPrefix,
 } from './header-format.ts';
+import { KeyEncoder } from './key-encoder.ts';
 import {
   type AppendOptions,
   checkAttached,
-  exactValueRoom,
+  checkKeyBytes,
   isBytes,
   isPlainBytes,
   keyBytes,
   type RecordValue,
+  TEXT_BYTES_PER_UNIT,
 } from './record-input.ts';
 
-const SCRATCH_BYTES: number = KEY_BYTES_MAX + HEADERS_BYTES_MAX + prefixBytes(HEADERS_MAX);
-
 /** Absent while it is in use: a getter that appends gets one of its own. */
-let scratch: Buffer | undefined;
+let idleEncoder: KeyEncoder | undefined;
 
 /**
  * The key field of a record. `key` may be that of a snapshot, which holds its headers already. Throws
@@ -33,59 +31,73 @@ let scratch: Buffer | undefined;
  */
 export function keyField(key: AppendOptions['key'] | KeyField, headers: AppendOptions['headers']): KeyField {
   // Small enough to be inlined into the loop over a batch.
-  if (headers !== undefined) return withHeaders(keyBytes(key as AppendOptions['key']), headers ?? []);
-  return ArrayBuffer.isView(key) || !(key instanceof KeyWithHeaders) ? keyBytes(key) : key;
+  if (headers !== undefined || typeof key === 'string')
+    return encode(key as AppendOptions['key'], headers ?? NO_HEADERS);
+  return ArrayBuffer.isView(key) || !(key instanceof EncodedKey) ? keyBytes(key) : key;
 }
 
-function withHeaders(key: Uint8Array | null, headers: unknown): KeyField {
+function encode(given: AppendOptions['key'], headers: unknown): KeyField {
+  // Only long text can exceed the limit of a key.
+  const key =
+    typeof given === 'string' && given.length * TEXT_BYTES_PER_UNIT <= KEY_BYTES_MAX ? given : keyBytes(given);
   if (!Array.isArray(headers)) {
     throw invalid(`headers must be an array of [name, value] pairs, not ${shown(headers)}`);
   }
   const count = headers.length;
-  if (count === 0) return key;
-  if (count > HEADERS_MAX) throw tooLarge(`${count} headers exceed the limit of ${HEADERS_MAX}`);
-  const memory = scratch ?? Buffer.allocUnsafeSlow(SCRATCH_BYTES);
-  scratch = undefined;
-  try {
-    // Each part is copied as it is read: the getter of the next may fill the same buffer.
-    memory.writeUInt32LE(key === null ? ABSENT : key.length, 0);
-    if (key !== null) memory.set(key, KEY_PREFIX_BYTES);
-    const start = KEY_PREFIX_BYTES + (key?.length ?? 0);
-    let end = start;
-    for (let index = 0; index < count; index += 1) {
-      const left = HEADERS_BYTES_MAX - (end - start - index * HEADER_PREFIX_BYTES);
-      end = writeHeader(memory, end, headers[index], index, left);
-    }
-    const bytes = Buffer.allocUnsafe(end);
-    memory.copy(bytes, 0, 0, end);
-    return new KeyWithHeaders(bytes, count);
-  } finally {
-    scratch = memory;
+  if (count === 0 && typeof key !== 'string') return key;
+  checkHeaderCount(count);
+  const encoder = idleEncoder ?? new KeyEncoder();
+  idleEncoder = undefined;
+  // Each part is copied as it is read: the getter of the next may fill the same buffer.
+  if (count > 0) encoder.add(KEY_PREFIX_BYTES);
+  const keyLength = key === null ? -1 : encoder.addContent(key, KEY_BYTES_MAX);
+  checkKeyBytes(keyLength);
+  if (count > 0) encoder.memory.view.setInt32(encoder.start, keyLength, true);
+  let bytes = 0;
+  for (let index = 0; index < count; index += 1) {
+    bytes += addHeader(encoder, headers[index], index);
+    checkHeadersBytes(bytes);
   }
+  // After an error it is dropped, with its unfinished field.
+  idleEncoder = encoder;
+  return encoder.finish(count);
 }
 
-/** Returns the header's end. `left`: the bytes that its name and value may have. */
-function writeHeader(memory: Buffer, at: number, header: unknown, index: number, left: number): number {
+/** Returns the bytes of its name and value. */
+function addHeader(encoder: KeyEncoder, header: unknown, index: number): number {
   if (!Array.isArray(header) || header.length !== 2) throw invalid(`header ${index} must be a [name, value] pair`);
+  const prefixAt = encoder.size;
+  encoder.add(HEADER_PREFIX_BYTES);
   const name: unknown = header[0];
+  const isShort = typeof name === 'string' && name.length > 0 && encoder.addShort(name);
+  const nameBytes = isShort ? name.length : addName(encoder, name, index);
+  const value = checkedValue(header[1], index);
+  const valueBytes = value === null ? -1 : encoder.addContent(value, HEADERS_BYTES_MAX);
+  writeHeaderPrefix(encoder.memory.bytes, encoder.start + prefixAt, nameBytes, valueBytes);
+  return nameBytes + Math.max(0, valueBytes);
+}
+
+function addName(encoder: KeyEncoder, name: unknown, index: number): number {
   if (typeof name !== 'string' || name === '' || !name.isWellFormed()) {
     throw invalid(`the name of header ${index} must be a non-empty string without lone surrogates`);
   }
-  const nameBytes = Buffer.byteLength(name);
-  if (nameBytes > HEADER_NAME_BYTES_MAX) {
-    throw tooLarge(`header name of ${nameBytes} bytes exceeds the limit of ${HEADER_NAME_BYTES_MAX}`);
-  }
-  const value = checkedValue(header[1], index);
-  const valueBytes = exactValueRoom(value);
-  if (nameBytes + valueBytes > left) {
-    throw tooLarge(`the names and values of the headers exceed the limit of ${HEADERS_BYTES_MAX} bytes`);
-  }
-  writeHeaderPrefix(memory, at, nameBytes, value === null ? -1 : valueBytes);
-  const valueAt = at + HEADER_PREFIX_BYTES + nameBytes;
-  memory.write(name, at + HEADER_PREFIX_BYTES);
-  if (typeof value === 'string') memory.write(value, valueAt);
-  else if (value !== null) memory.set(value, valueAt);
-  return valueAt + valueBytes;
+  const bytes = encoder.addContent(name, HEADER_NAME_BYTES_MAX);
+  checkHeaderName(bytes);
+  return bytes;
+}
+
+export function checkHeaderCount(count: number): void {
+  if (count > HEADERS_MAX) throw tooLarge(`${count} headers exceed the limit of ${HEADERS_MAX}`);
+}
+
+export function checkHeaderName(bytes: number): void {
+  if (bytes <= HEADER_NAME_BYTES_MAX) return;
+  throw tooLarge(`header name of ${bytes} bytes exceeds the limit of ${HEADER_NAME_BYTES_MAX}`);
+}
+
+export function checkHeadersBytes(bytes: number): void {
+  if (bytes <= HEADERS_BYTES_MAX) return;
+  throw tooLarge(`the names and values of the headers exceed the limit of ${HEADERS_BYTES_MAX} bytes`);
 }
 
 /** The value in a form that runs no user code when it is measured or copied. */

@@ -51,7 +51,6 @@ const RECORD_FIELDS: ReadonlySet<string> = new Set([
 export const TEXT_BYTES_PER_UNIT = 3;
 /** Above this, an exact count is worth its pass. */
 const TEXT_EXACT_FROM = 4_096;
-const SHORT_KEY_LENGTH_MAX = 24;
 
 /** Room that a value needs: exact for bytes, an upper bound for short text. */
 export function valueRoom(value: RecordValue): number {
@@ -69,37 +68,35 @@ export function exactValueRoom(value: RecordValue): number {
 /** The key as bytes; throws `ERR_MILLRACE_INVALID_ARGUMENT` or `ERR_MILLRACE_RECORD_TOO_LARGE`. */
 export function keyBytes(key: string | Uint8Array | null | undefined): Uint8Array | null {
   if (key === null || key === undefined) return null;
-  const bytes = typeof key === 'string' ? textBytes(key) : key;
+  const bytes = typeof key === 'string' ? Buffer.from(key) : key;
   if (!isBytes(bytes)) throw invalid(`key must be a string, a Uint8Array or null, not ${describe(key)}`);
   if (bytes.length === 0) checkAttached(bytes);
-  if (bytes.length > KEY_BYTES_MAX) {
-    throw new MillraceError(
-      'ERR_MILLRACE_RECORD_TOO_LARGE',
-      `key of ${bytes.length} bytes exceeds the limit of ${KEY_BYTES_MAX}`,
-    );
-  }
+  checkKeyBytes(bytes.length);
   return bytes;
 }
 
-/** As `Buffer.from`, whose calls into the runtime cost more than a loop over a short ASCII key. */
-function textBytes(text: string): Uint8Array {
-  if (text.length > SHORT_KEY_LENGTH_MAX) return Buffer.from(text);
-  const bytes = Buffer.allocUnsafe(text.length);
-  for (let index = 0; index < text.length; index += 1) {
-    const unit = text.charCodeAt(index);
-    if (unit >= 0x80) return Buffer.from(text);
-    bytes[index] = unit;
-  }
-  return bytes;
+export function checkKeyBytes(bytes: number): void {
+  if (bytes <= KEY_BYTES_MAX) return;
+  throw new MillraceError(
+    'ERR_MILLRACE_RECORD_TOO_LARGE',
+    `key of ${bytes} bytes exceeds the limit of ${KEY_BYTES_MAX}`,
+  );
 }
 
 /** Checks the options of one append: a misspelt name must not lose a key in silence. */
 export function checkAppendOptions(options: AppendOptions | undefined): void {
-  if (options === undefined) return;
+  if (options === undefined || hasRecordOptionsOnly(options)) return;
   if (typeof options !== 'object' || options === null) {
     throw invalid(`append options must be an object such as { key: 'k' }, not ${describe(options)}`);
   }
   checkOptionNames(options, APPEND_OPTIONS, 'append');
+}
+
+/** Runs for each append, and saves a set lookup per option. */
+export function hasRecordOptionsOnly(options: unknown): boolean {
+  if (typeof options !== 'object' || options === null || Array.isArray(options)) return false;
+  for (const name in options) if (name !== 'key' && name !== 'headers' && name !== 'timestamp') return false;
+  return true;
 }
 
 /** What a caller passed, for messages. */
@@ -114,6 +111,7 @@ function describe(value: unknown): string {
 /** Checks a value's type, and the size of its record: key, headers and value together. */
 export function checkRecord(value: unknown, keyLength: number, maxRecordBytes: number): asserts value is RecordValue {
   // Small enough to be inlined into the loop over a batch.
+  if (typeof value === 'string' && keyLength + value.length * TEXT_BYTES_PER_UNIT <= maxRecordBytes) return;
   const length = isPlainBytes(value) ? (value as Uint8Array).length : 0;
   if (length === 0 || keyLength + length > maxRecordBytes) checkAnyRecord(value, keyLength, maxRecordBytes);
 }
@@ -121,7 +119,7 @@ export function checkRecord(value: unknown, keyLength: number, maxRecordBytes: n
 function checkAnyRecord(value: unknown, keyLength: number, maxRecordBytes: number): void {
   let bytes = keyLength;
   if (typeof value === 'string') {
-    bytes += keyLength + value.length * TEXT_BYTES_PER_UNIT > maxRecordBytes ? Buffer.byteLength(value) : 0;
+    bytes += Buffer.byteLength(value);
   } else if (isBytes(value)) {
     if (value.length === 0) checkAttached(value);
     bytes += value.length;

@@ -15,6 +15,8 @@ export class TrackingState {
   readonly #offsets = new Map<string, number>();
   /** Those that published last come last: the first one is the first to be evicted. */
   readonly #publishers = new Map<string, PublisherMark>();
+  /** Who published last, and so needs no move to the end. */
+  #latest: string = '';
 
   /** By consumer. */
   get offsets(): ReadonlyMap<string, number> {
@@ -52,7 +54,8 @@ export class TrackingState {
    * returned.
    */
   published(reference: string, publishingId: number, offset: number): string | undefined {
-    this.#publishers.delete(reference);
+    if (reference !== this.#latest) this.#publishers.delete(reference);
+    this.#latest = reference;
     this.#publishers.set(reference, { publishingId, offset });
     if (this.#publishers.size <= PUBLISHERS_MAX) return undefined;
     const [least] = this.#publishers.keys();

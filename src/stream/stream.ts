@@ -10,7 +10,6 @@ import { takeNoOptions } from '../errors/ignored-options.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { KeyField } from '../record/header-format.ts';
-import { PackedValues } from '../record/packed-values.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import { copyRecord, copyRecords, plainRecord, snapshotKey, snapshotValue } from '../record/record-snapshot.ts';
@@ -25,6 +24,7 @@ import { appendAt, appendManyAt } from '../append/conditional-append.ts';
 import { type AppendCondition, APPEND_MANY_OPTIONS, expectedOffsetOf } from '../append/expected-offset.ts';
 import type { GroupSplit } from '../append/durability.ts';
 import type { Lane } from '../append/lane.ts';
+import type { Packed } from '../append/record-group.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
 import { beyondLast, checkOffset } from '../errors/offset-checks.ts';
 import {
@@ -189,11 +189,11 @@ export class Stream {
   }
 
   /**
-   * @internal As `appendMany` for plain records, but throws when it is refused. The memory of packed values may be used
+   * @internal As `appendMany` for plain records, but throws when it is refused. The memory of packed ones may be used
    * again when the call returns.
    */
   appendOrThrow(
-    records: readonly RecordInput[] | PackedValues,
+    records: readonly RecordInput[] | Packed,
     splits?: GroupSplit[],
     signal?: AbortSignal,
   ): Promise<number> {
@@ -201,7 +201,7 @@ export class Stream {
     const append = (given: typeof records): Promise<number> =>
       this.#lane().appendMany(this.#state, given, undefined, splits, signal);
     if (!order.isHeld(this.#state)) return append(records);
-    const kept = records instanceof PackedValues ? records.kept() : copyRecords(records);
+    const kept = 'kept' in records ? records.kept() : copyRecords(records);
     return order.run([this.#state], () => append(kept), { signal });
   }
 

@@ -1,8 +1,9 @@
 /** One call of a publisher, and the ids that it claims. */
 import type { GroupSplit } from '../append/durability.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
+import { PackedRecords } from '../record/packed-records.ts';
 import type { RecordInput } from '../record/record-input.ts';
-import { snapshotBytes } from '../record/record-snapshot.ts';
+import { copyRecord, snapshotBytes } from '../record/record-snapshot.ts';
 
 /** The highest id handed to the lane, and where its record goes. */
 export interface Claim {
@@ -15,10 +16,25 @@ export interface Claim {
   withdraw?: (() => boolean) | undefined;
 }
 
-/** One call, read once. */
-export interface Call {
+/** Packed records have consecutive ids. */
+export type CallRecords = readonly RecordInput[] | PackedRecords;
+
+/** A call whose fresh records were handed to the lane. */
+export interface Outcome {
   readonly ids: readonly number[];
-  readonly records: readonly RecordInput[];
+  readonly isFresh: readonly boolean[];
+  /** Resolves with the offset of the first fresh record. */
+  readonly durable: Promise<number>;
+  readonly splits: readonly GroupSplit[];
+  /** The offset of a duplicate, where it is known. */
+  readonly originalOf: (publishingId: number) => Promise<number | undefined>;
+}
+
+/** One call, read once. */
+export interface Call<Answer> {
+  readonly ids: readonly number[];
+  readonly records: CallRecords;
+  readonly answer: (outcome: Outcome) => Promise<Answer>;
   /** Whether a full queue refuses it. */
   readonly bounded: boolean;
   /** Fires when the caller has given up. */
@@ -33,15 +49,37 @@ export interface StreamOrder {
 }
 
 export function offsetAt(index: number, firstOffset: number, splits: readonly GroupSplit[]): number {
+  if (splits.length === 0) return firstOffset + index;
   const split = splits.findLast((each) => each.index <= index);
   return split === undefined ? firstOffset + index : split.offset + index - split.index;
 }
 
-export function bytesOf(records: readonly RecordInput[]): number {
+export function copyOf(records: CallRecords): CallRecords {
+  return records instanceof PackedRecords ? records.kept() : records.map(copyRecord);
+}
+
+/** The call without its duplicates. */
+export function freshOf<Answer>(call: Call<Answer>, isFresh: readonly boolean[]): Call<Answer> {
+  if (!isFresh.includes(false)) return call;
+  const { records } = call;
+  const ids = call.ids.filter((_, index) => isFresh[index]);
+  if (records instanceof PackedRecords) return { ...call, ids, records: records.kept(records.length - ids.length) };
+  return { ...call, ids, records: records.filter((_, index) => isFresh[index]) };
+}
+
+export function bytesOf(records: CallRecords): number {
+  if (records instanceof PackedRecords) return records.memoryBytes;
   return records.reduce<number>((sum, record) => sum + snapshotBytes(record), 0);
 }
 
 export function checkPublishingId(publishingId: unknown): asserts publishingId is number {
-  if (Number.isSafeInteger(publishingId) && (publishingId as number) >= 0) return;
-  throw invalid(`publishingId must be an integer from 0 to ${Number.MAX_SAFE_INTEGER}, not ${shown(publishingId)}`);
+  if (!isPublishingId(publishingId)) throw invalidPublishingId(publishingId);
+}
+
+export function isPublishingId(publishingId: unknown): boolean {
+  return Number.isSafeInteger(publishingId) && (publishingId as number) >= 0;
+}
+
+export function invalidPublishingId(publishingId: unknown): Error {
+  return invalid(`publishingId must be an integer from 0 to ${Number.MAX_SAFE_INTEGER}, not ${shown(publishingId)}`);
 }

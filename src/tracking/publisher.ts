@@ -1,42 +1,48 @@
 /** A publisher: appends each record once, however often it is sent. */
-import { onAbort } from '../base/abort-listeners.ts';
 import { type Clock, systemClock } from '../base/clock.ts';
 import { setImmediate } from '../base/event-loop.ts';
 import type { Timers } from '../base/timers.ts';
 import { flag } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
-import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
+import type { KeyField } from '../record/header-format.ts';
+import type { PackedRecords } from '../record/packed-records.ts';
 import {
-  copyRecord,
-  plainRecord,
-  snapshotKey,
-  snapshotRecord,
-  snapshotRecords,
-  snapshotValue,
-} from '../record/record-snapshot.ts';
+  type AppendOptions,
+  checkAppendOptions,
+  hasRecordOptionsOnly,
+  type RecordInput,
+  type RecordValue,
+} from '../record/record-input.ts';
+import { plainRecord, snapshotKey, snapshotRecord, snapshotRecords, snapshotValue } from '../record/record-snapshot.ts';
 import { EarlyRetries } from './early-retries.ts';
-import { bytesOf, type Call, checkPublishingId, type Claim, offsetAt, type StreamOrder } from './publisher-call.ts';
+import { answerEach, answerRange, type Published, type PublishedRange } from './publisher-answers.ts';
+import {
+  bytesOf,
+  type Call,
+  type CallRecords,
+  checkPublishingId,
+  type Claim,
+  copyOf,
+  freshOf,
+  invalidPublishingId,
+  isPublishingId,
+  type StreamOrder,
+} from './publisher-call.ts';
+import { PublisherClaims } from './publisher-claims.ts';
 import type { GroupSplit } from '../append/durability.ts';
-import type { PublisherTag, WritableStreamState } from '../append/frame-appender.ts';
+import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
-import type { PublishedBatch } from '../append/record-group.ts';
 import { type IdRange, refusalsOf, type RefusedIds } from '../append/refused-ids.ts';
 import type { PublisherReferences } from './stream-references.ts';
 
+export type { Published };
+
+const NO_OPTIONS: AppendOptions = {};
 const APPEND_OPTIONS: ReadonlySet<string> = new Set(['key', 'headers', 'timestamp']);
 const LAST_ID_OPTIONS: ReadonlySet<string> = new Set(['durable']);
 /** About what the promises and closures of a waiting call take. */
 const CALL_BYTES = 512;
-
-/** What became of a published record. */
-export interface Published {
-  /** Offset of the record; of a duplicate only when it is the publisher's latest record, otherwise `undefined`. */
-  readonly offset: number | undefined;
-  /** The id was published before, and nothing was appended now. */
-  readonly duplicate: boolean;
-}
 
 /** A record of `appendMany`, under its publishing id. */
 export type PublishedInput = {
@@ -74,15 +80,7 @@ export class Publisher {
   /** The name that its ids are stored under. */
   readonly reference: string;
   readonly #host: PublisherHost;
-  readonly #tag: PublisherTag;
-  #claim: Claim | undefined;
-  #claims = 0;
-  /** Claims up to this serial came before a truncation. */
-  #forgottenUpTo = 0;
-  /** A commit failed, and the claims made after it are still in flight. */
-  #isInDoubt = false;
-  /** The lane failed with records in flight: the last id known here may not be stored. */
-  #failure: MillraceError | undefined;
+  readonly #claims: PublisherClaims;
   /** The promise of `references.ready` that is known to have resolved. */
   #loaded: Promise<void> | undefined;
   /** Calls that wait until the last id is known, in order. Each is told of a failure to load it. */
@@ -98,14 +96,14 @@ export class Publisher {
   constructor(reference: string, host: PublisherHost) {
     this.reference = reference;
     this.#host = host;
-    this.#tag = { reference: Buffer.from(reference), publishingId: 0 };
+    this.#claims = new PublisherClaims(this, host.stream);
   }
 
   /**
    * Appends a record under an id that grows from call to call. An id at or below the publisher's last one is a
    * duplicate: it is answered once the original is durable, and nothing is appended.
    */
-  append(publishingId: number, value: RecordValue, options: AppendOptions = {}): Promise<Published> {
+  append(publishingId: number, value: RecordValue, options: AppendOptions = NO_OPTIONS): Promise<Published> {
     return this.appendUntil(undefined, publishingId, value, options);
   }
 
@@ -113,19 +111,50 @@ export class Publisher {
    * @internal As `append`. When the signal fires, a record that waits for room is withdrawn, as soon as no later call
    * of the publisher rests on it. Its id then counts as refused, and the call rejects with `ERR_MILLRACE_ABORTED`.
    */
-  async appendUntil(
+  appendUntil(
     signal: AbortSignal | undefined,
     publishingId: number,
     value: RecordValue,
     options: AppendOptions,
   ): Promise<Published> {
-    checkPublishingId(publishingId);
-    const ids = [publishingId];
-    const [published] = await this.#submit({ ids, bounded: true, signal }, () => {
-      checkAppendOptions(options);
-      checkOptionNames(options, APPEND_OPTIONS, 'append');
-      return [plainRecord(snapshotValue(value), snapshotKey(options.key, options.headers), options.timestamp)];
-    });
+    if (!isPublishingId(publishingId)) return Promise.reject(invalidPublishingId(publishingId));
+    try {
+      if (options !== NO_OPTIONS && !hasRecordOptionsOnly(options)) {
+        checkAppendOptions(options);
+        checkOptionNames(options, APPEND_OPTIONS, 'append');
+      }
+      const bytes = snapshotValue(value);
+      const key = options === NO_OPTIONS ? null : snapshotKey(options.key, options.headers);
+      const { timestamp } = options;
+      const appended = signal === undefined ? this.#appendNext(publishingId, bytes, key, timestamp) : undefined;
+      return appended ?? this.#submitOne(publishingId, plainRecord(bytes, key, timestamp), signal);
+    } catch (error) {
+      this.refused([publishingId], error);
+      return Promise.reject(error);
+    }
+  }
+
+  /** The usual case: a new id that waits for nothing. Returns `undefined`, with nothing appended, in any other. */
+  #appendNext(
+    id: number,
+    value: RecordValue,
+    key: KeyField,
+    timestamp: number | undefined,
+  ): Promise<Published> | undefined {
+    const host = this.#host;
+    if (host.order?.isHeld(host.stream) === true) return undefined;
+    const references = host.references();
+    if (!this.#isReady(references)) return undefined;
+    const lane = host.lane();
+    const last = this.#lastId(references) ?? -1;
+    if (id <= last || (this.#refusals?.isAwaiting === true && this.#missing([id]) !== undefined)) return undefined;
+    const published = this.#claims.appendOne(lane, references, last, id, value, key, timestamp);
+    this.#early?.resume();
+    return published;
+  }
+
+  async #submitOne(id: number, record: RecordInput, signal: AbortSignal | undefined): Promise<Published> {
+    const [published] = await this.#submit({ ids: [id], bounded: true, signal, answer: answerEach }, () => [record]);
     return published as Published;
   }
 
@@ -137,7 +166,7 @@ export class Publisher {
   /** @internal As `appendUntil`, for `appendMany`. */
   async appendManyUntil(signal: AbortSignal | undefined, records: readonly PublishedInput[]): Promise<Published[]> {
     const ids: number[] = [];
-    return this.#submit({ ids, bounded: false, signal }, () =>
+    return this.#submit({ ids, bounded: false, signal, answer: answerEach }, () =>
       snapshotRecords(records, (record) => {
         const publishingId = (record as PublishedInput | undefined)?.publishingId;
         checkPublishingId(publishingId);
@@ -145,6 +174,15 @@ export class Publisher {
         return snapshotRecord(record, true);
       }),
     );
+  }
+
+  /** @internal As `appendManyUntil`, with ids that count up from `firstId`. The buffer may be reused at once. */
+  async appendPacked(firstId: number, records: PackedRecords, signal?: AbortSignal): Promise<PublishedRange> {
+    checkPublishingId(firstId);
+    checkPublishingId(firstId + Math.max(0, records.length - 1));
+    const ids = new Array<number>(records.length);
+    for (let index = 0; index < ids.length; index += 1) ids[index] = firstId + index;
+    return this.#submit({ ids, bounded: false, signal, answer: answerRange }, () => records);
   }
 
   /**
@@ -158,7 +196,7 @@ export class Publisher {
     for (;;) {
       const [id, claim] = await this.#inTurn(() => [this.#lastId(), this.#claim] as const);
       await claim?.offset.catch(() => undefined);
-      if (this.#failure !== undefined) throw this.#failure;
+      if (this.#claims.failure !== undefined) throw this.#claims.failure;
       if (claim?.isDurable !== false) return id;
     }
   }
@@ -175,7 +213,7 @@ export class Publisher {
 
   /** @internal Notes that the ids were not appended, `age` milliseconds ago. */
   refused(ids: readonly number[], error: unknown, age: number = 0): void {
-    refusalsOf(this.#host.stream, this.reference).refused(ids.filter(risingAbove(-1)), error, this.#now() - age);
+    refusalsOf(this.#host.stream, this.reference).refused(ids.filter(risingAbove(-1)), error, this.now() - age);
     this.#early?.resume();
   }
 
@@ -184,7 +222,8 @@ export class Publisher {
     refusalsOf(this.#host.stream, this.reference).drop(range);
   }
 
-  #now(): number {
+  /** @internal */
+  now(): number {
     return (this.#host.clock ?? systemClock).monotonic();
   }
 
@@ -200,20 +239,24 @@ export class Publisher {
   }
 
   get #refusals(): RefusedIds | undefined {
-    return this.#host.stream.refusals?.get(this.reference);
+    return this.#claims.refusals;
+  }
+
+  get #claim(): Claim | undefined {
+    return this.#claims.latest();
   }
 
   /** `read` runs user code and may fill `ids`; no state is looked at before it returns. */
-  #submit({ ids, bounded, signal }: Omit<Call, 'records'>, read: () => readonly RecordInput[]): Promise<Published[]> {
+  #submit<T>({ ids, bounded, signal, answer }: Omit<Call<T>, 'records'>, read: () => CallRecords): Promise<T> {
     try {
-      const records = read();
+      const call = { ids, records: read(), bounded, signal, answer };
       const { order, stream } = this.#host;
-      if (order?.isHeld(stream) === true) return this.#postpone(order, { ids, records, bounded, signal });
-      if (this.#isReady()) return this.#append({ ids, records, bounded, signal });
+      if (order?.isHeld(stream) === true) return this.#postpone(order, call);
+      if (this.#isReady()) return this.#append(call);
       if (bounded) this.#host.lane().checkBacklog(this.#waitingBytes);
-      this.#waitingBytes += bytesOf(records);
-      const copies = records.map(copyRecord);
-      return this.#whenReady(ids, () => this.#append({ ids, records: copies, bounded, signal }));
+      this.#waitingBytes += bytesOf(call.records);
+      call.records = copyOf(call.records);
+      return this.#whenReady(ids, () => this.#append(call));
     } catch (error) {
       this.refused(ids, error);
       throw error;
@@ -221,11 +264,12 @@ export class Publisher {
   }
 
   /** Whether an id is a duplicate depends on the calls before it, such as a truncation. */
-  #postpone(order: StreamOrder, call: Call): Promise<Published[]> {
+  #postpone<T>(order: StreamOrder, call: Call<T>): Promise<T> {
     const lane = this.#host.lane();
     if (call.bounded) lane.checkBacklog(order.bytes);
-    const records = call.records.map(copyRecord);
-    return order.run([this.#host.stream], () => this.#submit(call, () => records), { records });
+    const records = copyOf(call.records);
+    const kept = 'kept' in records ? undefined : { records };
+    return order.run([this.#host.stream], () => this.#submit(call, () => records), kept);
   }
 
   async #inTurn<T>(work: () => T): Promise<T> {
@@ -235,9 +279,8 @@ export class Publisher {
     return isReady ? work() : this.#whenReady([], work);
   }
 
-  #isReady(): boolean {
-    const references = this.#host.references();
-    return this.#waiting.length === 0 && !this.#isInDoubt && references.ready(this.reference) === this.#loaded;
+  #isReady(references: PublisherReferences = this.#host.references()): boolean {
+    return this.#waiting.length === 0 && !this.#claims.isInDoubt && references.ready(this.reference) === this.#loaded;
   }
 
   /** Runs `work` after the calls that already wait. A refusal is noted before the next call runs. */
@@ -259,8 +302,8 @@ export class Publisher {
   async #load(): Promise<void> {
     let failure: { readonly error: unknown } | undefined;
     try {
-      if (this.#isInDoubt) await this.#claim?.offset.catch(() => undefined);
-      this.#isInDoubt = false;
+      if (this.#claims.isInDoubt) await this.#claim?.offset.catch(() => undefined);
+      this.#claims.isInDoubt = false;
       const loading = this.#host.references().ready(this.reference);
       await loading;
       this.#loaded = loading;
@@ -272,12 +315,14 @@ export class Publisher {
   }
 
   /** Throws, with nothing appended, when the call is refused. */
-  #append({ ids, records, bounded, signal }: Call): Promise<Published[]> {
+  #append<T>(call: Call<T>): Promise<T> {
+    const { ids } = call;
     const lane = this.#host.lane();
     if (lane.failure !== undefined) throw lane.failure;
     const last = this.#lastId() ?? -1;
     const isFresh = ids.map(risingAbove(last));
-    const freshIds = ids.filter((_, index) => isFresh[index]);
+    const fresh = freshOf(call, isFresh);
+    const freshIds = fresh.ids;
     const refusals = this.#refusals;
     if (refusals !== undefined) {
       for (const id of ids) if (id <= last) refusals.checkDuplicate(id);
@@ -286,20 +331,20 @@ export class Publisher {
         this.#early ??= new EarlyRetries(this.#host.timers);
         const firstId = freshIds[0] as number;
         if (this.#early.hasRoom && refusals.mayWait(firstId))
-          return this.#waitEarly(firstId, { ids, records: records.map(copyRecord), bounded, signal });
+          return this.#waitEarly(firstId, { ...call, records: copyOf(call.records) });
         return this.#refuseLater(refusals.block(missing, freshIds));
       }
     }
-    const fresh = { ids: freshIds, records: records.filter((_, index) => isFresh[index]), bounded, signal };
     // A duplicate is answered by its original.
     if (freshIds.length < ids.length && this.#claim !== undefined) this.#claim.withdraw = undefined;
     const splits: GroupSplit[] = [];
     // An original that is still in flight may yet be refused, and its duplicate with it.
     const durable =
       freshIds.length > 0
-        ? this.#appendFresh(lane, fresh, last, splits)
+        ? this.#claims.appendCall(lane, this.#host.references(), last, fresh, splits)
         : Promise.all([lane.barrier(), this.#claim?.offset]).then(() => 0);
-    const answers = this.#answer(ids, isFresh, durable, splits, this.#claim);
+    const claim = this.#claim;
+    const answers = call.answer({ ids, isFresh, durable, splits, originalOf: (id) => this.#offsetOf(id, claim) });
     this.#early?.resume();
     return answers;
   }
@@ -307,11 +352,11 @@ export class Publisher {
   /** The refused id that `ids` must not pass. */
   #missing(ids: readonly number[]): number | undefined {
     const last = this.#lastId() ?? -1;
-    const now = this.#claim?.isDurable === false ? undefined : this.#now();
+    const now = this.#claim?.isDurable === false ? undefined : this.now();
     return this.#refusals?.missing(last, ids.filter(risingAbove(last)), now);
   }
 
-  #waitEarly(firstId: number, { ids, records: copies, signal }: Call): Promise<Published[]> {
+  #waitEarly<T>(firstId: number, { ids, records: copies, signal, answer }: Call<T>): Promise<T> {
     const isEarly = (): boolean => {
       try {
         this.#host.lane();
@@ -322,7 +367,7 @@ export class Publisher {
       }
     };
     // Not bounded: the copies are in memory already.
-    const submit = async (): Promise<Published[]> => this.#submit({ ids, bounded: false, signal }, () => copies);
+    const submit = async (): Promise<T> => this.#submit({ ids, bounded: false, signal, answer }, () => copies);
     return new Promise((resolve) => {
       this.#early?.add({ firstId, bytes: CALL_BYTES + bytesOf(copies), isEarly, resume: () => resolve(submit()) });
     });
@@ -337,108 +382,9 @@ export class Publisher {
     throw error;
   }
 
-  async #answer(
-    ids: readonly number[],
-    isFresh: readonly boolean[],
-    firstOffset: Promise<number>,
-    splits: readonly GroupSplit[],
-    claim: Claim | undefined,
-  ): Promise<Published[]> {
-    const first = await firstOffset;
-    let fresh = 0;
-    const answers: Published[] = [];
-    for (let index = 0; index < ids.length; index += 1) {
-      if (isFresh[index] === true) answers.push({ offset: offsetAt(fresh++, first, splits), duplicate: false });
-      else answers.push({ offset: await this.#offsetOf(ids[index] as number, claim), duplicate: true });
-    }
-    return answers;
-  }
-
   /** @internal The stream is to be truncated: returns what forgets the ids claimed before, for they may be cut. */
   claimsToForget(): () => void {
-    const claims = this.#claims;
-    return () => {
-      this.#forgottenUpTo = claims;
-      this.#restore(this.#claim);
-    };
-  }
-
-  #restore(claim: Claim | undefined): void {
-    this.#claim = claim !== undefined && claim.serial > this.#forgottenUpTo ? claim : undefined;
-  }
-
-  /** Resolves with the first offset. */
-  #appendFresh(
-    lane: Lane,
-    { ids, records, bounded, signal }: Call,
-    last: number,
-    splits: GroupSplit[],
-  ): Promise<number> {
-    const references = this.#host.references();
-    const withdrawal = signal && new AbortController();
-    let isPlaced = false;
-    const batch: PublishedBatch = {
-      tag: this.#tag,
-      publishingIds: ids,
-      bounded,
-      placed: (publishingId, offset) => {
-        isPlaced = true;
-        references.published(this.reference, publishingId, offset);
-      },
-    };
-    // Throws before anything is claimed: a refused record can be sent again under its id.
-    const firstOffset = lane.appendMany(this.#host.stream, records, batch, splits, withdrawal?.signal);
-    this.#refusals?.accepted(last, ids);
-    const offset = firstOffset.then(
-      (first) => {
-        claim.isDurable = true;
-        this.#refusals?.answered(this.#now());
-        return offsetAt(ids.length - 1, first, splits);
-      },
-      (error: unknown) => {
-        if (withdrawal?.signal.aborted === true) throw error;
-        this.refused(ids, error);
-        this.#failure = lane.failure;
-        this.#refusals?.rewind(last);
-        this.#isInDoubt = this.#claim !== claim;
-        if (this.#claim === claim) {
-          this.#claim = undefined;
-          references.forget(this.reference);
-        }
-        throw error;
-      },
-    );
-    offset.catch(() => undefined);
-    const claim: Claim = { publishingId: ids.at(-1) as number, offset, serial: (this.#claims += 1), isDurable: false };
-    const previous = signal && this.#claim;
-    this.#claim = claim;
-    if (signal === undefined || isPlaced) return firstOffset;
-    this.#withdrawOn(signal, claim, () => {
-      if (isPlaced || !signal.aborted) return false;
-      withdrawal?.abort(signal.reason);
-      this.#restore(previous);
-      this.#refusals?.rewind(last);
-      this.refused(ids, new MillraceError('ERR_MILLRACE_QUEUE_FULL', 'its sender gave up while the ring was full'));
-      return true;
-    });
-    return firstOffset;
-  }
-
-  #withdrawOn(signal: AbortSignal, claim: Claim, withdraw: () => boolean): void {
-    claim.withdraw = withdraw;
-    const forget = onAbort(signal, () => this.#withdrawAbandoned());
-    const settled = (): void => {
-      claim.withdraw = undefined;
-      forget();
-    };
-    claim.offset.then(settled, settled);
-    if (signal.aborted) this.#withdrawAbandoned();
-  }
-
-  /** Newest first, so that no id overtakes a withdrawn one. */
-  #withdrawAbandoned(): void {
-    let goesOn = true;
-    while (goesOn) goesOn = !this.#isInDoubt && this.#claim?.withdraw?.() === true;
+    return this.#claims.toForget();
   }
 
   async #offsetOf(publishingId: number, claim: Claim | undefined): Promise<number | undefined> {
@@ -447,9 +393,9 @@ export class Publisher {
     return mark?.publishingId === publishingId ? mark.offset : undefined;
   }
 
-  #lastId(): number | undefined {
-    const claimed = this.#claim?.publishingId;
-    const known = this.#host.references().publisher(this.reference)?.publishingId;
+  #lastId(references: PublisherReferences = this.#host.references()): number | undefined {
+    const claimed = this.#claims.lastId;
+    const known = references.publisher(this.reference)?.publishingId;
     // A producer in another thread may have gone on since the last claim here.
     return claimed === undefined || known === undefined ? (claimed ?? known) : Math.max(claimed, known);
   }

@@ -239,8 +239,9 @@ export class StreamTracker implements StreamReferences {
   }
 
   /** A publisher's record entered the log. */
-  published(reference: string, publishingId: number, offset: number): void {
+  published(reference: string, publishingId: number, offset: number, sharesFrame: boolean = false): void {
     this.state.published(reference, publishingId, offset);
+    if (sharesFrame) return;
     this.#unsnapshotted.published(reference);
     this.#host.logged?.();
   }

@@ -8,7 +8,7 @@ import {
   SPARSE_RECORD_HEADER_BYTES,
 } from '../../src/record/frame-format.ts';
 import { finishFrame, frameContentStart, FrameMemory, writeRecord } from '../../src/record/frame-writer.ts';
-import { type KeyField, keyRoom, KeyWithHeaders } from '../../src/record/header-format.ts';
+import { type KeyField, keyRoom, EncodedKey } from '../../src/record/header-format.ts';
 import { keyField } from '../../src/record/header-input.ts';
 import type { HeaderInput } from '../../src/record/record-input.ts';
 
@@ -32,7 +32,7 @@ const DEFAULT: FrameIdentity = { streamId: 1, firstOffset: 0, epoch: 0 };
 /** One frame. Its timestamp is that of the first record. */
 export function encodeFrame(given: readonly FrameRecord[], identity: Partial<FrameIdentity> = {}): Uint8Array {
   const records = given.map((record) => ({ ...record, key: keyField(record.key, record.headers) }));
-  const hasHeaders = records.some(({ key }) => key instanceof KeyWithHeaders);
+  const hasHeaders = records.some(({ key }) => key instanceof EncodedKey && key.word !== key.size);
   const content = records.reduce((sum, { key, value }) => sum + (key?.length ?? 0) + (value?.length ?? 0), 0);
   const room = records.reduce((sum, { key }) => sum + keyRoom(key) + 24, 128 + content);
   const memory = new FrameMemory(new ArrayBuffer(room));
@@ -73,11 +73,11 @@ function writeSparseRecord(
 ): number {
   const view = viewOf(memory.bytes);
   view.setUint32(at, value === null ? ABSENT : value.length, true);
-  view.setUint32(at + 4, key instanceof KeyWithHeaders ? key.word : (key?.length ?? ABSENT), true);
+  view.setUint32(at + 4, key instanceof EncodedKey ? key.word : (key?.length ?? ABSENT), true);
   view.setInt32(at + 8, timestampDelta, true);
   view.setUint32(at + 12, offsetDelta, true);
   let end = at + SPARSE_RECORD_HEADER_BYTES;
-  for (const part of [key instanceof KeyWithHeaders ? key.bytes : key, value]) {
+  for (const part of [key instanceof EncodedKey ? key.bytes : key, value]) {
     if (part === null) continue;
     memory.bytes.set(part, end);
     end += part.length;
