@@ -65,9 +65,15 @@ function filesIn(folder) {
 /** The head of a class that esbuild has renamed: numbered after a collision, or `_Name` if it refers to itself. */
 const RENAMED_CLASS = /^var ([A-Za-z0-9]*[A-Za-z])(?:\d = class|\d? = class _\w+)(?: extends [\w.]+)? \{$/gm;
 
-/** Classes show in `inspect` and heap snapshots. `keepNames` would name every closure too, at run time. */
-const CLASS_NAMES = {
-  name: 'class-names',
+/** A constant or a class, which esbuild has turned into a `var`. Only these have capitalized names. */
+const CONSTANT = /^var ([A-Z]\w*) = /gm;
+
+/**
+ * Restores the names of classes, which show in `inspect` and heap snapshots: `keepNames` would name every closure too,
+ * at run time. Restores `const`, which V8 folds into optimized code, in the columns that the source maps expect.
+ */
+const DECLARATIONS = {
+  name: 'declarations',
   setup: ({ initialOptions, onEnd }) =>
     onEnd(({ metafile }) => {
       if (initialOptions.write === false || metafile === undefined) return;
@@ -77,7 +83,7 @@ const CLASS_NAMES = {
           RENAMED_CLASS,
           '$& static { Object.defineProperty(this, "name", { value: "$1" }); }',
         );
-        if (named !== text) writeFileSync(join(ROOT, file), named);
+        writeFileSync(join(ROOT, file), named.replace(CONSTANT, 'const $1='));
       }
     }),
 };
@@ -132,7 +138,7 @@ async function buildGroup(entryPoints, outdir, folder, { plugins = [], ...option
     outdir,
     // Beside their entry, whose modules name each other's files.
     chunkNames: `${dirname(Object.keys(entryPoints)[0])}/[name]-[hash]`,
-    plugins: [filesIn(folder), CLASS_NAMES, ...plugins],
+    plugins: [filesIn(folder), DECLARATIONS, ...plugins],
   });
 }
 

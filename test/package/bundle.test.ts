@@ -23,14 +23,14 @@ test('the engine loads from a few files', () => {
 });
 
 test('only the engine entry loads the store', () => {
-  const hasStore = (entry: string): boolean => loadedBy(entry).some((file) => /^var Store = class/m.test(textOf(file)));
+  const hasStore = (entry: string): boolean => loadedBy(entry).some((file) => /^const Store=class/m.test(textOf(file)));
   assert.deepEqual(['index.js', 'cli.js', 'objects.js', 'postgres.js', 's3.js'].filter(hasStore), ['index.js']);
 });
 
 test('classes that the bundler renames keep their names', () => {
   const heads = readdirSync(BUNDLE)
     .filter((file) => file.endsWith('.js'))
-    .flatMap((file) => textOf(file).match(/^var (\w+\d = class|\w+ = class _).*/gm) ?? []);
+    .flatMap((file) => textOf(file).match(/^const (\w+\d=class|\w+=class _).*/gm) ?? []);
   assert.ok(heads.some((head) => head.includes('{ value: "RecordBatch" }')));
   for (const head of heads) assert.match(head, /"name", \{ value: "[A-Za-z]+" \}/);
 });
