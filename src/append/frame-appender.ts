@@ -219,7 +219,7 @@ export class FrameAppender {
       }
       to = next;
     }
-    this.#memory.copy(chunk.memory.view, from, to - from, this.#end);
+    this.#memory.copyWords(words, from, to - from, this.#end);
     cursor.at = to;
     this.#wrote(stream, this.#end + to - from, count, userBytes);
     return count;

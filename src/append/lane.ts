@@ -18,6 +18,7 @@ import { blockPayloadMax } from '../ring/geometry.ts';
 import { RingProducer, type SealedSlot } from '../ring/producer.ts';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, RECORD_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import { type KeyField, keyRoom } from '../record/header-format.ts';
+import { releaseKey } from '../record/header-input.ts';
 import { checkRecord, checkTimestamp, type RecordValue, valueRoom } from '../record/record-input.ts';
 import { plainRecord } from '../record/record-snapshot.ts';
 import { publisherExtensionBytes } from '../record/tracking-format.ts';
@@ -162,7 +163,7 @@ export class Lane {
 
   /**
    * Appends one record; resolves with its offset when it is durable. Throws, with nothing done, when it is refused. As
-   * in the other appends, `signal` withdraws it as long as nothing of it is in the ring.
+   * in the other appends, `signal` withdraws it as long as nothing of it is in the ring. It uses up an encoded `key`.
    */
   append(
     stream: WritableStreamState,
@@ -180,6 +181,7 @@ export class Lane {
     const offset = stream.nextOffset;
     const tag = publishing?.tag;
     if (this.#queue.length === 0 && this.#appender.append(stream, key, value, room, timestamp ?? this.#now, tag)) {
+      releaseKey(key);
       publishing?.placed(publishing.tag.publishingId, offset);
       this.#latency.placed(this.#tick);
       const shared = tag?.sharesFrame === true ? publishing?.frameDurable : undefined;

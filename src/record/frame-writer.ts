@@ -7,9 +7,15 @@ import { alignUp, copyInto, writeInt64, writeUint64 } from '../base/bytes.ts';
 import { ABSENT, FRAME_ALIGNMENT, FRAME_FIELD, FRAME_HEADER_BYTES, paddedRecord } from './frame-format.ts';
 import type { FrameKind } from './frame-format.ts';
 import type { KeyField } from './header-format.ts';
+import { TEXT_BYTES_PER_UNIT } from './record-input.ts';
 
 /** Up to here, copying word by word is cheaper than making a view to copy from. */
 const WORD_COPY_BYTES_MAX = 256;
+
+type TextWriter = (this: Buffer, text: string, at: number, room: number) => number;
+const BUFFER_METHODS = Buffer.prototype as { readonly utf8Write?: TextWriter; readonly write: TextWriter };
+/** What `write` calls after checking its arguments, where the runtime has it. */
+const WRITE_UTF8: TextWriter = BUFFER_METHODS.utf8Write ?? BUFFER_METHODS.write;
 
 /** Memory that frames are written to; both arrays cover the same buffer from its start. */
 export class FrameMemory {
@@ -29,6 +35,16 @@ export class FrameMemory {
   set(source: Uint8Array, at: number): void {
     if (this.#isShared) copyInto(this.bytes, at, source);
     else this.bytes.set(source, at);
+  }
+
+  /** As `copy`, where all three numbers are multiples of 4 and `source` covers its buffer from the start. */
+  copyWords(source: Int32Array, from: number, bytes: number, at: number): void {
+    if (bytes > WORD_COPY_BYTES_MAX) {
+      this.set(new Uint8Array(source.buffer, from, bytes), at);
+      return;
+    }
+    const { words } = this;
+    for (let word = 0; word < bytes >>> 2; word += 1) words[(at >>> 2) + word] = source[(from >>> 2) + word] as number;
   }
 
   /** As `set`, for the `bytes` of `source` from `from` on. */
@@ -118,7 +134,8 @@ function writeKey(memory: FrameMemory, at: number, key: NonNullable<KeyField>): 
     return at + 12 + key.length;
   }
   memory.words[(at >>> 2) + 1] = key.word;
-  memory.copy(key.page, key.at, key.size, at + 12);
+  // The value or the padding overwrites the rest of the last word.
+  memory.copyWords(key.page, key.at, (key.size + 3) & ~3, at + 12);
   return at + 12 + key.size;
 }
 
@@ -141,7 +158,12 @@ export function writeTextRecord(
   const word = at >>> 2;
   words[word + 1] = ABSENT;
   const end = key === null ? at + 12 : writeKey(memory, at, key);
-  const valueBytes = bytes.write(value, end, 'utf8');
+  const valueBytes = WRITE_UTF8.call(
+    bytes,
+    value,
+    end,
+    Math.min(TEXT_BYTES_PER_UNIT * value.length, bytes.length - end),
+  );
   words[word] = valueBytes;
   words[word + 2] = timestampDelta;
   return padRecord(bytes, at, end + valueBytes);

@@ -30,10 +30,10 @@ assert(KEY_BYTES_MAX + HEADERS_BYTES_MAX + prefixBytes(HEADERS_MAX) <= KEY_FIELD
 assert(HEADERS_MAX < 2 ** (31 - COUNT_SHIFT), 'a key word is positive as an i32, unless it is absent');
 assert(HEADER_NAME_BYTES_MAX < 2 ** 8 && HEADERS_BYTES_MAX <= 2 ** 16, 'lengths fit the prefix of a header');
 
-/** A key field that was encoded from text or with headers. It never changes, and goes wherever a key's bytes go. */
+/** A key field that was encoded from text or with headers. It goes wherever a key's bytes go. */
 export class EncodedKey {
-  /** Where its `size` bytes lie, from `at` on. */
-  declare readonly page: DataView;
+  /** Where its `size` bytes lie, from byte `at` on, which is a multiple of 4. */
+  declare readonly page: Int32Array;
   declare readonly at: number;
   declare readonly size: number;
   /** What the record's header says of it. */
@@ -41,7 +41,7 @@ export class EncodedKey {
   /** User bytes: of the key, and of the headers' names and values. */
   declare readonly length: number;
 
-  constructor(page: DataView, at: number, size: number, count: number) {
+  constructor(page: Int32Array, at: number, size: number, count: number) {
     this.page = page;
     this.at = at;
     this.size = size;
@@ -50,7 +50,7 @@ export class EncodedKey {
   }
 
   get bytes(): Uint8Array {
-    return new Uint8Array(this.page.buffer, this.page.byteOffset + this.at, this.size);
+    return new Uint8Array(this.page.buffer, this.at, this.size);
   }
 }
 

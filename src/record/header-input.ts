@@ -36,6 +36,11 @@ export function keyField(key: AppendOptions['key'] | KeyField, headers: AppendOp
   return ArrayBuffer.isView(key) || !(key instanceof EncodedKey) ? keyBytes(key) : key;
 }
 
+/** The field was copied, and nobody reads it again. Calling this is optional. */
+export function releaseKey(key: KeyField): void {
+  if (key !== null && !ArrayBuffer.isView(key)) idleEncoder?.release(key);
+}
+
 function encode(given: AppendOptions['key'], headers: unknown): KeyField {
   // Only long text can exceed the limit of a key.
   const key =
@@ -50,9 +55,8 @@ function encode(given: AppendOptions['key'], headers: unknown): KeyField {
   idleEncoder = undefined;
   // Each part is copied as it is read: the getter of the next may fill the same buffer.
   if (count > 0) encoder.add(KEY_PREFIX_BYTES);
-  const keyLength = key === null ? -1 : encoder.addContent(key, KEY_BYTES_MAX);
-  checkKeyBytes(keyLength);
-  if (count > 0) encoder.memory.view.setInt32(encoder.start, keyLength, true);
+  const keyLength = typeof key === 'string' && encoder.addShort(key) ? key.length : addKey(encoder, key);
+  if (count > 0) encoder.words[encoder.start >>> 2] = keyLength;
   let bytes = 0;
   for (let index = 0; index < count; index += 1) {
     bytes += addHeader(encoder, headers[index], index);
@@ -66,15 +70,26 @@ function encode(given: AppendOptions['key'], headers: unknown): KeyField {
 /** Returns the bytes of its name and value. */
 function addHeader(encoder: KeyEncoder, header: unknown, index: number): number {
   if (!Array.isArray(header) || header.length !== 2) throw invalid(`header ${index} must be a [name, value] pair`);
-  const prefixAt = encoder.size;
-  encoder.add(HEADER_PREFIX_BYTES);
+  const prefixAt = encoder.add(HEADER_PREFIX_BYTES) - encoder.start;
   const name: unknown = header[0];
   const isShort = typeof name === 'string' && name.length > 0 && encoder.addShort(name);
   const nameBytes = isShort ? name.length : addName(encoder, name, index);
-  const value = checkedValue(header[1], index);
-  const valueBytes = value === null ? -1 : encoder.addContent(value, HEADERS_BYTES_MAX);
-  writeHeaderPrefix(encoder.memory.bytes, encoder.start + prefixAt, nameBytes, valueBytes);
+  const value: unknown = header[1];
+  const valueBytes =
+    typeof value === 'string' && encoder.addShort(value) ? value.length : addValue(encoder, value, index);
+  writeHeaderPrefix(encoder.bytes, encoder.start + prefixAt, nameBytes, valueBytes);
   return nameBytes + Math.max(0, valueBytes);
+}
+
+function addKey(encoder: KeyEncoder, key: RecordValue): number {
+  const bytes = key === null ? -1 : encoder.addContent(key, KEY_BYTES_MAX);
+  checkKeyBytes(bytes);
+  return bytes;
+}
+
+function addValue(encoder: KeyEncoder, given: unknown, index: number): number {
+  const value = checkedValue(given, index);
+  return value === null ? -1 : encoder.addContent(value, HEADERS_BYTES_MAX);
 }
 
 function addName(encoder: KeyEncoder, name: unknown, index: number): number {

@@ -1,36 +1,29 @@
 /**
- * Encodes key fields back to back into pages, so that a field needs no buffer of its own. A page is never written
- * twice, and is collected with the last of its fields.
+ * Encodes key fields back to back into pages, so that a field needs no buffer of its own. A page is collected with the
+ * last of its fields.
  */
 import { Buffer } from 'node:buffer';
 import { KIB } from '../limits/limits.ts';
-import { FrameMemory } from './frame-writer.ts';
 import { EncodedKey } from './header-format.ts';
 
-const PAGE_BYTES: number = 32 * KIB;
+const PAGE_BYTES: number = 16 * KIB;
 /** Up to this length, a loop over ASCII text costs less than a call into the runtime. */
 const SHORT_TEXT_LENGTH_MAX = 40;
 
 export class KeyEncoder {
-  memory: FrameMemory = new FrameMemory(new ArrayBuffer(0));
-  /** Where the open field begins in `memory`. Both change when the field outgrows its page. */
+  bytes: Buffer = Buffer.alloc(0);
+  words: Int32Array = new Int32Array(0);
+  /** Where the open field begins, at a multiple of 4, and ends. Both change when it outgrows its page. */
   start: number = 0;
-  /** Bytes of the open field. */
-  size: number = 0;
+  end: number = 0;
+  #view: DataView = new DataView(new ArrayBuffer(0));
   #pageBytes: number = 0;
-  /**
-   * The short texts of earlier fields in this page by their number within the field, and where they lie. Names and many
-   * values repeat from record to record, and copying them takes a tenth of the time of encoding.
-   */
-  #texts: string[] = [];
-  readonly #positions: number[] = [];
-  #textCount: number = 0;
 
-  /** Adds `bytes` to the field, for the caller to fill, and returns where they begin in `memory`. */
+  /** Adds `bytes` to the field, for the caller to fill, and returns where they begin. */
   add(bytes: number): number {
-    if (this.start + this.size + bytes > this.#pageBytes) this.#turnPage(bytes);
-    const at = this.start + this.size;
-    this.size += bytes;
+    if (this.end + bytes > this.#pageBytes) this.#turnPage(bytes);
+    const at = this.end;
+    this.end = at + bytes;
     return at;
   }
 
@@ -39,57 +32,56 @@ export class KeyEncoder {
     const { length } = text;
     if (length > SHORT_TEXT_LENGTH_MAX) return false;
     const at = this.add(length);
-    const number = this.#textCount++;
-    const { memory } = this;
-    if (number < this.#texts.length && this.#texts[number] === text) {
-      memory.copy(memory.view, this.#positions[number] as number, length, at);
-      return true;
-    }
-    const { bytes } = memory;
+    const view = this.#view;
     let units = 0;
-    for (let index = 0; index < length; index += 1) {
+    let index = 0;
+    for (; index + 4 <= length; index += 4) {
+      const even = text.charCodeAt(index) | (text.charCodeAt(index + 2) << 16);
+      const odd = text.charCodeAt(index + 1) | (text.charCodeAt(index + 3) << 16);
+      units |= even | odd;
+      view.setInt32(at + index, even | (odd << 8), true);
+    }
+    for (; index < length; index += 1) {
       const unit = text.charCodeAt(index);
       units |= unit;
-      bytes[at + index] = unit;
+      view.setUint8(at + index, unit);
     }
-    if (units >= 0x80) {
-      this.size -= length;
-      this.#textCount = number;
-      return false;
-    }
-    this.#texts[number] = text;
-    this.#positions[number] = at;
-    return true;
+    if ((units & 0xff80_ff80) === 0) return true;
+    this.end = at;
+    return false;
   }
 
-  /** Returns the bytes of `content`. If they exceed `limit`, it may not have been added. */
+  /** Returns the bytes of `content`. If they exceed `limit`, it was not added. */
   addContent(content: string | Uint8Array, limit: number): number {
     const isText = typeof content === 'string';
-    if (isText && this.addShort(content)) return content.length;
     const bytes = isText ? Buffer.byteLength(content) : content.length;
     if (bytes > limit) return bytes;
     const at = this.add(bytes);
-    if (isText) this.memory.bytes.write(content, at);
-    else this.memory.bytes.set(content, at);
+    if (isText) this.bytes.write(content, at);
+    else this.bytes.set(content, at);
     return bytes;
   }
 
   /** Ends the open field, which has `count` headers. */
   finish(count: number): EncodedKey {
-    const key = new EncodedKey(this.memory.view, this.start, this.size, count);
-    this.start += this.size;
-    this.size = this.#textCount = 0;
+    const key = new EncodedKey(this.words, this.start, this.end - this.start, count);
+    this.start = this.end = (this.end + 3) & ~3;
     return key;
+  }
+
+  /** Takes the room of the last field back, so that the next one finds it in the CPU's cache. */
+  release({ page, at, size }: EncodedKey): void {
+    if (page === this.words && ((at + size + 3) & ~3) === this.end) this.start = this.end = at;
   }
 
   #turnPage(bytes: number): void {
     // Only a field that goes on gets spare room: doubling keeps its copies linear.
-    const pageBytes = Math.max(PAGE_BYTES, 2 * this.size + bytes);
-    const memory = new FrameMemory(Buffer.allocUnsafeSlow(pageBytes).buffer);
-    this.memory.bytes.copy(memory.bytes, 0, this.start, this.start + this.size);
-    this.memory = memory;
-    this.#pageBytes = pageBytes;
-    this.start = this.#textCount = 0;
-    this.#texts = [];
+    const page = Buffer.allocUnsafeSlow(Math.max(PAGE_BYTES, (2 * (this.end - this.start) + bytes + 3) & ~3));
+    this.end = this.bytes.copy(page, 0, this.start, this.end);
+    this.start = 0;
+    this.bytes = page;
+    this.words = new Int32Array(page.buffer);
+    this.#view = new DataView(page.buffer);
+    this.#pageBytes = page.length;
   }
 }

@@ -77,6 +77,11 @@ export class PublisherClaims {
     return this.#latest;
   }
 
+  /** Present while single appends are in flight: no other thread can have the stream then, so `lastId` is the last. */
+  get referencesInFlight(): PublisherReferences | undefined {
+    return this.#open?.isDurable === false ? this.#references : undefined;
+  }
+
   get lastId(): number | undefined {
     return this.#latest?.publishingId;
   }
@@ -188,6 +193,7 @@ export class PublisherClaims {
   }
 
   #failed(lane: Lane, claim: Claim, last: number, ids: readonly number[], error: unknown): never {
+    this.#close();
     this.#publisher.refused(ids, error);
     this.failure = lane.failure;
     this.refusals?.rewind(last);

@@ -92,6 +92,7 @@ export class Producers {
 
   /** Throws `ERR_MILLRACE_STREAM_HELD` when a producer has the stream. */
   refuseHeld(streamId: number): void {
+    if (this.#holders.size === 0) return;
     const holder = this.#holders.get(streamId);
     if (holder !== undefined) throw held(holder.name);
   }
