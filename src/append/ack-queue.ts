@@ -20,14 +20,21 @@ class BlockAcks {
   readonly #durable = new Promise<number>(capture);
   readonly resolve: Resolve = capturedResolve;
   readonly reject: Reject = capturedReject;
-  readonly #offsets: number[] = [];
+  /** Only where an offset does not follow the one before: the number of the append, and its offset. */
+  readonly #jumps: number[] = [];
+  #added = 0;
+  #lastAdded = -1;
   #taken = 0;
+  #lastTaken = -1;
+  #jump = 0;
   readonly #nextOffset = this.#take.bind(this);
   #callbacks: Callbacks | undefined;
 
   add(offset: number): Promise<number> {
     this.#callbacks = undefined;
-    this.#offsets.push(offset);
+    if (offset !== this.#lastAdded + 1) this.#jumps.push(this.#added, offset);
+    this.#lastAdded = offset;
+    this.#added += 1;
     return this.#durable.then(this.#nextOffset);
   }
 
@@ -39,7 +46,10 @@ class BlockAcks {
   }
 
   #take(): number {
-    return this.#offsets[this.#taken++] as number;
+    const jump = this.#jump;
+    if (jump === this.#jumps.length || this.#jumps[jump] !== this.#taken++) return (this.#lastTaken += 1);
+    this.#jump = jump + 2;
+    return (this.#lastTaken = this.#jumps[jump + 1] as number);
   }
 
   #newCallbacks(): Callbacks {

@@ -70,11 +70,18 @@ function encode(given: AppendOptions['key'], headers: unknown): KeyField {
 /** Returns the bytes of its name and value. */
 function addHeader(encoder: KeyEncoder, header: unknown, index: number): number {
   if (!Array.isArray(header) || header.length !== 2) throw invalid(`header ${index} must be a [name, value] pair`);
-  const prefixAt = encoder.add(HEADER_PREFIX_BYTES) - encoder.start;
   const name: unknown = header[0];
+  const value: unknown = header[1];
+  if (typeof name === 'string' && typeof value === 'string' && encoder.addShortHeader(index, name, value)) {
+    return name.length + value.length;
+  }
+  return addOtherHeader(encoder, name, value, index);
+}
+
+function addOtherHeader(encoder: KeyEncoder, name: unknown, value: unknown, index: number): number {
+  const prefixAt = encoder.add(HEADER_PREFIX_BYTES) - encoder.start;
   const isShort = typeof name === 'string' && name.length > 0 && encoder.addShort(name);
   const nameBytes = isShort ? name.length : addName(encoder, name, index);
-  const value: unknown = header[1];
   const valueBytes =
     typeof value === 'string' && encoder.addShort(value) ? value.length : addValue(encoder, value, index);
   writeHeaderPrefix(encoder.bytes, encoder.start + prefixAt, nameBytes, valueBytes);
