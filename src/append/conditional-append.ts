@@ -1,5 +1,5 @@
 /** `append` and `appendMany` with an `expectedOffset`, for the streams of a store and of a producer. */
-import type { KeyField } from '../record/header-format.ts';
+import type { AppendKey } from '../record/text-key.ts';
 import type { RecordValue } from '../record/record-input.ts';
 import { copyRecord, plainRecord } from '../record/record-snapshot.ts';
 import type { BatchAppend, BatchJudge, NamedStreamState } from './atomic-batch.ts';
@@ -19,7 +19,7 @@ export function appendAt(
   stream: NamedStreamState,
   expectedOffset: number,
   value: RecordValue,
-  key: KeyField,
+  key: AppendKey,
   timestamp: number | undefined,
   signal?: AbortSignal,
 ): Promise<number> {

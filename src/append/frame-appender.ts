@@ -20,6 +20,8 @@ import { headerCount, KEY_FIELD_MASK, type KeyField, keyRoom, prefixBytes } from
 import type { PackedRecords } from '../record/packed-records.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import { exactValueRoom, type RecordInput, type RecordValue } from '../record/record-input.ts';
+import type { TextKey } from '../record/text-key.ts';
+import { textRoom, TextRun } from '../record/text-run.ts';
 import { publisherExtensionBytes, writePublisherExtension } from '../record/tracking-format.ts';
 import type { RefusalOwner } from './refused-ids.ts';
 import type { StagingCursor } from './staging-arena.ts';
@@ -36,6 +38,8 @@ export interface WritableStreamState extends RefusalOwner {
   userBytes: number;
   /** Bytes of tracking frames and publishers' marks appended since the store was opened. */
   trackingBytes: number;
+  /** Its frame is open, and `join` is worth a try. */
+  joinsText?: boolean;
 }
 
 /** Who publishes a record, and under which id: the frame carries the id of its last record. */
@@ -51,6 +55,8 @@ export interface PublisherTag {
 const FRAME_PADDING = 4;
 /** Behind a longer key field, the upper bound for a short text could exceed the smallest slot. */
 const ESTIMATED_KEY_BYTES_MAX = 32 * 1024;
+/** After text that was not ASCII, and so was written twice, so many frames are written record by record. */
+const UNJOINED_FRAMES = 32;
 const DELTA_MAX = 2 ** 31 - 1;
 const NO_STREAM: WritableStreamState = { streamId: 0, nextOffset: 0, epoch: 0, userBytes: 0, trackingBytes: 0 };
 
@@ -96,6 +102,9 @@ export class FrameAppender {
   #flags = 0;
   #publisher: PublisherTag | undefined;
   #publishingId = 0;
+  /** Records of the open frame that have their offsets, and belong at `#end`. */
+  readonly #run = new TextRun();
+  #unjoinedFrames = 0;
 
   constructor(ring: SharedArrayBuffer, producer: RingProducer, memtable: Memtable) {
     this.#producer = producer;
@@ -118,6 +127,50 @@ export class FrameAppender {
     const needed = (key === null ? recordBytes(0, room) : keyedRecordBytes(key, value, room)) + FRAME_PADDING;
     if (!this.#enter(stream, needed, timestamp, publisher)) return false;
     this.#write(stream, key, value, timestamp);
+    return true;
+  }
+
+  /**
+   * As `append`, for an unchecked record, but writes it later. Returns false, with nothing appended, unless it is sure
+   * to be valid and extends the open frame.
+   */
+  join(
+    stream: WritableStreamState,
+    key: TextKey,
+    value: RecordValue,
+    maxRecordBytes: number,
+    timestamp: number,
+    publisher?: PublisherTag,
+  ): boolean {
+    if (typeof value !== 'string' || !Number.isSafeInteger(timestamp)) return false;
+    const run = this.#run;
+    const room = textRoom(key, value);
+    if (room > maxRecordBytes) return false;
+    while (!this.#extends(stream, run.room + room + FRAME_PADDING, timestamp, publisher)) {
+      if (!this.writeJoined()) return false;
+    }
+    run.add(key, value, timestamp - this.#timestamp, room);
+    stream.nextOffset += 1;
+    if (key.count > 0) this.#flags = FRAME_FLAG.headers;
+    if (publisher !== undefined) {
+      this.#publishingId = publisher.publishingId;
+      publisher.sharesFrame = true;
+    }
+    if (run.isFull) this.writeJoined();
+    return true;
+  }
+
+  /** Returns whether there were any such records. Until they are written, the producer takes their room for free. */
+  writeJoined(): boolean {
+    const run = this.#run;
+    if (run.room === 0) return false;
+    if (!run.write(this.#memory, this.#end)) {
+      this.#stream.joinsText = false;
+      this.#unjoinedFrames = UNJOINED_FRAMES;
+    }
+    this.#count += run.length;
+    this.#wrote(this.#stream, this.#end + run.bytes, 0, run.userBytes);
+    run.clear();
     return true;
   }
 
@@ -276,6 +329,8 @@ export class FrameAppender {
   /** Completes the open frame's header. The producer calls for it before a block closes. */
   finish(): void {
     if (this.#stream === NO_STREAM) return;
+    this.writeJoined();
+    this.#stream.joinsText = false;
     const { bytes, view } = this.#memory;
     const reference = this.#publisher?.reference;
     if (reference !== undefined) {
@@ -302,6 +357,7 @@ export class FrameAppender {
 
   /** Makes sure that the open frame takes the record. Returns false when the ring is full. */
   #enter(stream: WritableStreamState, needed: number, timestamp: number, publisher: PublisherTag | undefined): boolean {
+    if (this.#run.room > 0) this.writeJoined();
     const sharesFrame = this.#extends(stream, needed, timestamp, publisher);
     if (!sharesFrame && !this.#begin(stream, needed, timestamp, publisher)) return false;
     if (publisher === undefined) return true;
@@ -332,6 +388,8 @@ export class FrameAppender {
     assert(start % 8 === 0, 'frames are aligned');
     producer.advance(start + FRAME_HEADER_BYTES + extensionBytes);
     this.#memtable.add(stream.streamId, stream.nextOffset, producer.logPositionOf(start));
+    if (this.#unjoinedFrames > 0) this.#unjoinedFrames -= 1;
+    else stream.joinsText = true;
     this.#stream = stream;
     this.#start = start;
     this.#end = start + FRAME_HEADER_BYTES + extensionBytes;

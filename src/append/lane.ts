@@ -13,15 +13,12 @@ import { MIB } from '../limits/limits.ts';
 import { isCrowded } from './crowded-filling.ts';
 import type { LatencyHistogram } from '../metrics/latency-histogram.ts';
 import { Memtable } from '../memtable/memtable.ts';
-import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
-import { blockPayloadMax } from '../ring/geometry.ts';
 import { RingProducer, type SealedSlot } from '../ring/producer.ts';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, RECORD_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import { type KeyField, keyRoom } from '../record/header-format.ts';
-import { releaseKey } from '../record/header-input.ts';
 import { checkRecord, checkTimestamp, type RecordValue, valueRoom } from '../record/record-input.ts';
 import { plainRecord } from '../record/record-snapshot.ts';
-import { publisherExtensionBytes } from '../record/tracking-format.ts';
+import { type AppendKey, encodedKey, isTextKey } from '../record/text-key.ts';
 import { AppendLatency } from './append-latency.ts';
 import { AtomicBatch, type BatchAppend, type BatchJudge } from './atomic-batch.ts';
 import { placeTracking, placeTruncation, type TrackingSource } from './control-frames.ts';
@@ -30,9 +27,9 @@ import { FrameAppender, type WritableStreamState } from './frame-appender.ts';
 import { HeldFlushes } from './held-flushes.ts';
 import { type Settle, type Turn, TurnQueue, type Waiting, WaitingTurn } from './turn-queue.ts';
 import type { LaneObserver, LaneOptions } from './lane-options.ts';
-import { queueFull } from './lane-errors.ts';
+import { queueFull, refuseFull } from './lane-errors.ts';
 import type { GroupInput, GroupRoom, PlaceableGroup, PublishedBatch, Publishing, RecordGroup } from './record-group.ts';
-import { groupOf } from './record-group.ts';
+import { groupOf, groupRoom } from './record-group.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
 import { StagingArena } from './staging-arena.ts';
 import { UnflushedHolds } from './unflushed-holds.ts';
@@ -163,38 +160,52 @@ export class Lane {
 
   /**
    * Appends one record; resolves with its offset when it is durable. Throws, with nothing done, when it is refused. As
-   * in the other appends, `signal` withdraws it as long as nothing of it is in the ring. It uses up an encoded `key`.
+   * in the other appends, `signal` withdraws it as long as nothing of it is in the ring.
    */
   append(
     stream: WritableStreamState,
     value: RecordValue,
-    key: KeyField,
+    key: AppendKey,
     timestamp: number | undefined,
     signal?: AbortSignal,
     publishing?: Publishing,
   ): Promise<number> {
     if (this.#failure !== undefined) throw this.#failure;
-    checkRecord(value, key === null ? 0 : key.length, this.maxRecordBytes);
-    if (timestamp !== undefined) checkTimestamp(timestamp);
     if (!this.#closeScheduled) this.#scheduleClose();
-    const room = valueRoom(value);
     const offset = stream.nextOffset;
     const tag = publishing?.tag;
-    if (this.#queue.length === 0 && this.#appender.append(stream, key, value, room, timestamp ?? this.#now, tag)) {
-      releaseKey(key);
-      publishing?.placed(publishing.tag.publishingId, offset);
-      this.#latency.placed(this.#tick);
-      const shared = tag?.sharesFrame === true ? publishing?.frameDurable : undefined;
-      const promise = shared ?? this.#durability.add(stream.streamId, offset);
-      this.producer.offer(this.#elapsed);
-      return promise;
+    const isNext = this.#queue.length === 0;
+    const time = timestamp === undefined ? this.#now : timestamp;
+    if (!(isNext && isTextKey(key) && this.#appender.join(stream, key, value, this.maxRecordBytes, time, tag))) {
+      const field = encodedKey(key);
+      checkRecord(value, field === null ? 0 : field.length, this.maxRecordBytes);
+      if (timestamp !== undefined) checkTimestamp(timestamp);
+      if (!isNext || !this.#appender.append(stream, field, value, valueRoom(value), time, tag)) {
+        return this.#enqueueOne(stream, value, field, timestamp, signal, publishing);
+      }
     }
+    publishing?.placed(publishing.tag.publishingId, offset);
+    this.#latency.placed(this.#tick);
+    const shared = tag?.sharesFrame === true ? publishing?.frameDurable : undefined;
+    const promise = shared ?? this.#durability.add(stream.streamId, offset);
+    this.producer.offer(this.#elapsed);
+    return promise;
+  }
+
+  #enqueueOne(
+    stream: WritableStreamState,
+    value: RecordValue,
+    key: KeyField,
+    timestamp: number | undefined,
+    signal: AbortSignal | undefined,
+    publishing: Publishing | undefined,
+  ): Promise<number> {
     if (publishing !== undefined) {
       const batch = { ...publishing, publishingIds: [publishing.tag.publishingId], bounded: true };
       return this.appendMany(stream, [plainRecord(value, key, timestamp)], batch, undefined, signal);
     }
-    const bytes = FRAME_HEADER_BYTES + recordBytes(keyRoom(key), room);
-    this.#refuseFull(bytes);
+    const bytes = FRAME_HEADER_BYTES + recordBytes(keyRoom(key), valueRoom(value));
+    refuseFull(this.#options, this.#queue.bytes, bytes);
     if (signal !== undefined) {
       return this.appendMany(stream, [plainRecord(value, key, timestamp ?? this.#now)], undefined, undefined, signal);
     }
@@ -218,12 +229,13 @@ export class Lane {
     if (this.#failure !== undefined) throw this.#failure;
     throwIfAborted(signal);
     if (!this.#closeScheduled) this.#scheduleClose();
+    this.#appender.writeJoined();
     const group = groupOf(records, published);
-    const room = this.#measure(group, published);
+    const room = groupRoom(group, published, this.#options, this.#now);
     const firstOffset = stream.nextOffset;
     if (group.length === 0) return Promise.resolve(firstOffset - (stream.unconfirmedRecords ?? 0));
     if (this.#queue.length > 0 || !this.#makeRoom(room)) {
-      if (published?.bounded === true) this.#refuseFull(room.bytes);
+      if (published?.bounded === true) refuseFull(this.#options, this.#queue.bytes, room.bytes);
       return this.#enqueue(stream, group, room, 0, firstOffset, splits, signal);
     }
     const index = this.#place(stream, group, 0);
@@ -246,7 +258,7 @@ export class Lane {
     this.#scheduleClose();
     const context = { maxRecordBytes: this.maxRecordBytes, now: this.#now, extensionBytes: 0 };
     const batch = new AtomicBatch(appends, judge, this.producer, context);
-    if (bounded) this.#refuseFull(batch.bytes);
+    if (bounded) refuseFull(this.#options, this.#queue.bytes, batch.bytes);
     const tick = this.#tick;
     const place = (): boolean => {
       if (this.#slice <= 0 || !batch.place(this.#appender, this.#now)) return false;
@@ -334,12 +346,6 @@ export class Lane {
     for (const { reject } of queued) reject(error);
   }
 
-  #measure(group: RecordGroup, published: PublishedBatch | undefined): GroupRoom {
-    const extensionBytes = published === undefined ? 0 : publisherExtensionBytes(published.tag.reference.length);
-    const context = { maxRecordBytes: this.maxRecordBytes, now: this.#now, extensionBytes };
-    return group.measure(context, blockPayloadMax(this.#options.geometry, BLOCK_HEADER_BYTES));
-  }
-
   /** Opens a block that takes all of an atomic group; false when the ring is full. */
   #makeRoom({ bytes, isAtomic }: GroupRoom): boolean {
     return !isAtomic || this.producer.reserve(alignUp(bytes, FRAME_ALIGNMENT)) >= 0;
@@ -358,13 +364,6 @@ export class Lane {
   checkBacklog(bytes: number): void {
     const { maxQueuedBytes, geometry, usualSlotBytes = geometry.slotBytes } = this.#options;
     if (bytes > maxQueuedBytes + geometry.slots * usualSlotBytes) throw queueFull(bytes, maxQueuedBytes);
-  }
-
-  /** The first one may wait whatever its size. */
-  #refuseFull(bytes: number): void {
-    const { bytes: queued } = this.#queue;
-    const { maxQueuedBytes } = this.#options;
-    if (queued > 0 && queued + bytes > maxQueuedBytes) throw queueFull(queued, maxQueuedBytes);
   }
 
   /** Records from `index` on wait. `firstOffset` holds unless none of them is written yet. */
@@ -418,6 +417,7 @@ export class Lane {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (this.#queue.length > 0) return this.#waitTurn(turn, bytes, signal);
     this.#scheduleClose();
+    this.#appender.writeJoined();
     try {
       if (!turn.place()) return this.#waitTurn(turn, bytes, signal);
     } catch (error) {

@@ -13,6 +13,10 @@ import {
   valueRoom,
 } from '../record/record-input.ts';
 import { RecordSpool } from '../record/record-spool.ts';
+import { publisherExtensionBytes } from '../record/tracking-format.ts';
+import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
+import { blockPayloadMax } from '../ring/geometry.ts';
+import type { LaneOptions } from './lane-options.ts';
 import type { FrameAppender, PublisherTag, WritableStreamState } from './frame-appender.ts';
 import { type GroupContext, type GroupSize, measureGroup, measurePacked, measurePackedRecords } from './group-size.ts';
 import { RECORD_HEADER_BYTES } from '../record/frame-format.ts';
@@ -257,6 +261,17 @@ export function groupOf(records: GroupInput, published: PublishedBatch | undefin
   if (records instanceof PackedValues) return new PackedGroup(records);
   if (records instanceof PackedRecords) return new PackedRecordGroup(records, published);
   return 'measure' in records ? records : new ListGroup(records, published, valueRoom);
+}
+
+/** Throws when a record cannot be taken. */
+export function groupRoom(
+  group: RecordGroup,
+  published: Publishing | undefined,
+  { maxRecordBytes, geometry }: LaneOptions,
+  now: number,
+): GroupRoom {
+  const extensionBytes = published === undefined ? 0 : publisherExtensionBytes(published.tag.reference.length);
+  return group.measure({ maxRecordBytes, now, extensionBytes }, blockPayloadMax(geometry, BLOCK_HEADER_BYTES));
 }
 
 /** With text counted exactly, for a limit that callers can work out. Throws when a record cannot be taken. */

@@ -30,20 +30,18 @@ assert(KEY_BYTES_MAX + HEADERS_BYTES_MAX + prefixBytes(HEADERS_MAX) <= KEY_FIELD
 assert(HEADERS_MAX < 2 ** (31 - COUNT_SHIFT), 'a key word is positive as an i32, unless it is absent');
 assert(HEADER_NAME_BYTES_MAX < 2 ** 8 && HEADERS_BYTES_MAX <= 2 ** 16, 'lengths fit the prefix of a header');
 
-const NO_PAGE: Int32Array = new Int32Array(0);
-
 /** A key field that was encoded from text or with headers. It goes wherever a key's bytes go. */
 export class EncodedKey {
   /** Where its `size` bytes lie, from byte `at` on, which is a multiple of 4. */
-  page: Int32Array = NO_PAGE;
-  at: number = 0;
-  size: number = 0;
+  declare readonly page: Int32Array;
+  declare readonly at: number;
+  declare readonly size: number;
   /** What the record's header says of it. */
-  word: number = 0;
+  declare readonly word: number;
   /** User bytes: of the key, and of the headers' names and values. */
-  length: number = 0;
+  declare readonly length: number;
 
-  describe(page: Int32Array, at: number, size: number, count: number): void {
+  constructor(page: Int32Array, at: number, size: number, count: number) {
     this.page = page;
     this.at = at;
     this.size = size;

@@ -36,11 +36,6 @@ export function keyField(key: AppendOptions['key'] | KeyField, headers: AppendOp
   return ArrayBuffer.isView(key) || !(key instanceof EncodedKey) ? keyBytes(key) : key;
 }
 
-/** The field was copied, and nobody reads it again. Calling this is optional. */
-export function releaseKey(key: KeyField): void {
-  if (key !== null && !ArrayBuffer.isView(key)) idleEncoder?.release(key);
-}
-
 function encode(given: AppendOptions['key'], headers: unknown): KeyField {
   // Only long text can exceed the limit of a key.
   const key =
@@ -48,7 +43,16 @@ function encode(given: AppendOptions['key'], headers: unknown): KeyField {
   if (!Array.isArray(headers)) {
     throw invalid(`headers must be an array of [name, value] pairs, not ${shown(headers)}`);
   }
-  const count = headers.length;
+  return encodeKey(key, headers, headers.length);
+}
+
+/** Of the `count` headers, the first ones are taken from `read`. */
+export function encodeKey(
+  key: RecordValue,
+  headers: readonly unknown[],
+  count: number,
+  read?: readonly unknown[],
+): KeyField {
   if (count === 0 && typeof key !== 'string') return key;
   checkHeaderCount(count);
   const encoder = idleEncoder ?? new KeyEncoder();
@@ -59,7 +63,7 @@ function encode(given: AppendOptions['key'], headers: unknown): KeyField {
   if (count > 0) encoder.words[encoder.start >>> 2] = keyLength;
   let bytes = 0;
   for (let index = 0; index < count; index += 1) {
-    bytes += addHeader(encoder, headers[index], index);
+    bytes += addHeader(encoder, read?.[index] ?? headers[index], index);
     checkHeadersBytes(bytes);
   }
   // After an error it is dropped, with its unfinished field.
@@ -69,19 +73,12 @@ function encode(given: AppendOptions['key'], headers: unknown): KeyField {
 
 /** Returns the bytes of its name and value. */
 function addHeader(encoder: KeyEncoder, header: unknown, index: number): number {
-  if (!Array.isArray(header) || header.length !== 2) throw invalid(`header ${index} must be a [name, value] pair`);
-  const name: unknown = header[0];
-  const value: unknown = header[1];
-  if (typeof name === 'string' && typeof value === 'string' && encoder.addShortHeader(index, name, value)) {
-    return name.length + value.length;
-  }
-  return addOtherHeader(encoder, name, value, index);
-}
-
-function addOtherHeader(encoder: KeyEncoder, name: unknown, value: unknown, index: number): number {
+  checkHeaderPair(header, index);
   const prefixAt = encoder.add(HEADER_PREFIX_BYTES) - encoder.start;
+  const name: unknown = header[0];
   const isShort = typeof name === 'string' && name.length > 0 && encoder.addShort(name);
   const nameBytes = isShort ? name.length : addName(encoder, name, index);
+  const value: unknown = header[1];
   const valueBytes =
     typeof value === 'string' && encoder.addShort(value) ? value.length : addValue(encoder, value, index);
   writeHeaderPrefix(encoder.bytes, encoder.start + prefixAt, nameBytes, valueBytes);
@@ -106,6 +103,10 @@ function addName(encoder: KeyEncoder, name: unknown, index: number): number {
   const bytes = encoder.addContent(name, HEADER_NAME_BYTES_MAX);
   checkHeaderName(bytes);
   return bytes;
+}
+
+export function checkHeaderPair(header: unknown, index: number): asserts header is readonly unknown[] {
+  if (!Array.isArray(header) || header.length !== 2) throw invalid(`header ${index} must be a [name, value] pair`);
 }
 
 export function checkHeaderCount(count: number): void {

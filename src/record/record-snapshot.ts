@@ -17,6 +17,8 @@ import {
   type RecordValue,
   valueRoom,
 } from './record-input.ts';
+import { type AppendKey, encodedKey, textKey } from './text-key.ts';
+import { isShortText } from './text-run.ts';
 
 type Key = string | Uint8Array | null | undefined;
 
@@ -44,9 +46,23 @@ export function snapshotKey(key: Key, headers: AppendOptions['headers']): KeyFie
   return keyField(snapshotValue(key), headers);
 }
 
+/** As `snapshotKey`, for a single append of `value`, in the form that the stream is likely to take fastest. */
+export function appendKey(
+  stream: { joinsText?: boolean },
+  value: unknown,
+  options: AppendOptions | undefined,
+): AppendKey {
+  if (options === undefined) return null;
+  const { key, headers } = options;
+  const isText = stream.joinsText === true && isShortText(value);
+  return isText && (typeof key === 'string' || key === undefined || key === null)
+    ? textKey(key, headers)
+    : snapshotKey(key, headers);
+}
+
 /** A plain record of fields that were already read. Its `key` holds the headers too, and is read with `keyField`. */
-export function plainRecord(value: RecordValue, field: KeyField, timestamp: number | undefined): RecordInput {
-  const key = field as Uint8Array | null;
+export function plainRecord(value: RecordValue, field: AppendKey, timestamp: number | undefined): RecordInput {
+  const key = encodedKey(field) as Uint8Array | null;
   if (timestamp !== undefined) return { value, key, timestamp };
   return key === null && isBareValue(value) ? value : { value, key };
 }

@@ -20,6 +20,7 @@ export class OpenStream implements StreamState {
   epoch: number;
   userBytes = 0;
   trackingBytes = 0;
+  joinsText = false;
   committedEnd = 0;
   tracker: StreamState['tracker'];
   handle: Stream;

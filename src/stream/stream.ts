@@ -9,10 +9,10 @@ import { flag } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
-import type { KeyField } from '../record/header-format.ts';
+import type { AppendKey } from '../record/text-key.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
-import { copyRecord, copyRecords, plainRecord, snapshotKey, snapshotValue } from '../record/record-snapshot.ts';
+import { copyRecord, copyRecords, plainRecord, appendKey, snapshotValue } from '../record/record-snapshot.ts';
 import type { RecordSpool } from '../record/record-spool.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import { BatchIterator } from '../read/batch-iterator.ts';
@@ -118,7 +118,7 @@ export class Stream {
       checkAppendOptions(options);
       const { signal, timestamp } = options ?? NO_OPTIONS;
       const expectedOffset = options && expectedOffsetOf(options);
-      const key = snapshotKey(options?.key, options?.headers);
+      const key = appendKey(this.#state, bytes, options);
       if (signal === undefined) return this.#append(bytes, key, timestamp, expectedOffset);
       return this.#appendUnlessAborted(signal, bytes, key, timestamp, expectedOffset, signal);
     } catch (error) {
@@ -128,7 +128,7 @@ export class Stream {
 
   #append(
     value: RecordValue,
-    key: KeyField,
+    key: AppendKey,
     timestamp?: number,
     expectedOffset?: number,
     signal?: AbortSignal,
@@ -145,7 +145,7 @@ export class Stream {
   /** A method of its own, so that other appends allocate no closure. */
   #appendUnlessAborted(
     signal: AbortSignal,
-    ...record: [RecordValue, KeyField, number?, number?, AbortSignal?]
+    ...record: [RecordValue, AppendKey, number?, number?, AbortSignal?]
   ): Promise<number> {
     this.#lane();
     return unlessAborted(signal, () => this.#append(...record));

@@ -6,7 +6,7 @@ import type { PublishedBatch, Publishing } from '../append/record-group.ts';
 import type { RefusedIds } from '../append/refused-ids.ts';
 import { onAbort } from '../base/abort-listeners.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import type { KeyField } from '../record/header-format.ts';
+import type { AppendKey } from '../record/text-key.ts';
 import type { RecordValue } from '../record/record-input.ts';
 import type { Published } from './publisher-answers.ts';
 import { type Call, type Claim, offsetAt } from './publisher-call.ts';
@@ -97,7 +97,7 @@ export class PublisherClaims {
     last: number,
     publishingId: number,
     value: RecordValue,
-    key: KeyField,
+    key: AppendKey,
     timestamp: number | undefined,
   ): Promise<Published> {
     this.#references = references;

@@ -5,7 +5,7 @@ import type { Timers } from '../base/timers.ts';
 import { flag } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
-import type { KeyField } from '../record/header-format.ts';
+import type { AppendKey } from '../record/text-key.ts';
 import type { PackedRecords } from '../record/packed-records.ts';
 import {
   type AppendOptions,
@@ -14,7 +14,7 @@ import {
   type RecordInput,
   type RecordValue,
 } from '../record/record-input.ts';
-import { plainRecord, snapshotKey, snapshotRecord, snapshotRecords, snapshotValue } from '../record/record-snapshot.ts';
+import { plainRecord, appendKey, snapshotRecord, snapshotRecords, snapshotValue } from '../record/record-snapshot.ts';
 import { EarlyRetries } from './early-retries.ts';
 import { answerEach, answerRange, type Published, type PublishedRange } from './publisher-answers.ts';
 import {
@@ -124,7 +124,7 @@ export class Publisher {
         checkOptionNames(options, APPEND_OPTIONS, 'append');
       }
       const bytes = snapshotValue(value);
-      const key = options === NO_OPTIONS ? null : snapshotKey(options.key, options.headers);
+      const key = options === NO_OPTIONS ? null : appendKey(this.#host.stream, bytes, options);
       const { timestamp } = options;
       const appended = signal === undefined ? this.#appendNext(publishingId, bytes, key, timestamp) : undefined;
       return appended ?? this.#submitOne(publishingId, plainRecord(bytes, key, timestamp), signal);
@@ -138,7 +138,7 @@ export class Publisher {
   #appendNext(
     id: number,
     value: RecordValue,
-    key: KeyField,
+    key: AppendKey,
     timestamp: number | undefined,
   ): Promise<Published> | undefined {
     const host = this.#host;

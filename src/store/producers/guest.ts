@@ -17,7 +17,7 @@ import {
   expectedOffsetOf,
 } from '../../append/expected-offset.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
-import { copyRecords, snapshotKey, snapshotValue } from '../../record/record-snapshot.ts';
+import { copyRecords, appendKey, snapshotValue } from '../../record/record-snapshot.ts';
 import { Doorbell } from '../../ring/doorbell.ts';
 import { FillingAge } from '../../append/filling-age.ts';
 import type { NamedStreamState } from '../../append/atomic-batch.ts';
@@ -295,7 +295,7 @@ export class ProducerStream {
   /** @internal */
   constructor({ streamId, name, nextOffset, epoch }: GrantedStream, host: ProducerStreamHost) {
     this.name = name;
-    this.state = { name, streamId, nextOffset, epoch, userBytes: 0, trackingBytes: 0 };
+    this.state = { name, streamId, nextOffset, epoch, userBytes: 0, trackingBytes: 0, joinsText: false };
     this.#host = host;
   }
 
@@ -307,7 +307,7 @@ export class ProducerStream {
       if (options !== undefined) warnOfSignal(options);
       const timestamp = options?.timestamp;
       const expectedOffset = options && expectedOffsetOf(options);
-      const key = snapshotKey(options?.key, options?.headers);
+      const key = appendKey(this.state, bytes, options);
       if (expectedOffset === undefined) return this.#lane().append(this.state, bytes, key, timestamp);
       return appendAt(JUDGES, this.#lane(), this.state, expectedOffset, bytes, key, timestamp);
     } catch (error) {
