@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { transform } from 'esbuild';
 
 const BUNDLE = new URL('../../bundle/', import.meta.url);
 
@@ -33,4 +34,11 @@ test('classes that the bundler renames keep their names', () => {
     .flatMap((file) => textOf(file).match(/^const (\w+\d=class|\w+=class _).*/gm) ?? []);
   assert.ok(heads.some((head) => head.includes('{ value: "RecordBatch" }')));
   for (const head of heads) assert.match(head, /"name", \{ value: "[A-Za-z]+" \}/);
+});
+
+test('constants are declared with const, and none is assigned to', async () => {
+  for (const file of readdirSync(BUNDLE).filter((name) => name.endsWith('.js'))) {
+    assert.doesNotMatch(textOf(file), /^var [A-Z]\w* = /m, file);
+    await assert.doesNotReject(transform(textOf(file), { logOverride: { 'assign-to-constant': 'error' } }), file);
+  }
 });

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
-import { checkAppendOptions, checkRecord, keyBytes } from '../../src/record/record-input.ts';
+import type { EncodedKey } from '../../src/record/header-format.ts';
+import { keyField } from '../../src/record/header-input.ts';
+import { checkAppendOptions, checkRecord } from '../../src/record/record-input.ts';
 import { configOf } from '../../src/stream/stream-options.ts';
 
 const isInvalid = (message: RegExp) => (error: unknown) =>
@@ -45,8 +47,8 @@ test('a deletion deadline is switched off with null, and kept when it is left ou
 
 test('a text key is UTF-8 at every length', () => {
   for (const unit of ['a', '\x7f', '\x80', 'é', '€', '\u{1f33e}', '\ud800']) {
-    for (const key of ['', unit, `key-${unit}`, 'k'.repeat(23) + unit, 'k'.repeat(24) + unit]) {
-      assert.deepEqual(keyBytes(key), Buffer.from(key));
+    for (const key of ['', unit, `key-${unit}`, 'k'.repeat(39) + unit, 'k'.repeat(40) + unit]) {
+      assert.deepEqual(Buffer.from((keyField(key, undefined) as EncodedKey).bytes), Buffer.from(key));
     }
   }
 });
