@@ -136,7 +136,7 @@ export class PackedRecords {
 
   #push(first: number, second: number): void {
     if (this.#end === this.#fields.length) {
-      const grown = new Int32Array(4 * this.#end);
+      const grown = new Int32Array(2 * this.#end);
       grown.set(this.#fields);
       this.#fields = grown;
     }
