@@ -104,8 +104,8 @@ const BESIDE_LOG = ['lmdb', 'async-append-only-log'];
 export const JUDGED_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map([
   ['text-publisher', RIVALS],
   ['text-headers', RIVALS],
-  ['text-key', ['lmdb']],
-  ['text-alone', ['lmdb']],
+  ['text-key', RIVALS],
+  ['text-alone', RIVALS],
   ['text-10000', RIVALS],
   ['ingest-1k-4096', [...RIVALS, AGAINST]],
   ['ingest-random-4096', RIVALS],

@@ -1,5 +1,5 @@
 /**
- * Records whose keys, values and headers are ranges of one buffer, such as a request of a wire protocol. They go from
+ * Records whose keys, values and headers are ranges of one buffer, such as one batch of a wire protocol. They go from
  * there into the ring without an object per record. A length of -1 stands for `null`.
  */
 import { isUtf8 } from 'node:buffer';

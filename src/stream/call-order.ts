@@ -17,6 +17,8 @@ export type AffectsOffset = (reference: string, offset: number) => boolean;
 /** What is known of a call that has to wait. */
 export interface Postponed {
   readonly records?: readonly RecordInput[];
+  /** Memory that it keeps besides. */
+  readonly keptBytes?: number;
   /** Withdraws it. */
   readonly signal?: AbortSignal | undefined;
   /** Default: it affects none. */
@@ -114,8 +116,8 @@ export class CallOrder {
   }
 
   #postpone<T>(streams: readonly object[], make: () => Promise<T>, postponed: Postponed): Promise<T> {
-    const { records = [], signal, affects } = postponed;
-    const bytes = records.reduce<number>((sum, record) => sum + snapshotBytes(record), CALL_BYTES);
+    const { records = [], keptBytes = 0, signal, affects } = postponed;
+    const bytes = records.reduce<number>((sum, record) => sum + snapshotBytes(record), CALL_BYTES + keptBytes);
     const call = this.#enter(streams, affects);
     const release = this.#holding(call);
     this.#bytes += bytes;

@@ -45,7 +45,7 @@ export interface Call<Answer> {
 export interface StreamOrder {
   readonly bytes: number;
   isHeld(stream: object): boolean;
-  run<T>(streams: readonly object[], call: () => Promise<T>, kept?: { records: readonly RecordInput[] }): Promise<T>;
+  run<T>(streams: readonly object[], call: () => Promise<T>, kept?: { keptBytes: number }): Promise<T>;
 }
 
 export function offsetAt(index: number, firstOffset: number, splits: readonly GroupSplit[]): number {

@@ -20,24 +20,27 @@ export interface Claimant {
 
 /** Single appends that share a frame: their offsets are consecutive, and they become durable or fail together. */
 class FrameClaim implements Claim {
-  publishingId: number;
-  readonly ids: number[];
-  readonly firstOffset: Promise<number>;
+  publishingId: number = -1;
+  readonly ids: number[] = [];
   readonly serial: number;
-  /** Answers the next of them. */
-  readonly answer: (firstOffset: number) => Published;
   isDurable: boolean = false;
+  readonly #firstOffset: Promise<number>;
+  #answered: number = 0;
+  readonly #answer = (first: number): Published => ({ offset: first + this.#answered++, duplicate: false });
 
-  constructor(publishingId: number, firstOffset: Promise<number>, serial: number, answer: FrameClaim['answer']) {
-    this.publishingId = publishingId;
-    this.ids = [publishingId];
-    this.firstOffset = firstOffset;
+  constructor(firstOffset: Promise<number>, serial: number) {
+    this.#firstOffset = firstOffset;
     this.serial = serial;
-    this.answer = answer;
   }
 
   get offset(): Promise<number> {
-    return this.firstOffset.then((first) => first + this.ids.length - 1);
+    return this.#firstOffset.then((first) => first + this.ids.length - 1);
+  }
+
+  add(publishingId: number): Promise<Published> {
+    this.publishingId = publishingId;
+    this.ids.push(publishingId);
+    return this.#firstOffset.then(this.#answer);
   }
 }
 
@@ -104,22 +107,24 @@ export class PublisherClaims {
     this.#publishing.tag.publishingId = publishingId;
     const durable = lane.append(this.#stream, value, key, timestamp, undefined, this.#publishing);
     this.refusals?.accepted(last, [publishingId]);
-    const open = this.#open;
-    if (open?.firstOffset !== durable) return this.#openClaim(lane, last, publishingId, durable);
-    open.ids.push(publishingId);
-    open.publishingId = publishingId;
-    return durable.then(open.answer);
+    if (this.#open === undefined || durable !== this.#publishing.frameDurable) {
+      this.#latest = this.#open = this.#frameClaim(lane, last, durable);
+      this.#publishing.frameDurable = durable;
+    }
+    return this.#open.add(publishingId);
   }
 
-  #openClaim(lane: Lane, last: number, publishingId: number, durable: Promise<number>): Promise<Published> {
-    let answered = 0;
-    const claim = new FrameClaim(publishingId, durable, (this.#serial += 1), (first) => {
-      if (answered === 0) this.#stored(claim);
-      return { offset: first + answered++, duplicate: false };
-    });
-    this.#latest = this.#open = claim;
-    this.#publishing.frameDurable = durable;
-    return durable.then(claim.answer, (error: unknown) => this.#failed(lane, claim, last, claim.ids, error));
+  /** With this promise in between, single appends are answered in step with other calls, and so in call order. */
+  #frameClaim(lane: Lane, last: number, durable: Promise<number>): FrameClaim {
+    const firstOffset = durable.then(
+      (first) => {
+        this.#stored(claim);
+        return first;
+      },
+      (error: unknown) => this.#failed(lane, claim, last, claim.ids, error),
+    );
+    const claim: FrameClaim = new FrameClaim(firstOffset, (this.#serial += 1));
+    return claim;
   }
 
   /** Resolves with the first offset. Throws before anything is claimed: a refused record can be sent again. */

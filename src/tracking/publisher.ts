@@ -269,8 +269,7 @@ export class Publisher {
     const lane = this.#host.lane();
     if (call.bounded) lane.checkBacklog(order.bytes);
     const records = copyOf(call.records);
-    const kept = 'kept' in records ? undefined : { records };
-    return order.run([this.#host.stream], () => this.#submit(call, () => records), kept);
+    return order.run([this.#host.stream], () => this.#submit(call, () => records), { keptBytes: bytesOf(records) });
   }
 
   async #inTurn<T>(work: () => T): Promise<T> {

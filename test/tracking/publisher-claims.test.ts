@@ -38,6 +38,21 @@ test('new ids are answered in order with their offsets, among other calls and th
   );
 });
 
+test('a single append does not overtake the answer of an earlier call', async (t) => {
+  const publisher = (await (await openStore(t)).stream('s')).publisher('p');
+  const answered: number[] = [];
+  const calls = [
+    publisher.append(0, 'v'),
+    publisher.appendMany([{ publishingId: 1, value: 'v' }]),
+    publisher.append(2, 'v'),
+    publisher.appendUntil(new AbortController().signal, 3, 'v', {}),
+    publisher.append(4, 'v'),
+    publisher.append(5, 'v'),
+  ];
+  await Promise.all(calls.map((call, id) => call.then(() => answered.push(id))));
+  assert.deepEqual(answered, [...calls.keys()]);
+});
+
 test('every id of a frame whose commit was refused holds higher ids back', async (t) => {
   const stream = await (
     await openStore(t, await withRival(t, (rival) => rival.publisher('p').append(0, '0')))
