@@ -32,13 +32,6 @@ typedef uint64_t u64;
 #define TRIAL_BYTES 8192
 #define REPETITIVE(in, out) (6 * (out) <= 2 * (in) + 1)
 /*
- * Records of noise still have headers that match, and each match starts the search again at its narrowest step. So a trial
- * that saved next to nothing widens that step. Short trials then follow each other until the noise ends.
- */
-#define STEP_NOISE 24
-#define NOISE_TRIAL_BYTES 2048
-#define NOISE(in, out) ((out) >= (in) - (in) / 32)
-/*
  * Of a position the table keeps the lowest 16 bits: no match lies further back. An entry that is older than that names
  * some other byte, which the comparison refuses, or which happens to match. At half the size the table stays in the
  * first cache, though two threads may share that. Clearing it costs more than compressing a small input: those use less.
@@ -189,12 +182,8 @@ static inline __attribute__((always_inline)) u8 *search(u32 bits, int small, con
       *token = 0;
     }
     if (!small && at >= trial_end) {
-      u32 taken = (u32)(at - from), given = (u32)(out - output);
-      if (NOISE(taken, given)) step = STEP_NOISE;
-      else step = step == STEP_FIRST && REPETITIVE(taken, given) ? STEP_REPETITIVE : STEP_FIRST;
-      trial_end = step == STEP_NOISE ? at + NOISE_TRIAL_BYTES : to;
-      from = at;
-      output = out;
+      trial_end = to;
+      if (REPETITIVE((u32)(at - from), (u32)(out - output))) step = STEP_REPETITIVE;
     }
     at += step;
   }
