@@ -4,7 +4,6 @@ import { invalid, shown } from '../errors/argument-checks.ts';
 import { PackedRecords } from '../record/packed-records.ts';
 import type { RecordInput } from '../record/record-input.ts';
 import { copyRecord, snapshotBytes } from '../record/record-snapshot.ts';
-import type { PublisherMark } from '../record/tracking-state.ts';
 
 /** The highest id handed to the lane, and where its record goes. */
 export interface Claim {
@@ -53,16 +52,6 @@ export function offsetAt(index: number, firstOffset: number, splits: readonly Gr
   if (splits.length === 0) return firstOffset + index;
   const split = splits.findLast((each) => each.index <= index);
   return split === undefined ? firstOffset + index : split.offset + index - split.index;
-}
-
-/** The offset of a publisher's latest record, if that has the id. */
-export async function offsetOf(
-  id: number,
-  claim: Claim | undefined,
-  mark: PublisherMark | undefined,
-): Promise<number | undefined> {
-  if (claim !== undefined && claim.publishingId >= id) return claim.publishingId === id ? claim.offset : undefined;
-  return mark?.publishingId === id ? mark.offset : undefined;
 }
 
 export function copyOf(records: CallRecords): CallRecords {

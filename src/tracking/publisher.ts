@@ -27,7 +27,6 @@ import {
   freshOf,
   invalidPublishingId,
   isPublishingId,
-  offsetOf,
   type StreamOrder,
 } from './publisher-call.ts';
 import { PublisherClaims } from './publisher-claims.ts';
@@ -345,9 +344,7 @@ export class Publisher {
         ? this.#claims.appendCall(lane, this.#host.references(), last, fresh, splits)
         : Promise.all([lane.barrier(), this.#claim?.offset]).then(() => 0);
     const claim = this.#claim;
-    // Read now: later calls may have moved it by the time of the answer.
-    const mark = this.#host.references().publisher(this.reference);
-    const answers = call.answer({ ids, isFresh, durable, splits, originalOf: (id) => offsetOf(id, claim, mark) });
+    const answers = call.answer({ ids, isFresh, durable, splits, originalOf: (id) => this.#offsetOf(id, claim) });
     this.#early?.resume();
     return answers;
   }
@@ -388,6 +385,12 @@ export class Publisher {
   /** @internal The stream is to be truncated: returns what forgets the ids claimed before, for they may be cut. */
   claimsToForget(): () => void {
     return this.#claims.toForget();
+  }
+
+  async #offsetOf(publishingId: number, claim: Claim | undefined): Promise<number | undefined> {
+    if (claim?.publishingId === publishingId) return claim.offset;
+    const mark = this.#host.references().publisher(this.reference);
+    return mark?.publishingId === publishingId ? mark.offset : undefined;
   }
 
   #lastId(references: PublisherReferences = this.#host.references()): number | undefined {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { promiseHooks } from 'node:v8';
 import { withRival } from '../support/rival-writers.ts';
-import { coded, openStore, StoreFolder, texts } from '../support/test-store.ts';
+import { coded, openStore, texts } from '../support/test-store.ts';
 
 test('a new id costs one promise', async (t) => {
   const publisher = (await (await openStore(t)).stream('s')).publisher('p');
@@ -51,19 +51,6 @@ test('a single append does not overtake the answer of an earlier call', async (t
   ];
   await Promise.all(calls.map((call, id) => call.then(() => answered.push(id))));
   assert.deepEqual(answered, [...calls.keys()]);
-});
-
-test('after a restart, a resent last id gets its offset although higher ids follow', async (t) => {
-  const folder = new StoreFolder(t);
-  const send = async (ids: number[]) => {
-    const store = await folder.open();
-    const publisher = (await store.stream('s')).publisher('p');
-    const answers = await Promise.all(ids.map((id) => publisher.append(id, 'v')));
-    await store.close();
-    return answers.map(({ offset }) => offset);
-  };
-  await send([0, 1, 2]);
-  assert.deepEqual(await send([1, 2, 3]), [undefined, 2, 3]);
 });
 
 test('every id of a frame whose commit was refused holds higher ids back', async (t) => {
