@@ -38,6 +38,16 @@ export interface ServerRole {
   readonly isStandby: boolean;
   /** Its commits wait for a standby. */
   readonly isSynchronous: boolean;
+  /** From the guard's column. */
+  readonly server?: string;
+}
+
+/** Travels with the settings, ahead of every transaction and lone statement. */
+export interface Guard {
+  /** May raise an error, so that nothing behind it in the message runs. */
+  column(): string;
+  /** Throws if the answer must not be used. */
+  check(role: ServerRole | undefined): void;
 }
 
 const ROLE = `pg_is_in_recovery() AS "isStandby",
@@ -47,7 +57,11 @@ const ROLE = `pg_is_in_recovery() AS "isStandby",
 const DURABLY = `set_config('client_min_messages', 'warning', true), set_config('synchronous_commit',
   CASE current_setting('synchronous_commit') WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END, true)`;
 
+/** `READ WRITE` is there for a standby to refuse. It must not lift an operator's fence. */
+const FENCE = `set_config('transaction_read_only', current_setting('default_transaction_read_only'), true)`;
+
 export class Session {
+  guard: Guard | undefined;
   /** Known once the server has answered. Behind a pooler, each transaction may meet another server. */
   role: ServerRole | undefined;
   /** `none` also after the transaction has ended. */
@@ -136,7 +150,7 @@ export class Session {
    */
   async beginWrite<Row extends object>(first: string = ''): Promise<Row[]> {
     const begin = 'BEGIN ISOLATION LEVEL READ COMMITTED; SET TRANSACTION READ WRITE';
-    return (await this.#begin(begin, [DURABLY], first)).rows as Row[];
+    return (await this.#begin(begin, [DURABLY, FENCE], first)).rows as Row[];
   }
 
   /** Two commits are answered like a success: that of a failed transaction, and one that stopped waiting. */
@@ -179,8 +193,10 @@ export class Session {
   async #sendWithSettings(before: string, settings: readonly string[], after: string): Promise<QueryResult> {
     const { statement, lock } = this.limits;
     const columns = [ROLE, setting('statement_timeout', statement), setting('lock_timeout', lock), ...settings];
+    if (this.guard !== undefined) columns.push(this.guard.column());
     const results = await this.#send([before, `SELECT ${columns.join(', ')}`, after].filter(Boolean).join('; '));
     this.role = results.find(({ command }) => command === 'SELECT')?.rows[0] as ServerRole | undefined;
+    this.guard?.check(this.role);
     return lastOf(results);
   }
 
