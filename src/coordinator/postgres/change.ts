@@ -33,9 +33,9 @@ async function carryOut<Answer>(
   const loader = new Loader(session, tables);
   await load(loader);
   const { excerpt } = loader;
-  await session.inSlices(excerpt.link());
   // Time is read behind the locks: whoever waited for somebody else's change is not earlier than that change.
   advanceTime(excerpt.state, await readTime(session, tables));
+  await session.inSlices(excerpt.link());
   const before = await session.inSlices(snapshotOf(excerpt));
   const { events, answer } = await session.inSlices(judging(excerpt.state, judge));
   if (events.length === 0) return { answer, wrote: loader.wrote };

@@ -113,9 +113,10 @@ export class Database {
     this.#isWriter = true;
     const transact = async (session: Session): Promise<Answer> => {
       // The version is read first: its lock holds back a migration until this transaction is over.
-      const [row] = await session.beginWrite<VersionRow>(versionQuery(tables));
-      checkVersion(row, schema);
+      await session.beginWrite();
+      await session.queue<VersionRow>(versionQuery(tables), [], ([row]) => checkVersion(row, schema));
       const { answer, wrote, isTentative = false } = await work(session);
+      await session.begun();
       const confirms = !wrote && (!isTentative || retries.isInDoubt) && session.role?.isSynchronous === true;
       // A commit waits for the standby only if its transaction has written something.
       if (confirms) await keepTime(session, tables, 0);

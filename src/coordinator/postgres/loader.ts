@@ -32,6 +32,7 @@ export class Loader {
   wrote = false;
   /** How far down the order of locks this transaction is. */
   #rank = 0;
+  #defers = false;
 
   constructor(session: Session, tables: Tables) {
     this.session = session;
@@ -44,18 +45,28 @@ export class Loader {
     this.#rank = rank;
   }
 
+  /** Nothing more is chosen by what was loaded: from here on, rows may arrive as late as the reading of the time. */
+  defer(): void {
+    this.#defers = true;
+  }
+
+  async #load<Row extends object>(text: string, values: readonly unknown[], use: (row: Row) => void): Promise<void> {
+    await this.session.queue<Row>(text, values, (rows) => rows.forEach(use));
+    if (!this.#defers) await this.session.flush();
+  }
+
   /** Locks those of the streams that exist. */
   async lockStreams(ids: Iterable<number>, skipsLocked: boolean = false): Promise<void> {
     this.#enter(1);
-    for await (const record of this.#streams(ids, skipsLocked ? 'FOR UPDATE SKIP LOCKED' : 'FOR UPDATE')) {
+    await this.#streams(ids, skipsLocked ? 'FOR UPDATE SKIP LOCKED' : 'FOR UPDATE', (record) => {
       this.excerpt.addStream(record);
       this.excerpt.lockedStreams.add(record.stream_id);
-    }
+    });
   }
 
   /** Streams that are looked at only. */
   async readStreams(ids: Iterable<number>): Promise<void> {
-    for await (const record of this.#streams(ids, '')) this.excerpt.addStream(record);
+    await this.#streams(ids, '', (record) => this.excerpt.addStream(record));
   }
 
   /** Returns whether it exists. One statement: without a lock, a second one might find the row deleted. */
@@ -66,11 +77,11 @@ export class Loader {
     return record !== undefined;
   }
 
-  async *#streams(ids: Iterable<number>, lock: string): AsyncGenerator<StreamRecord> {
+  async #streams(ids: Iterable<number>, lock: string, use: (record: StreamRecord) => void): Promise<void> {
     // Sorted here too, so that the order of locks holds from one statement to the next.
     const wanted = storable(ids);
     const text = `SELECT * FROM ${this.tables.streams} WHERE stream_id = ANY ($1::bigint[]) ORDER BY stream_id ${lock}`;
-    for (const part of partsOf(wanted)) yield* await this.session.rows<StreamRecord>(text, [part]);
+    for (const part of partsOf(wanted)) await this.#load(text, [part], use);
   }
 
   /** Locks those of the objects that exist; with `skipLocked`, those that nobody else is changing. */
@@ -81,10 +92,10 @@ export class Loader {
     const { objects } = this.tables;
     const lock = skipLocked ? 'FOR UPDATE SKIP LOCKED' : 'FOR UPDATE';
     const text = `SELECT * FROM ${objects} WHERE number = ANY ($1::bigint[]) ORDER BY number ${lock}`;
-    for (const record of await this.session.rows<ObjectRecord>(text, [wanted])) {
+    await this.#load<ObjectRecord>(text, [wanted], (record) => {
       this.excerpt.addObject(record);
       this.excerpt.lockedObjects.add(record.number);
-    }
+    });
   }
 
   /**
@@ -113,12 +124,12 @@ export class Loader {
 
   /** Loads the consumers of those of the streams that are locked. */
   async loadConsumers(ids: Iterable<number>): Promise<void> {
-    const locked = storable(ids).filter((streamId) => this.excerpt.lockedStreams.has(streamId));
+    const { state, lockedStreams } = this.excerpt;
     const text = `SELECT * FROM ${this.tables.consumer_offsets} WHERE stream_id = ANY ($1::bigint[])`;
-    for (const part of partsOf(locked)) {
-      for (const { stream_id, reference, stored_offset } of await this.session.rows<ConsumerRecord>(text, [part])) {
-        this.excerpt.state.stream(stream_id).writableConsumers().set(reference, stored_offset);
-      }
+    for (const part of partsOf(storable(ids))) {
+      await this.#load<ConsumerRecord>(text, [part], ({ stream_id, reference, stored_offset }) => {
+        if (lockedStreams.has(stream_id)) state.stream(stream_id).writableConsumers().set(reference, stored_offset);
+      });
     }
   }
 
@@ -129,20 +140,20 @@ export class Loader {
 
   async #loadPublishers(named: readonly (readonly [number, ReadonlySet<string>])[]): Promise<void> {
     const { state, lockedStreams } = this.excerpt;
-    const wanted = named.map(([id, names]) => {
-      assert(lockedStreams.has(id), 'publishers are read under the lock of their stream');
-      const excess = state.stream(id).publisherCount + names.size - PUBLISHERS_MAX;
-      // Named ones may be among the oldest, and then make no room.
-      return { id, names: [...names], oldest: excess > 0 ? excess + names.size : 0 };
-    });
+    const wanted = named.map(([id, names]) => ({ id, names: [...names] }));
     const marks = `SELECT * FROM ${this.tables.publisher_marks} WHERE stream_id = id`;
-    const text = `SELECT mark.* FROM json_to_recordset($1::json) AS wanted (id bigint, names text[], oldest integer),
+    // Named ones may be among the oldest, and then make no room.
+    const oldest = `SELECT CASE WHEN excess > 0 THEN excess + cardinality(names) ELSE 0 END FROM (
+      SELECT publishers + cardinality(names) - ${PUBLISHERS_MAX} FROM ${this.tables.streams} WHERE stream_id = id
+    ) AS stream (excess)`;
+    const text = `SELECT mark.* FROM json_to_recordset($1::json) AS wanted (id bigint, names text[]),
       LATERAL ((${marks} AND reference = ANY (names))
-        UNION ALL (${marks} ORDER BY marked_offset LIMIT oldest)) AS mark`;
-    for (const mark of await this.session.rows<PublisherRecord>(text, [JSON.stringify(wanted)])) {
+        UNION ALL (${marks} ORDER BY marked_offset LIMIT (${oldest}))) AS mark`;
+    await this.#load<PublisherRecord>(text, [JSON.stringify(wanted)], (mark) => {
+      if (!lockedStreams.has(mark.stream_id)) return;
       const publishers = state.stream(mark.stream_id).writablePublishers();
       publishers.set(mark.reference, { publishingId: mark.publishing_id, offset: mark.marked_offset });
-    }
+    });
   }
 
   /** Loads the live runs that locked objects hold of a range of streams. */
@@ -217,14 +228,16 @@ export class Loader {
     return this.#counter(name, '');
   }
 
+  /** Only commands look at a counter, so it may always arrive late. */
   async #counter(name: Counter, lock: string): Promise<void> {
     const text = `SELECT next FROM ${this.tables.counters} WHERE name = $1 ${lock}`;
-    const [row] = await this.session.rows<{ next: number }>(text, [name]);
-    assert(row !== undefined, 'every counter has its row');
     const { state } = this.excerpt;
-    if (name === 'stream') state.nextStreamId = row.next;
-    else if (name === 'object') state.nextObjectNumber = row.next;
-    else state.nextJobId = row.next;
+    await this.session.queue<{ next: number }>(text, [name], ([row]) => {
+      assert(row !== undefined, 'every counter has its row');
+      if (name === 'stream') state.nextStreamId = row.next;
+      else if (name === 'object') state.nextObjectNumber = row.next;
+      else state.nextJobId = row.next;
+    });
   }
 }
 

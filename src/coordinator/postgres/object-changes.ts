@@ -19,6 +19,7 @@ import type { Random } from '../../base/random.ts';
 import { change, maintain, readTime } from './change.ts';
 import type { Database } from './database.ts';
 import { FAR, type Loader } from './loader.ts';
+import { PAGE_ROWS } from './session.ts';
 import { loadTail } from './stream-places.ts';
 
 /** Rows that one transaction of `expire` looks at, of each kind. */
@@ -67,6 +68,8 @@ async function loadForCommit(
   otherStreamIds: readonly number[] = [],
 ): Promise<void> {
   const streamIds = [...runs, ...truncations].map(({ streamId }) => streamId);
+  const isPlain = truncations.length === 0 && runs.every((run) => run.trackingSnapshot !== true);
+  if (isPlain && streamIds.length + otherStreamIds.length <= PAGE_ROWS) loader.defer();
   await loader.lockStreams([...streamIds, ...otherStreamIds]);
   const { lockedStreams, heldElsewhere } = loader.excerpt;
   const cuts = new Map<number, number>();
@@ -86,7 +89,7 @@ async function loadForCommit(
 async function loadPublishers(loader: Loader, runs: ObjectCommit['runs']): Promise<void> {
   const named = new Map<number, Set<string>>();
   const naming = visit(runs, 1, ({ streamId, publishers = [] }) => {
-    if (publishers.length === 0 || !loader.excerpt.lockedStreams.has(streamId)) return;
+    if (publishers.length === 0 || !Number.isSafeInteger(streamId)) return;
     const references = publishers.map(({ reference }) => reference);
     for (const reference of references) checkTrackingReference(reference);
     const known = named.get(streamId) ?? new Set<string>();

@@ -92,11 +92,11 @@ export function postgresError(error: unknown, place: Place, advice: string = '')
 }
 
 /** A commit whose reply was lost, and that could not be asked about in time. */
-export function unresolvedError(last: unknown, place: Place, waited: number): MillraceError {
+export function unresolvedError(last: unknown, place: Place, waited: number, advice: string = ''): MillraceError {
   const reason = sqlStateOf(last) ?? networkReason(last);
   return new MillraceError(
     'ERR_MILLRACE_UNAVAILABLE',
-    `${place.name} did not confirm within ${waited} ms whether a commit took effect (${reason}): try again`,
+    `${place.name} did not confirm within ${waited} ms whether a commit took effect (${reason}): try again${advice}`,
     { details: { reason, inDoubt: true } },
   );
 }

@@ -86,7 +86,10 @@ export class Retries {
     }
     // The first attempt keeps its locks while it waits for a standby: failing to get them resolves nothing.
     if (!isLost && !isMillraceError(coded, 'ERR_MILLRACE_UNAVAILABLE')) throw coded;
-    if (clock.monotonic() - this.#doubtSince > resolveTimeout) throw unresolvedError(error, place, resolveTimeout);
+    // The last writes travel with the COMMIT, so an overrun may leave a doubt. It gets its attempts all the same.
+    if (isLost && pause !== undefined) return pause;
+    if (clock.monotonic() - this.#doubtSince > resolveTimeout)
+      throw unresolvedError(error, place, resolveTimeout, advice);
     return pause ?? this.#backOff();
   }
 

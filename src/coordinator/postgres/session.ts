@@ -1,9 +1,10 @@
 /**
  * One connection while one operation has it. Settings travel with each transaction or lone statement and end with it:
  * a pooler refuses or drops startup parameters, and hands a session's settings on to its other clients.
+ * Statements whose results are not needed yet are queued, and travel with the next message.
  */
 import type { ClientBase, QueryConfig, QueryResult } from 'pg';
-import { assert, required } from '../../base/assert.ts';
+import { assert, AssertionError, required } from '../../base/assert.ts';
 import type { Sliced } from '../../base/slices.ts';
 import { withValues } from './literals.ts';
 import { unreplicatedError } from './postgres-errors.ts';
@@ -15,6 +16,15 @@ export const LONG_SILENCE: number = 24 * 3_600_000;
 export const PAGE_ROWS = 2048;
 /** Larger than other slices, since each costs a round trip while locks are held. */
 const SLICE_WORK = 8192;
+/** The queue is sent when it has so many characters for each row that a statement may carry. */
+const QUEUED_PER_ROW = 64;
+const DIVISION_BY_ZERO = '22012';
+
+/** One statement, and what is done with its rows. */
+interface Queued {
+  readonly text: string;
+  readonly use?: ((rows: never[]) => void) | undefined;
+}
 
 /** The driver takes a time limit per statement, which its types do not say. */
 interface TimedQuery extends QueryConfig {
@@ -69,6 +79,7 @@ export class Session {
   readonly limits: Limits;
   readonly #client: ClientBase;
   readonly #silence: Pick<TimedQuery, 'query_timeout'>;
+  #queue: Queued[] = [];
   #cursors = 0;
   #work = 0;
 
@@ -128,10 +139,28 @@ export class Session {
     }
   }
 
-  /** Runs one statement that changes exactly `count` rows. */
-  async change(count: number, text: string, values: readonly unknown[] = []): Promise<void> {
-    const { rowCount } = await this.#run(withValues(text, values));
-    assert(rowCount === count, 'a statement changes the rows that were locked for it');
+  /** Queues one statement of a transaction. `use` gets its rows, before those of any later statement are seen. */
+  async queue<Row extends object>(
+    text: string,
+    values: readonly unknown[],
+    use?: (rows: Row[]) => void,
+  ): Promise<void> {
+    assert(this.stage !== 'none', 'statements are queued inside a transaction');
+    this.#queue.push({ text: withValues(text, values), use });
+    const length = this.#queue.reduce((sum, queued) => sum + queued.text.length, 0);
+    if (length >= this.limits.rowsAtOnce * QUEUED_PER_ROW) await this.flush();
+  }
+
+  async flush(): Promise<void> {
+    if (this.#queue.length > 0) await this.#send('');
+  }
+
+  /** Queues a statement that changes exactly `count` rows. The server checks that, as COMMIT may travel with it. */
+  change(count: number, text: string, values: readonly unknown[] = []): Promise<void> {
+    return this.queue(
+      `WITH changed AS (${text} RETURNING 1) SELECT 1 / (count(*) = ${count})::int FROM changed`,
+      values,
+    );
   }
 
   /** Runs statements without parameters, in one round trip. Returns the rows of the last one. */
@@ -141,22 +170,28 @@ export class Session {
 
   /** Begins a transaction whose statements all see the same moment. */
   async beginMoment(): Promise<void> {
-    await this.#begin('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY', [], '');
+    this.#begin(['BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY'], []);
+    await this.flush();
   }
 
   /**
-   * Begins a transaction that writes, and returns the rows of its `first` statement. A standby refuses it after it has
-   * begun: a pooler closes a server's connection that its client leaves in a transaction.
+   * Queues the beginning of a transaction that writes. A standby refuses it after it has begun: a pooler closes a
+   * server's connection that its client leaves in a transaction.
    */
-  async beginWrite<Row extends object>(first: string = ''): Promise<Row[]> {
-    const begin = 'BEGIN ISOLATION LEVEL READ COMMITTED; SET TRANSACTION READ WRITE';
-    return (await this.#begin(begin, [DURABLY, FENCE], first)).rows as Row[];
+  async beginWrite(): Promise<void> {
+    this.#begin(['BEGIN ISOLATION LEVEL READ COMMITTED', 'SET TRANSACTION READ WRITE'], [DURABLY, FENCE]);
+  }
+
+  /** Resolves once the checks at the beginning of the transaction have passed, and the role is known. */
+  async begun(): Promise<void> {
+    if (this.stage === 'beginning') await this.flush();
   }
 
   /** Two commits are answered like a success: that of a failed transaction, and one that stopped waiting. */
   async commit(): Promise<void> {
     const routines: (string | undefined)[] = [];
     const note = ({ routine }: { readonly routine?: string | undefined }): void => void routines.push(routine);
+    await this.begun();
     this.stage = 'committing';
     this.#client.on('notice', note);
     const [result] = await this.#send('COMMIT').finally(() => this.#client.removeListener('notice', note));
@@ -169,43 +204,59 @@ export class Session {
   /** Ends the transaction, if there is one. */
   async rollBack(): Promise<void> {
     if (this.stage === 'none') return;
+    this.#queue = [];
     await this.#send('ROLLBACK');
     this.stage = 'none';
   }
 
-  async #begin(begin: string, settings: readonly string[], first: string): Promise<QueryResult> {
+  #begin(begin: readonly string[], settings: readonly string[]): void {
     const { idle } = this.limits;
     // A server that cannot get a large result off to a frozen client is not idle, and heeds no statement timeout.
     // Other systems lack this timeout, and would say so in their log for every transaction.
     const unsent = `CASE WHEN version() LIKE '%linux%' THEN ${setting('tcp_user_timeout', idle)} END`;
     const silent = [setting('idle_in_transaction_session_timeout', idle), unsent];
     this.stage = 'beginning';
-    const result = await this.#sendWithSettings(begin, [...silent, ...settings], first);
-    this.stage = 'open';
-    return result;
+    this.#queue.push(...begin.map((text) => ({ text })));
+    this.#queueSettings([...silent, ...settings]);
   }
 
   /** Statements of one message are one transaction, so that a lone statement still takes one round trip. */
   async #run(text: string): Promise<QueryResult> {
-    return this.stage === 'none' ? this.#sendWithSettings('', [], text) : lastOf(await this.#send(text));
+    if (this.stage === 'none') this.#queueSettings([]);
+    return lastOf(await this.#send(text));
   }
 
-  async #sendWithSettings(before: string, settings: readonly string[], after: string): Promise<QueryResult> {
+  #queueSettings(settings: readonly string[]): void {
     const { statement, lock } = this.limits;
     const columns = [ROLE, setting('statement_timeout', statement), setting('lock_timeout', lock), ...settings];
     if (this.guard !== undefined) columns.push(this.guard.column());
-    const results = await this.#send([before, `SELECT ${columns.join(', ')}`, after].filter(Boolean).join('; '));
-    this.role = results.find(({ command }) => command === 'SELECT')?.rows[0] as ServerRole | undefined;
-    this.guard?.check(this.role);
-    return lastOf(results);
+    const use = ([role]: ServerRole[]): void => {
+      this.role = role;
+      this.guard?.check(role);
+      if (this.stage === 'beginning') this.stage = 'open';
+    };
+    this.#queue.push({ text: `SELECT ${columns.join(', ')}`, use });
   }
 
-  async #send(text: string): Promise<QueryResult[]> {
+  /** Sends the queue and `last` as one message, and returns the results of `last`. */
+  async #send(last: string): Promise<QueryResult[]> {
+    const queue = this.#queue.splice(0);
+    const text = [...queue.map((queued) => queued.text), last].join('; ');
     this.#work = 0;
     // Up to pg 8.13.0, the client's parsers apply only to the first result of a message, unless the query names them.
     const query: TimedQuery = { text, types: this.#client, ...this.#silence };
-    return [await this.#client.query(query)].flat();
+    const results = [await this.#client.query(query).catch(explainMiscount)].flat();
+    for (const { use } of queue) {
+      const { rows } = required(results.shift(), 'every statement has a result');
+      use?.(rows as never[]);
+    }
+    return results;
   }
+}
+
+function explainMiscount(error: unknown): never {
+  if ((error as { readonly code?: unknown }).code !== DIVISION_BY_ZERO) throw error;
+  throw new AssertionError('a statement changes the rows that were locked for it');
 }
 
 function setting(name: string, milliseconds: number): string {

@@ -56,7 +56,7 @@ describe('PostgreSQL coordinator under faults', { skip }, () => {
       return fate;
     });
   };
-  const atCommit = (text: string): boolean => text.startsWith('COMMIT');
+  const atCommit = (text: string): boolean => /\bCOMMIT\b/.test(text);
 
   for (const fate of ['cutBefore', 'cutAfter'] as const) {
     test(`an object whose COMMIT meets ${fate} is committed exactly once, and the caller is told so`, async () => {
@@ -120,7 +120,7 @@ describe('PostgreSQL coordinator under faults', { skip }, () => {
     proxy.plan(() => 'pass');
     await coordinator.commitObject(sampleCommit(first, relative, { relative: true }));
     const messages = proxy.count;
-    assert.ok(messages > 8, `${messages} messages are a whole transaction`);
+    assert.equal(messages, 2, 'one message locks and loads, and one writes and commits');
     let commits = 1;
     let rejected = 0;
     for (const fate of ['cutBefore', 'cutAfter'] as const) {
@@ -138,7 +138,7 @@ describe('PostgreSQL coordinator under faults', { skip }, () => {
         assert.equal((await witness.streamTotals(streamId)).nextOffset, commits, `${fate} at message ${at}`);
       }
     }
-    assert.ok(rejected > messages, 'most losses are reported');
+    assert.equal(rejected, 2, 'a loss before the COMMIT is reported');
     assert.equal((await allRuns(witness, streamId)).length, commits);
     assert.deepEqual(await witness.verify(), []);
   });

@@ -142,7 +142,7 @@ describe('PostgreSQL coordinator beside a frozen one', { skip }, () => {
 
   test('a transaction that overruns every time fails, and names the option', async () => {
     const victim = await openVictim({ idleTransactionTimeout: 100 });
-    proxy.plan(({ text }) => (text.includes('FOR UPDATE') ? 'freezeBefore' : 'pass'));
+    proxy.plan(({ text }) => (text.includes('INSERT INTO') ? 'freezeBefore' : 'pass'));
     await assert.rejects(victim.reserveObjects(1), {
       code: 'ERR_MILLRACE_UNAVAILABLE',
       message: /raise idleTransactionTimeout$/,

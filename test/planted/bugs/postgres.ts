@@ -8,8 +8,8 @@ export const POSTGRES_BUGS: readonly PlantedBug[] = [
   {
     name: 'row of a stream read without its lock',
     file: LOADER,
-    source: `for await (const record of this.#streams(ids, skipsLocked ? 'FOR UPDATE SKIP LOCKED' : 'FOR UPDATE')) {`,
-    replacement: `for await (const record of this.#streams(ids, '')) {`,
+    source: `await this.#streams(ids, skipsLocked ? 'FOR UPDATE SKIP LOCKED' : 'FOR UPDATE', (record) => {`,
+    replacement: `await this.#streams(ids, '', (record) => {`,
     breaks: 'of processes that commit to a stream at once, each gets offsets of its own',
     caughtBy: test(
       CONCURRENCY,
