@@ -46,6 +46,7 @@ async function carryOut<Answer>(
   await session.inSlices(checkLocks(excerpt, changes));
   await writeChanges(session, tables, changes);
   await keepTime(session, tables, excerpt.state.now);
+  if (!loader.defers) await session.flush();
   return { answer, wrote: true };
 }
 

@@ -30,9 +30,13 @@ export class Loader {
   readonly excerpt: Excerpt = new Excerpt();
   /** Something was written while loading. */
   wrote = false;
+  /**
+   * Set where nothing is chosen by what was loaded. Rows then arrive with the reading of the time, and the writes travel
+   * with the COMMIT.
+   */
+  defers = false;
   /** How far down the order of locks this transaction is. */
   #rank = 0;
-  #defers = false;
 
   constructor(session: Session, tables: Tables) {
     this.session = session;
@@ -45,14 +49,9 @@ export class Loader {
     this.#rank = rank;
   }
 
-  /** Nothing more is chosen by what was loaded: from here on, rows may arrive as late as the reading of the time. */
-  defer(): void {
-    this.#defers = true;
-  }
-
   async #load<Row extends object>(text: string, values: readonly unknown[], use: (row: Row) => void): Promise<void> {
     await this.session.queue<Row>(text, values, (rows) => rows.forEach(use));
-    if (!this.#defers) await this.session.flush();
+    if (!this.defers) await this.session.flush();
   }
 
   /** Locks those of the streams that exist. */

@@ -69,7 +69,7 @@ async function loadForCommit(
 ): Promise<void> {
   const streamIds = [...runs, ...truncations].map(({ streamId }) => streamId);
   const isPlain = truncations.length === 0 && runs.every((run) => run.trackingSnapshot !== true);
-  if (isPlain && streamIds.length + otherStreamIds.length <= PAGE_ROWS) loader.defer();
+  loader.defers = isPlain && streamIds.length + otherStreamIds.length <= PAGE_ROWS;
   await loader.lockStreams([...streamIds, ...otherStreamIds]);
   const { lockedStreams, heldElsewhere } = loader.excerpt;
   const cuts = new Map<number, number>();
