@@ -8,11 +8,13 @@ import { checkSignal, flag, invalid, shown } from '../errors/argument-checks.ts'
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
+import type { InlineTotals } from '../coordinator/inline-objects.ts';
 import type { JobPlan } from '../coordinator/job.ts';
 import { MIB } from '../limits/limits.ts';
 import type { FooterReader } from './dead-records.ts';
 import { countJob, type CompactionCounters, newCounters } from './counters.ts';
 import { dryRun } from './dry-run.ts';
+import { fillsMerge, InlineMoves } from './inline-moves.ts';
 import { JobCeiling } from './job-ceiling.ts';
 import { JOB_LIMITS, type JobLimits, WHOLE_JOB_LIMITS } from './job-limits.ts';
 import { type JobEnvironment, type JobReport, runPlan } from './job-run.ts';
@@ -110,6 +112,7 @@ export class CompactionAgent {
   readonly #ceiling: JobCeiling;
   readonly #limits: JobLimits;
   readonly #backlog: RunBacklog;
+  readonly #inline: InlineMoves;
   readonly #quietKeys = { dirt: new QuietKeys(), deadlines: new QuietKeys() };
   /** Jobs with steps left, oldest first. */
   #unfinished: readonly SteppedJob[] = [];
@@ -127,6 +130,7 @@ export class CompactionAgent {
     this.#options = options;
     this.#views = new ViewLoader(options.coordinator, options.settings, options.readFooter);
     this.#resting = new RestingInputs(options.clock);
+    this.#inline = new InlineMoves(options.coordinator, (plan, signal) => this.#run(plan, signal));
     this.#ceiling = new JobCeiling(options.clock);
     this.#limits = options.coordinator.takesStreamRanges ? { ...JOB_LIMITS, ...options.limits } : WHOLE_JOB_LIMITS;
     this.#backlog = new RunBacklog({ ...options, limits: this.#limits, wake: () => this.#wakeForRuns() });
@@ -144,6 +148,7 @@ export class CompactionAgent {
     this.#backlog.removed(Infinity);
     await this.#background;
     await this.#turns.settled();
+    await this.#inline.settled();
   }
 
   /** Records have died: starts a background round now if they are many, for fast ingest outruns the interval. */
@@ -160,6 +165,16 @@ export class CompactionAgent {
     return this.isEnabled && this.#limits.hasSteps ? this.#backlog.admit(runs) : undefined;
   }
 
+  /** So much waits inline. Whole merges of it start now, beside any round: a long job must not hold them up. */
+  noteInline(totals: InlineTotals): void {
+    if (!this.isEnabled || this.#inline.isBusy || !fillsMerge(totals)) return;
+    // A coordinator that fails is reported by the next round.
+    this.#options.coordinator
+      .compactionPaused()
+      .then((isPaused) => (isPaused ? undefined : this.#moveInline(false)))
+      .catch(() => undefined);
+  }
+
   /** Whether it was started, and is not paused in this process. */
   get isEnabled(): boolean {
     return this.#background !== undefined && !this.#paused;
@@ -168,6 +183,7 @@ export class CompactionAgent {
   /** After `stop`: does a bounded share of what is due, most urgent first. Failed jobs are counted, not thrown. */
   async catchUp(signal: AbortSignal): Promise<void> {
     if (await this.#options.coordinator.compactionPaused()) return;
+    await this.#moveInline(true, signal);
     let requestedAt: number | undefined;
     const { bytesPerSecond, maxConcurrentJobs } = this.#options.settings;
     let budget = Math.min(SHARE_BYTES, (bytesPerSecond / maxConcurrentJobs) * SHARE_SECONDS);
@@ -240,13 +256,32 @@ export class CompactionAgent {
   async compact(request: CompactRequest = {}, summary: CompactSummary = newSummary()): Promise<CompactSummary> {
     const streamId = await this.#check(request);
     const force = flag('force', request.force);
+    const isOver = (): boolean => request.signal?.aborted === true;
+    const moving = { signal: this.#stopping.signal, takesRest: true, isOver };
+    const move = async (): Promise<Round> => {
+      const round = await this.#inline.move(moving);
+      // Under steady appends there is always more.
+      return { ...round, planned: round.planned - round.reports.length };
+    };
+    const [moved] = await Promise.allSettled([this.#untilDone(move, request, summary)]);
     const { now: requestedAt } = await this.#options.coordinator.stats();
+    const round = (): Promise<Round> => this.#round({ force, streamId, requestedAt }, request.signal);
+    await this.#untilDone(() => this.#turns.take(round), request, summary);
+    if (moved.status === 'rejected') throw moved.reason;
+    return summary;
+  }
+
+  #moveInline(takesRest: boolean, signal: AbortSignal = this.#stopping.signal): Promise<Round> {
+    return this.#inline.move({ signal, takesRest, skips: (key) => this.#resting.isResting(key) });
+  }
+
+  async #untilDone(next: () => Promise<Round>, request: CompactRequest, summary: CompactSummary): Promise<void> {
     for (let fruitless = 0; ;) {
       this.#throwIfStopped();
       throwIfAborted(request.signal);
-      const round = await this.#turns.take(() => this.#round({ force, streamId, requestedAt }, request.signal));
+      const round = await next();
       addRound(summary, round);
-      if (round.planned === 0) return summary;
+      if (round.planned === 0) return;
       // Jobs that were given up say that they were aborted.
       this.#throwIfStopped();
       const failure = round.errors.find(({ retryable }) => !retryable);
@@ -260,7 +295,7 @@ export class CompactionAgent {
         const [error] = round.errors;
         if (error !== undefined) throw error;
         // Others have the inputs, and finish what they have begun.
-        return summary;
+        return;
       }
       await this.#options.sleep(FRUITLESS_PAUSE * fruitless);
     }
@@ -287,6 +322,7 @@ export class CompactionAgent {
       try {
         this.counters.paused = await this.#options.coordinator.compactionPaused();
         if (this.counters.paused) continue;
+        await this.#moveInline(true);
         const { reports } = await this.#turns.take(() => this.#round({}));
         hasMore = reports.some(({ plan }) => this.#unfinished.length > 0 || plan.hints['continues'] === true);
         failures = 0;

@@ -3,6 +3,8 @@ import type { Clock } from '../base/clock.ts';
 import { inSlices, Slicer } from '../base/slices.ts';
 import type { Coordinator, FoundRun } from '../coordinator/coordinator.ts';
 import type { CommitJob, Job, JobPlan } from '../coordinator/job.ts';
+import { inlineOf } from '../coordinator/inline-objects.ts';
+import { isInlineKey } from '../coordinator/object-key.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import { DateMarkers, futureRunsOf } from './date-markers.ts';
@@ -174,6 +176,7 @@ class JobRun {
     if (layout.outputs.length > 0) {
       this.#keys = (await coordinator.reserveObjects(layout.outputs.length)).keys;
     }
+    const { inputKeys } = this.#plan;
     const rewrite: RewriteJob = {
       type: 'rewrite',
       kind: this.#job.kind,
@@ -181,6 +184,7 @@ class JobRun {
       storeId,
       createdAt: now,
       inputs: this.#job.inputs.map(({ key, bytes, checksum }) => ({ key, bytes, checksum })),
+      contents: inputKeys.some(isInlineKey) ? await inlineOf(coordinator).readInline(inputKeys) : undefined,
       layout,
       keys: this.#keys,
       tombstonesBefore: now - settings.tombstoneRetention,

@@ -1,6 +1,7 @@
 /** Reads input runs chunk by chunk, verified, and holds what it reads against what the coordinator says of them. */
 import { SpareMemory } from '../base/spare-memory.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { objectNotFound } from '../object/object-errors.ts';
 import type { ObjectStore, StreamRead } from '../object/object-store.ts';
 import type { SegmentSource } from '../segment/source.ts';
 import { checkSegmentSize, parseTail } from '../segment/footer-parser.ts';
@@ -34,6 +35,7 @@ const RUN_READS = 2;
 
 export class ParentReader {
   readonly #objects: ObjectStore;
+  readonly #contents: RewriteJob['contents'];
   readonly #pace: Pace;
   readonly #account: BufferAccount;
   readonly #cancelled: Int32Array;
@@ -50,6 +52,7 @@ export class ParentReader {
 
   constructor(objects: ObjectStore, job: RewriteJob, pace: Pace, account: BufferAccount) {
     this.#objects = objects;
+    this.#contents = job.contents;
     this.#pace = pace;
     this.#account = account;
     this.#cancelled = new Int32Array(job.cancel);
@@ -203,7 +206,9 @@ export class ParentReader {
     this.checkCancelled();
     this.#account.readBytes += length;
     this.#account.reads += 1;
-    const bytes = await this.#objects.read(key, position, length, undefined, into);
+    if (this.#contents?.has(key) === false) throw objectNotFound(key, 'the database');
+    const content = this.#contents?.get(key)?.slice(position, position + length);
+    const bytes = content ?? (await this.#objects.read(key, position, length, undefined, into));
     if (bytes.length === length) return bytes;
     throw segmentCorrupt(key, position, `the object store returned ${bytes.length} of ${length} bytes`);
   }

@@ -29,11 +29,14 @@ export class RestingInputs {
   /** The view with resting objects out of the planners' reach. */
   without(view: CompactionView): CompactionView {
     const now = this.#clock.monotonic();
-    const isResting = (key: string): boolean => (this.#rests.peek(key)?.until ?? 0) > now;
     return {
       ...view,
-      objects: view.objects.map((object) => (isResting(object.key) ? { ...object, claimed: true } : object)),
+      objects: view.objects.map((object) => (this.isResting(object.key, now) ? { ...object, claimed: true } : object)),
     };
+  }
+
+  isResting(key: string, now: number = this.#clock.monotonic()): boolean {
+    return (this.#rests.peek(key)?.until ?? 0) > now;
   }
 
   /** A commit with these inputs was refused: runs between theirs, in other objects, may have been overlooked. */

@@ -20,6 +20,8 @@ export interface RewriteJob {
   /** Coordinator time: what the outputs say about their age. */
   readonly createdAt: number;
   readonly inputs: readonly RewriteInput[];
+  /** The bytes of the inputs by key, where these are inline objects. */
+  readonly contents?: ReadonlyMap<string, Uint8Array> | undefined;
   readonly layout: PackedLayout;
   /** One for each output, in order. */
   readonly keys: readonly string[];

@@ -102,8 +102,10 @@ class Rewrite {
   }
 
   async run(): Promise<RewriteResult> {
-    const { inputs, memoryBytes } = this.#job;
-    for (const wave of planJob(this.#layout, inputs, memoryBytes, this.#objects)) {
+    const { inputs, memoryBytes, contents } = this.#job;
+    // Inputs that came with the job are not streamed.
+    const store = contents === undefined ? this.#objects : { writerMemory: this.#objects.writerMemory };
+    for (const wave of planJob(this.#layout, inputs, memoryBytes, store)) {
       this.#wave = wave;
       // A wave without keys has given the index's memory to its writers.
       if (wave.outputs.every((output) => this.#layoutOf(output).runs.every(({ keys }) => keys === 'all'))) {

@@ -55,6 +55,6 @@ export async function runJobs(jobs: readonly SteppedJob[], options: RoundOptions
 }
 
 /** A broken invariant or a dead worker ends `compact` like any other failure of a job. */
-function codedError(error: unknown): MillraceError {
+export function codedError(error: unknown): MillraceError {
   return isMillraceError(error) ? error : unpackError(packError(error, 'ERR_MILLRACE_WORKER_DIED'));
 }

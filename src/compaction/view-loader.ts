@@ -6,6 +6,7 @@ import { required } from '../base/assert.ts';
 import { Slicer } from '../base/slices.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import { CHANGED_STREAMS_MAX, type ConfigChanges } from '../coordinator/complete/configs.ts';
+import { isInlineKey } from '../coordinator/object-key.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { DeadRecords, type FooterReader } from './dead-records.ts';
 import { DeadRuns } from './dead-runs.ts';
@@ -27,6 +28,7 @@ export class ViewLoader {
   readonly #coordinator: CompleteCoordinator;
   readonly #settings: CompactionSettings;
   readonly #readFooter: FooterReader | undefined;
+  readonly #showsInline: boolean;
   readonly #configChanges: () => Promise<ConfigChanges>;
   readonly #known: KnownObjects;
   readonly #deadRecords = new DeadRecords();
@@ -36,7 +38,13 @@ export class ViewLoader {
   #isBehind = true;
 
   /** Without `readFooter`, dead bytes are estimated from offsets alone. */
-  constructor(coordinator: CompleteCoordinator, settings: CompactionSettings, readFooter?: FooterReader) {
+  constructor(
+    coordinator: CompleteCoordinator,
+    settings: CompactionSettings,
+    readFooter?: FooterReader,
+    showsInline = false,
+  ) {
+    this.#showsInline = showsInline;
     this.#coordinator = coordinator;
     this.#settings = settings;
     this.#readFooter = readFooter;
@@ -46,7 +54,8 @@ export class ViewLoader {
 
   /** `thorough`: read as many footers as it takes. `signal` ends the wait for them. `withStreams`: of every object. */
   async load(force = false, thorough = false, signal?: AbortSignal, withStreams = false): Promise<CompactionView> {
-    const listed = await this.#coordinator.listObjects({ state: 'committed' });
+    const committed = await this.#coordinator.listObjects({ state: 'committed' });
+    const listed = this.#showsInline ? committed : committed.filter(({ key }) => !isInlineKey(key));
     const { now, streams } = await this.#coordinator.stats();
     const poll = await this.#poll(new Map(listed.map((object) => [object.key, object])), signal);
     const deadParts = await this.#deadRecords.load(poll);

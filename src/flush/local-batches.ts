@@ -7,6 +7,7 @@ import { inSlices, mapped, type Sliced, visit } from '../base/slices.ts';
 import type { BatchAnswer, BatchPart } from '../coordinator/batches.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import type { BatchCommit, CommitAnswer } from '../coordinator/coordinator.ts';
+import type { WithContent } from '../coordinator/inline-objects.ts';
 import type { FlushedRun } from './flush-job.ts';
 
 /** What a batch does to one stream. */
@@ -43,14 +44,21 @@ export function* cutsOf(batches: readonly LocalBatch[]): Sliced<Map<number, numb
  */
 export async function commitLocalBatches(
   coordinator: Pick<CompleteCoordinator, 'commitBatches'>,
-  commit: Omit<BatchCommit, 'batches'>,
+  commit: Omit<BatchCommit, 'batches'> & WithContent,
   runs: readonly FlushedRun[],
   local: readonly LocalBatch[],
 ): Promise<CommitAnswer> {
   await Promise.all(local.flatMap((batch) => batch.prepare() ?? []));
   const { batches, indexes } = await inSlices(inLogOrder(runs, local));
-  const { key, bytes, checksum } = commit;
-  const answer = await coordinator.commitBatches({ key, bytes, checksum, runs: commit.runs, batches });
+  const { key, bytes, checksum, inline } = commit;
+  const answer = await coordinator.commitBatches({
+    key,
+    bytes,
+    checksum,
+    runs: commit.runs,
+    batches,
+    ...(inline && { inline }),
+  });
   const answers = [...answer.runs];
   for (const [batch, index] of indexes) {
     batch.judged(required(answer.batches[index], 'every batch is answered'));

@@ -15,10 +15,12 @@ import type { RingGeometry } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import type { Compression } from '../record/stream-config.ts';
 import type { FlushedSegment, FlushJob } from './flush-job.ts';
+import type { InlineFlushes } from './inline-flushes.ts';
 import { codecsIn, logStartsOf } from './job-streams.ts';
 import type { JobRunner } from './job-runner.ts';
 import { commitLocalBatches, cutsOf, type LocalBatch } from './local-batches.ts';
 import { type LocalClaims, withClaims } from './local-claims.ts';
+import { ReservedKeys } from './reserved-keys.ts';
 import { type PackedSegment, unpackSegment } from './segment-message.ts';
 import { isShortage, SHORTAGE_PATIENCE } from '../base/descriptors.ts';
 import { Turns } from '../base/turns.ts';
@@ -26,8 +28,6 @@ import { backoff } from '../base/backoff.ts';
 
 /** Keys are reserved in groups, off the path of a flush. */
 const KEYS_AT_ONCE = 16;
-/** Unused keys are given up after this: an upload has the rest of the hour that a reservation lasts. */
-const KEYS_AGE_MAX = 600_000;
 /** A store that cannot be reached is asked again after this, doubling up to the maximum. */
 const RETRY_FIRST = 100;
 const RETRY_MAX = 10_000;
@@ -69,6 +69,8 @@ export interface FlushOptions {
   ) => unknown;
   /** What the commit of so many runs is to wait for. Default nothing. */
   readonly admit?: ((runs: number) => Promise<void> | undefined) | undefined;
+  /** Default every segment goes to the object store. */
+  readonly inline?: InlineFlushes | undefined;
   /** Flushing cannot go on. */
   readonly failed: (error: MillraceError) => void;
   readonly sleep: (milliseconds: number) => Promise<void>;
@@ -80,6 +82,8 @@ export interface FlushOptions {
 interface WrittenSegment {
   readonly segment: FlushedSegment | PackedSegment;
   readonly startedAt: number;
+  /** Of an inline object. */
+  readonly content?: Uint8Array;
 }
 
 export interface FlushCounters {
@@ -108,10 +112,7 @@ export class FlushScheduler {
   /** Deleted streams whose records the jobs to come leave out. */
   readonly omitted: Set<number> = new Set();
   readonly #options: FlushOptions;
-  readonly #keys: string[] = [];
-  /** By both clocks: the monotonic one misses a suspended machine, and a jump that ends reservations. */
-  #reservedAt = { monotonic: 0, wall: 0 };
-  #reserving: Promise<void> | undefined;
+  readonly #keys: ReservedKeys;
   /** Resolves when every flush so far is committed. */
   readonly #commits = new Turns();
   #failure: MillraceError | undefined;
@@ -126,6 +127,7 @@ export class FlushScheduler {
 
   constructor(options: FlushOptions) {
     this.#options = options;
+    this.#keys = new ReservedKeys(() => options.coordinator.reserveObjects(KEYS_AT_ONCE), options.clock);
   }
 
   /** Whether an attempt has failed since the last commit, and is being repeated. */
@@ -222,11 +224,13 @@ export class FlushScheduler {
   ): Promise<WrittenSegment> {
     // Only a store that may come back is tried again, each time under a new name; a failed disk stops the engine.
     return this.#persist(async () => {
-      const objectKey = await this.#takeKey();
+      const inline = this.#options.inline?.takes(lane, slots) === true ? this.#options.inline : undefined;
+      const objectKey = await (inline?.keys ?? this.#keys).take();
       this.counters.running += 1;
       const startedAt = this.#options.clock.monotonic();
       try {
         const job = await this.#jobFor(lane, slots, snapshots, objectKey);
+        if (inline !== undefined) return { ...(await inline.encode(job)), startedAt };
         return { segment: await this.#options.runner.flush(job, this.#hurried), startedAt };
       } catch (error) {
         await this.#giveUp(objectKey);
@@ -285,7 +289,8 @@ export class FlushScheduler {
         if (!isReservationEnded(error)) throw error;
         this.#repeats(error);
         // Those that were reserved with it have ended too.
-        this.#keys.length = 0;
+        this.#keys.discard();
+        this.#options.inline?.keys.discard();
       }
     }
   }
@@ -302,10 +307,11 @@ export class FlushScheduler {
     const wal = { lane: from.lane, slotSequence: slot.slotSequence, blockSequence: slot.lastBlock };
     const { objectKey: key, bytes, checksum, runs, truncations } = segment;
     const batches = this.#options.batches?.(slot) ?? [];
+    const content = written.content && this.#options.inline?.contentOfCommit(key, written.content);
     if (runs.length === 0) {
       assert(truncations.length === 0, 'the run of a truncated stream says at least that it was cut');
       if (!relative) await this.#persist(() => coordinator.advanceFlushed(wal));
-      const unwritten = { key, bytes, checksum: NO_CHECKSUM, runs };
+      const unwritten = { key, bytes, checksum: NO_CHECKSUM, runs, ...content };
       if (batches.length === 0) await this.#giveUp(key);
       else await this.#persist(() => commitLocalBatches(coordinator, unwritten, runs, batches));
       await this.#options.committed(slot, segment, undefined, from);
@@ -315,7 +321,7 @@ export class FlushScheduler {
     if (admitted !== undefined) await admitted;
     const claims = this.#options.claims?.(slot);
     const claiming = claims === undefined ? runs : await inSlices(withClaims(runs, claims));
-    const commit = { key, bytes, checksum, runs: claiming, truncations, relative, ...(relative ? {} : { wal }) };
+    const commit = { key, bytes, checksum, runs: claiming, truncations, relative, ...(relative ? content : { wal }) };
     const committing = (): Promise<CommitAnswer> =>
       batches.length === 0 ? coordinator.commitObject(commit) : commitLocalBatches(coordinator, commit, runs, batches);
     const answer = await this.#persist(committing);
@@ -359,28 +365,6 @@ export class FlushScheduler {
     this.counters.retries += 1;
     this.#isRetrying = true;
     this.#options.announcer?.tell('error', () => ({ where: 'flush' as const, error }));
-  }
-
-  async #takeKey(): Promise<string> {
-    // A reservation ends: keys that were not needed for long are left to expire.
-    const { clock } = this.#options;
-    const age = Math.max(clock.monotonic() - this.#reservedAt.monotonic, clock.now() - this.#reservedAt.wall);
-    if (age > KEYS_AGE_MAX) this.#keys.length = 0;
-    while (this.#keys.length === 0) {
-      this.#reserving ??= this.#reserve();
-      await this.#reserving;
-    }
-    return this.#keys.shift() as string;
-  }
-
-  async #reserve(): Promise<void> {
-    try {
-      const { keys } = await this.#options.coordinator.reserveObjects(KEYS_AT_ONCE);
-      this.#reservedAt = { monotonic: this.#options.clock.monotonic(), wall: this.#options.clock.now() };
-      this.#keys.push(...keys);
-    } finally {
-      this.#reserving = undefined;
-    }
   }
 
   #fail(error: unknown): void {

@@ -1,7 +1,9 @@
 /** One change from the locks to the last row: load, judge, apply, write. */
 import { judging, type SlicedCommand } from '../commands/decision.ts';
+import { INLINE_FLAG } from '../object-key.ts';
 import { advanceTime, applySliced } from '../state/apply.ts';
 import type { Database, Outcome } from './database.ts';
+import { dropContents } from './inline-rows.ts';
 import { keepTime } from './keep-time.ts';
 import { Loader } from './loader.ts';
 import type { Session } from './session.ts';
@@ -40,11 +42,17 @@ async function carryOut<Answer>(
   const { events, answer } = await session.inSlices(judging(excerpt.state, judge));
   if (events.length === 0) return { answer, wrote: loader.wrote };
   for (const event of events) await session.inSlices(applySliced(excerpt.state, event));
+  // Inline objects need neither a grace nor a collector: readers look again, and their bytes go in this transaction.
+  const dead = [...excerpt.state.byState.deleting].filter(({ nonce }) => nonce >= INLINE_FLAG);
+  const objectNumbers = dead.map(({ number }) => number);
+  await session.inSlices(applySliced(excerpt.state, { type: 'objectsGone', objectNumbers }));
   await session.inSlices(excerpt.place());
   const after = await session.inSlices(snapshotOf(excerpt));
   const changes = await session.inSlices(changesBetween(before, after));
   await session.inSlices(checkLocks(excerpt, changes));
   await writeChanges(session, tables, changes);
+  await loader.alsoWrite?.();
+  await dropContents(session, tables, objectNumbers);
   await keepTime(session, tables, excerpt.state.now);
   if (!loader.defers) await session.flush();
   return { answer, wrote: true };

@@ -35,6 +35,8 @@ export class Loader {
    * with the COMMIT.
    */
   defers = false;
+  /** Writes what belongs to the change and is no part of the state, if the command changes anything. */
+  alsoWrite: (() => Promise<void>) | undefined;
   /** How far down the order of locks this transaction is. */
   #rank = 0;
 

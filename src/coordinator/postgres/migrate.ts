@@ -1,19 +1,31 @@
 /** Brings a schema up to the version of this code, once, however many processes open it at the same time. */
-import { MIGRATIONS } from './migrations.ts';
-import { checkVersion, SCHEMA_VERSION, tooNew, versionQuery, type VersionRow } from './schema-version.ts';
+import { INLINE_MIGRATIONS } from './migrations.ts';
+import {
+  checkVersion,
+  INLINE_VERSION,
+  SCHEMA_VERSION,
+  tooNew,
+  versionQuery,
+  type VersionRow,
+} from './schema-version.ts';
 import type { Session } from './session.ts';
 import type { Tables } from './tables.ts';
 
 /** Checks the schema, and creates or updates it where `migrate` allows that. */
-export async function prepareSchema(session: Session, schema: string, tables: Tables, migrate: boolean): Promise<void> {
+export async function prepareSchema(
+  session: Session,
+  schema: string,
+  tables: Tables,
+  migrate: boolean,
+  needed: number = SCHEMA_VERSION,
+): Promise<void> {
   const version = await readVersion(session, tables);
-  if (version === SCHEMA_VERSION) return;
-  if (!migrate || version > SCHEMA_VERSION) {
-    checkVersion({ version }, schema);
+  if (!migrate || version >= needed) {
+    checkVersion({ version }, schema, needed);
     return;
   }
   await session.beginWrite();
-  await runMigrations(session, schema, tables);
+  await runMigrations(session, schema, tables, needed);
   await session.commit();
 }
 
@@ -27,7 +39,7 @@ async function readVersion(session: Session, tables: Tables): Promise<number> {
 }
 
 /** Building an index over a large table takes as long as it takes, and so does waiting for whoever does it already. */
-async function runMigrations(session: Session, schema: string, tables: Tables): Promise<void> {
+async function runMigrations(session: Session, schema: string, tables: Tables, needed: number): Promise<void> {
   await session.script('SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = 0');
   await session.rows('SELECT pg_advisory_xact_lock(hashtextextended($1, 0))', [`millrace schema ${schema}`]);
   // Another process may have done it all while this one waited, and creating what exists needs a right that using it
@@ -40,8 +52,8 @@ async function runMigrations(session: Session, schema: string, tables: Tables): 
   // Transactions of older code read the version first: they are waited for, and later ones see the new version.
   await session.script(`LOCK TABLE ${tables.schema_versions} IN ACCESS EXCLUSIVE MODE`);
   const version = await readVersion(session, tables);
-  if (version > SCHEMA_VERSION) throw tooNew(version, schema);
-  for (const [index, migration] of MIGRATIONS.entries()) {
+  if (version > INLINE_VERSION) throw tooNew(version, schema);
+  for (const [index, migration] of INLINE_MIGRATIONS.slice(0, needed).entries()) {
     if (index < version) continue;
     await session.script(migration(tables));
     await session.rows(`INSERT INTO ${tables.schema_versions} (version) VALUES ($1)`, [index + 1]);

@@ -12,6 +12,8 @@ export const CLOCK_ROWS = 16;
 
 /** Number i leads to version i + 1. */
 export const MIGRATIONS: readonly Migration[] = [createTables, createReferences, addPause];
+/** Applied only for `diskless.inline`: earlier releases refuse the schema afterwards. */
+export const INLINE_MIGRATIONS: readonly Migration[] = [...MIGRATIONS, createInlineObjects];
 
 function createTables(tables: Tables): string {
   return [
@@ -183,4 +185,27 @@ function createReferences({ streams, consumer_offsets, publisher_marks, store }:
 
 function addPause({ store }: Tables): string {
   return `ALTER TABLE ${store} ADD COLUMN compaction_paused boolean NOT NULL DEFAULT false;`;
+}
+
+/** Segments are compressed already. Every role may do with the new table what it may do with `objects`. */
+function createInlineObjects({ inline_objects, objects }: Tables): string {
+  return `
+    CREATE TABLE ${inline_objects} (
+      number bigint PRIMARY KEY,
+      answered bigint,
+      padding_at integer NOT NULL,
+      padding integer NOT NULL,
+      content bytea NOT NULL
+    ) WITH (vacuum_truncate = false, autovacuum_vacuum_cost_limit = 2000);
+    ALTER TABLE ${inline_objects} ALTER content SET STORAGE EXTERNAL;
+    CREATE INDEX objects_inline ON ${objects} (committed_at, number) WHERE state = 'committed' AND key LIKE '%.inline';
+    DO $$ DECLARE given record; BEGIN
+      FOR given IN SELECT (aclexplode(coalesce(relacl, acldefault('r', relowner)))).*
+        FROM pg_class WHERE oid = '${objects}'::regclass
+      LOOP
+        EXECUTE format('GRANT %s ON ${inline_objects} TO %s', given.privilege_type,
+          CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END);
+      END LOOP;
+    END $$;
+  `;
 }

@@ -18,6 +18,7 @@ import type {
 import type { Random } from '../../base/random.ts';
 import { change, maintain, readTime } from './change.ts';
 import type { Database } from './database.ts';
+import { storeContent } from './inline-rows.ts';
 import { FAR, type Loader } from './loader.ts';
 import { PAGE_ROWS } from './session.ts';
 import { loadTail } from './stream-places.ts';
@@ -30,12 +31,13 @@ export function reserve(
   count: number,
   random: Random,
   times: CoordinatorTimes,
+  flag: number = 0,
 ): Promise<Reservation> {
   const nonce = Buffer.from(random.bytes(NONCE_BYTES)).readUIntLE(0, NONCE_BYTES);
   return change(
     database,
     (loader) => loader.lockCounter('object'),
-    (state) => reserveObjects(state, count, nonce, times),
+    (state) => reserveObjects(state, count, flag + nonce, times),
   );
 }
 
@@ -64,9 +66,11 @@ export function commitWithBatches(database: Database, object: BatchCommit): Prom
  */
 async function loadForCommit(
   loader: Loader,
-  { key, runs, truncations = [], wal }: ObjectCommit,
+  object: ObjectCommit,
   otherStreamIds: readonly number[] = [],
 ): Promise<void> {
+  const { key, runs, truncations = [], wal } = object;
+  loader.alsoWrite = () => storeContent(loader.session, loader.tables, object);
   const streamIds = [...runs, ...truncations].map(({ streamId }) => streamId);
   const isPlain = truncations.length === 0 && runs.every((run) => run.trackingSnapshot !== true);
   loader.defers = isPlain && streamIds.length + otherStreamIds.length <= PAGE_ROWS;

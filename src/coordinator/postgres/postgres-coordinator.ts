@@ -37,6 +37,8 @@ import {
 } from '../coordinator.ts';
 import type { CutStamp } from '../complete/change-queries.ts';
 import type { ConfigTable } from '../complete/config-table.ts';
+import type { InlineCoordinator, InlineEntry, InlineTotals } from '../inline-objects.ts';
+import { INLINE_FLAG } from '../object-key.ts';
 import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan, StreamRange } from '../job.ts';
 import { openConnections } from './connections.ts';
 import { correctClock } from './correct-clock.ts';
@@ -44,6 +46,7 @@ import { Database } from './database.ts';
 import { dueStreams } from './due-streams.ts';
 import { readIdentity } from './identity.ts';
 import { findStream } from './find-stream.ts';
+import { inlineTotals, listInline, readInline } from './inline-rows.ts';
 import { claim, finish, giveUp, renew } from './job-changes.ts';
 import { listStreams } from './list-streams.ts';
 import { findManyRuns } from './many-runs.ts';
@@ -63,6 +66,7 @@ import { checkPostgresOptions, type PostgresOptions, type PostgresSettings } fro
 import { readConfigs } from './read-configs.ts';
 import { keepOffsets, publisherMark, trackedOffsets } from './references.ts';
 import { keepRetention } from './retention.ts';
+import { INLINE_VERSION } from './schema-version.ts';
 import { LONG_SILENCE } from './session.ts';
 import { compactionPaused, readStoreId, setCompactionPaused } from './store-row.ts';
 import { configure, makeStream, removeStream, truncate } from './stream-changes.ts';
@@ -104,14 +108,14 @@ export async function openPostgresCoordinator(
   try {
     await database.read((session) => prepareSchema(session, schema, tables, migrate), LONG_SILENCE);
     const storeId = await readStoreId(database);
-    return new PostgresCoordinator(storeId, database, random, { ...COORDINATOR_TIMES_DEFAULT, ...times });
+    return new PostgresCoordinator(storeId, database, random, { ...COORDINATOR_TIMES_DEFAULT, ...times }, settings);
   } catch (error) {
     await database.close();
     throw error;
   }
 }
 
-export class PostgresCoordinator implements Coordinator {
+export class PostgresCoordinator implements Coordinator, InlineCoordinator {
   readonly storeId: Uint8Array;
   readonly storesMetadata: boolean = true;
   readonly takesStreamRanges: boolean = true;
@@ -119,9 +123,17 @@ export class PostgresCoordinator implements Coordinator {
   readonly #trims: TrimBatches;
   readonly #random: Random;
   readonly #times: CoordinatorTimes;
+  readonly #settings: PostgresSettings;
   #configs: ConfigTable = new Map();
 
-  constructor(storeId: Uint8Array, database: Database, random: Random, times: CoordinatorTimes) {
+  constructor(
+    storeId: Uint8Array,
+    database: Database,
+    random: Random,
+    times: CoordinatorTimes,
+    settings: PostgresSettings,
+  ) {
+    this.#settings = settings;
     this.storeId = storeId;
     this.#database = database;
     this.#trims = new TrimBatches(database);
@@ -159,6 +171,31 @@ export class PostgresCoordinator implements Coordinator {
 
   commitBatches(object: BatchCommit): Promise<BatchCommitAnswer> {
     return commitWithBatches(this.#database, object);
+  }
+
+  enableInline(): Promise<void> {
+    const { schema, migrate } = this.#settings;
+    const { tables } = this.#database;
+    return this.#database.read(
+      (session) => prepareSchema(session, schema, tables, migrate, INLINE_VERSION),
+      LONG_SILENCE,
+    );
+  }
+
+  reserveInline(count: number): Promise<Reservation> {
+    return reserve(this.#database, count, this.#random, this.#times, INLINE_FLAG);
+  }
+
+  readInline(keys: readonly string[]): Promise<Map<string, Uint8Array>> {
+    return readInline(this.#database, keys);
+  }
+
+  listInline(): Promise<InlineEntry[]> {
+    return listInline(this.#database);
+  }
+
+  inlineTotals(): Promise<InlineTotals> {
+    return inlineTotals(this.#database);
   }
 
   abortObject(key: string): Promise<boolean> {

@@ -1,10 +1,12 @@
 /** Which version of the schema a database has, and whether this code may use it. */
 import { ADVICE } from '../../errors/advice.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import { MIGRATIONS } from './migrations.ts';
+import { INLINE_MIGRATIONS, MIGRATIONS } from './migrations.ts';
 import type { Tables } from './tables.ts';
 
 export const SCHEMA_VERSION: number = MIGRATIONS.length;
+/** The newest one, which only inline objects need. */
+export const INLINE_VERSION: number = INLINE_MIGRATIONS.length;
 
 export interface VersionRow {
   readonly version: number;
@@ -15,17 +17,17 @@ export function versionQuery({ schema_versions }: Tables): string {
   return `SELECT coalesce(max(version), 0) AS version FROM ${schema_versions}`;
 }
 
-/** Throws unless the schema is exactly the one this code knows. */
-export function checkVersion(row: VersionRow | undefined, schema: string): void {
+/** Throws unless the schema is one that this code knows, and at least the `needed` one. */
+export function checkVersion(row: VersionRow | undefined, schema: string, needed: number = SCHEMA_VERSION): void {
   const version = row?.version ?? 0;
-  if (version > SCHEMA_VERSION) throw tooNew(version, schema);
-  if (version < SCHEMA_VERSION) {
+  if (version > INLINE_VERSION) throw tooNew(version, schema);
+  if (version < needed) {
     const problem =
       version === 0
         ? 'holds no store, so check its name; if it is to be created'
-        : `has version ${version}, this millrace needs ${SCHEMA_VERSION}`;
+        : `has version ${version}, ${needed === SCHEMA_VERSION ? 'this millrace' : 'diskless.inline'} needs ${needed}`;
     throw new MillraceError('ERR_MILLRACE_REFUSED', `schema ${schema} ${problem}: ${ADVICE.schemaOld}`, {
-      details: { schema, version, needed: SCHEMA_VERSION },
+      details: { schema, version, needed },
     });
   }
 }
@@ -33,7 +35,7 @@ export function checkVersion(row: VersionRow | undefined, schema: string): void 
 export function tooNew(version: number, schema: string): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_FORMAT_TOO_NEW',
-    `schema ${schema} has version ${version}, newer than the supported ${SCHEMA_VERSION}: upgrade millrace`,
-    { details: { schema, version, known: SCHEMA_VERSION } },
+    `schema ${schema} has version ${version}, newer than the supported ${INLINE_VERSION}: upgrade millrace`,
+    { details: { schema, version, known: INLINE_VERSION } },
   );
 }

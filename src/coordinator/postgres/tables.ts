@@ -20,6 +20,8 @@ const OTHERS = [
   'schema_versions',
   'clock',
   'store',
+  /** From version 4 on. */
+  'inline_objects',
   /** The one function: the server's clock in milliseconds. */
   'wall_clock',
 ] as const;

@@ -1,5 +1,7 @@
 /** Checks every invariant where the rows are: each question returns a sentence for each violation. */
 import type { Database } from './database.ts';
+import { IS_INLINE } from './inline-rows.ts';
+import { INLINE_VERSION, versionQuery, type VersionRow } from './schema-version.ts';
 import { LONG_SILENCE } from './session.ts';
 import type { Tables } from './tables.ts';
 
@@ -8,8 +10,10 @@ export function verify(database: Database): Promise<string[]> {
   return database.readMoment(async (session) => {
     // Looking at everything takes as long as there is something to look at.
     await session.script('SET LOCAL statement_timeout = 0');
+    const [schema] = await session.rows<VersionRow>(versionQuery(database.tables));
+    const inline = schema?.version === INLINE_VERSION ? [inlineQuestion(database.tables)] : [];
     const found: string[] = [];
-    for (const question of questions) {
+    for (const question of [...questions, ...inline]) {
       const rows = await session.rows<{ violation: string }>(question);
       found.push(...rows.map(({ violation }) => violation));
     }
@@ -85,4 +89,10 @@ function objectQuestions({ objects, runs, jobs, job_inputs, counters }: Tables):
     `SELECT format('job %s: has no inputs', job_id) AS violation
       FROM ${jobs} AS job WHERE NOT EXISTS (SELECT FROM ${job_inputs} AS input WHERE input.job_id = job.job_id)`,
   ];
+}
+
+/** Bytes that are missing or damaged show when their objects are read. */
+function inlineQuestion({ inline_objects, objects }: Tables): string {
+  return `SELECT format('object %s: its inline bytes have outlived it', number) AS violation
+    FROM ${inline_objects} AS inline WHERE NOT EXISTS (SELECT FROM ${objects} WHERE number = inline.number AND ${IS_INLINE})`;
 }

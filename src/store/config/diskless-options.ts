@@ -13,7 +13,7 @@ import {
   SLOTS_MIN,
 } from '../../limits/limits.ts';
 import { geometryProblem } from '../../ring/geometry.ts';
-import { invalid, whole } from '../../errors/argument-checks.ts';
+import { flag, invalid, whole } from '../../errors/argument-checks.ts';
 
 /** How appends of a store without a WAL become objects. */
 export interface DisklessOptions {
@@ -31,6 +31,11 @@ export interface DisklessOptions {
   readonly slots?: number;
   /** Bytes of appends that may wait while all slots are in use. Default 64 MiB. */
   readonly maxQueuedBytes?: number;
+  /**
+   * Commits appends as soon as no other commit is under way, and keeps small objects in PostgreSQL until compaction
+   * moves them. It upgrades the schema, which releases without this option then refuse. Default false.
+   */
+  readonly inline?: boolean;
 }
 
 export interface DisklessSettings extends Required<DisklessOptions> {
@@ -38,7 +43,7 @@ export interface DisklessSettings extends Required<DisklessOptions> {
   readonly batchSlotBytes: number;
 }
 
-const NAMES = new Set(['slotBytes', 'interval', 'slots', 'maxQueuedBytes']);
+const NAMES = new Set(['slotBytes', 'interval', 'slots', 'maxQueuedBytes', 'inline']);
 
 export function disklessSettings(given: DisklessOptions = {}): DisklessSettings {
   if (typeof given !== 'object') throw invalid('option diskless must be an object');
@@ -55,6 +60,7 @@ export function disklessSettings(given: DisklessOptions = {}): DisklessSettings 
     interval: whole('diskless.interval', given.interval, DISKLESS_INTERVAL_DEFAULT, 1, 2 ** 31 - 1),
     slots: whole('diskless.slots', given.slots, DISKLESS_SLOTS_DEFAULT, SLOTS_MIN, SLOTS_MAX),
     maxQueuedBytes: whole('diskless.maxQueuedBytes', given.maxQueuedBytes, QUEUED_BYTES_DEFAULT, 0, most),
+    inline: flag('diskless.inline', given.inline),
   };
   const problem = geometryProblem(settings);
   const batchSlotBytes = given.slotBytes === undefined && mayGrow(settings) ? SLOT_BYTES_DEFAULT : settings.slotBytes;

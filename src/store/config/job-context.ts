@@ -15,15 +15,17 @@ export interface JobContext {
   readonly pool: JobPool;
   readonly objects: ObjectStoreDescriptor;
   readonly admit?: FlushOptions['admit'];
+  readonly inline?: FlushOptions['inline'];
 }
 
 export function makeFlushScheduler(
-  { environment, settings, storeId, announcer, coordinator, pool, objects, admit }: JobContext,
+  { environment, settings, storeId, announcer, coordinator, pool, objects, admit, inline }: JobContext,
   hooks: Pick<FlushOptions, 'compression' | 'isPressed' | 'claims' | 'batches' | 'committed' | 'failed'>,
 ): FlushScheduler {
   return new FlushScheduler({
     ...hooks,
     admit,
+    inline,
     coordinator,
     runner: pool,
     objects,

@@ -279,6 +279,9 @@ function coordinatorGiven(coordinator: OpenOptions['coordinator']): CoordinatorC
 }
 
 function disklessGiven({ wal, diskless, coordinator }: OpenOptions): DisklessSettings | undefined {
+  if (diskless?.inline === true && coordinator === undefined) {
+    throw invalid('option diskless.inline requires `coordinator: postgres(...)`');
+  }
   if (wal === false) return disklessSettings(diskless);
   if (diskless !== undefined) throw invalid('option diskless requires `wal: false`');
   if (coordinator === undefined) return undefined;

@@ -11,7 +11,7 @@ const STREAM_WORK = 16;
 /** The size of the segments that may hold such records. Of expired records not yet trimmed, the oldest segment. */
 export async function overdueBytes(source: RecordSource, settings: CompactionSettings): Promise<number> {
   const { coordinator, segments } = source;
-  const views = new ViewLoader(coordinator, settings, (key, keep) => segments.footer(key, keep));
+  const views = new ViewLoader(coordinator, settings, (key, keep) => segments.footer(key, keep), true);
   const { now, objects, shortestDeadline } = await views.load(false, true);
   const expired = shortestDeadline === Infinity ? new Set() : await expiredObjects(source, now);
   const garbage = await coordinator.listObjects({ state: 'deleting' });

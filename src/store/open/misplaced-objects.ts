@@ -2,6 +2,7 @@
 import { resolve } from 'node:path';
 import type { FileSystem } from '../../base/file-system.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
+import { isInlineKey } from '../../coordinator/object-key.ts';
 import { ADVICE } from '../../errors/advice.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { DirectoryObjectStore } from '../../object/directory-object-store.ts';
@@ -70,7 +71,8 @@ async function refuseElsewhere(committed: readonly string[], objects: ObjectStor
  * that reads whole. Costs a listing.
  */
 export async function refuseOutdated(coordinator: Coordinator, objects: ObjectStore): Promise<void> {
-  const absent = new Set((await coordinator.listObjects({ state: 'committed' })).map(({ key }) => key));
+  const committed = (await coordinator.listObjects({ state: 'committed' })).map(({ key }) => key);
+  const absent = new Set(committed.filter((key) => !isInlineKey(key)));
   try {
     for await (const { key } of objects.list()) absent.delete(key);
   } catch {

@@ -5,6 +5,7 @@ import { describeDirectoryStore, DirectoryObjectStore } from '../../object/direc
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { GuardedObjectStore } from '../ownership/guarded-objects.ts';
+import { InlineReads } from './inline-reads.ts';
 import { refuseMisplaced, refuseOutdated } from './misplaced-objects.ts';
 import { type GuardParts, type OwnerGuard, ownerGuard } from '../ownership/owner-guard.ts';
 
@@ -30,7 +31,7 @@ export async function openObjects(parts: GuardParts, paths: StorePaths | undefin
     // Claims are fenced by the write of `OWNER` that comes before each.
     const guard = ownerGuard(parts, inner, descriptor);
     const remote = new GuardedObjectStore(inner, { fence: parts.directory?.lock?.fence, rights: guard });
-    const objects = new CachingObjectStore(remote, { maxBytes: cacheBytes });
+    const objects = new CachingObjectStore(withInline(remote, parts), { maxBytes: cacheBytes });
     // Blocks never evict chunks, so a full chunk cache would otherwise disable the block cache for good.
     return { objects, guard, cache: objects.counters, descriptor, chunkCacheBytes: cacheBytes * 0.75 };
   }
@@ -40,8 +41,13 @@ export async function openObjects(parts: GuardParts, paths: StorePaths | undefin
   const descriptor = describeDirectoryStore({ root: paths.objects });
   const guard = ownerGuard(parts, directory, descriptor);
   // Its file system is fenced already.
-  const objects = new GuardedObjectStore(directory, { rights: guard });
+  const objects = withInline(new GuardedObjectStore(directory, { rights: guard }), parts);
   return { objects, guard, directory, cache: undefined, descriptor, chunkCacheBytes: cacheBytes };
+}
+
+/** Any process of a shared store may begin to write inline objects. */
+function withInline(objects: ObjectStore, { coordinator, directory }: GuardParts): ObjectStore {
+  return directory === undefined ? new InlineReads(objects, coordinator) : objects;
 }
 
 /** Finds out whose the location is, and refuses one that lacks the objects, before anything there is changed. */

@@ -5,13 +5,17 @@ import { backoff } from '../../base/backoff.ts';
 import { Announcer } from '../../base/channels.ts';
 import { closeIdleFiles, isShortage, SHORTAGE_PATIENCE, shortageError } from '../../base/descriptors.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
+import type { CompactionAgent } from '../../compaction/agent.ts';
 import { type CompleteCoordinator, completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import { inlineOf } from '../../coordinator/inline-objects.ts';
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
+import { InlineFlushes } from '../../flush/inline-flushes.ts';
 import { Followers } from '../../read/followers.ts';
 import { SegmentAccess } from '../../read/segment-access.ts';
 import { backupSourceOf } from '../backup/backup.ts';
 import { closingOnFailure } from '../closing.ts';
 import { type JobPool, type StoreEnvironment, systemEnvironment } from '../config/environment.ts';
+import type { JobContext } from '../config/job-context.ts';
 import type { OpenOptions, Settings } from '../config/options.ts';
 import { prepareDirectory } from '../directory/birth.ts';
 import type { StorePaths } from '../directory/paths.ts';
@@ -26,7 +30,7 @@ import {
   withReadOnlyDirectory,
 } from './open-directory.ts';
 import { openManifest } from './open-manifest.ts';
-import { admitWriter, openObjects } from './open-objects.ts';
+import { admitWriter, type OpenedObjects, openObjects } from './open-objects.ts';
 import { openWriter } from './open-writer.ts';
 import { openWithBoth } from './second-argument.ts';
 
@@ -153,10 +157,11 @@ function assemble(
     const jobs = pool && { environment, settings, storeId, announcer, coordinator, pool, objects: descriptor };
     const segments = new SegmentAccess(objects, storeId, chunkCacheBytes);
     const compaction = jobs && makeCompactionAgent(jobs, segments);
+    const inline = jobs && (await openInline(jobs, location, compaction));
     const writing =
       jobs === undefined
         ? { writer: undefined, compression: new Map(), recovery: undefined, recovered: new Map() }
-        : await openWriter({ ...jobs, admit: (runs) => compaction?.admit(runs) }, local, objects, followers);
+        : await openWriter({ ...jobs, inline, admit: (runs) => compaction?.admit(runs) }, local, objects, followers);
     await guard?.opened();
     if (writing.writer !== undefined) await garbage.follow(writing.writer);
     const log = local?.hasWal === true ? { fileSystem, directory: local.paths.wal } : undefined;
@@ -183,6 +188,20 @@ function assemble(
     await store.ready();
     guard?.announceTo(announcer);
     return store;
+  });
+}
+
+async function openInline(
+  { settings, coordinator, environment }: JobContext,
+  { blocks }: OpenedObjects,
+  compaction: CompactionAgent | undefined,
+): Promise<InlineFlushes | undefined> {
+  if (settings.diskless?.inline !== true) return undefined;
+  return InlineFlushes.open({
+    coordinator: inlineOf(coordinator),
+    clock: environment.clock,
+    keep: (key, content) => blocks?.keep(key, content),
+    waiting: (totals) => compaction?.noteInline(totals),
   });
 }
 

@@ -4,6 +4,7 @@ import type { CompleteCoordinator } from '../../coordinator/complete/complete-co
 import type { Coordinator, ObjectCommit } from '../../coordinator/coordinator.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import type { Job, JobPlan } from '../../coordinator/job.ts';
+import { isInlineKey } from '../../coordinator/object-key.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { isReservationEnded } from '../../flush/scheduler.ts';
 import { MIB } from '../../limits/limits.ts';
@@ -65,7 +66,8 @@ export class GarbageWatch implements Room {
       (this.#parts.settings.coordinator === undefined ? prompting(() => this.#commit(call, commit)) : call()).catch(
         async (error: unknown) => {
           // Its key may have been collected before the object was written.
-          if (isReservationEnded(error)) await this.#parts.objects.delete([commit.key]).catch(() => []);
+          if (isReservationEnded(error) && !isInlineKey(commit.key))
+            await this.#parts.objects.delete([commit.key]).catch(() => []);
           throw error;
         },
       );

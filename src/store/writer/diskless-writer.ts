@@ -4,6 +4,7 @@
  * offset.
  */
 import { required } from '../../base/assert.ts';
+import { setImmediate } from '../../base/event-loop.ts';
 import { type Sliced, startSlices, visit } from '../../base/slices.ts';
 import type { CommitAnswer } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -46,6 +47,7 @@ export class DisklessWriter implements StoreWriter {
   /** When the current filling is uploaded although it is not full. */
   readonly #age: FillingAge;
   #release: (() => void) | undefined;
+  #isSealingSoon = false;
 
   constructor(options: DisklessWriterOptions) {
     this.#options = options;
@@ -181,6 +183,17 @@ export class DisklessWriter implements StoreWriter {
     }
     this.#release ??= this.#options.environment.timers.hold();
     this.#age.start();
+    if (this.#notes.size === 0 && this.#options.inline?.hasRoom === true) this.#sealSoon();
+  }
+
+  /** At the end of the turn, so that its appends share a commit, with those of callers who were just answered. */
+  #sealSoon(): void {
+    if (this.#isSealingSoon) return;
+    this.#isSealingSoon = true;
+    setImmediate(() => {
+      this.#isSealingSoon = false;
+      if (this.#notes.size === 0 && this.lane.failure === undefined) this.lane.seal();
+    });
   }
 }
 

@@ -1,0 +1,43 @@
+/**
+ * Objects whose bytes the coordinator keeps, from their commit until their last run dies. Only the PostgreSQL
+ * coordinator has them, and they are not in the public interface.
+ */
+import { MillraceError } from '../errors/millrace-error.ts';
+import type { Coordinator, ObjectDescription, Reservation } from './coordinator.ts';
+
+/** What the commit of an inline object carries besides the usual. */
+export interface WithContent {
+  readonly inline?: {
+    readonly content: Uint8Array;
+    /** An earlier inline commit that its writer will not repeat, and whose answer need not be kept. */
+    readonly answeredKey: string | undefined;
+  };
+}
+
+export type InlineEntry = Pick<ObjectDescription, 'key' | 'bytes' | 'liveRuns'>;
+
+export interface InlineTotals {
+  readonly objects: number;
+  readonly bytes: number;
+  readonly runs: number;
+}
+
+export interface InlineCoordinator {
+  /** Prepares the schema. Releases that know no inline objects refuse it from then on. */
+  enableInline(): Promise<void>;
+  reserveInline(count: number): Promise<Reservation>;
+  /** By key; objects that are gone are left out. */
+  readInline(keys: readonly string[]): Promise<Map<string, Uint8Array>>;
+  /** Those that no job has, in the order of their commits. */
+  listInline(): Promise<InlineEntry[]>;
+  inlineTotals(): Promise<InlineTotals>;
+}
+
+export function hasInline<Inner extends Coordinator>(coordinator: Inner): coordinator is Inner & InlineCoordinator {
+  return typeof (coordinator as Partial<InlineCoordinator>).readInline === 'function';
+}
+
+export function inlineOf(coordinator: Coordinator): InlineCoordinator {
+  if (hasInline(coordinator)) return coordinator;
+  throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', 'inline objects need the coordinator of millrace/postgres');
+}
