@@ -25,6 +25,8 @@ export interface BatchRefusal {
   readonly reason: 'deleted' | 'conflict' | 'publisher' | 'outOfRange' | 'tooManyReferences';
   /** Index of the first part that meets it. */
   readonly part: number;
+  /** @internal What the caller is told, where no reason says it. */
+  readonly error?: Error;
 }
 
 /** What became of a batch. */

@@ -107,7 +107,7 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
   outcome(): number[] {
     if (this.#parts.size === 0) return [];
     const { nextOffsets, refusal } = required(this.#answer, 'a batch is judged before it is durable');
-    if (refusal !== undefined) throw this.#errorOf(refusal, nextOffsets);
+    if (refusal !== undefined) throw refusal.error ?? this.#errorOf(refusal, nextOffsets);
     return this.#appends.map(({ part, before }) => (nextOffsets[part.index] as number) + before);
   }
 

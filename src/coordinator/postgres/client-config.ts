@@ -4,6 +4,7 @@
  */
 import type { ConnectionOptions } from 'node:tls';
 import pg from 'pg';
+import { isError, messageOf } from '../../base/any-error.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { parseConnectionString } from './connection-string.ts';
 import type { PostgresSettings } from './options.ts';
@@ -33,10 +34,17 @@ export function destinationOf(connection: Connection): Destination {
     secrets.add(connectionString).add(parseConnectionString(connectionString).password);
     secrets.add(parse(connectionString).password ?? undefined);
   }
+  let hasConnected = false;
   const ask = async (): Promise<string> => {
-    const answer = await (password as () => string | Promise<string>)();
-    secrets.add(answer);
-    return answer;
+    try {
+      const answer: unknown = await (password as () => unknown)();
+      if (typeof answer === 'string' && answer !== '') secrets.add(answer);
+      else if (hasConnected) throw new Error('it returned no password');
+      return answer as string;
+    } catch (error) {
+      // Its name, code or message could be taken for a refusal of the server, or for a broken invariant.
+      throw hasConnected || !isError(error) ? new Error(`the password function failed: ${messageOf(error)}`) : error;
+    }
   };
   class Client extends pg.Client {
     constructor(common?: string | pg.ClientConfig) {
@@ -47,12 +55,20 @@ export function destinationOf(connection: Connection): Destination {
         // The last ones serve while a file is being replaced: the pool would not catch an error here.
       }
       super({ ...(common as pg.ClientConfig), ...config, ...(typeof password === 'function' && { password: ask }) });
+      this.once('connect', () => (hasConnected = true));
+      // The pool leaves a failed login's socket open, which holds one of the server's connections for a minute.
+      this.connection.on('error', () => this.connection.stream.destroy());
     }
   }
   const { host, port } = unconnected(() => new Client());
   const database = config.database ?? process.env['PGDATABASE'];
   const name = `PostgreSQL at ${host}:${port}${database === undefined ? '' : `/${database}`}`;
-  return { Client, place: { name, secrets: () => [...secrets].filter((secret) => secret !== undefined) } };
+  const place: Place = {
+    name,
+    secrets: () => [...secrets].filter((secret) => secret !== undefined),
+    hasConnected: () => hasConnected,
+  };
+  return { Client, place };
 }
 
 function clientConfig({ connectionString, ...given }: Connection): pg.ClientConfig {

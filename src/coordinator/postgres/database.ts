@@ -10,6 +10,7 @@ import type { Pool, PoolClient } from 'pg';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lru } from '../../base/lru.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
+import { History } from './history.ts';
 import { keepTime } from './keep-time.ts';
 import { failureKind, standbyError } from './postgres-errors.ts';
 import { Retries, type Failure, type RetryParts } from './retries.ts';
@@ -40,6 +41,7 @@ const STANDBY_AGE_MAX = 5_000;
 const FACTS_REMEMBERED = 10_000;
 
 export class Database {
+  readonly history: History;
   readonly #parts: DatabaseParts;
   readonly #running: Set<Promise<unknown>> = new Set();
   readonly #firstUses: WeakMap<PoolClient, number> = new WeakMap();
@@ -51,6 +53,7 @@ export class Database {
   #closed: Promise<void> | undefined;
 
   constructor(parts: DatabaseParts) {
+    this.history = new History(parts.tables, parts.place);
     this.#parts = parts;
     this.#isWriter = parts.isWriter === true;
   }
@@ -175,9 +178,11 @@ export class Database {
     const session = new Session(client, limits, silence);
     let isSpent = false;
     try {
-      const answer = await work(session);
-      this.#checkRole(session);
-      await session.rollBack();
+      const answer = await this.history.run(session, async () => {
+        const found = await work(session);
+        this.#checkRole(session);
+        return found;
+      });
       return { answer };
     } catch (error) {
       const { stage } = session;

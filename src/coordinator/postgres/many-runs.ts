@@ -1,11 +1,13 @@
 /** `findRuns` of many streams as one statement, which sends nothing back for those that have not changed. */
 import type { FindLimits, FoundRun, RunsAnswer, RunsQuestion } from '../coordinator.ts';
 import type { Database } from './database.ts';
+import { endSighting, lastCommit, type LastCommitRow } from './sightings.ts';
 import { bounded, type KeyedRun, RUNS_MAX, storableId, toFoundRun } from './stream-queries.ts';
 import type { Tables } from './tables.ts';
 
 /** A run, or nulls, beside its stream, or nulls. */
-interface AnswerRow extends KeyedRun {
+interface AnswerRow extends KeyedRun, LastCommitRow {
+  readonly id: number;
   /** Of the question, from 1. */
   readonly ordinal: number;
   readonly log_start: number | null;
@@ -38,6 +40,7 @@ export async function findManyRuns(
     const { ordinal, log_start: firstOffset, watermark: nextOffset, stream_epoch: epoch } = row;
     if (answers[ordinal - 1] === 'unchanged') {
       runs = [];
+      if (firstOffset !== null) database.history.note(endSighting(row.id, nextOffset, epoch, row));
       answers[ordinal - 1] = firstOffset === null ? 'gone' : { firstOffset, nextOffset, epoch, runs };
     }
     if ((row.object_number as number | null) !== null) runs.push(toFoundRun(row));
@@ -49,7 +52,8 @@ export async function findManyRuns(
  * The subqueries hide the arrays' length from the planner. It would expect thousands of walks where there are few, and
  * compile the statement to machine code at every call.
  */
-function statementOf({ streams, runs, objects }: Tables): string {
+function statementOf(tables: Tables): string {
+  const { streams, runs, objects } = tables;
   const arrays = [1, 2, 3, 4].map((number) => `(SELECT $${number}::bigint[])`).join();
   const next = (streamId: string, offset: string): string => `
     SELECT run.* FROM ${runs} AS run
@@ -57,7 +61,8 @@ function statementOf({ streams, runs, objects }: Tables): string {
     ORDER BY run.end_offset, run.position LIMIT 1`;
   return `
     WITH RECURSIVE changed AS (
-      SELECT ordinal, id, from_offset, first_offset AS log_start, next_offset AS watermark, epoch AS stream_epoch
+      SELECT ordinal, id, from_offset, first_offset AS log_start, next_offset AS watermark, epoch AS stream_epoch,
+        ${lastCommit(tables, 'id')}
       FROM unnest(${arrays}) WITH ORDINALITY AS asked (id, from_offset, known_start, known_epoch, ordinal)
       LEFT JOIN ${streams} ON stream_id = id
       WHERE (next_offset, first_offset, epoch) IS DISTINCT FROM (from_offset, known_start, known_epoch)

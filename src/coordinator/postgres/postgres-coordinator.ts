@@ -44,6 +44,7 @@ import { openConnections } from './connections.ts';
 import { correctClock } from './correct-clock.ts';
 import { Database } from './database.ts';
 import { dueStreams } from './due-streams.ts';
+import { limitedEncoding, type LimitedEncoding } from './encoding.ts';
 import { readIdentity } from './identity.ts';
 import { findStream } from './find-stream.ts';
 import { inlineTotals, listInline, readInline } from './inline-rows.ts';
@@ -65,6 +66,7 @@ import {
 import { checkPostgresOptions, type PostgresOptions, type PostgresSettings } from './options.ts';
 import { readConfigs } from './read-configs.ts';
 import { keepOffsets, publisherMark, trackedOffsets } from './references.ts';
+import { ensureReplicaIdentity } from './replica-identity.ts';
 import { keepRetention } from './retention.ts';
 import { INLINE_VERSION } from './schema-version.ts';
 import { LONG_SILENCE } from './session.ts';
@@ -107,8 +109,11 @@ export async function openPostgresCoordinator(
   const database = new Database({ ...connections, tables, schema, resolveTimeout, clock, random, isWriter });
   try {
     await database.read((session) => prepareSchema(session, schema, tables, migrate), LONG_SILENCE);
+    if (migrate) await ensureReplicaIdentity(database);
     const storeId = await readStoreId(database);
-    return new PostgresCoordinator(storeId, database, random, { ...COORDINATOR_TIMES_DEFAULT, ...times }, settings);
+    const encoding = await limitedEncoding(database);
+    const allTimes = { ...COORDINATOR_TIMES_DEFAULT, ...times };
+    return new PostgresCoordinator(storeId, database, random, allTimes, settings, encoding);
   } catch (error) {
     await database.close();
     throw error;
@@ -124,6 +129,7 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator {
   readonly #random: Random;
   readonly #times: CoordinatorTimes;
   readonly #settings: PostgresSettings;
+  readonly #encoding: LimitedEncoding | undefined;
   #configs: ConfigTable = new Map();
 
   constructor(
@@ -132,8 +138,10 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator {
     random: Random,
     times: CoordinatorTimes,
     settings: PostgresSettings,
+    encoding: LimitedEncoding | undefined,
   ) {
     this.#settings = settings;
+    this.#encoding = encoding;
     this.storeId = storeId;
     this.#database = database;
     this.#trims = new TrimBatches(database);
@@ -166,11 +174,12 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator {
   }
 
   commitObject(object: ObjectCommit): Promise<CommitAnswer> {
-    return commit(this.#database, object);
+    return this.#database.history.committing(object.key, commit(this.#database, object));
   }
 
   commitBatches(object: BatchCommit): Promise<BatchCommitAnswer> {
-    return commitWithBatches(this.#database, object);
+    const send = (storable: BatchCommit): Promise<BatchCommitAnswer> => commitWithBatches(this.#database, storable);
+    return this.#database.history.committing(object.key, this.#encoding?.commit(object, send) ?? send(object));
   }
 
   enableInline(): Promise<void> {

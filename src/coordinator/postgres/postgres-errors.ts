@@ -13,6 +13,8 @@ export interface Place {
   readonly name: string;
   /** Asked anew for every error: a password function may have returned another one. */
   readonly secrets: () => readonly string[];
+  /** A connection has been made, so the options are right and an unknown failure is an outage. */
+  readonly hasConnected?: () => boolean;
 }
 
 export type FailureKind =
@@ -34,9 +36,11 @@ const READ_ONLY = new Set(['25006', '0A000']);
 /** Administrator's command, crash of another session, start-up, idle transaction ended. */
 const LOST = new Set(['57P01', '57P02', '57P03', '25P03']);
 /**
- * What may be over when it is asked again: connections, transactions, resources, locks, operators, the disk. Appends
- * wait for that as long as it takes, so that whatever else a server says has to be a refusal.
+ * The definite refusals, by SQLSTATE or its class: the login, a missing database or schema, privileges and statements,
+ * values and limits, constraints and triggers, corruption. Appends wait out everything else.
  */
+const REFUSALS = /^(28|3D|3F|42|21|22|54|23|27|44|09|2F|38|39|P0|XX001|XX002)/;
+/** Before the first connection only these pass: connections, transactions, resources, locks, operators, the disk. */
 const PASSING_CLASSES = new Set(['08', '25', '40', '53', '55', '57', '58']);
 /** A standby that a failover has led to, and trouble inside the server that is no damage. */
 const PASSING_STATES = new Set(['0A000', 'XX000']);
@@ -74,7 +78,7 @@ export function failureKind(error: unknown): FailureKind {
 
 /** Broken invariants are thrown by name; whatever else has no SQLSTATE comes from the driver or the network. */
 function isFromDriver(error: unknown): boolean {
-  return !isError(error) || error.name === 'Error' || error.name === 'AggregateError';
+  return !isError(error) || ['Error', 'error', 'AggregateError', 'SystemError'].includes(error.name);
 }
 
 /** The coded form of an error. Coded errors and broken invariants stay what they are. */
@@ -83,7 +87,7 @@ export function postgresError(error: unknown, place: Place, advice: string = '')
   const state = sqlStateOf(error);
   if (state === undefined && !isFromDriver(error)) return error;
   const refusal = state === '08P01' ? poolerRemedyOf(error) : undefined;
-  const usual = state === undefined ? codeOfDriverError(error) : codeOfSqlState(state);
+  const usual = state === undefined ? codeOfDriverError(error) : codeOfSqlState(state, place);
   const code = refusal === undefined ? usual : 'ERR_MILLRACE_REFUSED';
   const reason = state === undefined ? networkReason(error) : `SQLSTATE ${state}`;
   const problem = `${place.name} ${problemOf(code, state)} (${reason})`;
@@ -106,6 +110,19 @@ export function standbyError(): Error {
   return Object.assign(new Error('the server is in recovery'), { code: '25006' });
 }
 
+/** A primary that still runs after a failover, in the same form. */
+export function formerPrimaryError(): Error {
+  return Object.assign(new Error('another server has taken over from this one'), { code: '25006' });
+}
+
+export function rolledBackError(place: Place): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_REFUSED',
+    `${place.name} has lost commits that this process has seen, in a failover or a restore: reopen the store`,
+    { details: { reason: 'rolled back' } },
+  );
+}
+
 /** A commit that only the primary is known to have, in the form of one whose outcome is unknown. */
 export function unreplicatedError(): Error {
   return Object.assign(new Error('the wait for a synchronous standby was cancelled'), { code: '08007' });
@@ -116,7 +133,9 @@ function poolerRemedyOf(error: unknown): string | undefined {
   return remedy === undefined ? undefined : `; ${remedy}`;
 }
 
-function codeOfSqlState(state: string): ErrorCode {
+function codeOfSqlState(state: string, place: Place): ErrorCode {
+  if (place.hasConnected?.() === true)
+    return REFUSALS.test(state) ? 'ERR_MILLRACE_REFUSED' : 'ERR_MILLRACE_UNAVAILABLE';
   const passes = PASSING_CLASSES.has(state.slice(0, 2)) || PASSING_STATES.has(state);
   return passes ? 'ERR_MILLRACE_UNAVAILABLE' : 'ERR_MILLRACE_REFUSED';
 }
@@ -151,6 +170,7 @@ function remedyOf(state: string | undefined, code: ErrorCode): string {
   if (state === '42P01' || state?.startsWith('3F') === true) return `; the schema is missing: ${ADVICE.schemaMissing}`;
   if (state === '42501') return '; grant the role privileges on the schema';
   if (READ_ONLY.has(state ?? '')) return '; a standby or a read-only server: connect to the primary';
+  if (state === '22P05') return '; use other characters, or move the store to a UTF8 database';
   if (state === '53300') return `; ${ADVICE.connections}`;
   if (state === 'XX001' || state === 'XX002') return '; the database is corrupt: restore it, or rebuild its indexes';
   if (state === undefined && code === 'ERR_MILLRACE_REFUSED') return '; check password, TLS and connection options';

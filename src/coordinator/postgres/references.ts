@@ -6,12 +6,16 @@ import type { PublisherMark, TrackedOffsets } from '../coordinator.ts';
 import { change } from './change.ts';
 import type { Database } from './database.ts';
 import type { ConsumerRecord, PublisherRecord, StreamRecord } from './records.ts';
+import { endSighting, lastCommit, type LastCommitRow } from './sightings.ts';
 import { notFound, storableId } from './stream-queries.ts';
 
 /** A row of nulls stands for a stream that has none. */
 type OrNulls<Row> = Row | { readonly [Column in keyof Row]: null };
 
-type ConsumerOfStream = Pick<StreamRecord, 'first_offset' | 'next_offset'> &
+type StreamEnd = Pick<StreamRecord, 'next_offset' | 'epoch'> & LastCommitRow;
+type MarkOfStream = StreamEnd & OrNulls<Pick<PublisherRecord, 'publishing_id' | 'marked_offset'>>;
+type ConsumerOfStream = StreamEnd &
+  Pick<StreamRecord, 'first_offset'> &
   OrNulls<Pick<ConsumerRecord, 'reference' | 'stored_offset'>>;
 
 /** A stream that is gone has nothing to keep, so that its deletion must be as durable as the offsets would be. */
@@ -38,7 +42,8 @@ export async function trackedOffsets(
   belowStart: boolean,
 ): Promise<TrackedOffsets> {
   const { streams, consumer_offsets } = database.tables;
-  const text = `SELECT first_offset, next_offset, reference, stored_offset FROM ${streams} AS stream
+  const text = `SELECT first_offset, next_offset, epoch, reference, stored_offset, ${lastCommit(database.tables, '$1')}
+    FROM ${streams} AS stream
     LEFT JOIN ${consumer_offsets} AS consumer ON consumer.stream_id = stream.stream_id
       AND ($2 OR stored_offset >= first_offset)
     WHERE stream.stream_id = $1`;
@@ -47,6 +52,7 @@ export async function trackedOffsets(
   });
   const [first] = rows;
   if (first === undefined) throw notFound(streamId);
+  database.history.note(endSighting(streamId, first.next_offset, first.epoch, first));
   const offsets = new Map<string, number>();
   for (const row of rows) {
     if (row.reference === null || (belowStart && isEvictionMarker(row.reference))) continue;
@@ -61,15 +67,17 @@ export async function publisherMark(
   reference: string,
 ): Promise<PublisherMark | undefined> {
   const { streams, publisher_marks } = database.tables;
-  const text = `SELECT publishing_id, marked_offset FROM ${streams} AS stream LEFT JOIN ${publisher_marks} AS mark
+  const text = `SELECT publishing_id, marked_offset, next_offset, epoch, ${lastCommit(database.tables, '$1')}
+    FROM ${streams} AS stream LEFT JOIN ${publisher_marks} AS mark
     ON mark.stream_id = stream.stream_id AND reference = $2 WHERE stream.stream_id = $1`;
   // No publisher has such a name, and the server would not take it.
   const values = [storableId(streamId), reference.includes('\0') ? '' : reference];
   const [row] = await database.readDurably(
-    (session) => session.rows<OrNulls<Pick<PublisherRecord, 'publishing_id' | 'marked_offset'>>>(text, values),
+    (session) => session.rows<MarkOfStream>(text, values),
     // Records up to the mark are acknowledged as duplicates.
     (rows) => rows.flatMap(({ publishing_id: id }) => (id === null ? [] : [`mark ${streamId} ${id} ${reference}`])),
   );
   if (row === undefined) throw notFound(streamId);
+  database.history.note(endSighting(streamId, row.next_offset, row.epoch, row));
   return row.publishing_id === null ? undefined : { publishingId: row.publishing_id, offset: row.marked_offset };
 }

@@ -30,6 +30,7 @@ export async function makeStream(
     (state) => createStream(state, name, config),
   );
   database.noteDurable(streamFact(made.stream.streamId, name));
+  database.history.note({ streamId: made.stream.streamId, name });
   return made;
 }
 

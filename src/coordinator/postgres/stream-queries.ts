@@ -6,6 +6,7 @@ import type { FindLimits, FlushedSlot, FoundRun, FoundRuns, StreamTotals } from 
 import type { Database } from './database.ts';
 import { FAR } from './loader.ts';
 import { foundRunOf, type RunRecord, type StreamRecord } from './records.ts';
+import { endSighting, lastCommit, type LastCommitRow } from './sightings.ts';
 import { settingsOf } from './stored-config.ts';
 
 /** A run with the key of its object. */
@@ -21,7 +22,7 @@ export function descriptionOf(row: DescriptionRecord): StreamDescription {
 }
 
 /** A run, or nulls, beside what is asked of its stream. */
-interface FoundRow extends KeyedRun {
+interface FoundRow extends KeyedRun, LastCommitRow {
   readonly log_start: number;
   readonly watermark: number;
   readonly stream_epoch: number;
@@ -52,13 +53,14 @@ export async function findRuns(
         ${next('end_offset > walk.end_offset')}
       ) AS found WHERE walk.count < $3 AND walk.bytes < $4
     )
-    SELECT stream.first_offset AS log_start, stream.next_offset AS watermark, stream.epoch AS stream_epoch, walk.*, key
+    SELECT stream.first_offset AS log_start, stream.next_offset AS watermark, stream.epoch AS stream_epoch,
+      walk.*, key, ${lastCommit(database.tables, '$1')}
     FROM stream LEFT JOIN walk ON true LEFT JOIN ${objects} ON number = walk.object_number ORDER BY walk.count`;
   const limits = [bounded(maxRuns, RUNS_MAX), bounded(maxBytes)];
   const rows = await database.read((session) => {
     return session.rows<FoundRow>(text, [storableId(streamId), bounded(fromOffset), ...limits]);
   });
-  return foundRunsOf(streamId, rows);
+  return foundRunsOf(database, streamId, rows);
 }
 
 /** Descends the covering index from the end of the run that holds the offset before `beforeOffset`. */
@@ -70,7 +72,8 @@ export async function findRunsBefore(
 ): Promise<FoundRuns> {
   const { streams, runs, objects } = database.tables;
   const text = `
-    SELECT stream.first_offset AS log_start, stream.next_offset AS watermark, stream.epoch AS stream_epoch, found.*, key
+    SELECT stream.first_offset AS log_start, stream.next_offset AS watermark, stream.epoch AS stream_epoch,
+      found.*, key, ${lastCommit(database.tables, '$1')}
     FROM ${streams} AS stream LEFT JOIN LATERAL (
       SELECT run.* FROM ${runs} AS run
       WHERE run.stream_id = $1 AND run.records > 0 AND end_offset > stream.first_offset AND stream.first_offset < $2
@@ -79,15 +82,16 @@ export async function findRunsBefore(
     ) AS found ON true LEFT JOIN ${objects} ON number = found.object_number
     WHERE stream.stream_id = $1 ORDER BY found.end_offset DESC`;
   const values = [storableId(streamId), bounded(beforeOffset), bounded(maxRuns, RUNS_MAX)];
-  return foundRunsOf(streamId, await database.read((session) => session.rows<FoundRow>(text, values)));
+  return foundRunsOf(database, streamId, await database.read((session) => session.rows<FoundRow>(text, values)));
 }
 
-function foundRunsOf(streamId: number, rows: readonly FoundRow[]): FoundRuns {
+function foundRunsOf({ history }: Database, streamId: number, rows: readonly FoundRow[]): FoundRuns {
   const [head] = rows;
   if (head === undefined) throw notFound(streamId);
   // A stream without an answer is one row of nulls.
   const found = rows.filter((row) => (row.object_number as number | null) !== null);
   const { log_start: firstOffset, watermark: nextOffset, stream_epoch: epoch } = head;
+  history.note(endSighting(streamId, nextOffset, epoch, head));
   return { firstOffset, nextOffset, epoch, runs: found.map(toFoundRun) };
 }
 
@@ -129,7 +133,7 @@ export async function listOffsets(
   return row.found ?? undefined;
 }
 
-interface TotalsRow extends StreamRecord {
+interface TotalsRow extends StreamRecord, LastCommitRow {
   readonly runs: number;
   readonly segments: number;
   readonly least_timestamp: number | null;
@@ -141,7 +145,7 @@ interface TotalsRow extends StreamRecord {
 export async function streamTotals(database: Database, streamId: number): Promise<StreamTotals> {
   const { streams, runs } = database.tables;
   const text = `
-    SELECT stream.*, seen.*, (
+    SELECT stream.*, seen.*, ${lastCommit(database.tables, '$1')}, (
       SELECT stream.first_offset - run.first_offset FROM ${runs} AS run
       WHERE run.stream_id = $1 AND end_offset > stream.first_offset AND run.first_offset < stream.first_offset
         AND run.records = run.next_offset - run.first_offset
@@ -156,6 +160,7 @@ export async function streamTotals(database: Database, streamId: number): Promis
     ) AS seen WHERE stream_id = $1`;
   const [row] = await database.read((session) => session.rows<TotalsRow>(text, [storableId(streamId)]));
   if (row === undefined) throw notFound(streamId);
+  database.history.note(endSighting(streamId, row.next_offset, row.epoch, row));
   return {
     firstOffset: row.first_offset,
     nextOffset: row.next_offset,

@@ -1,0 +1,73 @@
+/**
+ * What a process has been told about a stream, and whether a server still has it. Offsets alone prove nothing, since
+ * other writers fill them again. The commit of the stream's last object does: its row outlives merges and trims.
+ */
+import { parseObjectKey } from '../object-key.ts';
+import { PAGE_ROWS, type Session } from './session.ts';
+import type { Tables } from './tables.ts';
+
+export interface Sighting {
+  /** 0 for a commit of this process, which stands for all of its streams. */
+  readonly streamId: number;
+  readonly name?: string;
+  readonly nextOffset?: number;
+  readonly epoch?: number;
+  readonly key?: string;
+  /** A commit that was undone and repeated has a later time. Correcting the clock only makes it earlier. */
+  readonly committedAt?: number;
+}
+
+export interface LastCommitRow {
+  /** The key and the time, or null for a stream without runs. */
+  readonly last_commit: string | null;
+}
+
+export interface Missing<Seen> {
+  readonly sighting: Seen;
+  /** Something else has taken its place, so the server is not merely behind. */
+  readonly isReplaced: boolean;
+}
+
+/** A column for every query that tells where a stream ends. */
+export function lastCommit({ objects, runs }: Tables, streamId: string): string {
+  return `(SELECT key || ' ' || committed_at FROM ${objects} WHERE number = (
+    SELECT object_number FROM ${runs} WHERE stream_id = ${streamId} ORDER BY position DESC LIMIT 1)) AS last_commit`;
+}
+
+export function endSighting(streamId: number, nextOffset: number, epoch: number, row: LastCommitRow): Sighting {
+  const [key, time] = row.last_commit?.split(' ') ?? [];
+  return { streamId, nextOffset, epoch, ...(key !== undefined && { key, committedAt: Number(time) }) };
+}
+
+export async function findMissing<Seen extends Sighting>(
+  session: Session,
+  tables: Tables,
+  sightings: readonly Seen[],
+): Promise<Missing<Seen>[]> {
+  const missing: Missing<Seen>[] = [];
+  for (let from = 0; from < sightings.length; from += PAGE_ROWS) {
+    const part = sightings.slice(from, from + PAGE_ROWS).map((sighting, index) => {
+      const { streamId: id, name, nextOffset: next, epoch, key, committedAt: time } = sighting;
+      return { index: from + index, id, name, next, epoch, key, time, number: parseObjectKey(key ?? '')?.number };
+    });
+    const rows = await session.rows<{ index: number; replaced: boolean }>(missingQuery(tables), [JSON.stringify(part)]);
+    for (const { index, replaced } of rows) missing.push({ sighting: sightings[index] as Seen, isReplaced: replaced });
+  }
+  return missing;
+}
+
+/** A row that is absent although its number was handed out has been deleted since. */
+function missingQuery({ streams, objects, counters }: Tables): string {
+  const next = (name: string): string => `coalesce((SELECT next FROM ${counters} WHERE name = '${name}'), 1)`;
+  const uncommitted = `(object.committed_at = 0 OR seen.number >= ${next('object')})`;
+  const ends = (operator: string): string => `(stream.epoch, stream.next_offset) ${operator} (seen.epoch, seen.next)`;
+  const replaced = `stream.name <> seen.name OR object.key <> seen.key OR object.committed_at > seen.time
+    OR ${uncommitted} AND ${ends('>')}`;
+  return `
+    SELECT index, (${replaced}) IS TRUE AS replaced
+    FROM json_to_recordset($1::json)
+      AS seen (index integer, id bigint, name text, next bigint, epoch bigint, key text, time bigint, number bigint)
+    LEFT JOIN ${streams} AS stream ON stream.stream_id = seen.id
+    LEFT JOIN ${objects} AS object ON object.number = seen.number
+    WHERE ${replaced} OR ${uncommitted} OR ${ends('<')} OR seen.id >= ${next('stream')}`;
+}
