@@ -1,5 +1,7 @@
 /** Batches of a reading that can be ended at any moment, also while a call of `next` waits for records. */
+import { onAbort } from '../base/abort-listeners.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
+import { readAborted } from './batch-cursor.ts';
 import { Halt } from './halt.ts';
 
 type Result = IteratorResult<RecordBatch, undefined>;
@@ -12,14 +14,21 @@ export class BatchIterator implements AsyncGenerator<RecordBatch, undefined, unk
   /** Records that may still be delivered. */
   #left: number;
   #ended = false;
-  /** Of a follower: how to fail the calls of `next` that wait. */
+  readonly #signal: AbortSignal | undefined;
+  /** Of a follower, or a reading with a signal: how to fail the calls of `next` that wait. */
   readonly #waiting: Set<(error: unknown) => void> | undefined;
   #interruption: { readonly error: unknown } | undefined;
 
-  constructor(batches: (halt: Halt) => AsyncGenerator<RecordBatch, unknown>, limit: number, follows: boolean = false) {
+  constructor(
+    batches: (halt: Halt) => AsyncGenerator<RecordBatch, unknown>,
+    limit: number,
+    follows: boolean = false,
+    signal?: AbortSignal,
+  ) {
     this.#batches = batches(this.#halt);
     this.#left = limit;
-    this.#waiting = follows ? new Set() : undefined;
+    this.#signal = signal;
+    this.#waiting = follows || signal !== undefined ? new Set() : undefined;
     this.#halt.onInterrupt = (error) => this.#interrupt(error);
   }
 
@@ -74,8 +83,14 @@ export class BatchIterator implements AsyncGenerator<RecordBatch, undefined, unk
     return new Promise((resolve, reject) => {
       if (this.#interruption !== undefined) throw this.#interruption.error;
       waiting.add(reject);
+      // Only while a call waits: a reading that is dropped half way must not stay on the signal.
+      const signal = this.#signal;
+      const leave = signal && onAbort(signal, () => this.#halt.interrupt(readAborted(signal)));
       const next = this.#batches.next();
-      const forget = (): boolean => waiting.delete(reject);
+      const forget = (): void => {
+        waiting.delete(reject);
+        leave?.();
+      };
       next.then(forget, forget);
       next.then(resolve, reject);
     });

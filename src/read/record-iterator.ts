@@ -1,5 +1,6 @@
 /** Records one by one out of batches. */
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
+import { readAborted } from './batch-cursor.ts';
 import type { BatchIterator } from './batch-iterator.ts';
 
 type Result = IteratorResult<StreamRecord, undefined>;
@@ -70,8 +71,11 @@ export class RecordIterator implements AsyncIterableIterator<StreamRecord> {
   /** An aborted reading ends here too: the batches check the signal. */
   async #advance(): Promise<Result> {
     while (this.#batch === undefined || this.#index >= this.#batch.length || this.#isAborted()) {
+      const dropsRecords = this.#index < (this.#batch?.length ?? 0);
       this.#batch = undefined;
       const { value, done } = await this.#batches.next();
+      // Batches that have reached their limit ignore the signal, and the reading would look complete.
+      if (dropsRecords && !this.#isEnded) throw readAborted(this.#signal);
       if (done === true || this.#isEnded) return END;
       this.#batch = value;
       this.#index = 0;

@@ -62,6 +62,7 @@ async function startOf(
   for (let hasFailed = stream.begunAt !== undefined; ; hasFailed = true) {
     try {
       stream.check();
+      if (options.signal?.aborted === true) throw readAborted(options.signal);
       if (options.reverse === true) return await backwardPlaceOf(context, stream, options, halt);
       return await placeOf(context, stream, options, halt, { begunAt, hasFailed });
     } catch (error) {

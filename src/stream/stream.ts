@@ -262,8 +262,8 @@ export class Stream {
         this.#state.committedEnd = Math.max(this.#state.committedEnd, nextOffset);
       },
     };
-    const { limit = Infinity, follow } = options;
-    return new BatchIterator((halt) => readStream(this.#context, stream, options, halt), limit, follow);
+    const { limit = Infinity, follow, signal } = options;
+    return new BatchIterator((halt) => readStream(this.#context, stream, options, halt), limit, follow, signal);
   }
 
   async #storedOffset(reference: string, lookups: SharedLookups | undefined): Promise<number | undefined> {

@@ -27,6 +27,7 @@ import { type BackupTarget, descriptorOf, withTarget } from './backup-target.ts'
 import { capturedInstant, flushedInstant, type ImageTarget } from './instants.ts';
 import { storePaths } from '../directory/paths.ts';
 import { LANE } from '../recovery/open-log.ts';
+import { unlessAborted } from '../../errors/aborted.ts';
 import { checkProgress, invalid, optional } from '../../errors/argument-checks.ts';
 import { CopyPool } from '../threads/pool.ts';
 import { verifyObjects, type VerifyReport } from '../maintenance/verify.ts';
@@ -171,11 +172,13 @@ export async function verifyBackup(
   const backup = optional('backup', options.backup, 1, Number.MAX_SAFE_INTEGER);
   checkProgress(options);
   await loadChecksum();
-  return withTarget(target, 'read', async (place) => {
-    const head = await chooseBackup(place, backup);
-    const state = await readState(place.objects, head);
-    return verifyObjects(place.objects, head.storeId, factsOf(state).objects, options);
-  });
+  return unlessAborted(options.signal, () =>
+    withTarget(target, 'read', async (place) => {
+      const head = await chooseBackup(place, backup);
+      const state = await readState(place.objects, head);
+      return verifyObjects(place.objects, head.storeId, factsOf(state).objects, options);
+    }),
+  );
 }
 
 export function describe({ number, createdAt, storeId, streams, records, objects, objectBytes, wal }: BackupHead): {
