@@ -3,6 +3,7 @@
  * pool worker, or where a store is opened or closed, and reads the ring's memory in place.
  */
 import { assert } from '../base/assert.ts';
+import { CopyingWriter } from '../object/copying-writer.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
@@ -48,6 +49,8 @@ export interface FlushJob {
   readonly cuts?: ReadonlyMap<number, readonly number[]> | undefined;
   /** Ingest is light: it writes in small pieces, between which the log has its turn. */
   readonly gentle: boolean;
+  /** A segment up to this size is also returned, as `copy`. Default none is. */
+  readonly maxCopyBytes?: number;
 }
 
 /** A run, and whether it begins with a tracking snapshot. */
@@ -64,6 +67,8 @@ export interface FlushedSegment {
   /** 16 lower-case hexadecimal digits. */
   readonly checksum: string;
   readonly runs: readonly FlushedRun[];
+  /** All its bytes, for the read cache. */
+  readonly copy?: Uint8Array | undefined;
   /** Streams that go on below what older segments hold. */
   readonly truncations: readonly (StreamTruncation & { readonly streamId: number })[];
 }
@@ -76,7 +81,9 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
   const logged = new LoggedPieces(job.ring, job.geometry, job.slots);
   const { storeId, objectKey, createdAt } = job;
   const facts = { storeId, objectKey, createdAt };
-  const writer = new SegmentWriter(await objects.create(objectKey), facts, job.gentle ? GENTLE_WRITE_BYTES : undefined);
+  const sink = await objects.create(objectKey);
+  const copying = job.maxCopyBytes === undefined ? undefined : new CopyingWriter(sink, job.maxCopyBytes);
+  const writer = new SegmentWriter(copying ?? sink, facts, job.gentle ? GENTLE_WRITE_BYTES : undefined);
   const runWriter = new RunWriter(writer, bytes, view, job.relative, logged);
   const runs: FlushedRun[] = [];
   const truncations: FlushedSegment['truncations'][number][] = [];
@@ -105,7 +112,7 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
     }
     const segment = await writer.finish();
     const checksum = segment.checksum.toString(16).padStart(16, '0');
-    return { objectKey, bytes: segment.bytes, checksum, runs, truncations };
+    return { objectKey, bytes: segment.bytes, checksum, runs, truncations, ...(copying && { copy: copying.copy() }) };
   } catch (error) {
     await writer.abort();
     throw error;

@@ -1,6 +1,6 @@
 /**
  * Blocks of objects in memory, bounded in bytes, the least recently used dropped first. A block is a fixed-size,
- * aligned piece of an object (the last one may be shorter). Objects are immutable, so a block never goes stale; it
+ * aligned piece of an object (the last known may be shorter). Objects are immutable, so a block never goes stale; it
  * can only be deleted with its object.
  */
 import type { LRUCache } from 'lru-cache';
@@ -10,7 +10,11 @@ import { lru } from '../base/lru.ts';
 /** What is known of one object. A new one is made when the key is forgotten and asked for again. */
 export interface CachedObject {
   readonly key: string;
-  readonly bytes: number;
+  /** Its size, or without `isSized` the furthest that it was read. */
+  bytes: number;
+  isSized: boolean;
+  /** Requests for its blocks so far. */
+  fetches: number;
   readonly blocks: Map<number, CachedBlock>;
 }
 
@@ -58,9 +62,15 @@ export class BlockCache {
 
   /** Remembers that an object exists and how long it is. */
   remember(key: string, bytes: number): CachedObject {
+    if ((this.object(key)?.bytes ?? 0) > bytes) this.forget(key);
+    return Object.assign(this.assume(key), { bytes, isSized: true });
+  }
+
+  /** What is known of the object, which may be nothing yet. */
+  assume(key: string): CachedObject {
     const known = this.object(key);
     if (known !== undefined) return known;
-    const object: CachedObject = { key, bytes, blocks: new Map() };
+    const object: CachedObject = { key, bytes: 0, isSized: false, fetches: 0, blocks: new Map() };
     this.#objects.set(key, object);
     return object;
   }
@@ -76,6 +86,13 @@ export class BlockCache {
     const block: CachedBlock = { object, index, bytes };
     if (this.#blocks.set(block, block).has(block)) object.blocks.set(index, block);
     this.#evict();
+  }
+
+  /** As `keep`, but also in place of a shorter block. */
+  extend(object: CachedObject, index: number, bytes: Uint8Array): void {
+    const kept = object.blocks.get(index);
+    if (kept !== undefined && kept.bytes.length < bytes.length) this.#blocks.delete(kept);
+    this.keep(object, index, bytes);
   }
 
   /** Drops everything known of an object. */

@@ -3,7 +3,8 @@
  * neighbouring blocks in one request, and no block twice at a time, however many readers wait for it.
  */
 import { queueMicrotask } from '../base/event-loop.ts';
-import { throwIfAborted } from '../errors/aborted.ts';
+import { throwIfAborted, unlessAborted } from '../errors/aborted.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
 import { assert, required } from '../base/assert.ts';
 import { KIB, MIB } from '../limits/limits.ts';
 import { BlockCache, type CachedObject } from './block-cache.ts';
@@ -18,6 +19,8 @@ export interface CachingObjectStoreOptions {
   readonly blockBytes?: number;
   /** The most one request fetches. Default 8 MiB. */
   readonly maxFetchBytes?: number;
+  /** @internal So many fetches of an object end where its reads do, which saves asking for its size. Default 0. */
+  readonly unsizedFetches?: number;
 }
 
 /** Counters of a cache, for `stats()`. */
@@ -48,6 +51,8 @@ const BYPASS_DIVISOR = 4;
 /** A block on its way. */
 interface PendingBlock {
   readonly index: number;
+  /** Where its request ends in the object; `Infinity` until that is sent. */
+  end: number;
   readonly promise: Promise<Uint8Array>;
   readonly resolve: (bytes: Uint8Array) => void;
   readonly reject: (error: unknown) => void;
@@ -77,6 +82,7 @@ export class CachingObjectStore implements ObjectStore {
   readonly #blockBytes: number;
   readonly #maxFetchBlocks: number;
   readonly #bypassBytes: number;
+  readonly #unsizedFetches: number;
   readonly #cache: BlockCache;
   readonly #sizing = new Map<string, Promise<CachedObject | undefined>>();
   readonly #fetches = new Map<CachedObject, ObjectFetches>();
@@ -87,6 +93,7 @@ export class CachingObjectStore implements ObjectStore {
     assert(this.#blockBytes > 0, 'a block holds something');
     this.#maxFetchBlocks = Math.max(1, Math.floor((options.maxFetchBytes ?? FETCH_BYTES_DEFAULT) / this.#blockBytes));
     this.#bypassBytes = options.maxBytes / BYPASS_DIVISOR;
+    this.#unsizedFetches = options.unsizedFetches ?? 0;
     this.#cache = new BlockCache(options.maxBytes, OBJECTS_REMEMBERED_MAX);
   }
 
@@ -105,6 +112,19 @@ export class CachingObjectStore implements ObjectStore {
     this.#cache.resize(this.#cache.maxBytes - bytes);
   }
 
+  /** @internal Takes a copy of a whole object that has just been written. */
+  keep(key: string, bytes: Uint8Array): void {
+    const object = this.#cache.remember(key, bytes.length);
+    for (let from = 0; from < bytes.length; from += this.#blockBytes) {
+      this.#cache.keep(object, from / this.#blockBytes, new Uint8Array(bytes.subarray(from, from + this.#blockBytes)));
+    }
+  }
+
+  /** @internal The next calls about the object go to the store behind. */
+  forget(key: string): void {
+    this.#cache.forget(key);
+  }
+
   create(key: string, memory?: number, bytes?: number): Promise<ObjectWriter> {
     return this.#inner.create(key, memory, bytes);
   }
@@ -114,16 +134,21 @@ export class CachingObjectStore implements ObjectStore {
     throwIfAborted(signal);
     this.counters.servedBytes += length;
     if (length > this.#bypassBytes) return this.#bypass(key, position, length, signal);
-    const object = this.#cache.object(key) ?? (await this.#look(key));
+    const unsized = length > 0 ? this.#unsized(key, position + length) : undefined;
+    try {
+      if (unsized !== undefined) return await this.#readBlocks(unsized, position, length, signal);
+    } catch (error) {
+      // The object ends early, but perhaps only for another read that shared the request.
+      if (!isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) throw error;
+    }
+    const object = this.#sized(key) ?? (await unlessAborted(signal, () => this.#look(key)));
     if (object === undefined) throw objectNotFound(key, 'the object store');
     if (position + length > object.bytes) throw objectEndsEarly(key, position, length, object.bytes);
-    if (!this.#canKeep(object, position, length)) return this.#bypass(key, position, length, signal);
-    const blocks = await unlessAborted(this.#blocksOf(object, position, length), signal);
-    return this.#cut(blocks, position, length);
+    return this.#readBlocks(object, position, length, signal);
   }
 
   async size(key: string): Promise<number | undefined> {
-    return (this.#cache.object(key) ?? (await this.#look(key)))?.bytes;
+    return (this.#sized(key) ?? (await this.#look(key)))?.bytes;
   }
 
   async delete(keys: readonly string[], failed?: DeleteFailed): Promise<string[]> {
@@ -152,6 +177,26 @@ export class CachingObjectStore implements ObjectStore {
   async close(): Promise<void> {
     this.#cache.clear();
     await this.#inner.close();
+  }
+
+  #sized(key: string): CachedObject | undefined {
+    const object = this.#cache.object(key);
+    return object?.isSized === true ? object : undefined;
+  }
+
+  /** The object, if it is to be read up to `end` on the reader's word that it is that long. */
+  #unsized(key: string, end: number): CachedObject | undefined {
+    if (this.#unsizedFetches === 0) return undefined;
+    const object = this.#cache.assume(key);
+    if (object.isSized || (end > object.bytes && object.fetches >= this.#unsizedFetches)) return undefined;
+    object.bytes = Math.max(object.bytes, end);
+    return object;
+  }
+
+  async #readBlocks(object: CachedObject, position: number, length: number, signal?: AbortSignal): Promise<Uint8Array> {
+    if (!this.#canKeep(object, position, length)) return this.#bypass(object.key, position, length, signal);
+    // An abort leaves the fetch running: others may wait for it, and its blocks are kept.
+    return this.#cut(await unlessAborted(signal, () => this.#blocksOf(object, position, length)), position, length);
   }
 
   #bypass(key: string, position: number, length: number, signal: AbortSignal | undefined): Promise<Uint8Array> {
@@ -184,16 +229,19 @@ export class CachingObjectStore implements ObjectStore {
     const last = Math.floor((position + length - 1) / this.#blockBytes);
     for (let index = Math.floor(position / this.#blockBytes); index <= last; index += 1) {
       const cached = this.#cache.block(object, index);
-      if (cached !== undefined) this.counters.hits += 1;
-      blocks.push(cached === undefined ? this.#fetch(object, index) : Promise.resolve(cached));
+      const start = index * this.#blockBytes;
+      const end = Math.min(start + this.#blockBytes, position + length);
+      const isHit = cached !== undefined && start + cached.length >= end;
+      if (isHit) this.counters.hits += 1;
+      blocks.push(isHit ? Promise.resolve(cached) : this.#fetch(object, index, end));
     }
     return Promise.all(blocks);
   }
 
-  #fetch(object: CachedObject, index: number): Promise<Uint8Array> {
+  #fetch(object: CachedObject, index: number, end: number): Promise<Uint8Array> {
     const fetches = this.#fetchesOf(object);
     const joined = fetches.pending.get(index);
-    if (joined !== undefined) {
+    if (joined !== undefined && joined.end >= end) {
       this.counters.joined += 1;
       return joined.promise;
     }
@@ -225,6 +273,8 @@ export class CachingObjectStore implements ObjectStore {
     const first = required(run[0], 'a run has a block').index;
     const position = first * this.#blockBytes;
     const length = Math.min(run.length * this.#blockBytes, object.bytes - position);
+    for (const block of run) block.end = position + length;
+    object.fetches += 1;
     this.counters.fetches += 1;
     this.counters.fetchedBytes += length;
     try {
@@ -234,7 +284,7 @@ export class CachingObjectStore implements ObjectStore {
         const from = (block.index - first) * this.#blockBytes;
         // A copy of its own: a view would keep the whole run in memory for as long as one of its blocks is cached.
         const piece = new Uint8Array(bytes.subarray(from, from + this.#blockBytes));
-        this.#cache.keep(object, block.index, piece);
+        this.#cache.extend(object, block.index, piece);
         block.resolve(piece);
       }
     } catch (error) {
@@ -242,8 +292,8 @@ export class CachingObjectStore implements ObjectStore {
       this.#cache.forget(object.key);
       for (const block of run) block.reject(error);
     } finally {
-      for (const block of run) pending.delete(block.index);
-      if (pending.size === 0) this.#fetches.delete(object);
+      for (const block of run) if (pending.get(block.index) === block) pending.delete(block.index);
+      if (pending.size === 0 && this.#fetches.get(object) === fetches) this.#fetches.delete(object);
     }
   }
 
@@ -272,7 +322,7 @@ function pendingBlock(index: number): PendingBlock {
   });
   // Everybody who waits may have been aborted.
   promise.catch(() => undefined);
-  return { index, promise, resolve, reject };
+  return { index, end: Infinity, promise, resolve, reject };
 }
 
 /** Cuts sorted blocks into runs of neighbours, each at most `maxBlocks` long. */
@@ -285,25 +335,4 @@ function neighbours(blocks: readonly PendingBlock[], maxBlocks: number): Pending
     else runs.push([block]);
   }
   return runs;
-}
-
-/** Stops waiting when the signal fires. The fetch goes on: others may wait for it, and its blocks are kept. */
-async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  if (signal === undefined) return work;
-  let stop = (): void => undefined;
-  const aborted = new Promise<never>((_, reject) => {
-    stop = () => {
-      try {
-        throwIfAborted(signal);
-      } catch (error) {
-        reject(error);
-      }
-    };
-    signal.addEventListener('abort', stop, { once: true });
-  });
-  try {
-    return await Promise.race([work, aborted]);
-  } finally {
-    signal.removeEventListener('abort', stop);
-  }
 }

@@ -49,6 +49,8 @@ class BackwardCursor {
   #end: number;
   /** One past the first record that was delivered, which any cut of delivered records takes; 0 before that. */
   #deliveredEnd = 0;
+  /** Records that are still wanted. */
+  #left: number;
   /** The truncations of this process, and the epoch of the stream, that are accounted for. */
   #truncations: number;
   #epoch: number;
@@ -64,6 +66,7 @@ class BackwardCursor {
     this.#runs = new RunsBefore(source.coordinator, target.streamId);
     this.#cutWatch = new CutWatch(source.coordinator, source.segments, target.streamId, start);
     this.#end = start.offset;
+    this.#left = options.limit ?? Infinity;
     this.#truncations = countTruncations(source, target);
     this.#epoch = start.epoch;
   }
@@ -101,6 +104,7 @@ class BackwardCursor {
   }
 
   #deliver(batch: RecordBatch): RecordBatch {
+    this.#left -= batch.length;
     if (this.#deliveredEnd > 0) return batch;
     this.#deliveredEnd = batch.firstOffset + 1;
     this.#cutWatch.delivered(batch.first(1));
@@ -131,15 +135,17 @@ class BackwardCursor {
   }
 
   async *#stepInRuns(): AsyncGenerator<RecordBatch> {
-    const { coordinator, removals } = this.#source;
+    const { coordinator, removals, segments } = this.#source;
     let lookedAt = removals.count;
     const found = await this.#runs.find(this.#end);
     await this.#checkEpoch(found);
+    checkReadable(this.#source, this.#options.signal, this.#halt);
     let { firstOffset } = found;
     if (found.runs.length === 0) this.#finish(firstOffset, firstOffset);
+    const prefetch = segments.prefetch(found.runs, { from: firstOffset, to: this.#end, limit: this.#left });
     for (const run of found.runs) {
       const end = Math.min(this.#end, run.endOffset);
-      for await (const batch of this.#scan.batches(run, found.firstOffset, end)) {
+      for await (const batch of this.#scan.batches(run, found.firstOffset, end, prefetch)) {
         if (removals.count !== lookedAt) {
           lookedAt = removals.count;
           const now = await coordinator.findRuns(this.#target.streamId, 0, ONE_RUN);

@@ -7,7 +7,8 @@ import { KIB, MIB } from '../limits/limits.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { BatchMemory } from '../record/record-index.ts';
 import type { StoredChunk } from '../segment/chunk-reader.ts';
-import { batchOf, type ChunkSpan, type LocatedRun, type SegmentAccess } from './segment-access.ts';
+import type { Prefetch } from './prefetch.ts';
+import { batchOf, type ChunkSpan, type LocatedRun, type SegmentAccess, wholeSpan } from './segment-access.ts';
 
 const READ_BYTES_MIN: number = 4 * KIB;
 const READ_BYTES_MAX: number = MIB;
@@ -37,13 +38,14 @@ export class BackwardScan {
   }
 
   /** The run's records in [`from`, `to`), of which it covers some: the last chunk first, each as a forward batch. */
-  async *batches(run: FoundRun, from: number, to: number): AsyncGenerator<RecordBatch> {
-    const spans = await this.#spansOf(run, from, to);
+  async *batches(run: FoundRun, from: number, to: number, prefetch?: Prefetch): AsyncGenerator<RecordBatch> {
+    const fetched = prefetch?.take(run);
+    const spans = fetched !== undefined ? [wholeSpan(run)].values() : await this.#spansOf(run, from, to);
     const start = (): Promise<StoredChunk[]> | undefined => {
       const span = spans.next();
       if (span.done === true) return undefined;
       this.took(span.value.length);
-      const reading = this.#segments.chunks(run, span.value);
+      const reading = this.#segments.chunks(run, span.value, fetched);
       // A consumer that stops early never looks at the last read: its failure must not end the process.
       reading.catch(() => undefined);
       return reading;
@@ -60,9 +62,8 @@ export class BackwardScan {
   }
 
   async #spansOf(run: FoundRun, from: number, to: number): Promise<Iterator<ChunkSpan>> {
-    const { byteOffset: position, byteLength: length, firstOffset, nextOffset } = run;
-    const isWhole = run.chunks === 1 || length <= Math.max(WHOLE_RUN_BYTES, this.readBytes);
-    if (isWhole) return [{ position, length, firstOffset, nextOffset }].values();
+    const isWhole = run.chunks === 1 || run.byteLength <= Math.max(WHOLE_RUN_BYTES, this.readBytes);
+    if (isWhole) return [wholeSpan(run)].values();
     return this.#spansIn(await this.#segments.locate(run), run, from, to);
   }
 

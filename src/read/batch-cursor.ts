@@ -90,10 +90,8 @@ export async function* readBatchesFrom(
   halt: Halt,
 ): AsyncGenerator<RecordBatch> {
   const { follower } = halt;
-  const wake = (): void => {
-    follower.wake();
-  };
-  const forget = options.signal === undefined ? undefined : onAbort(options.signal, wake);
+  const { signal, follow } = options;
+  const forget = follow === true && signal !== undefined ? onAbort(signal, () => follower.wake()) : undefined;
   const leave = options.follow === true ? source.follow(target.streamId, follower) : undefined;
   const watch = options.follow === true ? source.watcher?.watch(target.streamId, follower) : undefined;
   const locator = watch ?? new DirectLocator(source.coordinator, source.removals, target.streamId, follower);
@@ -115,6 +113,7 @@ async function* cursor(
   locator: Locator,
 ): AsyncGenerator<RecordBatch> {
   let { offset, exact, timestamp } = start;
+  let left = options.limit ?? Infinity;
   const lostObjects = new LostObjects(source.coordinator);
   const patience = new Patience(source.outages, options.follow, halt);
   const cutWatch = new CutWatch(source.coordinator, source.segments, target.streamId, start);
@@ -133,7 +132,7 @@ async function* cursor(
     try {
       check();
       halt.follower.look();
-      for await (const batch of step(source, target, { offset, exact }, options, locator, cutWatch, memory)) {
+      for await (const batch of step(source, target, { offset, exact, left }, options, locator, cutWatch, memory)) {
         offset = batch.nextOffset;
         lostObjects.found();
         patience.succeeded();
@@ -143,6 +142,7 @@ async function* cursor(
           exact = true;
           timestamp = undefined;
           const asked = batch.rest(index);
+          left -= asked.length;
           cutWatch.delivered(asked);
           target.reached?.(offset);
           yield asked;
@@ -170,11 +170,11 @@ export function readAborted(signal: AbortSignal | undefined): MillraceError {
   return new MillraceError('ERR_MILLRACE_ABORTED', 'the read was aborted', { cause: signal?.reason as unknown });
 }
 
-/** What can be read at `offset` right now; nothing when it is the end. */
+/** What can be read at `offset` right now; nothing when it is the end. `left`: records that are still wanted. */
 async function* step(
   source: BatchSource,
   target: CursorTarget,
-  { offset, exact }: Pick<CursorStart, 'offset' | 'exact'>,
+  { offset, exact, left }: Pick<CursorStart, 'offset' | 'exact'> & { readonly left: number },
   options: BatchReadOptions,
   locator: Locator,
   cutWatch: CutWatch,
@@ -195,17 +195,19 @@ async function* step(
   const isVoid = (): boolean => countTruncations(source, target) !== truncations;
   const found = await locator.find(offset);
   if (await cutWatch.wasCut(found)) throw truncated(target, offset);
+  if (options.signal?.aborted === true) throw readAborted(options.signal);
   let next = offset;
   if (offset < found.firstOffset) {
     next = exact ? skipTrimmed(target, offset, found.firstOffset, options) : found.firstOffset;
     // The reader is there now, also where the next record is in no segment yet: it is looked for in memory then.
     yield emptyBatch(next);
   }
+  const prefetch = source.segments.prefetch(found.runs, { from: next, to: Infinity, limit: left });
   for (const held of found.runs) {
     const run = { ...held, endOffset: Math.min(held.endOffset, source.tail.unflushed.voidFrom(streamId, found.epoch)) };
     if (run.endOffset <= next) return;
-    const shared = options.follow === true ? source.watcher?.scan(run, next) : undefined;
-    for await (const batch of shared ?? source.segments.scan(run, next, { memory, readBytes })) {
+    const shared = options.follow === true ? source.watcher?.scan(run, next, prefetch) : undefined;
+    for await (const batch of shared ?? source.segments.scan(run, next, { memory, readBytes, prefetch })) {
       if ((await locator.isOvertaken(Math.max(next, batch.firstOffset))) || isVoid()) return;
       assert(batch.nextOffset > next, 'a batch moves on');
       next = batch.nextOffset;

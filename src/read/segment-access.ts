@@ -21,10 +21,13 @@ import { parseSegmentHeader } from '../segment/header.ts';
 import { SegmentReader } from '../segment/reader.ts';
 import type { SegmentSource } from '../segment/source.ts';
 import { BatchCache } from './batch-cache.ts';
+import { Prefetch, RunFetches, type WantedRecords } from './prefetch.ts';
 import { lru } from '../base/lru.ts';
 
 /** A run up to this size is read whole rather than through its segment's footer. */
 const WHOLE_RUN_BYTES = 512 * 1024;
+/** A point read of a remote run up to this size needs neither the footer nor the cache of decoded chunks. */
+const TINY_RUN_BYTES = 4 * 1024;
 /** Footers kept open. */
 const READERS_MAX = 64;
 /** Objects whose cached chunks can be found; the chunks of others age out. */
@@ -54,11 +57,22 @@ interface ScanOptions {
   readonly memory?: BatchMemory | undefined;
   /** Bytes of one read. Default a MiB. */
   readonly readBytes?: number;
+  readonly prefetch?: Prefetch | undefined;
+}
+
+/** Objects count as remote if they have a block cache or the store is shared. */
+interface ObjectsPlace {
+  /** The cache that reads pass through. Default: the object store itself, if it is one. */
+  readonly blocks?: CachingObjectStore | undefined;
+  readonly isShared?: boolean;
 }
 
 export class SegmentAccess {
   readonly #objects: ObjectStore;
   readonly #storeId: Uint8Array;
+  readonly #blocks: CachingObjectStore | undefined;
+  /** Present where objects are remote. */
+  readonly #fetches: RunFetches | undefined;
   /** Of all scans. */
   readonly #readMemory = new SpareMemory();
   /** Of point reads. */
@@ -73,21 +87,34 @@ export class SegmentAccess {
   /** The last answer of `countBelow`: it stays the same until the log start moves. */
   #counted: { readonly name: string; readonly records: number } | undefined;
 
-  constructor(objects: ObjectStore, storeId: Uint8Array, cacheBytes: number) {
+  constructor(objects: ObjectStore, storeId: Uint8Array, cacheBytes: number, place: ObjectsPlace = {}) {
     this.#objects = objects;
     this.#storeId = storeId;
+    const blocks = place.blocks ?? (objects instanceof CachingObjectStore ? objects : undefined);
+    this.#blocks = blocks;
+    this.#fetches = blocks !== undefined || place.isShared === true ? new RunFetches(objects) : undefined;
     // One budget: what decoded chunks hold is taken from the block cache.
-    const grown = objects instanceof CachingObjectStore ? (bytes: number): void => objects.lend(bytes) : undefined;
-    this.#cache = new BatchCache(cacheBytes, grown);
+    this.#cache = new BatchCache(cacheBytes, blocks && ((bytes): void => blocks.lend(bytes)));
+  }
+
+  /** For a reader that goes through `runs` in their order; `undefined` where there is nothing to gain. */
+  prefetch(runs: readonly FoundRun[], wanted: WantedRecords): Prefetch | undefined {
+    return this.#fetches !== undefined && runs.length > 1 ? new Prefetch(this.#fetches, runs, wanted) : undefined;
+  }
+
+  /** Drops the object from the block cache, for those who must see what the object store holds. */
+  uncache(objectKey: string): void {
+    this.#blocks?.forget(objectKey);
   }
 
   /**
    * The run's batches from the one that covers `from` on, with records in [`from`, run end). With `memory` each is
    * valid until the next one is asked for.
    */
-  async *scan(run: FoundRun, from: number, { memory, readBytes }: ScanOptions = {}): AsyncGenerator<RecordBatch> {
+  async *scan(run: FoundRun, from: number, options: ScanOptions = {}): AsyncGenerator<RecordBatch> {
+    const { memory, readBytes, prefetch } = options;
+    const source = this.#sourceOf(run, prefetch?.take(run));
     const place = await this.#startOf(run, from);
-    const source = this.#sourceOf(run);
     const { objectKey, streamId, nextOffset, firstOffset: base } = run;
     const reuse = { memory: this.#readMemory, keepsUncompressed: memory === undefined };
     const how = { ...reuse, ...(readBytes === undefined ? {} : { readBytes }) };
@@ -105,13 +132,13 @@ export class SegmentAccess {
     }
   }
 
-  /** The chunks of `span`, verified, out of one read. */
-  async chunks(run: FoundRun, span: ChunkSpan): Promise<StoredChunk[]> {
+  /** The chunks of `span`, verified, out of one read or out of `fetched`, the bytes of the whole run. */
+  async chunks(run: FoundRun, span: ChunkSpan, fetched?: Promise<Uint8Array>): Promise<StoredChunk[]> {
     const { objectKey, streamId, firstOffset: base } = run;
     const range = { objectKey, streamId, base, ...span, readBytes: alignUp(span.length, CHUNK_ALIGNMENT) };
     const chunks: StoredChunk[] = [];
     try {
-      for await (const chunk of streamChunks(this.#sourceOf(run), range)) chunks.push(chunk);
+      for await (const chunk of streamChunks(this.#sourceOf(run, fetched), range)) chunks.push(chunk);
     } catch (error) {
       if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) await this.#refuseForeign(objectKey);
       throw error;
@@ -128,6 +155,7 @@ export class SegmentAccess {
 
   /** The record at `offset`; `undefined` when the run holds none there. */
   async find(run: FoundRun, offset: number): Promise<StreamRecord | undefined> {
+    if (this.#fetches !== undefined && isTiny(run)) return this.#findInTiny(run, offset);
     const opened = this.#reader(run.objectKey);
     const reader = opened instanceof SegmentReader ? opened : await opened;
     const entry = reader.footer.findRunAt(run.byteOffset);
@@ -156,6 +184,11 @@ export class SegmentAccess {
       this.#cache.failed(name);
       throw error;
     }
+  }
+
+  async #findInTiny(run: FoundRun, offset: number): Promise<StreamRecord | undefined> {
+    const chunk = (await this.chunks(run, wholeSpan(run)))[0] as StoredChunk;
+    return findRecord(chunkBody(chunk), originOf(chunk), offset);
   }
 
   #firstNameOf({ objectKey, footer }: SegmentReader): number {
@@ -206,6 +239,13 @@ export class SegmentAccess {
 
   /** The one chunk of a run that carries tracking: a snapshot is its first, anything else lies in or on its last. */
   async trackingChunk(run: FoundRun): Promise<StoredChunk> {
+    if (this.#fetches !== undefined && (run.chunks === 1 || run.byteLength <= WHOLE_RUN_BYTES)) {
+      // Damage to the run's records must not cost its tracking, which the footer finds without them.
+      const chunks = await this.chunks(run, wholeSpan(run)).catch((error: unknown) => {
+        if (!isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) throw error;
+      });
+      if (chunks !== undefined) return chunks.at(run.trackingSnapshot ? 0 : -1) as StoredChunk;
+    }
     const { reader, entry } = await this.locate(run);
     const last = entry.firstChunk + entry.chunks - 1;
     return reader.chunk(run.trackingSnapshot ? entry.firstChunk : last, run.firstOffset);
@@ -234,7 +274,8 @@ export class SegmentAccess {
     return { position, length: run.byteOffset + run.byteLength - position, firstOffset };
   }
 
-  #sourceOf(run: FoundRun): SegmentSource {
+  #sourceOf(run: FoundRun, fetched: Promise<Uint8Array> | undefined): SegmentSource {
+    if (fetched !== undefined) return fetchedSource(run, fetched);
     return {
       size: run.byteOffset + run.byteLength,
       read: (position, length, into) => this.#objects.read(run.objectKey, position, length, undefined, into),
@@ -267,6 +308,24 @@ export class SegmentAccess {
     };
     return SegmentReader.open(source, { objectKey, storeId: this.#storeId });
   }
+}
+
+export function wholeSpan({ byteOffset, byteLength, firstOffset, nextOffset }: FoundRun): ChunkSpan {
+  return { position: byteOffset, length: byteLength, firstOffset, nextOffset };
+}
+
+function isTiny({ chunks, records, byteLength, userBytes }: FoundRun): boolean {
+  return chunks === 1 && records > 0 && Math.max(byteLength, userBytes) <= TINY_RUN_BYTES;
+}
+
+/** Reads are copies, because other readers share `fetched`. */
+function fetchedSource({ byteOffset, byteLength }: FoundRun, fetched: Promise<Uint8Array>): SegmentSource {
+  const read: SegmentSource['read'] = async (position, length, into = new Uint8Array(length)) => {
+    const piece = (await fetched).subarray(position - byteOffset, position - byteOffset + length);
+    into.set(piece);
+    return into.subarray(0, piece.length);
+  };
+  return { size: byteOffset + byteLength, read };
 }
 
 export function batchOf(chunk: StoredChunk, from: number, to: number, memory?: BatchMemory): RecordBatch {

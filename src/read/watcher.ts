@@ -9,6 +9,7 @@ import type { RecordBatch } from '../record/record-batch.ts';
 import type { Follower, Followers } from './followers.ts';
 import { FIND_LIMITS } from './locator.ts';
 import { isOutage, type Outages } from './outages.ts';
+import type { Prefetch } from './prefetch.ts';
 import type { Removals } from './removals.ts';
 import type { SegmentAccess } from './segment-access.ts';
 import { SharedScans } from './shared-scans.ts';
@@ -56,8 +57,8 @@ export class Watcher {
   }
 
   /** The run's batches from `from` on, if other followers may want them too. */
-  scan(run: FoundRun, from: number): AsyncGenerator<RecordBatch> | undefined {
-    return this.#parts.followers.count(run.streamId) > 1 ? this.#scans.scan(run, from) : undefined;
+  scan(run: FoundRun, from: number, prefetch?: Prefetch): AsyncGenerator<RecordBatch> | undefined {
+    return this.#parts.followers.count(run.streamId) > 1 ? this.#scans.scan(run, from, prefetch) : undefined;
   }
 
   /** Does nothing while the last look is under way, or pauses after an outage. Never rejects. */

@@ -268,6 +268,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   /** Everything known of one object. `ERR_MILLRACE_OBJECT_NOT_FOUND` for a key that the coordinator does not know. */
   async describeObject(key: string): Promise<DescribedObject> {
     this.#check();
+    this.#parts.segments.uncache(key);
     return describeObject(this.#parts.coordinator, this.#parts.objects, key);
   }
 
@@ -340,9 +341,11 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     const given = typeof options === 'function' ? { progress: options } : options;
     checkOptionNames(given, VERIFY_OPTIONS, 'verify');
     checkProgress(given);
-    const { coordinator, objects, storeId, settings } = this.#parts;
-    const report = await verifyStore(coordinator, objects, storeId, given);
-    return { ...report, overdueBytes: await overdueBytes(this.#parts, settings.compaction) };
+    const { coordinator, objects, segments, storeId, settings } = this.#parts;
+    return unlessAborted(given.signal, async () => {
+      const report = await verifyStore(coordinator, objects, storeId, given, (key) => segments.uncache(key));
+      return { ...report, overdueBytes: await overdueBytes(this.#parts, settings.compaction) };
+    });
   }
 
   /**

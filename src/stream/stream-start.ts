@@ -137,7 +137,8 @@ async function firstSince(
   const inMemory = context.tail.unflushed.firstOffset(streamId);
   const offset = (await offsetInRuns(context, streamId, timestamp)) ?? inMemory;
   if (offset === undefined) return Infinity;
-  for await (const batch of readBatchesFrom(context, stream, { ...oldest, offset, timestamp }, {}, new Halt())) {
+  const start = { ...oldest, offset, timestamp };
+  for await (const batch of readBatchesFrom(context, stream, start, { limit: 1 }, new Halt())) {
     // One from the future may have been appended at any time.
     return batch.timestamp(0) <= context.clock.now() + CLOCK_LEAD_MAX ? batch.offset(0) : Infinity;
   }

@@ -9,7 +9,7 @@ import { withoutLosing } from '../read/lost-objects.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 
 /** Runs read at once: objects may be far away. */
-const RUNS_AT_ONCE = 16;
+const RUNS_AT_ONCE = 32;
 
 /** Tracking behind the newest snapshot: what opening had to read besides it. */
 export interface TrackingDebt {

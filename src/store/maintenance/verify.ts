@@ -1,4 +1,5 @@
 /** Reads every committed object and holds it against its checksums and against what the coordinator says of it. */
+import { inSlices, visit } from '../../base/slices.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import type { Coordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
@@ -47,7 +48,7 @@ export interface VerifyReport {
 
 /** How a store is verified. */
 export interface VerifyOptions {
-  /** Ends the work between two objects, with `ERR_MILLRACE_ABORTED`. */
+  /** Ends the call at once, with `ERR_MILLRACE_ABORTED`. */
   readonly signal?: AbortSignal;
   /** Called after each object. */
   readonly progress?: (doneBytes: number, totalBytes: number) => void;
@@ -62,9 +63,12 @@ export async function verifyStore(
   objects: ObjectStore,
   storeId: Uint8Array,
   options: VerifyOptions,
+  uncache: (key: string) => void = () => undefined,
 ): Promise<VerifyReport> {
   const inManifest = (await coordinator.verify()).map((problem) => ({ where: 'manifest', problem }));
   const committed = await coordinator.listObjects({ state: 'committed' });
+  // After the listing, as objects enter the cache before they are committed.
+  await inSlices(visit(committed, 0.1, ({ key }) => uncache(key)));
   const report = await verifyObjects(objects, storeId, committed, options, async (key) =>
     // Compaction may have replaced the object while it was read.
     (await isCommitted(coordinator, key)) ? { held: await heldBy(coordinator, key) } : undefined,
@@ -86,7 +90,8 @@ export async function verifyObjects(
   let done = 0;
   for (const object of committed) {
     throwIfAborted(signal);
-    const found = await verifyObject(objects, storeId, object, counts);
+    const found = await verifyObject(objects, storeId, object, counts, signal);
+    throwIfAborted(signal);
     const known = found.length > 0 ? await judge(object.key) : undefined;
     if (known !== undefined) for (const problem of found) problems.push({ where: object.key, problem, ...known });
     done += object.bytes;
@@ -100,11 +105,12 @@ async function verifyObject(
   storeId: Uint8Array,
   { key, bytes, checksum }: CommittedObject,
   counts: { chunks: number; records: number },
+  signal: AbortSignal | undefined,
 ): Promise<string[]> {
   try {
     const size = await objects.size(key);
     if (size !== bytes) return [size === undefined ? 'it is missing' : `expected ${bytes} bytes, found ${size}`];
-    const source = { size, read: (position: number, length: number) => objects.read(key, position, length) };
+    const source = { size, read: (position: number, length: number) => objects.read(key, position, length, signal) };
     const report = await verifySegment(source, { objectKey: key, storeId, checksum: BigInt(`0x${checksum}`) });
     counts.chunks += report.chunks;
     counts.records += report.records;

@@ -9,6 +9,9 @@ import { InlineReads } from './inline-reads.ts';
 import { refuseMisplaced, refuseOutdated } from './misplaced-objects.ts';
 import { type GuardParts, type OwnerGuard, ownerGuard } from '../ownership/owner-guard.ts';
 
+/** Most objects are read once or twice. Whole blocks pay for the request for the size only in those read more often. */
+const UNSIZED_FETCHES = 3;
+
 export interface OpenedObjects {
   readonly objects: ObjectStore;
   /** Absent where the store claims nothing. */
@@ -17,6 +20,7 @@ export interface OpenedObjects {
   readonly directory?: DirectoryObjectStore;
   /** Of a remote store. */
   readonly cache: Readonly<CacheCounters> | undefined;
+  readonly blocks?: CachingObjectStore;
   readonly descriptor: ObjectStoreDescriptor;
   /** The most of `cacheBytes` that decoded chunks may hold. */
   readonly chunkCacheBytes: number;
@@ -31,9 +35,12 @@ export async function openObjects(parts: GuardParts, paths: StorePaths | undefin
     // Claims are fenced by the write of `OWNER` that comes before each.
     const guard = ownerGuard(parts, inner, descriptor);
     const remote = new GuardedObjectStore(inner, { fence: parts.directory?.lock?.fence, rights: guard });
-    const objects = new CachingObjectStore(withInline(remote, parts), { maxBytes: cacheBytes });
+    const objects = new CachingObjectStore(withInline(remote, parts), {
+      maxBytes: cacheBytes,
+      unsizedFetches: UNSIZED_FETCHES,
+    });
     // Blocks never evict chunks, so a full chunk cache would otherwise disable the block cache for good.
-    return { objects, guard, cache: objects.counters, descriptor, chunkCacheBytes: cacheBytes * 0.75 };
+    return { objects, guard, cache: objects.counters, blocks: objects, descriptor, chunkCacheBytes: cacheBytes * 0.75 };
   }
   assert(paths !== undefined, 'a store without a directory says where its objects are');
   const { fileSystem, random, clock } = parts.environment;

@@ -20,6 +20,7 @@ import type { OpenOptions, Settings } from '../config/options.ts';
 import { prepareDirectory } from '../directory/birth.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { Store } from '../store.ts';
+import { cachingPool } from './caching-pool.ts';
 import { makeCompactionAgent } from './compaction-agent.ts';
 import { guardedPool } from '../ownership/guarded-pool.ts';
 import { GarbageWatch } from '../space/garbage-watch.ts';
@@ -141,13 +142,13 @@ function assemble(
     const fence = manifest?.lock?.fence;
     const parts = { environment, settings, coordinator: unwatched, directory };
     const location = await openObjects(parts, paths);
-    const { objects, guard, cache, descriptor, chunkCacheBytes } = location;
+    const { objects, guard, cache, blocks, descriptor, chunkCacheBytes } = location;
     opened.push(() => objects.close());
     if (!settings.readOnly) await admitWriter(parts, location);
     const garbage = new GarbageWatch({ ...parts, objects, guard, descriptor, reserve: manifest?.reserve });
     const local = manifest && { ...manifest, coordinator: garbage.watched(manifest.coordinator) };
     const coordinator = local?.coordinator ?? garbage.watched(unwatched);
-    const workers = settings.readOnly ? undefined : makePool(environment, settings);
+    const workers = settings.readOnly ? undefined : cachingPool(makePool(environment, settings), blocks, settings);
     const closePool = async (): Promise<void> => workers?.close();
     opened.push(closePool);
     const pool =
@@ -155,7 +156,7 @@ function assemble(
     const announcer = new Announcer(storeId);
     const followers = new Followers();
     const jobs = pool && { environment, settings, storeId, announcer, coordinator, pool, objects: descriptor };
-    const segments = new SegmentAccess(objects, storeId, chunkCacheBytes);
+    const segments = new SegmentAccess(objects, storeId, chunkCacheBytes, { blocks, isShared: local === undefined });
     const compaction = jobs && makeCompactionAgent(jobs, segments);
     const inline = jobs && (await openInline(jobs, location, compaction));
     const writing =
