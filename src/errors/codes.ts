@@ -112,7 +112,10 @@ export const ERROR_CODES = {
   ERR_MILLRACE_WORKER_DIED: { kind: 'failed', retryable: false },
   /** A remote service (object store, database, server) cannot be reached, or is overloaded. */
   ERR_MILLRACE_UNAVAILABLE: { kind: 'failed', retryable: true },
-  /** A remote service permanently rejects the request: wrong credentials, no permission, no such bucket or database. */
+  /**
+   * A remote service permanently rejects the request: wrong credentials, no permission, no such bucket or database.
+   * If `details.reason` is `rolled back`, PostgreSQL has lost commits that this process has seen: reopen the store.
+   */
   ERR_MILLRACE_REFUSED: { kind: 'failed', retryable: false },
   /** The write-ahead log (WAL) has a gap: a stream's records do not start where its previous ones ended. */
   ERR_MILLRACE_WAL_GAP: { kind: 'corrupt', retryable: false },

@@ -53,7 +53,7 @@ export class Database {
   #closed: Promise<void> | undefined;
 
   constructor(parts: DatabaseParts) {
-    this.history = new History(parts.tables, parts.place);
+    this.history = new History(parts.tables, parts.place, parts.clock);
     this.#parts = parts;
     this.#isWriter = parts.isWriter === true;
   }

@@ -4,7 +4,7 @@
  */
 import type { LRUCache } from 'lru-cache';
 import { lru } from '../../base/lru.ts';
-import { isMillraceError } from '../../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { BatchPart } from '../batches.ts';
 import type { BatchCommit, BatchCommitAnswer } from '../coordinator.ts';
 import type { Database } from './database.ts';
@@ -33,6 +33,12 @@ export class LimitedEncoding {
 
   constructor(database: Database) {
     this.#database = database;
+  }
+
+  /** Stores without that option open, because the releases let programs rely on it. */
+  refuseInline(): never {
+    const message = 'the database of a store with diskless.inline must have the encoding UTF8: move the store to one';
+    throw new MillraceError('ERR_MILLRACE_REFUSED', message, { details: { reason: 'encoding' } });
   }
 
   /** A batch that cannot be stored gets a condition that never holds, so that a replay refuses it too. */

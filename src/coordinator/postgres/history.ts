@@ -4,7 +4,10 @@
  * examined first.
  */
 import type { LRUCache } from 'lru-cache';
+import type { Clock } from '../../base/clock.ts';
 import { lru } from '../../base/lru.ts';
+import type { ObjectCommit } from '../coordinator.ts';
+import type { WithContent } from '../inline-objects.ts';
 import { withValues } from './literals.ts';
 import { formerPrimaryError, type Place, rolledBackError } from './postgres-errors.ts';
 import type { Guard, Session } from './session.ts';
@@ -32,6 +35,7 @@ const UNCHECKED = 'millrace.server_has_changed';
 export class History {
   readonly #tables: Tables;
   readonly #place: Place;
+  readonly #clock: Clock;
   /** Changes with a restart or a promotion, and when a restore replaces the database or its tables. */
   readonly #serverName: string;
   readonly #servers: LRUCache<string, Server> = lru(SERVERS_MAX);
@@ -39,8 +43,13 @@ export class History {
   #sequence = 0;
   #serverCount = 0;
   #answering: Server | undefined;
+  /** Where the last commit of an object went. */
+  #committedOn: Server | undefined;
+  /** The first inline commit on that server, which others may have seen on the one before. */
+  #repeatedKey: string | undefined;
 
-  constructor(tables: Tables, place: Place) {
+  constructor(tables: Tables, place: Place, clock: Clock) {
+    this.#clock = clock;
     this.#tables = tables;
     this.#place = place;
     this.#serverName = `concat(date_part('epoch', pg_postmaster_start_time()), pg_is_in_recovery(),
@@ -59,6 +68,7 @@ export class History {
     });
     await session.rollBack();
     this.#answering = this.#serverOf(session);
+    if (this.#sequence === 0) this.#committedOn = this.#answering;
     return answer;
   }
 
@@ -71,13 +81,23 @@ export class History {
     if (known !== undefined && !isNews(sighting, known)) return;
     if (server.checked === this.#sequence) server.checked += 1;
     this.#sequence += 1;
-    this.#entries.set(id, { ...known, ...sighting, sequence: this.#sequence, serverNumber: server.number });
+    const seenAt = sighting.key === undefined ? (known?.seenAt ?? 0) : this.#clock.now();
+    this.#entries.set(id, { ...known, ...sighting, seenAt, sequence: this.#sequence, serverNumber: server.number });
     if (this.#entries.size > SIGHTINGS_MAX) this.#keepNewest();
   }
 
-  /** Notes a commit of this process. Nobody repeats one that was answered, so any time will do. */
-  async committing<Answer>(key: string, commit: Promise<Answer>): Promise<Answer> {
-    const answer = await commit;
+  /** Sends a commit of this process, and notes it. */
+  async commit<Commit extends ObjectCommit & WithContent, Answer>(
+    commit: Commit,
+    send: (commit: Commit) => Promise<Answer>,
+  ): Promise<Answer> {
+    const { key, inline } = commit;
+    // Only its tombstone shows that a commit was undone and repeated.
+    const keepsTombstone = inline !== undefined && inline.answeredKey === this.#repeatedKey;
+    const answer = await send(keepsTombstone ? { ...commit, inline: { ...inline, answeredKey: undefined } } : commit);
+    if (inline !== undefined && this.#committedOn !== this.#answering) this.#repeatedKey = key;
+    this.#committedOn = this.#answering;
+    // Nobody repeats a commit that was answered, so any time will do.
     this.note({ streamId: 0, key, committedAt: Number.MAX_SAFE_INTEGER });
     return answer;
   }
@@ -117,7 +137,7 @@ export class History {
     const server = this.#serverOf(session);
     const isStandby = session.role?.isStandby === true;
     const unchecked = entries.filter((entry) => entry.sequence > server.checked);
-    const missing = server.isRolledBack ? [] : await findMissing(session, this.#tables, unchecked);
+    const missing = server.isRolledBack ? [] : await findMissing(session, this.#tables, unchecked, this.#clock.now());
     const lost = missing.filter(({ isReplaced }) => isReplaced || !isStandby);
     server.isRolledBack ||= lost.some(({ sighting }) => isStandby || sighting.serverNumber <= server.number);
     if (server.isRolledBack) throw rolledBackError(this.#place);

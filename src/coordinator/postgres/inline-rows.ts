@@ -4,6 +4,7 @@ import type { InlineEntry, InlineTotals, WithContent } from '../inline-objects.t
 import { INLINE_SUFFIX, parseObjectKey } from '../object-key.ts';
 import type { Database } from './database.ts';
 import type { Session } from './session.ts';
+import { ANCHOR_SPACING } from './sightings.ts';
 import type { Tables } from './tables.ts';
 
 /** The condition of the index `objects_inline`. It can be asked of a schema without inline objects too. */
@@ -45,7 +46,7 @@ export async function dropContents(session: Session, tables: Tables, numbers: re
       SELECT number, state FROM ${objects} WHERE number = ANY (ARRAY(
         SELECT answered FROM dropped
         UNION ALL SELECT number FROM ${objects} WHERE number = ANY ($1::bigint[]) AND answer = '{}'
-      )) FOR UPDATE SKIP LOCKED
+      )) AND number % ${ANCHOR_SPACING} <> 0 FOR UPDATE SKIP LOCKED
     ), noted AS (
       UPDATE ${objects} SET answer = '{}' WHERE number = ANY (ARRAY(SELECT number FROM settled WHERE state <> 'gone'))
     )

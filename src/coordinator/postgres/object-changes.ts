@@ -21,6 +21,7 @@ import type { Database } from './database.ts';
 import { storeContent } from './inline-rows.ts';
 import { FAR, type Loader } from './loader.ts';
 import { PAGE_ROWS } from './session.ts';
+import { countToAnchor } from './sightings.ts';
 import { loadTail } from './stream-places.ts';
 
 /** Rows that one transaction of `expire` looks at, of each kind. */
@@ -37,7 +38,8 @@ export function reserve(
   return change(
     database,
     (loader) => loader.lockCounter('object'),
-    (state) => reserveObjects(state, count, flag + nonce, times),
+    (state) =>
+      reserveObjects(state, flag === 0 ? count : countToAnchor(state.nextObjectNumber, count), flag + nonce, times),
   );
 }
 

@@ -174,15 +174,16 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator {
   }
 
   commitObject(object: ObjectCommit): Promise<CommitAnswer> {
-    return this.#database.history.committing(object.key, commit(this.#database, object));
+    return this.#database.history.commit(object, (sent) => commit(this.#database, sent));
   }
 
   commitBatches(object: BatchCommit): Promise<BatchCommitAnswer> {
     const send = (storable: BatchCommit): Promise<BatchCommitAnswer> => commitWithBatches(this.#database, storable);
-    return this.#database.history.committing(object.key, this.#encoding?.commit(object, send) ?? send(object));
+    return this.#database.history.commit(object, (sent) => this.#encoding?.commit(sent, send) ?? send(sent));
   }
 
-  enableInline(): Promise<void> {
+  async enableInline(): Promise<void> {
+    this.#encoding?.refuseInline();
     const { schema, migrate } = this.#settings;
     const { tables } = this.#database;
     return this.#database.read(

@@ -2,9 +2,18 @@
  * What a process has been told about a stream, and whether a server still has it. Offsets alone prove nothing, since
  * other writers fill them again. The commit of the stream's last object does: its row outlives merges and trims.
  */
-import { parseObjectKey } from '../object-key.ts';
+import { COORDINATOR_TIMES_DEFAULT } from '../coordinator.ts';
+import { INLINE_SUFFIX, parseObjectKey } from '../object-key.ts';
 import { PAGE_ROWS, type Session } from './session.ts';
 import type { Tables } from './tables.ts';
+
+/**
+ * Inline objects lose their rows within seconds. So each reservation of them ends at a multiple of this, and those
+ * rows stay as long as any tombstone: their nonce tells whether the numbers before them were handed out again.
+ */
+export const ANCHOR_SPACING = 128;
+/** Milliseconds for which the row of any other object certainly outlives a sighting. */
+const ROW_LIFE_MIN = COORDINATOR_TIMES_DEFAULT.tombstoneRetention / 2;
 
 export interface Sighting {
   /** 0 for a commit of this process, which stands for all of its streams. */
@@ -15,6 +24,8 @@ export interface Sighting {
   readonly key?: string;
   /** A commit that was undone and repeated has a later time. Correcting the clock only makes it earlier. */
   readonly committedAt?: number;
+  /** When the key was seen, by this process's wall clock, which also runs while the machine sleeps. */
+  readonly seenAt?: number;
 }
 
 export interface LastCommitRow {
@@ -26,6 +37,11 @@ export interface Missing<Seen> {
   readonly sighting: Seen;
   /** Something else has taken its place, so the server is not merely behind. */
   readonly isReplaced: boolean;
+}
+
+/** At least `count`, so that a reservation from `first` on ends with an anchor. */
+export function countToAnchor(first: number, count: number): number {
+  return Math.ceil((first + count - 1) / ANCHOR_SPACING) * ANCHOR_SPACING - first + 1;
 }
 
 /** A column for every query that tells where a stream ends. */
@@ -43,12 +59,24 @@ export async function findMissing<Seen extends Sighting>(
   session: Session,
   tables: Tables,
   sightings: readonly Seen[],
+  now: number,
 ): Promise<Missing<Seen>[]> {
   const missing: Missing<Seen>[] = [];
   for (let from = 0; from < sightings.length; from += PAGE_ROWS) {
     const part = sightings.slice(from, from + PAGE_ROWS).map((sighting, index) => {
-      const { streamId: id, name, nextOffset: next, epoch, key, committedAt: time } = sighting;
-      return { index: from + index, id, name, next, epoch, key, time, number: parseObjectKey(key ?? '')?.number };
+      const { streamId: id, name, nextOffset: next, epoch, key, committedAt: time, seenAt = 0 } = sighting;
+      const recent = now - seenAt < ROW_LIFE_MIN;
+      return {
+        index: from + index,
+        id,
+        name,
+        next,
+        epoch,
+        key,
+        time,
+        recent,
+        number: parseObjectKey(key ?? '')?.number,
+      };
     });
     const rows = await session.rows<{ index: number; replaced: boolean }>(missingQuery(tables), [JSON.stringify(part)]);
     for (const { index, replaced } of rows) missing.push({ sighting: sightings[index] as Seen, isReplaced: replaced });
@@ -61,13 +89,18 @@ function missingQuery({ streams, objects, counters }: Tables): string {
   const next = (name: string): string => `coalesce((SELECT next FROM ${counters} WHERE name = '${name}'), 1)`;
   const uncommitted = `(object.committed_at = 0 OR seen.number >= ${next('object')})`;
   const ends = (operator: string): string => `(stream.epoch, stream.next_offset) ${operator} (seen.epoch, seen.next)`;
+  const nonce = (row: string): string => `split_part(${row}.key, '-', 2)`;
+  const reused = `object.number IS NULL AND anchor.key LIKE '%${INLINE_SUFFIX}'
+    AND ${nonce('anchor')} <> ${nonce('seen')} AND (seen.key LIKE '%${INLINE_SUFFIX}' OR seen.recent)`;
   const replaced = `stream.name <> seen.name OR object.key <> seen.key OR object.committed_at > seen.time
-    OR ${uncommitted} AND ${ends('>')}`;
+    OR ${uncommitted} AND ${ends('>')} OR ${reused}`;
   return `
     SELECT index, (${replaced}) IS TRUE AS replaced
-    FROM json_to_recordset($1::json)
-      AS seen (index integer, id bigint, name text, next bigint, epoch bigint, key text, time bigint, number bigint)
+    FROM json_to_recordset($1::json) AS seen (
+      index integer, id bigint, name text, next bigint, epoch bigint, key text, time bigint, number bigint, recent bool
+    )
     LEFT JOIN ${streams} AS stream ON stream.stream_id = seen.id
     LEFT JOIN ${objects} AS object ON object.number = seen.number
+    LEFT JOIN ${objects} AS anchor ON anchor.number = ((seen.number - 1) / ${ANCHOR_SPACING} + 1) * ${ANCHOR_SPACING}
     WHERE ${replaced} OR ${uncommitted} OR ${ends('<')} OR seen.id >= ${next('stream')}`;
 }

@@ -17,4 +17,13 @@ export const POSTGRES_BUGS: readonly PlantedBug[] = [
     ),
     needs: 'postgres',
   },
+  {
+    name: 'another server trusted without a look',
+    file: 'src/coordinator/postgres/history.ts',
+    source: 'this.#guard(this.#sequence === 0 ? undefined : this.#checkedNames())',
+    replacement: 'this.#guard(undefined)',
+    breaks: 'nothing is committed on top of records that a failover or a restore has undone',
+    caughtBy: test('coordinator/postgres/lost-commits', 'a writer whose commit was undone commits nothing more'),
+    needs: 'postgres',
+  },
 ];
