@@ -60,8 +60,10 @@ async function carryOut<Answer>(
 
 /** The coordinator's time: the server's, unless that has gone back. */
 export async function readTime(session: Session, tables: Tables): Promise<number> {
-  const [row] = await session.rows<{ now: number }>(`SELECT ${timeOf(tables)} AS now`);
-  return row?.now ?? 1;
+  let now = 1;
+  await session.queue<{ now: number }>(`SELECT ${timeOf(tables)} AS now`, [], ([row]) => (now = row?.now ?? now));
+  await session.flush();
+  return now;
 }
 
 /** The same as an SQL expression. */

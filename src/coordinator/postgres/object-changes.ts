@@ -76,6 +76,7 @@ async function loadForCommit(
   const streamIds = [...runs, ...truncations].map(({ streamId }) => streamId);
   const isPlain = truncations.length === 0 && runs.every((run) => run.trackingSnapshot !== true);
   loader.defers = isPlain && streamIds.length + otherStreamIds.length <= PAGE_ROWS;
+  if (loader.defers) await loader.session.routine();
   await loader.lockStreams([...streamIds, ...otherStreamIds]);
   const { lockedStreams, heldElsewhere } = loader.excerpt;
   const cuts = new Map<number, number>();

@@ -8,6 +8,7 @@ import { assert, AssertionError, required } from '../../base/assert.ts';
 import type { Sliced } from '../../base/slices.ts';
 import { withValues } from './literals.ts';
 import { unreplicatedError } from './postgres-errors.ts';
+import { BY_KEY, Prepared } from './prepared.ts';
 
 /** For statements that take as long as there is something to do: a day is a hang. */
 export const LONG_SILENCE: number = 24 * 3_600_000;
@@ -23,6 +24,8 @@ const DIVISION_BY_ZERO = '22012';
 /** One statement, and what is done with its rows. */
 interface Queued {
   readonly text: string;
+  /** Absent where the statement is never prepared. */
+  readonly values?: readonly unknown[];
   readonly use?: ((rows: never[]) => void) | undefined;
 }
 
@@ -48,6 +51,7 @@ export interface ServerRole {
   readonly isStandby: boolean;
   /** Its commits wait for a standby. */
   readonly isSynchronous: boolean;
+  readonly pid?: number;
   /** From the guard's column. */
   readonly server?: string;
 }
@@ -60,7 +64,7 @@ export interface Guard {
   check(role: ServerRole | undefined): void;
 }
 
-const ROLE = `pg_is_in_recovery() AS "isStandby",
+const ROLE = `pg_backend_pid() AS pid, pg_is_in_recovery() AS "isStandby",
   current_setting('synchronous_standby_names') <> '' AS "isSynchronous"`;
 
 /** Whatever the defaults are, an answered commit is on disk, and one that is not replicated says so. */
@@ -80,6 +84,8 @@ export class Session {
   readonly #client: ClientBase;
   readonly #silence: Pick<TimedQuery, 'query_timeout'>;
   #queue: Queued[] = [];
+  #queuedLength = 0;
+  #isRoutine = false;
   #cursors = 0;
   #work = 0;
 
@@ -146,9 +152,15 @@ export class Session {
     use?: (rows: Row[]) => void,
   ): Promise<void> {
     assert(this.stage !== 'none', 'statements are queued inside a transaction');
-    this.#queue.push({ text: withValues(text, values), use });
-    const length = this.#queue.reduce((sum, queued) => sum + queued.text.length, 0);
-    if (length >= this.limits.rowsAtOnce * QUEUED_PER_ROW) await this.flush();
+    this.#queue.push({ text, values, use });
+    for (const value of values) this.#queuedLength += String(value).length;
+    if (this.#queuedLength >= this.limits.rowsAtOnce * QUEUED_PER_ROW) await this.flush();
+  }
+
+  /** The statements that this transaction queues find their rows by key, and come again and again. */
+  async routine(): Promise<void> {
+    this.#isRoutine = true;
+    await this.queue(BY_KEY, []);
   }
 
   async flush(): Promise<void> {
@@ -158,8 +170,8 @@ export class Session {
   /** Queues a statement that changes exactly `count` rows. The server checks that, as COMMIT may travel with it. */
   change(count: number, text: string, values: readonly unknown[] = []): Promise<void> {
     return this.queue(
-      `WITH changed AS (${text} RETURNING 1) SELECT 1 / (count(*) = ${count})::int FROM changed`,
-      values,
+      `WITH changed AS (${text} RETURNING 1) SELECT 1 / (count(*) = $${values.length + 1})::int FROM changed`,
+      [...values, count],
     );
   }
 
@@ -232,15 +244,25 @@ export class Session {
     if (this.guard !== undefined) columns.push(this.guard.column());
     const use = ([role]: ServerRole[]): void => {
       this.role = role;
+      Prepared.note(this.#client, role?.pid);
       this.guard?.check(role);
       if (this.stage === 'beginning') this.stage = 'open';
     };
     this.#queue.push({ text: `SELECT ${columns.join(', ')}`, use });
   }
 
+  #spelled({ text, values, use }: Queued): Queued[] {
+    if (values === undefined) return [{ text, use }];
+    const prepared = this.#isRoutine ? Prepared.of(this.#client) : undefined;
+    if (prepared === undefined) return [{ text: withValues(text, values), use }];
+    const { preparation, execution } = prepared.run(text, values);
+    return [...preparation, { text: execution, use }];
+  }
+
   /** Sends the queue and `last` as one message, and returns the results of `last`. */
   async #send(last: string): Promise<QueryResult[]> {
-    const queue = this.#queue.splice(0);
+    const queue = this.#queue.splice(0).flatMap((queued) => this.#spelled(queued));
+    this.#queuedLength = 0;
     const text = [...queue.map((queued) => queued.text), last].join('; ');
     this.#work = 0;
     // Up to pg 8.13.0, the client's parsers apply only to the first result of a message, unless the query names them.

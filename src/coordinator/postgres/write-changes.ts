@@ -62,7 +62,7 @@ async function updateRows(session: Session, tables: Tables, table: StateTable, r
 async function removeRows(session: Session, tables: Tables, table: StateTable, rows: readonly object[]): Promise<void> {
   await inParts(session, rows, (part) => {
     const text = `DELETE FROM ${tables[table]} AS old USING ${parameter(tables, table)} WHERE ${matching(table)}`;
-    return session.change(part.length, text, [JSON.stringify(part)]);
+    return session.change(part.length, text, [JSON.stringify(part, [...KEYS[table]])]);
   });
 }
 

@@ -1,0 +1,50 @@
+/**
+ * The statements that one connection has prepared. Planning those of a commit takes longer than running them. They are
+ * prepared in SQL, so that several still travel as one message.
+ */
+import { randomUUID } from 'node:crypto';
+import type { ClientBase } from 'pg';
+import { withValues } from './literals.ts';
+
+/** Each row is found by its key. A plan that scanned a table while it was small would be kept as the table grows. */
+export const BY_KEY = `SELECT FROM concat(set_config('plan_cache_mode', 'force_generic_plan', true),
+  set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
+  set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true), set_config('jit', 'off', true))`;
+
+interface Preparation {
+  readonly text: string;
+  /** Called when it has succeeded. */
+  readonly use: () => void;
+}
+
+const connections = new WeakMap<ClientBase, Prepared>();
+
+export class Prepared {
+  /** By text. */
+  readonly #names = new Map<string, string>();
+
+  /**
+   * Notes which server process has answered. A pooler greets its clients with a number of its own, and may give each
+   * transaction to another process: nothing is prepared there.
+   */
+  static note(client: ClientBase, pid: number | undefined): void {
+    if (pid === undefined || pid !== (client as { readonly processID?: number }).processID) connections.delete(client);
+    else if (!connections.has(client)) connections.set(client, new Prepared());
+  }
+
+  static of(client: ClientBase): Prepared | undefined {
+    return connections.get(client);
+  }
+
+  /** A name is used only once its preparation is known to have succeeded. */
+  run(text: string, values: readonly unknown[]): { preparation: Preparation[]; execution: string } {
+    const known = this.#names.get(text);
+    const name = known ?? `millrace_${randomUUID().replaceAll('-', '')}`;
+    const list = values.length === 0 ? '' : `(${values.map((_, index) => `$${index + 1}`).join(', ')})`;
+    const use = (): void => void this.#names.set(text, name);
+    return {
+      preparation: known === undefined ? [{ text: `PREPARE ${name} AS ${text}`, use }] : [],
+      execution: withValues(`EXECUTE ${name}${list}`, values),
+    };
+  }
+}
