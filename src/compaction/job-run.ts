@@ -172,11 +172,13 @@ class JobRun {
 
   async #rewrite(layout: PackedLayout): Promise<RewriteResult> {
     const { coordinator, runner, objects, storeId, settings, spillDirectory } = this.#environment;
-    const { now } = await coordinator.stats();
+    const { inputKeys } = this.#plan;
+    const isInline = inputKeys.some(isInlineKey);
+    // Inline objects are merged several times a second, and the totals cost a scan of the tables.
+    const now = isInline ? this.#job.leaseUntil - settings.lease : (await coordinator.stats()).now;
     if (layout.outputs.length > 0) {
       this.#keys = (await coordinator.reserveObjects(layout.outputs.length)).keys;
     }
-    const { inputKeys } = this.#plan;
     const rewrite: RewriteJob = {
       type: 'rewrite',
       kind: this.#job.kind,
@@ -184,7 +186,7 @@ class JobRun {
       storeId,
       createdAt: now,
       inputs: this.#job.inputs.map(({ key, bytes, checksum }) => ({ key, bytes, checksum })),
-      contents: inputKeys.some(isInlineKey) ? await inlineOf(coordinator).readInline(inputKeys) : undefined,
+      contents: isInline ? await inlineOf(coordinator).readInline(inputKeys) : undefined,
       layout,
       keys: this.#keys,
       tombstonesBefore: now - settings.tombstoneRetention,

@@ -174,6 +174,14 @@ export class PostgresServer {
     }
   }
 
+  /** A schema as SQL statements, from `pg_dump`. */
+  async dump(schema: string): Promise<string> {
+    const { host, port, user, password } = this.options;
+    const source = `host=${host} port=${port} user=${user} password=${password as string}`;
+    const text = await run(join(this.#bin, 'pg_dump'), ['-d', source, '-n', schema, '--inserts', '--no-owner']);
+    return text.replace(/^(--.*|\\.*|)\n/gm, '');
+  }
+
   async #answers(): Promise<boolean> {
     assertRunning(this.#process);
     return this.query('SELECT 1').then(

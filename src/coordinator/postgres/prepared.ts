@@ -17,7 +17,8 @@ interface Preparation {
   readonly use: () => void;
 }
 
-const connections = new WeakMap<ClientBase, Prepared>();
+/** `undefined` for a connection on which nothing is prepared any more. */
+const connections = new WeakMap<ClientBase, Prepared | undefined>();
 
 export class Prepared {
   /** By text. */
@@ -28,7 +29,8 @@ export class Prepared {
    * transaction to another process: nothing is prepared there.
    */
   static note(client: ClientBase, pid: number | undefined): void {
-    if (pid === undefined || pid !== (client as { readonly processID?: number }).processID) connections.delete(client);
+    if (pid === undefined || pid !== (client as { readonly processID?: number }).processID)
+      connections.set(client, undefined);
     else if (!connections.has(client)) connections.set(client, new Prepared());
   }
 

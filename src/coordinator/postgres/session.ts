@@ -20,6 +20,7 @@ const SLICE_WORK = 8192;
 /** The queue is sent when it has so many characters for each row that a statement may carry. */
 const QUEUED_PER_ROW = 64;
 const DIVISION_BY_ZERO = '22012';
+const NOT_PREPARED = '26000';
 
 /** One statement, and what is done with its rows. */
 interface Queued {
@@ -267,18 +268,22 @@ export class Session {
     this.#work = 0;
     // Up to pg 8.13.0, the client's parsers apply only to the first result of a message, unless the query names them.
     const query: TimedQuery = { text, types: this.#client, ...this.#silence };
-    const results = [await this.#client.query(query).catch(explainMiscount)].flat();
+    const results = [await this.#client.query(query).catch((error: unknown) => this.#explain(error))].flat();
     for (const { use } of queue) {
       const { rows } = required(results.shift(), 'every statement has a result');
       use?.(rows as never[]);
     }
     return results;
   }
-}
 
-function explainMiscount(error: unknown): never {
-  if ((error as { readonly code?: unknown }).code !== DIVISION_BY_ZERO) throw error;
-  throw new AssertionError('a statement changes the rows that were locked for it');
+  #explain(error: unknown): never {
+    const { code } = (error ?? {}) as { readonly code?: unknown };
+    if (code === DIVISION_BY_ZERO) throw new AssertionError('a statement changes the rows that were locked for it');
+    if (code !== NOT_PREPARED) throw error;
+    Prepared.note(this.#client, undefined);
+    // In the form of a collision, after which a transaction simply runs again.
+    throw Object.assign(new Error('a proxy has lost a prepared statement'), { code: '40001' });
+  }
 }
 
 function setting(name: string, milliseconds: number): string {

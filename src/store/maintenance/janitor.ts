@@ -43,6 +43,7 @@ export class Janitor {
   readonly #time: SteadyTime;
   readonly #collector: Collector;
   readonly #shared: boolean;
+  readonly #stopping = new AbortController();
   #timers: Timers | undefined;
   #interval: number | undefined;
   #stopTimer: (() => void) | undefined;
@@ -87,6 +88,7 @@ export class Janitor {
   async stop(withLast = true): Promise<void> {
     this.#collector.onDeadline = () => undefined;
     this.#stopTimer?.();
+    this.#stopping.abort();
     const timers = this.#timers;
     if (timers === undefined) return;
     if (!this.#shared) this.#collector.close();
@@ -119,7 +121,7 @@ export class Janitor {
     this.#stopTimer?.();
     this.#stopTimer = timers.every(interval, () => {
       // A round that fails is tried again at the next tick.
-      this.#running ??= this.#round(() => this.#collector.collect(DELETE_AT_ONCE, false))
+      this.#running ??= this.#round(() => this.#deleteAll(DELETE_AT_ONCE, this.#stopping.signal, false))
         .catch(() => undefined)
         .finally(() => {
           this.#running = undefined;
@@ -127,8 +129,8 @@ export class Janitor {
     });
   }
 
-  async #deleteAll(atOnce: number, over?: AbortSignal): Promise<void> {
-    while (over?.aborted !== true) if ((await this.#collector.collect(atOnce, true)) < atOnce) return;
+  async #deleteAll(atOnce: number, over?: AbortSignal, hurried: boolean = true): Promise<void> {
+    while (over?.aborted !== true) if ((await this.#collector.collect(atOnce, hurried)) < atOnce) return;
   }
 
   async #round(collect: () => Promise<unknown>): Promise<void> {

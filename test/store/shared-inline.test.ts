@@ -1,0 +1,256 @@
+/** Inline objects: committed with their bytes in PostgreSQL, read by every process, moved, erased and bounded. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
+import { open, type OpenOptions, type Store } from '../../src/index.ts';
+import { postgres, type PostgresOptions } from '../../src/postgres.ts';
+import { until } from '../support/child-processes.ts';
+import { newSchema } from '../support/postgres-coordinators.ts';
+import { PostgresProxy } from '../support/postgres-proxy.ts';
+import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
+import { sharedStores } from '../support/shared-stores.ts';
+import { temporaryDirectory, type TemporaryDirectory } from '../support/temporary-directory.ts';
+
+const found = findPostgres();
+const HOUR = 3_600_000;
+const GOLDEN = new URL('../../../test/golden/schema-4.sql', import.meta.url);
+const numbers = (length: number): string[] => Array.from({ length }, (_, index) => String(index));
+
+describe('inline objects', { skip: 'missing' in found && found.missing }, () => {
+  let server: PostgresServer;
+  let proxy: PostgresProxy;
+  let schema: string;
+  let directory: TemporaryDirectory;
+  const opened: Store[] = [];
+  before(async () => {
+    if ('bin' in found) server = await PostgresServer.start(found.bin);
+  });
+  after(() => server.stop());
+  beforeEach(async () => {
+    schema = newSchema();
+    directory = temporaryDirectory();
+    proxy = new PostgresProxy(server.options.port);
+    await proxy.listen();
+  });
+  afterEach(async () => {
+    proxy.plan(() => 'pass');
+    for (const store of opened.splice(0)) await store.close();
+    await proxy.close();
+    directory.remove();
+  });
+
+  /** An append that waited for the interval would never resolve. */
+  async function openStore(options: Partial<OpenOptions> = {}, database: PostgresOptions = {}): Promise<Store> {
+    const coordinator = postgres({ ...server.options, schema, ...database });
+    const usual = { wal: false, compaction: false, diskless: { inline: true, interval: HOUR } } as const;
+    opened.push(await open({ ...usual, objects: directory.path, coordinator, ...options }));
+    return opened.at(-1)!;
+  }
+  const openPlain = (database?: PostgresOptions) => openStore({ diskless: { interval: 1 } }, database);
+  const count = async (rows: string) => (await server.query(`SELECT FROM ${schema}.${rows}`)).length;
+  function segments(): Buffer[] {
+    const folder = join(directory.path, 'segments');
+    return existsSync(folder) ? readdirSync(folder).map((name) => readFileSync(join(folder, name))) : [];
+  }
+  async function valuesOf(store: Store, name = 's'): Promise<string[]> {
+    const values = [];
+    for await (const { value } of (await store.stream(name)).read()) values.push(String(value));
+    return values;
+  }
+  async function appendEach(store: Store, values: readonly string[]): Promise<void> {
+    const stream = await store.stream('s');
+    for (const value of values) await stream.append(value);
+  }
+
+  test('a process that was open before, without the option, reads and moves them', async () => {
+    const plain = await openPlain();
+    assert.equal(await count('schema_versions'), 3);
+    await appendEach(await openStore(), numbers(100));
+    assert.deepEqual([await count('schema_versions'), await count('inline_objects'), segments()], [4, 100, []]);
+    assert.deepEqual(await valuesOf(plain), numbers(100));
+    assert.equal((await plain.compact()).inputs, 100);
+    assert.deepEqual([await count('inline_objects'), segments().length], [0, 1]);
+    assert.deepEqual(await valuesOf(await openPlain()), numbers(100));
+  });
+
+  test('appends of one turn share a commit of two round trips, and a refused one leaves no bytes', async () => {
+    const stream = await (await openStore({}, { port: proxy.port, maxConnections: 1 })).stream('s');
+    await stream.publisher('p').append(0, 'first');
+    const sent: string[] = [];
+    proxy.plan(({ text }) => (sent.push(text), 'pass'));
+    await Promise.all([stream.append('a', { expectedOffset: 1 }), stream.publisher('p').append(1, 'b')]);
+    const commit = sent.findIndex((text) => text.includes('"byte_length":'));
+    assert.match(sent[commit - 1]!, /^BEGIN/);
+    assert.match(sent[commit]!, /^EXECUTE.*; COMMIT/s);
+    await assert.rejects(stream.append('c', { expectedOffset: 1 }), { code: 'ERR_MILLRACE_OFFSET_CONFLICT' });
+    assert.equal(await count('inline_objects'), 2);
+  });
+
+  test('a large object goes to the object store, in its place among the others', async () => {
+    const store = await openStore();
+    const values = ['a', randomBytes(60_000).toString('hex'), randomBytes(70_000).toString('hex'), 'b'];
+    await appendEach(store, values);
+    assert.deepEqual([await count('inline_objects'), segments().length], [3, 1]);
+    assert.deepEqual(await valuesOf(await openPlain()), values);
+    await store.compact();
+    assert.deepEqual(await valuesOf(await openPlain()), values);
+  });
+
+  test('steady appends start merges before the next round, and leave next to no rows', async () => {
+    const store = await openStore({ compaction: { interval: HOUR } });
+    const stream = await store.stream('s');
+    let appended = 0;
+    while (store.stats().compaction!.writtenBytes === 0) await stream.append(String(appended++));
+    await store.close();
+    assert.equal(await count('inline_objects'), 0);
+    assert.equal(await count(`objects WHERE key LIKE '%.inline' AND state <> 'reserved'`), 1);
+    assert.deepEqual(await valuesOf(await openPlain()), numbers(appended));
+  });
+
+  test('a round moves a lone one', async () => {
+    await appendEach(await openStore({ compaction: { interval: 20 } }), ['a']);
+    await until('the move', async () => (await count('inline_objects')) === 0);
+    assert.deepEqual(await valuesOf(await openPlain()), ['a']);
+  });
+
+  for (const reverse of [false, true]) {
+    test(`a reader goes on when they are moved under it, with reverse ${reverse}`, async () => {
+      const store = await openStore();
+      await appendEach(store, numbers(300));
+      const values = [];
+      for await (const { value } of (await (await openPlain()).stream('s')).read({ reverse })) {
+        if (values.push(String(value)) === 1) await store.compact();
+      }
+      assert.deepEqual(reverse ? values.reverse() : values, numbers(300));
+    });
+  }
+
+  test('a commit whose answer was lost is answered after its object was moved', async () => {
+    const stream = await (await openStore({}, { port: proxy.port })).stream('s');
+    await stream.append('0');
+    let isCut = false;
+    proxy.plan(({ text }) => {
+      if (isCut) return 'cutBefore';
+      isCut = text.includes('"byte_length":');
+      return isCut ? 'cutAfter' : 'pass';
+    });
+    const appended = stream.append('1', { expectedOffset: 1 });
+    await until('the commit', async () => (await count('inline_objects')) === 2);
+    const other = await openStore();
+    await appendEach(other, ['2', '3']);
+    await other.compact();
+    proxy.plan(() => 'pass');
+    assert.equal(await appended, 1);
+    assert.deepEqual(await valuesOf(other), numbers(4));
+  });
+
+  test('keys whose reservation has ended are replaced', async () => {
+    const store = await openStore();
+    await appendEach(store, ['0']);
+    await server.query(`UPDATE ${schema}.objects SET state_at = 1 WHERE state = 'reserved'`);
+    await store.compact();
+    await appendEach(store, ['1']);
+    assert.deepEqual(await valuesOf(await openPlain()), numbers(2));
+  });
+
+  test('a commit goes on when its prepared statements have vanished', async () => {
+    const store = await openStore({}, { maxConnections: 1 });
+    await appendEach(store, ['0']);
+    await server.script(`
+      CREATE FUNCTION ${schema}.forget() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN DEALLOCATE ALL; RETURN NULL; END $$;
+      CREATE TRIGGER forget AFTER INSERT ON ${schema}.streams EXECUTE FUNCTION ${schema}.forget()`);
+    await store.stream('other');
+    await appendEach(store, ['1']);
+    assert.deepEqual([await valuesOf(store), store.stats().flush?.retries], [numbers(2), 0]);
+  });
+
+  test('trimmed, deleted and replaced records leave the table and the object store', async () => {
+    const store = await openStore();
+    const config = { compression: 'none', deletionDeadline: 1 } as const;
+    const [trimmed, deleted] = [await store.stream('s', config), await store.stream('d', config)];
+    const keyed = await store.stream('k', { ...config, cleanup: 'compact' });
+    await trimmed.append('secret');
+    await Promise.all([trimmed.appendMany(['secret', 'kept']), deleted.append('secret')]);
+    for (const value of ['secret', 'kept']) await keyed.append(value, { key: 'key' });
+    await trimmed.trim(2);
+    assert.equal(await count('inline_objects'), 3);
+    await store.deleteStream('d');
+    assert.ok((await store.verify()).overdueBytes! > 0);
+    await store.compact();
+    assert.equal(await count('inline_objects'), 0);
+    assert.equal(Buffer.concat(segments()).includes('secret'), false);
+    assert.deepEqual([await valuesOf(store), await valuesOf(store, 'k')], [['kept'], ['kept']]);
+  });
+
+  test('verify finds damaged, missing and stray bytes, and merges move the other objects', async () => {
+    const store = await openStore();
+    await appendEach(store, numbers(4));
+    assert.deepEqual((await store.verify()).problems, []);
+    await server.script(`UPDATE ${schema}.inline_objects SET number = 9999 WHERE number = 2;
+      UPDATE ${schema}.inline_objects SET content = overlay(content PLACING 'damage' FROM padding_at - 16) WHERE number = 3`);
+    const { problems } = await store.verify();
+    assert.deepEqual(
+      [...new Set(problems.map(({ where, held }) => held?.[0]?.firstOffset ?? where))],
+      ['manifest', 1, 2],
+    );
+    const other = await openStore({ compaction: { interval: 10 } });
+    await assert.rejects((await other.stream('s')).get(1), { code: 'ERR_MILLRACE_OBJECT_NOT_FOUND' });
+    await assert.rejects((await other.stream('s')).get(2), { code: 'ERR_MILLRACE_SEGMENT_CORRUPT' });
+    await until('the move', async () => (await count('inline_objects')) === 2);
+  });
+
+  test('while the table is full, appends go to the object store', async () => {
+    await appendEach(await openStore(), ['0']);
+    await server.query(`UPDATE ${schema}.objects SET bytes = 256 * 2 ^ 20 WHERE state = 'committed'`);
+    const warned = once(process, 'warning') as Promise<[{ code: string }]>;
+    const stream = await (await openStore({ diskless: { inline: true, interval: 1 } })).stream('s');
+    assert.equal((await warned)[0].code, 'MILLRACE_INLINE_FULL');
+    await stream.append('1');
+    assert.deepEqual([await count('inline_objects'), segments().length], [1, 1]);
+    await stream.trim(1);
+    await until('an inline commit', async () => (await stream.append('x'), (await count('inline_objects')) > 0));
+  });
+
+  test('a dump of the database holds them, and its copy can take over', async () => {
+    const store = await openStore();
+    await appendEach(store, numbers(3));
+    const dump = await server.dump(schema);
+    await store.compact();
+    await store.close();
+    await server.script(`DROP SCHEMA ${schema} CASCADE; ${dump}`);
+    assert.deepEqual(await valuesOf(await openStore({ takeOver: true })), numbers(3));
+  });
+
+  test('the golden schema of version 4 opens whole and takes appends', async () => {
+    schema = 'golden';
+    await server.script(readFileSync(GOLDEN, 'utf8'));
+    const store = await openStore();
+    assert.deepEqual([await valuesOf(store), (await store.verify()).problems], [numbers(3), []]);
+    assert.equal(await (await store.stream('s')).publisher('p').lastPublishingId(), 7);
+    await appendEach(store, ['3']);
+    await store.compact();
+    assert.deepEqual(await valuesOf(await openPlain()), numbers(4));
+  });
+
+  test('the upgrade obeys migrate, and keeps the rights of other roles', async () => {
+    await openPlain();
+    await server.script(`CREATE ROLE ${schema} LOGIN PASSWORD 'word'; GRANT USAGE ON SCHEMA ${schema} TO ${schema};
+      GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA ${schema} TO ${schema}`);
+    const role = { user: schema, password: 'word', migrate: false };
+    await assert.rejects(openStore({}, role), { code: 'ERR_MILLRACE_REFUSED', message: /diskless.inline needs 4/ });
+    await Promise.all([openStore(), openStore()]);
+    await appendEach(await openStore({}, role), ['0']);
+    assert.equal(await count('inline_objects'), 1);
+  });
+
+  test('the option is refused without PostgreSQL, and must be a boolean', async () => {
+    const invalid = { code: 'ERR_MILLRACE_INVALID_ARGUMENT' };
+    await assert.rejects(open({ dir: directory.path, wal: false, diskless: { inline: true } }), invalid);
+    await assert.rejects(openStore({ diskless: { inline: 'yes' as never } }), invalid);
+    const coordinator = (await sharedStores()).options.coordinator!;
+    await assert.rejects(openStore({ coordinator }), { code: 'ERR_MILLRACE_UNSUPPORTED' });
+  });
+});
