@@ -181,3 +181,16 @@ test("sweeps go on after the coordinator's time was set back", async (t) => {
   await janitor.round();
   assert.equal(sweep.mock.callCount(), 2);
 });
+
+test('a round of the timer deletes all that is due, in steps', async () => {
+  const { coordinator, clock, memory } = await World.open();
+  for (let step = 0; step < 3; step += 1) await coordinator.reserveObjects(500);
+  clock.advance(2 * HOUR);
+  await coordinator.expire();
+  clock.advance(HOUR);
+  const trimming = { enforce: () => Promise.resolve() } as unknown as Trimming;
+  const janitor = new Janitor(coordinator, memory, trimming, new SteadyTime(clock));
+  janitor.start({ every: (_: number, tick: () => void) => (tick(), () => undefined) } as never);
+  while (janitor.counters.lastSuccessAt === undefined) await nextTurn();
+  assert.equal(janitor.counters.deleted, 1_500);
+});
