@@ -29,7 +29,7 @@ test('the window is bounded in bytes, and large runs are left to the reader', ()
 test('readers share fetches, and beyond the bound of the store read for themselves', () => {
   const { asked, reader } = start();
   assert.deepEqual(
-    [...'aabcdea'].map((name) => reader(name)(0)),
+    ['a', 'a', 'b', 'c', 'd', 'e', 'a'].map((name) => reader(name)(0)),
     [true, true, true, true, true, false, true],
   );
   assert.equal(asked.length, FETCHES_MAX);
