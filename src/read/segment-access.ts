@@ -26,8 +26,6 @@ import { lru } from '../base/lru.ts';
 
 /** A run up to this size is read whole rather than through its segment's footer. */
 const WHOLE_RUN_BYTES = 512 * 1024;
-/** A point read of a remote run up to this size needs neither the footer nor the cache of decoded chunks. */
-const TINY_RUN_BYTES = 4 * 1024;
 /** Footers kept open. */
 const READERS_MAX = 64;
 /** Objects whose cached chunks can be found; the chunks of others age out. */
@@ -155,7 +153,6 @@ export class SegmentAccess {
 
   /** The record at `offset`; `undefined` when the run holds none there. */
   async find(run: FoundRun, offset: number): Promise<StreamRecord | undefined> {
-    if (this.#fetches !== undefined && isTiny(run)) return this.#findInTiny(run, offset);
     const opened = this.#reader(run.objectKey);
     const reader = opened instanceof SegmentReader ? opened : await opened;
     const entry = reader.footer.findRunAt(run.byteOffset);
@@ -184,11 +181,6 @@ export class SegmentAccess {
       this.#cache.failed(name);
       throw error;
     }
-  }
-
-  async #findInTiny(run: FoundRun, offset: number): Promise<StreamRecord | undefined> {
-    const chunk = (await this.chunks(run, wholeSpan(run)))[0] as StoredChunk;
-    return findRecord(chunkBody(chunk), originOf(chunk), offset);
   }
 
   #firstNameOf({ objectKey, footer }: SegmentReader): number {
@@ -312,10 +304,6 @@ export class SegmentAccess {
 
 export function wholeSpan({ byteOffset, byteLength, firstOffset, nextOffset }: FoundRun): ChunkSpan {
   return { position: byteOffset, length: byteLength, firstOffset, nextOffset };
-}
-
-function isTiny({ chunks, records, byteLength, userBytes }: FoundRun): boolean {
-  return chunks === 1 && records > 0 && Math.max(byteLength, userBytes) <= TINY_RUN_BYTES;
 }
 
 /** Reads are copies, because other readers share `fetched`. */

@@ -62,8 +62,6 @@ test('a cold process fetches each run that it wants once, side by side, and asks
       assert.deepEqual(requests(), { reads: values.length, most, sizes: 0 });
     }
   }
-  assert.equal(String((await (await (await open()).stream('s')).get(7))?.value), all[7]);
-  assert.deepEqual(requests(), { reads: 1, most: 1, sizes: 0 });
 });
 
 test('tracking state is loaded side by side, without sizes', async (t) => {
