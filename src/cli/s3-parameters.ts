@@ -2,7 +2,7 @@
 import type { S3Options } from '../object/s3/options.ts';
 import { usageError } from './failure.ts';
 
-type Parameter = Exclude<keyof S3Options, 'bucket' | 'prefix' | 'credentials'>;
+type Parameter = Exclude<keyof S3Options, 'bucket' | 'prefix' | 'credentials' | 'proxy'>;
 
 const FORMS: Readonly<Record<Parameter, 'text' | 'boolean' | 'integer'>> = {
   endpoint: 'text',

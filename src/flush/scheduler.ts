@@ -10,6 +10,7 @@ import { inSlices } from '../base/slices.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import type { CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
 import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
+import { lostUploadAsOutage } from '../object/object-errors.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
@@ -234,7 +235,7 @@ export class FlushScheduler {
         return { segment: await this.#options.runner.flush(job, this.#hurried), startedAt };
       } catch (error) {
         await this.#giveUp(objectKey);
-        throw error;
+        throw lostUploadAsOutage(error);
       } finally {
         this.counters.running -= 1;
       }

@@ -61,6 +61,17 @@ export function writeFailed(path: string, cause: unknown): Error {
   return new MillraceError('ERR_MILLRACE_WRITE_FAILED', message, { details: { path }, cause });
 }
 
+/** The `reason` of a write that a server has confirmed and then lacks, although it has stored others. */
+export const UPLOAD_LOST = 'UploadLost';
+
+/** An upload that the server has lost is the end of its writer, but only an outage for whoever still has the bytes. */
+export function lostUploadAsOutage(error: unknown): unknown {
+  if (!isMillraceError(error, 'ERR_MILLRACE_WRITE_FAILED')) return error;
+  const { message, details } = error;
+  if (details['reason'] !== 'NoSuchUpload' && details['reason'] !== UPLOAD_LOST) return error;
+  return new MillraceError('ERR_MILLRACE_UNAVAILABLE', message, { details, cause: error });
+}
+
 export function diskFull(path: string, cause?: unknown): MillraceError {
   return new MillraceError('ERR_MILLRACE_DISK_FULL', `the disk is full: ${path} was not written: ${ROOM_REMEDY}`, {
     details: { path },

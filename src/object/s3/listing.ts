@@ -11,7 +11,9 @@ export async function* listObjects(
   prefix: string,
   signal?: AbortSignal,
 ): AsyncGenerator<ObjectEntry> {
-  for await (const entry of joinPages((start) => listPage(requests, prefix, start, signal), requests.place)) {
+  // A directory bucket lists only whole folders.
+  const asked = requests.memory.knows('isDirectoryBucket') ? prefix.slice(0, prefix.lastIndexOf('/') + 1) : prefix;
+  for await (const entry of joinPages((start) => listPage(requests, asked, start, signal), requests.place)) {
     const key = requests.localKey(entry.key);
     if (key !== undefined && key.startsWith(prefix) && isObjectKey(key)) yield { ...entry, key };
   }
@@ -37,6 +39,7 @@ async function listPage(
       return client.send(command, { abortSignal });
     },
   });
+  requests.memory.learn('hasListed');
   const entries = (page.Contents ?? []).flatMap(({ Key, Size, LastModified }) =>
     Key === undefined ? [] : [{ key: Key, bytes: Size ?? 0, modifiedAt: LastModified?.getTime() ?? 0 }],
   );

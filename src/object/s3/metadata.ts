@@ -1,8 +1,9 @@
 /** What millrace stores beside each object in S3, and how it asks for it. */
 import { HeadObjectCommand } from '@aws-sdk/client-s3';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import { checkBucket, isForbidden, isListed } from './absence.ts';
+import { isAbsent, isForbidden, isListed, misrouted } from './absence.ts';
 import type { S3Requests } from './requests.ts';
+import { isFromS3 } from './s3-errors.ts';
 
 /** A random word of the writer: tells our own object from another one under the same key. */
 export const WRITER_FIELD = 'millrace-writer';
@@ -25,22 +26,30 @@ export async function headObject(requests: S3Requests, key: string): Promise<Obj
   }
 }
 
-async function askHead(requests: S3Requests, key: string): Promise<ObjectHead | undefined> {
+async function askHead(requests: S3Requests, key: string, repeats: number = 0): Promise<ObjectHead | undefined> {
   const command = { Bucket: requests.bucket, Key: requests.remoteKey(key) };
+  let answer: unknown;
   try {
     return await requests.send({
       operation: 'HeadObject',
       key,
       send: async (client, abortSignal) => {
-        const { ContentLength, Metadata } = await client.send(new HeadObjectCommand(command), { abortSignal });
+        const { ContentLength, Metadata } = await client
+          .send(new HeadObjectCommand(command), { abortSignal })
+          .catch((error: unknown) => {
+            answer = error;
+            throw error;
+          });
         if (ContentLength === undefined) throw lengthMissing(key, requests.place);
         return { bytes: ContentLength, writer: Metadata?.[WRITER_FIELD] };
       },
     });
   } catch (error) {
     if (!isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND')) throw error;
-    await checkBucket(requests, key);
-    return undefined;
+    if (await isAbsent(requests, key, isFromS3(answer))) return undefined;
+    if (repeats === requests.policy.attempts) throw misrouted(requests, 'HeadObject', key);
+    // It has been written since, or the 404 was a gateway's.
+    return askHead(requests, key, repeats + 1);
   }
 }
 

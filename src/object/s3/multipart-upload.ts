@@ -11,7 +11,7 @@ import {
 import { assert } from '../../base/assert.ts';
 import type { PageArena } from '../../base/page-arena.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import { md5Base64 } from './client.ts';
+import { md5Base64 } from './digests.ts';
 import { PARTS_MAX } from './options.ts';
 import type { S3Requests } from './requests.ts';
 

@@ -6,6 +6,7 @@ import { checkOptionNames } from '../../errors/option-names.ts';
 import { GIB, MIB, OBJECT_BYTES_MAX } from '../../limits/limits.ts';
 import { KEY_CHARACTERS_MAX } from '../object-key.ts';
 import type { WriterMemory } from '../object-store.ts';
+import { isProxyUrl } from './proxy-rules.ts';
 
 /** Long-lived keys of an account, or temporary ones with a token. */
 export interface S3Credentials {
@@ -29,6 +30,11 @@ export interface S3Options {
   readonly region?: string;
   /** Default: the SDK's own search (environment, shared files, instance role). */
   readonly credentials?: S3Credentials;
+  /**
+   * The http or https URL of a forward proxy, which may hold a user and password; `false` for none. Default: what
+   * `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY` say if `NODE_USE_ENV_PROXY` is 1, otherwise none.
+   */
+  readonly proxy?: string | false;
   /** Bucket in the path rather than in the host name. Default: true when `endpoint` is given. */
   readonly forcePathStyle?: boolean;
   /** Bytes of a part of a multipart upload; an object of up to two parts is one request. Default 16 MiB. */
@@ -147,6 +153,11 @@ const RULES: readonly Rule[] = [
     name: 'credentials',
     wanted: 'accessKeyId and secretAccessKey, and sessionToken for temporary ones',
     holds: ({ credentials }) => credentials === undefined || areCredentials(credentials),
+  },
+  {
+    name: 'proxy',
+    wanted: 'an http or https URL, or false',
+    holds: ({ proxy = false }) => proxy === false || isProxyUrl(proxy),
   },
   { name: 'forcePathStyle', wanted: 'a boolean', holds: (options) => isOptionalBoolean(options.forcePathStyle) },
   { name: 'conditionalWrites', wanted: 'a boolean', holds: (options) => isOptionalBoolean(options.conditionalWrites) },

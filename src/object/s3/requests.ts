@@ -4,7 +4,6 @@
  */
 import { aborted, throwIfAborted, unlessAborted } from '../../errors/aborted.ts';
 import type { S3Client } from '@aws-sdk/client-s3';
-import type { ErrorCode } from '../../errors/codes.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { RequestCounts } from '../request-tally.ts';
 import { retry, type RetryEnvironment, type RetryPolicy } from '../retry.ts';
@@ -23,7 +22,7 @@ const CLOCK_JUMP_MIN = 240_000;
 const RENEWAL_PAUSE = 60_000;
 
 /** Failures that a server reports only to those whom it has let in. */
-const ACCEPTED_CODES: ReadonlySet<ErrorCode> = new Set(['ERR_MILLRACE_OBJECT_NOT_FOUND', 'ERR_MILLRACE_OBJECT_EXISTS']);
+const ACCEPTED_REASONS: ReadonlySet<unknown> = new Set(['NoSuchKey', 'PreconditionFailed']);
 
 /** One request. The command is built inside, anew for each attempt. */
 export interface S3Request<T> {
@@ -59,6 +58,7 @@ export class S3Requests {
   readonly place: string;
   readonly policy: RetryPolicy;
   readonly environment: RetryEnvironment;
+  readonly memory: StoreMemory;
   readonly #options: S3RequestsOptions;
   #isClosed = false;
   /** When renewed credentials last got a refusal that names no cause, by the monotonic clock. */
@@ -66,6 +66,7 @@ export class S3Requests {
 
   constructor(options: S3RequestsOptions) {
     this.#options = options;
+    this.memory = options.memory;
     this.bucket = options.bucket;
     this.place = options.place;
     this.policy = options.policy;
@@ -132,7 +133,7 @@ export class S3Requests {
       return result;
     } catch (error) {
       const coded = this.failed(operation, key, signal?.aborted === true ? aborted(signal) : error, watch);
-      if (ACCEPTED_CODES.has(coded.code)) this.#options.memory.accepted();
+      if (ACCEPTED_REASONS.has(coded.details['reason'])) this.#options.memory.accepted();
       throw coded;
     } finally {
       signal?.removeEventListener('abort', stop);
@@ -186,8 +187,12 @@ export class S3Requests {
 
   #facts({ operation, key }: { operation: string; key?: string | undefined }, signer?: Signer): FailedRequest {
     const { place, secrets, memory, conditionalWrites } = this.#options;
-    const { wasAccepted } = memory;
-    return { operation, key, place, secrets: signer?.secrets ?? secrets, wasAccepted, conditionalWrites };
+    const past = {
+      wasAccepted: memory.wasAccepted,
+      hasListed: memory.knows('hasListed'),
+      hasWritten: memory.knows('hasWritten'),
+    };
+    return { operation, key, place, secrets: signer?.secrets ?? secrets, ...past, conditionalWrites };
   }
 
   #timedOut(operation: string, watch: Watch, what: string = 'no progress'): MillraceError {

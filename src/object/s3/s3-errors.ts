@@ -6,6 +6,7 @@ import { type TlsFailure, tlsFailureOf } from '../../base/tls-failure.ts';
 import { ADVICE } from '../../errors/advice.ts';
 import { isMillraceError, MillraceError, type ErrorDetails } from '../../errors/millrace-error.ts';
 import type { ErrorCode } from '../../errors/codes.ts';
+import { isOutage, type Past } from './outage-rules.ts';
 
 /** The parts of an SDK or network error that are read; any may be absent. */
 interface RemoteError {
@@ -13,9 +14,10 @@ interface RemoteError {
   readonly code?: unknown;
   readonly message?: unknown;
   readonly $metadata?: { readonly httpStatusCode?: unknown; readonly requestId?: unknown };
+  readonly $response?: { readonly headers?: Readonly<Record<string, unknown>> };
 }
 
-export interface FailedRequest {
+export interface FailedRequest extends Past {
   /** The request in S3's words, such as `PutObject`. */
   readonly operation: string;
   readonly key: string | undefined;
@@ -25,8 +27,6 @@ export interface FailedRequest {
   readonly secrets: readonly string[];
   /** The answer has shown that the clock was off: the next signature will have the server's time. Default false. */
   readonly isClockCorrected?: boolean;
-  /** The store's credentials have worked before. Default false. */
-  readonly wasAccepted?: boolean;
   /** The credentials have expired, and their provider will have others. Default false. */
   readonly isRenewable?: boolean;
   /** As the option. Default true. */
@@ -58,6 +58,7 @@ const VAGUE_NAMES: ReadonlySet<string> = new Set(['InvalidToken', 'InvalidTokenI
 /** The requests that `conditionalWrites` changes. */
 const CONDITIONAL: ReadonlySet<string> = new Set(['PutObject', 'CompleteMultipartUpload']);
 
+const PROXY_REMEDY = "; check the proxy's user, password and access rules";
 const TLS_REMEDIES: Readonly<Record<TlsFailure, string>> = {
   untrusted: "the server's certificate is not trusted: set NODE_EXTRA_CA_CERTS to the PEM file of its authority",
   dates: "the server's certificate has expired or is not valid yet: renew it, or correct the system clock",
@@ -72,11 +73,15 @@ export function s3Error(error: unknown, request: FailedRequest): MillraceError {
   if (name === NO_CREDENTIALS) return providerError(error, request);
   const tls = tlsFailureOf(error);
   if (tls !== undefined) return coded('ERR_MILLRACE_REFUSED', error, request, `; ${TLS_REMEDIES[tls]}`);
-  const verdict = CODE_BY_NAME[name] ?? codeByStatus(statusOf(error));
+  const status = statusOf(error);
+  const answer = { operation: request.operation, name, isFromS3: isFromS3(error) };
+  const isPassing = status !== undefined && isOutage({ ...answer, status }, request);
+  const verdict = isPassing ? 'ERR_MILLRACE_UNAVAILABLE' : (CODE_BY_NAME[name] ?? codeByStatus(status));
   // The answer to HEAD does not say that the time was why.
   const isCured = request.isClockCorrected === true || request.isRenewable === true;
   const code = verdict === 'ERR_MILLRACE_REFUSED' && isCured ? 'ERR_MILLRACE_UNAVAILABLE' : verdict;
-  return coded(code, error, request, remedy(code, name, request));
+  const isOfProxy = status === 407 || name === 'ProxyRefused';
+  return coded(code, error, request, isOfProxy ? PROXY_REMEDY : remedy(code, name, request));
 }
 
 /** The provider gave no credentials. It cannot tell an outage from a mistake, but the store's past can. */
@@ -129,6 +134,11 @@ function coded(code: ErrorCode, error: unknown, request: FailedRequest, advice: 
 export function statusOf(error: unknown): number | undefined {
   const status = (error as RemoteError | undefined)?.$metadata?.httpStatusCode;
   return typeof status === 'number' ? status : undefined;
+}
+
+/** Whether the answer has S3's request id. The SDK's `requestId` may be a gateway's. */
+export function isFromS3(error: unknown): boolean {
+  return (error as RemoteError | undefined)?.$response?.headers?.['x-amz-request-id'] !== undefined;
 }
 
 /** S3's name of an error, or the system's code of one that S3 never answered. */

@@ -24,6 +24,7 @@ import { listObjects, listUnfinishedUploads } from './listing.ts';
 import { headObject } from './metadata.ts';
 import { abortUpload } from './multipart-upload.ts';
 import { checkS3Options, planParts, type S3Options, writerMemoryOf } from './options.ts';
+import { environmentProxies, type ProxyRules } from './proxy-rules.ts';
 import { readRange, streamRange } from './reader.ts';
 import type { S3Requests } from './requests.ts';
 import { allocateStoreMemory } from './store-memory.ts';
@@ -40,9 +41,9 @@ export class S3ObjectStore implements ObjectStore {
   /** Of parts, used again by the writers that follow: left to the collector, they would count until it runs. */
   #memory: PageArena | undefined;
 
-  constructor(options: S3Options, environment?: RetryEnvironment, shared?: SharedArrayBuffer) {
+  constructor(options: S3Options, environment?: RetryEnvironment, shared?: SharedArrayBuffer, proxies?: ProxyRules) {
     this.#options = checkS3Options(options);
-    this.#requests = openRequests(this.#options, environment, shared);
+    this.#requests = openRequests(this.#options, environment, shared, proxies);
   }
 
   /** Requests sent and errors met, by name. */
@@ -136,9 +137,15 @@ export class S3ObjectStore implements ObjectStore {
 }
 
 /** Builds the store that a descriptor of this module describes. */
-export async function openObjectStore(options: unknown, shared?: SharedArrayBuffer): Promise<S3ObjectStore> {
+export async function openObjectStore(described: unknown, shared?: SharedArrayBuffer): Promise<S3ObjectStore> {
+  const { proxies, ...options } = { ...(described as { readonly proxies?: ProxyRules }) };
   // A descriptor that went through JSON has lost its memory.
-  return new S3ObjectStore(checkS3Options(options), undefined, types.isSharedArrayBuffer(shared) ? shared : undefined);
+  return new S3ObjectStore(
+    checkS3Options(options),
+    undefined,
+    types.isSharedArrayBuffer(shared) ? shared : undefined,
+    proxies,
+  );
 }
 
 /**
@@ -148,11 +155,14 @@ export async function openObjectStore(options: unknown, shared?: SharedArrayBuff
 export function describeS3Store(options: S3Options): ObjectStoreComponent {
   const checked = structuredClone(checkS3Options(options));
   const { credentials, ...shown } = checked;
+  if (typeof shown.proxy === 'string') shown.proxy = new URL(shown.proxy).origin;
   const summary = { ...shown, ...(credentials === undefined ? {} : { credentials: '[redacted]' }) };
   const shared = allocateStoreMemory();
+  const proxies = checked.proxy === undefined ? environmentProxies(process.env, process.execArgv) : undefined;
+  const described = { ...checked, ...(proxies === undefined ? {} : { proxies }) };
   const component = {
-    descriptor: { module: S3_MODULE, options: { ...checked }, shared },
-    open: () => openObjectStore(checked, shared),
+    descriptor: { module: S3_MODULE, options: { ...described }, shared },
+    open: () => openObjectStore(described, shared),
   };
   Object.defineProperty(component, 'descriptor', { enumerable: false });
   Object.defineProperty(component, 'toJSON', { value: () => summary });

@@ -2,13 +2,17 @@
 
 const ACCEPTED = 0;
 const FIRST_LIMIT = 1;
-/** Bodies of 0 to 4 GiB, by their number of bits. */
-const SIZE_CLASSES = 33;
+/** Bodies of 0 to 4 GiB, by their number of bits beyond the small ones. */
+const SIZE_CLASSES = 19;
 /** Bodies below 16 KiB are as good as none. */
 const SMALL_BITS = 14;
+const FIRST_FACT = FIRST_LIMIT + SIZE_CLASSES;
+const FACTS = ['hasListed', 'hasWritten', 'isDirectoryBucket'] as const;
+
+type Fact = (typeof FACTS)[number];
 
 export function allocateStoreMemory(): SharedArrayBuffer {
-  return new SharedArrayBuffer((FIRST_LIMIT + SIZE_CLASSES) * Int32Array.BYTES_PER_ELEMENT);
+  return new SharedArrayBuffer((FIRST_FACT + FACTS.length) * Int32Array.BYTES_PER_ELEMENT);
 }
 
 export class StoreMemory {
@@ -25,6 +29,14 @@ export class StoreMemory {
 
   accepted(): void {
     Atomics.store(this.#cells, ACCEPTED, 1);
+  }
+
+  knows(fact: Fact): boolean {
+    return Atomics.load(this.#cells, FIRST_FACT + FACTS.indexOf(fact)) === 1;
+  }
+
+  learn(fact: Fact): void {
+    Atomics.store(this.#cells, FIRST_FACT + FACTS.indexOf(fact), 1);
   }
 
   /** Milliseconds of silence allowed to requests that send about this much; `undefined` before the first. */

@@ -2,11 +2,12 @@
  * Carries the SDK's requests and reports their progress to their watch. The SDK's own handler writes a body in one
  * call, so nobody can tell a slow upload from a stalled one, and its timeouts are fixed when it is made.
  */
-import http, { type ClientRequest, type IncomingMessage } from 'node:http';
-import https from 'node:https';
+import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { onAbort } from '../../base/abort-listeners.ts';
 import { KIB } from '../../limits/limits.ts';
+import type { ProxyRules } from './proxy-rules.ts';
+import { Routes } from './routes.ts';
 import { Watch } from './watch.ts';
 
 /** Each input of a compaction job is a connection for as long as it is read. */
@@ -32,29 +33,27 @@ interface Handled {
 
 /** The SDK's `RequestHandler`. Providers that call STS send through it too, without a watch. */
 export class Transport {
-  readonly #plain = new http.Agent({ keepAlive: true, maxSockets: SOCKETS_MAX });
-  readonly #secure = new https.Agent({ keepAlive: true, maxSockets: SOCKETS_MAX });
+  readonly #routes: Routes;
   readonly #timeout: number;
   #isDestroyed = false;
 
   /** `timeout` is the silence, in milliseconds, that ends a request without a watch. */
-  constructor(timeout: number) {
+  constructor(timeout: number, proxies: ProxyRules) {
+    this.#routes = new Routes(proxies, { keepAlive: true, maxSockets: SOCKETS_MAX }, timeout);
     this.#timeout = timeout;
   }
 
   handle(request: SignedRequest, options: { readonly abortSignal?: object | undefined } = {}): Promise<Handled> {
-    const { protocol, hostname, port, method, headers } = request;
+    const { method, headers } = request;
     const body = typeof request.body === 'string' ? Buffer.from(request.body) : (request.body ?? Buffer.alloc(0));
     const watch = Watch.of(options.abortSignal);
     if (watch !== undefined) watch.isSigned = true;
-    const [{ request: send }, agent] = protocol === 'https:' ? [https, this.#secure] : [http, this.#plain];
     return new Promise((resolve, reject) => {
       // A provider retries by itself, and its new connection would keep the process alive.
       if (this.#isDestroyed) throw new Error('the object store was closed');
       watch?.signal.throwIfAborted();
-      const host = hostname.replace(/^\[(.*)\]$/, '$1');
       const timeout = watch === undefined ? this.#timeout : undefined;
-      const outgoing = send({ host, port, method, path: targetOf(request), headers, agent, timeout });
+      const outgoing = this.#routes.request(request, { method, path: targetOf(request), headers, timeout });
       // Node reports the end of a request that waits for a connection only once it has got one.
       const stop = (): void => {
         outgoing.destroy();
@@ -81,8 +80,7 @@ export class Transport {
 
   destroy(): void {
     this.#isDestroyed = true;
-    this.#plain.destroy();
-    this.#secure.destroy();
+    this.#routes.destroy();
   }
 }
 

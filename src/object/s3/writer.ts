@@ -10,14 +10,15 @@ import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { assert } from '../../base/assert.ts';
 import type { PageArena } from '../../base/page-arena.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import { objectExists } from '../object-errors.ts';
+import { objectExists, UPLOAD_LOST } from '../object-errors.ts';
 import type { ObjectWriter } from '../object-store.ts';
+import { isForbidden } from './absence.ts';
 import { deleteObjects, DeletePace } from './deletion.ts';
 import { DIGEST_FIELD, headObject, WRITER_FIELD } from './metadata.ts';
 import { MultipartUpload } from './multipart-upload.ts';
 import type { PartPlan } from './options.ts';
 import type { S3Requests } from './requests.ts';
-import { errorName } from './s3-errors.ts';
+import { errorName, statusOf } from './s3-errors.ts';
 
 export interface S3WriterOptions {
   readonly memory: PageArena;
@@ -29,10 +30,11 @@ export interface S3WriterOptions {
   readonly nonce: string;
 }
 
+const HTTP_PRECONDITION_FAILED = 412;
 const NO_BYTES = new Uint8Array(0);
 
 /** Refusals that an earlier attempt of the same writer may have caused. */
-const MAYBE_OURS: ReadonlySet<string> = new Set(['PreconditionFailed', 'NoSuchUpload']);
+const MAYBE_OURS: ReadonlySet<string> = new Set(['PreconditionFailed', 'NoSuchUpload', 'InvalidPart']);
 
 export class S3Writer implements ObjectWriter {
   readonly copies = true;
@@ -69,6 +71,7 @@ export class S3Writer implements ObjectWriter {
     assert(this.#state === 'open', 'a writer commits once, and not after a failure');
     await this.#guard(() => (this.#upload === undefined ? this.#commitWhole() : this.#commitParts(this.#upload)));
     this.#state = 'committed';
+    this.#options.requests.memory.learn('hasWritten');
     this.#giveBack();
     return this.#bytes;
   }
@@ -166,12 +169,16 @@ export class S3Writer implements ObjectWriter {
     await this.#checkLength();
   }
 
-  /** Sends; when a repeated attempt is refused, finds out whether an earlier one had succeeded. */
+  /** Sends; when refused, finds out whether an earlier attempt had succeeded. A gateway may repeat even the first. */
   async #orOurs(attempt: number, send: () => Promise<string | undefined>): Promise<string | undefined> {
     try {
       return await send();
     } catch (error) {
-      if (attempt > 0 && MAYBE_OURS.has(errorName(error)) && (await this.#isOurs())) return undefined;
+      if (!MAYBE_OURS.has(errorName(error)) && statusOf(error) !== HTTP_PRECONDITION_FAILED) throw error;
+      const isOurs = await this.#isOurs().catch((failure: unknown) => {
+        throw attempt > 0 ? failure : error;
+      });
+      if (isOurs) return undefined;
       throw error;
     }
   }
@@ -183,7 +190,11 @@ export class S3Writer implements ObjectWriter {
 
   async #refuseExisting(): Promise<void> {
     const { requests, key } = this.#options;
-    if ((await headObject(requests, key)) !== undefined) throw objectExists(key, requests.place);
+    const head = await headObject(requests, key).catch((error: unknown) => {
+      // HEAD has found nothing, and a writer that may not read can get no better proof.
+      if (!isForbidden(error, 'GetObject')) throw error;
+    });
+    if (head !== undefined) throw objectExists(key, requests.place);
   }
 
   /** An object that is not as long as what was written would be noticed by its first reader, too late. */
@@ -191,10 +202,11 @@ export class S3Writer implements ObjectWriter {
     const { requests, key } = this.#options;
     const stored = (await headObject(requests, key))?.bytes;
     if (stored === this.#bytes) return;
+    const lost = requests.memory.knows('hasWritten') ? { reason: UPLOAD_LOST } : {};
     throw new MillraceError(
       'ERR_MILLRACE_WRITE_FAILED',
       `${requests.place} stored ${stored ?? 'none'} of the ${this.#bytes} bytes of object ${key}`,
-      { details: { key, bytes: this.#bytes, stored: stored ?? null } },
+      { details: { key, bytes: this.#bytes, stored: stored ?? null, ...lost } },
     );
   }
 

@@ -1,0 +1,117 @@
+/** The connections of one thread to a bucket: direct, through a forward proxy, or in a tunnel through it for TLS. */
+import http, { type ClientRequest, type OutgoingHttpHeaders } from 'node:http';
+import https, { type RequestOptions } from 'node:https';
+import { isIP, isIPv6 } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { connect, type ConnectionOptions } from 'node:tls';
+import { isExempt, proxyHeaders, type ProxyRules } from './proxy-rules.ts';
+
+/** Any other answer of a proxy says that it cannot reach the server now. */
+const PROXY_REFUSALS: ReadonlySet<unknown> = new Set([403, 405, 407]);
+
+interface Server {
+  readonly protocol: string;
+  readonly hostname: string;
+  readonly port?: number | string | undefined;
+}
+
+interface Message {
+  readonly method: string;
+  readonly path: string;
+  readonly headers: OutgoingHttpHeaders;
+  readonly timeout: number | undefined;
+}
+
+export class Routes {
+  readonly #plain: http.Agent;
+  readonly #secure: https.Agent;
+  readonly #rules: ProxyRules;
+  readonly #forwarder: URL | undefined;
+  readonly #tunnels: TunnelAgent | undefined;
+
+  /** `timeout` is how long a proxy may take to open a tunnel, in milliseconds. */
+  constructor(rules: ProxyRules, pooling: http.AgentOptions, timeout: number) {
+    this.#plain = new http.Agent(pooling);
+    this.#secure = new https.Agent(pooling);
+    this.#rules = rules;
+    this.#forwarder = rules.http === undefined ? undefined : new URL(rules.http);
+    this.#tunnels = rules.https === undefined ? undefined : new TunnelAgent(new URL(rules.https), pooling, timeout);
+  }
+
+  request(server: Server, message: Message): ClientRequest {
+    const { host, port } = addressOf(server);
+    if (server.protocol === 'https:') {
+      const isDirect = this.#tunnels === undefined || isExempt(this.#rules, host, port);
+      return https.request({ ...message, host, port, agent: isDirect ? this.#secure : this.#tunnels });
+    }
+    const proxy = this.#forwarder;
+    if (proxy === undefined || isExempt(this.#rules, host, port)) {
+      return http.request({ ...message, host, port, agent: this.#plain });
+    }
+    // A proxy rebuilds the header `Host` from this URL, and the signature covers that header.
+    const path = `http://${String(message.headers.host)}${message.path}`;
+    return askProxy(proxy, { ...message, path }, proxy.protocol === 'https:' ? this.#secure : this.#plain);
+  }
+
+  destroy(): void {
+    for (const agent of [this.#plain, this.#secure, this.#tunnels]) agent?.destroy();
+  }
+}
+
+/** Unlike the package `https-proxy-agent`, it gives up on a proxy that never answers. */
+class TunnelAgent extends https.Agent {
+  readonly #proxy: URL;
+  readonly #timeout: number;
+  /** Holds the connections that are not tunnels yet. */
+  readonly #opening: http.Agent;
+
+  constructor(proxy: URL, pooling: http.AgentOptions, timeout: number) {
+    super(pooling);
+    this.#proxy = proxy;
+    this.#timeout = timeout;
+    this.#opening = new (proxy.protocol === 'https:' ? https : http).Agent({ keepAlive: true });
+  }
+
+  override createConnection(options: RequestOptions, done: (error: Error | null, socket: Duplex) => void): undefined {
+    const fail = done as (error: Error) => void;
+    const host = String(options.host);
+    const path = `${isIPv6(host) ? `[${host}]` : host}:${String(options.port)}`;
+    const message = { method: 'CONNECT', path, headers: { host: path }, timeout: this.#timeout };
+    const request = askProxy(this.#proxy, message, this.#opening);
+    request.on('error', fail);
+    request.once('timeout', () => request.destroy(tunnelError('ProxyTimeout')));
+    request.once('connect', ({ statusCode = 0 }, socket) => {
+      if (statusCode >= 200 && statusCode < 300) {
+        done(null, connect({ ...(options as ConnectionOptions), socket: socket.setTimeout(0) }));
+        return;
+      }
+      socket.destroy();
+      const isRefusal = PROXY_REFUSALS.has(statusCode);
+      fail(isRefusal ? tunnelError('ProxyRefused', statusCode) : tunnelError(`ProxyError${statusCode}`));
+    });
+    request.end();
+  }
+
+  override destroy(): void {
+    this.#opening.destroy();
+    super.destroy();
+  }
+}
+
+function askProxy(proxy: URL, message: Message, agent: http.Agent): ClientRequest {
+  const { host, port } = addressOf(proxy);
+  const options = { ...message, host, port, agent, headers: { ...message.headers, ...proxyHeaders(proxy) } };
+  if (proxy.protocol === 'http:') return http.request(options);
+  // Node would check the proxy's certificate against the header `Host`, which names the bucket's server.
+  return https.request({ ...options, servername: isIP(host) === 0 ? host : '' });
+}
+
+function addressOf({ protocol, hostname, port = '' }: Server): { host: string; port: number } {
+  const usual = protocol === 'https:' ? 443 : 80;
+  return { host: hostname.replace(/^\[(.*)\]$/, '$1'), port: port === '' ? usual : Number(port) };
+}
+
+/** In the shape of the SDK's errors. */
+function tunnelError(name: string, httpStatusCode?: number): Error {
+  return Object.assign(new Error('the proxy did not open a tunnel'), { name, $metadata: { httpStatusCode } });
+}
