@@ -107,6 +107,8 @@ export class WorkerGroup {
       ...options,
       name: 'run',
       workerData: this.#isForeground ? FOREGROUND_THREAD : POOL_THREAD,
+      // Only remote object stores need preloads. A thread asleep in `Atomics.wait` would not see their sockets close.
+      atomics: needsPreloads ? 'disabled' : 'sync',
       minThreads: 0,
       maxThreads: threadsThatFit(this.#threads),
       idleTimeout: IDLE_TIMEOUT,
