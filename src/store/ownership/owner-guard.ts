@@ -23,12 +23,15 @@ import { locationOf } from './claim-rules.ts';
 import { hasIdentity, readIdentity, STORE_FILE } from '../directory/identity.ts';
 import type { StoreLock } from '../directory/lock.ts';
 import type { StorePaths } from '../directory/paths.ts';
+import { warnOfForeignSegments } from './foreign-segments.ts';
 import type { DeletionRights } from './guarded-objects.ts';
 import { OwnObjects } from './own-objects.ts';
 import { isFinal, mayBeRefusal, Ownership, type Standing } from './ownership.ts';
 
 /** Milliseconds that opening and closing wait for the object store to say who owns it. */
 const PATIENCE = 5_000;
+/** The same for a warning, which a program that closes at once would otherwise miss. */
+const WARNING_PATIENCE = 500;
 
 /** What the guard needs of a store's directory. */
 interface GuardedDirectory {
@@ -81,7 +84,7 @@ export function ownerGuard(
       (await isBlank(coordinator, directory !== undefined)) &&
       !(await hasSegmentsOf(objects, storeId).catch(unlessRefusal)),
   });
-  return new OwnerGuard(ownership, own, parts);
+  return new OwnerGuard(ownership, own, objects, parts);
 }
 
 function isSelfContained({ fileSystem }: StoreEnvironment, { paths, storeId }: GuardedDirectory): boolean {
@@ -106,6 +109,7 @@ function residentOf(
 export class OwnerGuard implements DeletionRights {
   readonly #ownership: Ownership;
   readonly #own: OwnObjects;
+  readonly #objects: ObjectStore;
   readonly #coordinator: Coordinator;
   readonly #timers: Timers;
   readonly #takesOver: boolean;
@@ -120,9 +124,15 @@ export class OwnerGuard implements DeletionRights {
   #announcer: Announcer | undefined;
   #isTold = false;
 
-  constructor(ownership: Ownership, own: OwnObjects, { environment, settings, coordinator, directory }: GuardParts) {
+  constructor(
+    ownership: Ownership,
+    own: OwnObjects,
+    objects: ObjectStore,
+    { environment, settings, coordinator, directory }: GuardParts,
+  ) {
     this.#ownership = ownership;
     this.#own = own;
+    this.#objects = objects;
     this.#coordinator = coordinator;
     this.#timers = environment.timers;
     this.#takesOver = settings.takeOver;
@@ -145,7 +155,18 @@ export class OwnerGuard implements DeletionRights {
   }
 
   /** What an outage leaves open is settled before the first job or deletion. */
-  async admit({ module, options }: ObjectStoreDescriptor): Promise<void> {
+  async admit(descriptor: ObjectStoreDescriptor): Promise<void> {
+    await Promise.all([this.#checkAtOpen(descriptor), this.#warnIfOccupied(descriptor)]);
+  }
+
+  /** A custom object store can rely on getting no call from a new store before its first flush. */
+  async #warnIfOccupied(descriptor: ObjectStoreDescriptor): Promise<void> {
+    if (this.#directory?.isNew !== true || ![S3_MODULE, DIRECTORY_MODULE].includes(descriptor.module)) return;
+    const search = warnOfForeignSegments(this.#objects, descriptor, this.#directory.storeId);
+    await finishesWithin(search, WARNING_PATIENCE, this.#timers);
+  }
+
+  async #checkAtOpen({ module, options }: ObjectStoreDescriptor): Promise<void> {
     // A new directory is nobody's copy. It only asks an endpoint whose certificate may be of a private authority.
     const hasCertificate = module === S3_MODULE && String(options['endpoint']).startsWith('https:');
     if (this.#takesOver || (this.#directory?.isNew === true && !hasCertificate)) return;
