@@ -118,7 +118,7 @@ async function mayHeadBucket(requests: S3Requests): Promise<boolean> {
   }
 }
 
-/** The answer to GET names what is missing. `undefined` for a 404 that names nothing, which may be a gateway's. */
+/** The answer to GET names what is missing. `undefined` for one that may be a gateway's: no name, or no range. */
 function isAbsentByGet(requests: S3Requests, key: string): Promise<boolean | undefined> {
   return requests.send({
     operation: 'GetObject',
@@ -130,8 +130,9 @@ function isAbsentByGet(requests: S3Requests, key: string): Promise<boolean | und
         Range: 'bytes=0-0',
       });
       try {
-        const { Body } = await client.send(command, { abortSignal });
+        const { Body, ContentRange } = await client.send(command, { abortSignal });
         (Body as { destroy(): void } | undefined)?.destroy();
+        if (ContentRange === undefined) return undefined;
       } catch (error) {
         if (errorName(error) === 'NoSuchKey') return true;
         if (requests.memory.wasAccepted && isPlain(statusOf(error), errorName(error))) return undefined;
