@@ -119,9 +119,11 @@ export class History {
   #guard(names: readonly string[] | undefined): Guard {
     const name = this.#serverName;
     if (names === undefined) return { column: () => `${name} AS server`, check: () => undefined };
-    const passes = withValues(`${name} = ANY ($1::text[]) OR pg_is_in_recovery()`, [names]);
+    // The name is spelled out once, as parsing it is most of the cost. A CASE needs a branch, and no name is empty.
+    const known = ['', ...names].map((each) => withValues('WHEN $1 THEN $1', [each])).join(' ');
+    const other = `CASE WHEN NOT pg_is_in_recovery() THEN current_setting('${UNCHECKED}') END`;
     return {
-      column: () => `CASE WHEN ${passes} THEN ${name} ELSE current_setting('${UNCHECKED}') END AS server`,
+      column: () => `CASE ${name} ${known} ELSE ${other} END AS server`,
       check: (role) => {
         if (!names.includes(role?.server ?? '')) throw Object.assign(new Error(UNCHECKED), { code: '42704' });
       },

@@ -112,10 +112,10 @@ export function cutRuns(database: Database, { from, to }: StreamRange = ALL_STRE
 export async function listJobs(database: Database): Promise<JobDescription[]> {
   const { jobs, job_inputs, objects } = database.tables;
   const text = `
-    SELECT job.*, ARRAY(
+    SELECT job.*, to_json(ARRAY(
       SELECT key FROM ${job_inputs} AS input JOIN ${objects} ON number = object_number
       WHERE input.job_id = job.job_id ORDER BY ordinal
-    ) AS keys FROM ${jobs} AS job ORDER BY job_id`;
+    )) AS keys FROM ${jobs} AS job ORDER BY job_id`;
   const rows = await database.read((session) => session.rows<JobRecord & { readonly keys: string[] }>(text));
   return rows.map((row) => ({
     jobId: row.job_id,

@@ -142,7 +142,8 @@ describe('PostgreSQL that loses commits', { skip }, () => {
     const count = SIGHTINGS_MAX + 10;
     await makeStream(first, 'empty');
     await server.script(`INSERT INTO ${schema}.streams SELECT copy.* FROM ${schema}.streams AS stream,
-        generate_series(3, ${count}) AS id, json_populate_record(stream, json_build_object('stream_id', id, 'name', id)) AS copy
+        generate_series(3, ${count}) AS id,
+        json_populate_record(stream, json_build_object('stream_id', id, 'name', id)) AS copy
       WHERE stream.stream_id = 2; UPDATE ${schema}.counters SET next = ${count + 1} WHERE name = 'stream'`);
     const restore = await backUp();
     const questions = Array.from({ length: count }, (_, index) => ({ streamId: index + 1, fromOffset: 0 }));
