@@ -1,5 +1,5 @@
 /** `millrace batch`: records for several streams and consumer offsets, stored all together or not at all. */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { LINE_BYTES_DEFAULT } from '../limits/limits.ts';
 import { ByteCollector } from '../lines/byte-collector.ts';
@@ -9,12 +9,8 @@ import { refuseDirectory } from './ingest-input.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';
-import { accessStore, storeArgument } from './store-location.ts';
-
-interface BatchOptions {
-  readonly objects?: string;
-  readonly json?: true;
-}
+import { inlineOption, type StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
 
 const INPUT = `
 The input is the body of POST /v1/batch. Records are objects as read --json
@@ -24,22 +20,22 @@ prints them; expectedOffset and either list may be omitted:
    "offsets": [{"stream": "orders", "consumer": "billing", "offset": 41}]}`;
 
 export function batchCommand(): Command {
-  return new Command('batch')
+  return storeCommand('batch')
     .summary('append to several streams and store offsets atomically')
     .description(
       'Durably commits the appends and consumer offsets of a JSON object on standard input, all together or not ' +
         'at all, and prints the first offset of each append. The streams must exist. Exits with 3 if one is not at ' +
         'its expectedOffset. Requires exclusive access to the directory, or a URL.',
     )
-    .addArgument(storeArgument())
     .addOption(objectsOption())
+    .addOption(inlineOption())
     .option('--json', 'print {"firstOffsets"} as a JSON object')
     .addHelpText('after', INPUT)
     .addHelpText(
       'after',
       examples('millrace batch ./data < transfer.json', 'millrace batch http://127.0.0.1:6455 --json < transfer.json'),
     )
-    .action(async (store: string, options: BatchOptions) => {
+    .action(async (store: StoreLocation, options: StoreOptions) => {
       const body = await readInput();
       // A first signal lets the commit finish, so that its outcome is known.
       await interruptible(() => commit(store, body, options));
@@ -60,8 +56,9 @@ async function readInput(): Promise<Buffer> {
   return body.take();
 }
 
-async function commit(location: string, body: Buffer, { objects, json }: BatchOptions): Promise<void> {
-  const store = await accessStore(location, 'write', objects);
+async function commit(location: StoreLocation, body: Buffer, options: StoreOptions): Promise<void> {
+  const { json } = options;
+  const store = await accessStore(location, 'write', options);
   try {
     const { firstOffsets, warnings = [] } = await store.commitBatch(body);
     for (const warning of warnings) warn(warning, json === true);

@@ -1,5 +1,5 @@
 /** `millrace configure`: changes what a stream keeps, and how. */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { parseStreamName } from './arguments.ts';
 import { confirmSettings } from './confirm-settings.ts';
 import { usageError } from './failure.ts';
@@ -7,23 +7,24 @@ import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingStream } from './store-access.ts';
-import { accessStore, storeArgument } from './store-location.ts';
+import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
 import { describeConfig, type StreamSettings, streamOptionsOf, withStreamSettings } from './stream-settings.ts';
 import { pairs } from './text.ts';
 
-type ConfigureOptions = StreamSettings & { readonly objects?: string; readonly json?: true };
+type ConfigureOptions = StreamSettings & StoreOptions;
 
 export function configureCommand(): Command {
-  const command = new Command('configure')
+  const command = storeCommand('configure')
     .summary('change the settings of a stream')
     .description(
       'Changes the given settings and keeps the others. Requires exclusive access to the directory, or a URL. ' +
         'Retention applies from the next flush; --max-bytes removes whole runs of records and keeps the newest.',
     )
-    .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName);
   return withStreamSettings(command)
     .addOption(objectsOption())
+    .addOption(ignoredInlineOption())
     .option('--json', 'print the settings as a JSON object')
     .addHelpText(
       'after',
@@ -33,16 +34,13 @@ export function configureCommand(): Command {
         'millrace configure http://127.0.0.1:6455 orders --max-age none --cleanup compact',
       ),
     )
-    .action((store: string, stream: string, options: ConfigureOptions) => configure(store, stream, options));
+    .action((store: StoreLocation, stream: string, options: ConfigureOptions) => configure(store, stream, options));
 }
 
-async function configure(
-  location: string,
-  name: string,
-  { json, objects, ...settings }: ConfigureOptions,
-): Promise<void> {
+async function configure(location: StoreLocation, name: string, options: ConfigureOptions): Promise<void> {
+  const { json, objects, coordinator, inline, ...settings } = options;
   if (Object.keys(settings).every((key) => key === 'yes')) throw usageError('specify at least one setting to change');
-  const store = await accessStore(location, 'write', objects);
+  const store = await accessStore(location, 'write', withoutInline(options));
   try {
     const stream = await existingStream(store, name);
     await confirmSettings(settings, await stream.info(), (range) => stream.read(range));

@@ -9,8 +9,10 @@ import type { Stream } from '../stream/stream.ts';
 import { open } from './engine.ts';
 import { inspectLog } from './log-inspection.ts';
 import { openExisting, openOrMake } from './open-existing.ts';
-import { objectsGiven } from './place.ts';
+import { note } from './output.ts';
+import { objectsGiven, openShared } from './place.ts';
 import type { Lines, LinesRequest, StoreAccess, StreamAccess } from './store-access.ts';
+import type { StoreOptions } from './store-command.ts';
 
 /** `create` writes too, and makes the store where there is none. */
 export type AccessMode = 'read' | 'write' | 'create';
@@ -21,6 +23,20 @@ const KEEP_ALIVE_INTERVAL = 60_000;
 export async function openDirectory(dir: string, mode: AccessMode, objects: string | undefined): Promise<StoreAccess> {
   const where = { dir, ...(await objectsGiven(objects)), ...(mode === 'read' ? { readOnly: true } : {}) };
   const store = await { read: open, write: openExisting, create: openOrMake }[mode](where);
+  return storeAccessOf(store, async () => (await inspectLog(dir, 'unflushed')).unflushed);
+}
+
+/** The commands that create a store may run for long and be its only process, so they compact. */
+export function openSharedFor(mode: AccessMode, options: StoreOptions): Promise<Store> {
+  if (mode === 'read') return openShared(options, { readOnly: true });
+  const diskless = { inline: options.inline === true };
+  if (mode === 'write') return openShared(options, { diskless, compaction: false });
+  return openShared(options, { diskless }, (schema) => {
+    note(`there was no store in schema ${schema}: created a new one`, options.json === true);
+  });
+}
+
+export function storeAccessOf(store: Store, unflushed: StoreAccess['unflushed']): StoreAccess {
   return {
     findStream: async (name) => {
       const stream = await store.findStream(name);
@@ -29,7 +45,7 @@ export async function openDirectory(dir: string, mode: AccessMode, objects: stri
     stream: async (name, options) => accessOf(await store.stream(name, options)),
     list: (options) => list(store, options),
     commitBatch: (body) => commitBatchBody(store, body),
-    unflushed: async () => (await inspectLog(dir, 'unflushed')).unflushed,
+    unflushed,
     close: () => store.close(),
   };
 }
@@ -43,7 +59,7 @@ function accessOf(stream: Stream): StreamAccess {
     offsets: () => stream.offsets(),
     trim: (before) => stream.trim(before),
     configure: (options) => stream.configure(options),
-    appendOrThrow: (records) => stream.appendOrThrow(records),
+    appendOrThrow: (records, splits) => stream.appendOrThrow(records, splits),
     appendAt: (records, expectedOffset) => stream.appendSpool(records, expectedOffset),
     changeOffsets: (changes) => changeOffsets(stream, changes),
     read: (range) => stream.read(range),

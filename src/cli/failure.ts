@@ -9,6 +9,9 @@ import { forShell } from './shell-words.ts';
 
 export const EXIT = { ok: 0, failed: 1, usage: 2, conflict: 3 } as const;
 
+/** The parser quotes a misplaced argument or a mistyped `--option=value`, and a database's URL may hold a password. */
+const QUOTED_DATABASE = /\b((?:postgres|postgresql|socket):\/+)(?:[^@]*@)?\S*(?=['"])/gi;
+
 /** An error as `--json` prints it. */
 interface Failure {
   readonly code: ErrorCode | 'INTERNAL';
@@ -54,7 +57,8 @@ export function reportFailure(error: unknown, json: boolean, command?: string): 
 function describe(error: unknown, command: string | undefined): Failure {
   if (error instanceof CommanderError) {
     const help = ['millrace', ...(command === undefined ? [] : [command]), '--help'].join(' ');
-    const message = `${usageMessage(error.message)} (see ${help})`;
+    const text = error.code === 'millrace.usage' ? error.message : error.message.replace(QUOTED_DATABASE, '$1...');
+    const message = `${usageMessage(text)} (see ${help})`;
     return plain(new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message), EXIT.usage);
   }
   if (isMillraceError(error, 'ERR_MILLRACE_OFFSET_CONFLICT')) return plain(error, EXIT.conflict, command);

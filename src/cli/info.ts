@@ -1,29 +1,24 @@
 /** `millrace info`: one stream in detail. */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import type { StreamInfo } from '../read/stream-info.ts';
 import { parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
 import { note, print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingStream } from './store-access.ts';
-import { accessStore, storeArgument } from './store-location.ts';
+import type { StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
 import { describeConfig } from './stream-settings.ts';
 import { bytes, type Cell, count, counted, pairs, ratio, time } from './text.ts';
 import { noteOn } from './unflushed-note.ts';
 
-interface InfoOptions {
-  readonly objects?: string;
-  readonly json?: true;
-}
-
 export function infoCommand(): Command {
-  return new Command('info')
+  return storeCommand('info')
     .summary('describe a stream')
     .description(
       'Shows the contents, settings and metadata of a stream. A directory shows flushed records, the URL of the ' +
         "writer's server all durable ones. Timestamps and stored bytes are those of flushed records.",
     )
-    .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName)
     .addOption(objectsOption())
     .option('--json', 'print a JSON object')
@@ -31,11 +26,12 @@ export function infoCommand(): Command {
       'after',
       examples('millrace info ./data orders', 'millrace info http://127.0.0.1:6455 orders --json | jq .nextOffset'),
     )
-    .action((store: string, stream: string, options: InfoOptions) => info(store, stream, options));
+    .action((store: StoreLocation, stream: string, options: StoreOptions) => info(store, stream, options));
 }
 
-async function info(location: string, name: string, { objects, json }: InfoOptions): Promise<void> {
-  const store = await accessStore(location, 'read', objects);
+async function info(location: StoreLocation, name: string, options: StoreOptions): Promise<void> {
+  const { json } = options;
+  const store = await accessStore(location, 'read', options);
   try {
     const stream = await existingStream(store, name);
     const found = await stream.info();

@@ -1,5 +1,5 @@
 /** `millrace ingest`: lines on standard input become records. */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { type AppendTarget, BoundedAppender, type Kept } from '../lines/bounded-appender.ts';
 import { RecordCollector } from '../lines/record-collector.ts';
@@ -11,14 +11,12 @@ import { interruptible } from './interruption.ts';
 import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingStream, type StoreAccess, type StreamAccess } from './store-access.ts';
-import { accessStore, storeArgument } from './store-location.ts';
+import { inlineOption, type StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
 import { type StreamSettings, streamOptionsOf, withStreamSettings } from './stream-settings.ts';
 import { bytes, counted } from './text.ts';
 
-interface IngestOptions extends StreamSettings, InputOptions {
-  readonly json?: true;
-  readonly objects?: string;
-}
+interface IngestOptions extends StreamSettings, InputOptions, StoreOptions {}
 
 interface Outcome {
   readonly kept: Kept;
@@ -28,17 +26,17 @@ interface Outcome {
 }
 
 export function ingestCommand(): Command {
-  const command = new Command('ingest')
+  const command = storeCommand('ingest')
     .summary('append the lines of standard input to a stream')
     .description(
       'Durably appends the lines of standard input to a stream, one record per line. Creates the store and the ' +
         'stream if they do not exist. Ctrl-C stops cleanly: lines already read are stored and counted. With a URL, ' +
         'the records of other writers may lie between them, and a lost connection ends the command.',
     )
-    .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName);
   return withStreamSettings(withInputOptions(command))
     .addOption(objectsOption())
+    .addOption(inlineOption())
     .option('--json', 'print the summary as a JSON object')
     .addHelpText(
       'after',
@@ -50,16 +48,21 @@ export function ingestCommand(): Command {
         'millrace ingest ./data order-17 --expected-offset 3 --header source=import < events.ndjson',
       ),
     )
-    .action((store: string, stream: string, options: IngestOptions) =>
+    .action((store: StoreLocation, stream: string, options: IngestOptions) =>
       interruptible((signal) => ingest(store, stream, options, signal)),
     );
 }
 
-async function ingest(location: string, name: string, options: IngestOptions, signal: AbortSignal): Promise<void> {
+async function ingest(
+  location: StoreLocation,
+  name: string,
+  options: IngestOptions,
+  signal: AbortSignal,
+): Promise<void> {
   refuseDirectory('millrace ingest ./data access < access.log');
   const { expectedOffset } = options;
   // An offset above 0 cannot be that of a new stream, so a mistyped name creates nothing.
-  const store = await accessStore(location, (expectedOffset ?? 0) === 0 ? 'create' : 'write', options.objects);
+  const store = await accessStore(location, (expectedOffset ?? 0) === 0 ? 'create' : 'write', options);
   let result: Outcome;
   try {
     result = await (expectedOffset === undefined
@@ -137,7 +140,7 @@ async function appendAt(
 
 /** A quiet input, as of `tail -F`, must not hide a failure until its next line. */
 function watched(stream: AppendTarget, failed: AbortController): AppendTarget {
-  return { appendOrThrow: (records) => abortingOnFailure(failed, () => stream.appendOrThrow(records)) };
+  return { appendOrThrow: (records, splits) => abortingOnFailure(failed, () => stream.appendOrThrow(records, splits)) };
 }
 
 function abortingOnFailure<T>(failed: AbortController, work: () => Promise<T>): Promise<T> {

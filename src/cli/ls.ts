@@ -1,5 +1,5 @@
 /** `millrace ls`: what streams a store holds. Prints as it goes, so that it holds only a part of a long list. */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { printable } from '../errors/quote.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
 import type { ListStreamsOptions } from '../store/stream-listing.ts';
@@ -8,7 +8,8 @@ import { examples } from './help.ts';
 import { type LogInspection, unflushedTotal } from './log-inspection.ts';
 import { note, print } from './output.ts';
 import { objectsOption } from './place.ts';
-import { accessStore, storeArgument } from './store-location.ts';
+import type { StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
 import { bytes, type Cell, ratio, table } from './text.ts';
 import { noteOn } from './unflushed-note.ts';
 
@@ -16,10 +17,7 @@ const HEADING = ['stream', 'records', 'first', 'next', 'bytes', 'stored', 'ratio
 /** Rows that are held back, so that their columns can be aligned. */
 const ALIGNED_ROWS = 10_000;
 
-interface LsOptions extends ListStreamsOptions {
-  readonly objects?: string;
-  readonly json?: true;
-}
+interface LsOptions extends ListStreamsOptions, StoreOptions {}
 
 type Unflushed = Pick<LogInspection, 'unflushed'>;
 
@@ -31,14 +29,13 @@ interface Printer {
 }
 
 export function lsCommand(): Command {
-  return new Command('ls')
+  return storeCommand('ls')
     .summary('list the streams of a store')
     .description(
       'Lists the streams of a store and their contents, sorted by name. A directory shows flushed records, the ' +
         "URL of the writer's server all durable ones. If --limit leaves some out, a note on standard error, or " +
         '"next" with --json, gives the --after of the next page.',
     )
-    .addArgument(storeArgument())
     .option('--prefix <text>', 'only streams whose names start with this text')
     .option('--after <name>', 'only streams whose names sort after this one')
     .option('--limit <n>', 'maximum number of streams', parsePositive)
@@ -52,11 +49,11 @@ export function lsCommand(): Command {
         "millrace ls http://127.0.0.1:6455 --json | jq '.streams[].name'",
       ),
     )
-    .action((store: string, options: LsOptions) => list(store, options));
+    .action((store: StoreLocation, options: LsOptions) => list(store, options));
 }
 
-async function list(location: string, options: LsOptions): Promise<void> {
-  const store = await accessStore(location, 'read', options.objects);
+async function list(location: StoreLocation, options: LsOptions): Promise<void> {
+  const store = await accessStore(location, 'read', options);
   try {
     const log = { unflushed: await store.unflushed() };
     const printer = options.json === true ? jsonPrinter(location, log) : tablePrinter(location, log, options);
@@ -78,8 +75,8 @@ async function list(location: string, options: LsOptions): Promise<void> {
 }
 
 /** One object on one line, written in pieces. */
-function jsonPrinter(dir: string, log: Unflushed): Printer {
-  const opening = `{"directory":${JSON.stringify(dir)},"streams":[`;
+function jsonPrinter(dir: StoreLocation, log: Unflushed): Printer {
+  const opening = `{"directory":${JSON.stringify(dir ?? null)},"streams":[`;
   let isOpen = false;
   return {
     add: async (streams) => {
@@ -95,7 +92,7 @@ function jsonPrinter(dir: string, log: Unflushed): Printer {
   };
 }
 
-function tablePrinter(dir: string, log: Unflushed, { prefix, after }: LsOptions): Printer {
+function tablePrinter(dir: StoreLocation, log: Unflushed, { prefix, after }: LsOptions): Printer {
   const rows: Cell[][] = [];
   let hasHeading = false;
   const printRows = async (): Promise<void> => {

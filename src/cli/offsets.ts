@@ -1,25 +1,24 @@
 /** `millrace offsets`: how far the consumers of a stream are. */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import type { ConsumerOffset } from '../tracking/consumers.ts';
 import { parseReference, parseStoredOffset, parseStreamName, type StoredOffset } from './arguments.ts';
 import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingStream } from './store-access.ts';
-import { accessStore, storeArgument } from './store-location.ts';
+import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
 import { table } from './text.ts';
 
-interface OffsetsOptions {
+interface OffsetsOptions extends StoreOptions {
   readonly set?: readonly StoredOffset[];
   readonly delete?: readonly string[];
-  readonly objects?: string;
-  readonly json?: true;
 }
 
 const HEADING = ['consumer', 'offset', 'lag'] as const;
 
 export function offsetsCommand(): Command {
-  return new Command('offsets')
+  return storeCommand('offsets')
     .summary('list, set or delete consumer offsets')
     .description(
       'Lists the consumers of a stream, each with its stored offset (the last record it processed) and its lag ' +
@@ -27,7 +26,6 @@ export function offsetsCommand(): Command {
         '--set and --delete require that URL, or exclusive access to the directory. Both can be repeated, and all ' +
         'are checked before any applies. For one consumer, the last --set counts, and --delete overrides it.',
     )
-    .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName)
     .option(
       '--set <consumer=offset>',
@@ -36,6 +34,7 @@ export function offsetsCommand(): Command {
     )
     .option('--delete <consumer>', "delete a consumer's stored offset", repeated(parseReference))
     .addOption(objectsOption())
+    .addOption(ignoredInlineOption())
     .option('--json', 'print a JSON object')
     .addHelpText(
       'after',
@@ -45,17 +44,17 @@ export function offsetsCommand(): Command {
         'millrace offsets http://127.0.0.1:6455 orders --delete billing',
       ),
     )
-    .action((store: string, stream: string, options: OffsetsOptions) => offsets(store, stream, options));
+    .action((store: StoreLocation, stream: string, options: OffsetsOptions) => offsets(store, stream, options));
 }
 
 function repeated<T>(parse: (text: string) => T): (text: string, before?: readonly T[]) => readonly T[] {
   return (text, before = []) => [...before, parse(text)];
 }
 
-async function offsets(location: string, name: string, options: OffsetsOptions): Promise<void> {
+async function offsets(location: StoreLocation, name: string, options: OffsetsOptions): Promise<void> {
   const { set = [], delete: deleted = [] } = options;
   const changes = set.length + deleted.length > 0;
-  const store = await accessStore(location, changes ? 'write' : 'read', options.objects);
+  const store = await accessStore(location, changes ? 'write' : 'read', withoutInline(options));
   try {
     const stream = await existingStream(store, name);
     const byConsumer = Object.fromEntries(set.map(({ reference, offset }) => [reference, offset]));

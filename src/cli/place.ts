@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander';
 import type { CoordinatorComponent } from '../coordinator/component.ts';
 import { parseConnectionString } from '../coordinator/postgres/connection-string.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { type ErrorDetails, isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { ObjectStoreComponent } from '../object/object-store.ts';
 import { open } from './engine.ts';
 import type { OpenOptions } from '../store/config/options.ts';
@@ -13,8 +13,8 @@ import { openExisting } from './open-existing.ts';
 import { s3Parameters } from './s3-parameters.ts';
 
 export interface PlaceOptions {
-  readonly coordinator?: string;
-  readonly objects?: string;
+  readonly coordinator?: string | undefined;
+  readonly objects?: string | undefined;
 }
 
 /** A store, as the command line names it. */
@@ -31,17 +31,24 @@ export function objectsOption(): Option {
   return new Option('--objects <place>', `location of the objects, if outside the store's directory: ${PLACES}`);
 }
 
+export const SHARED_HELP: string =
+  '\nSpecify a shared store with --coordinator and --objects. Credentials come from the environment,\n' +
+  'as for PostgreSQL and AWS tools.';
+
+export function coordinatorOption(): Option {
+  return new Option(
+    '--coordinator <url>',
+    'instead of a directory: postgresql://user@host/database?schema=name (PGPASSWORD)',
+  );
+}
+
 /** Adds the argument and the options that name a store. */
 export function withPlace(command: Command): Command {
   return command
     .argument('[dir]', 'directory of the store', parseDirectory)
-    .option('--coordinator <url>', 'instead of a directory: postgresql://user@host/database?schema=name (PGPASSWORD)')
+    .addOption(coordinatorOption())
     .addOption(objectsOption())
-    .addHelpText(
-      'after',
-      '\nSpecify a shared store with --coordinator and --objects. Credentials come from the environment,\n' +
-        'as for PostgreSQL and AWS tools.',
-    );
+    .addHelpText('after', SHARED_HELP);
 }
 
 export function placeOf(dir: string | undefined, { coordinator, objects }: PlaceOptions): Place {
@@ -60,22 +67,42 @@ export async function openPlace(
     const where = { ...more, dir, ...(await objectsGiven(objects)) };
     return readOnly ? open({ ...where, readOnly }) : openExisting({ ...where, compaction: false });
   }
-  return open({
-    ...more,
-    wal: false,
-    readOnly,
-    compaction: false,
-    coordinator: await coordinatorAt(coordinator ?? ''),
-    objects: await objectsAt(objects ?? ''),
-  });
+  return openShared({ coordinator, objects }, { ...more, readOnly, compaction: false });
 }
 
-async function coordinatorAt(text: string): Promise<CoordinatorComponent> {
+/**
+ * Creates a missing store only if there is a `made` to call then. Upgrades a schema only for `diskless.inline`, because
+ * other processes may still run older code.
+ */
+export async function openShared(
+  { coordinator = '', objects = '' }: PlaceOptions,
+  options: Partial<OpenOptions>,
+  made?: (schema: string) => void,
+): Promise<Store> {
+  const attempt = async (migrate: boolean): Promise<Store> =>
+    open({
+      ...options,
+      wal: false,
+      coordinator: await coordinatorAt(coordinator, migrate),
+      objects: await objectsAt(objects),
+    });
+  try {
+    return await attempt(false);
+  } catch (error) {
+    const { schema, version } = isMillraceError(error, 'ERR_MILLRACE_REFUSED') ? error.details : ({} as ErrorDetails);
+    const mayMigrate = version === 0 ? made !== undefined : version !== undefined && options.diskless?.inline === true;
+    if (!mayMigrate) throw error;
+    const store = await attempt(true);
+    if (version === 0) made?.(String(schema));
+    return store;
+  }
+}
+
+async function coordinatorAt(text: string, migrate: boolean): Promise<CoordinatorComponent> {
   const url = await asUsage(() => parseConnectionString(text, '--coordinator'));
   const schema = url.searchParams.get('schema');
   const { describePostgres } = await loaded('pg', () => import('../coordinator/postgres/postgres-coordinator.ts'));
-  // A command that looks after a store does not change its schema: others may still run older code.
-  return describePostgres({ connectionString: text, migrate: false, ...(schema === null ? {} : { schema }) });
+  return describePostgres({ connectionString: text, migrate, ...(schema === null ? {} : { schema }) });
 }
 
 /** The option of `open`, if the command line has it. */

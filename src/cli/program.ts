@@ -4,6 +4,7 @@ import { PACKAGE_VERSION } from '../base/package-version.ts';
 import { warnOfAddress } from './bare-address.ts';
 import { notingDeletions } from './deletion-note.ts';
 import { warnOfRepeats } from './ignored-options.ts';
+import { refuseUnshared } from './unshared-commands.ts';
 
 const DETAILS = `
 Exit codes: 0 success, 1 failure or corruption found, 2 usage error,
@@ -22,6 +23,10 @@ the write-ahead log. A writer flushes when a slot of that log is full, every
 ingest, batch, read, ls, info, offsets, configure and trim also take the URL of
 the store's server in place of the directory, with the token in MILLRACE_TOKEN.
 They then work beside the writer, and see every durable record at once.
+
+Those commands, serve, verify, compact, gc, objects and take-over also work on a
+store that processes share through PostgreSQL: replace the directory with
+--coordinator and --objects.
 
 Examples:
   seq 1000000 | millrace ingest ./data numbers
@@ -69,7 +74,8 @@ async function buildProgram(names: readonly string[]): Promise<Command> {
     .addHelpText('after', DETAILS);
   for (const name of names) {
     const command = await COMMANDS[name]?.(program);
-    if (command !== undefined) program.addCommand(warnOfRepeats(command).copyInheritedSettings(program));
+    if (command !== undefined)
+      program.addCommand(warnOfRepeats(refuseUnshared(command)).copyInheritedSettings(program));
   }
   return program;
 }

@@ -1,5 +1,5 @@
 /** `millrace read`: records on standard output. */
-import { Command, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { Place } from '../units/place.ts';
 import { parseFrom, parseLimit, parseStreamName } from './arguments.ts';
@@ -8,27 +8,25 @@ import { interruptible } from './interruption.ts';
 import { note, print, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingStream } from './store-access.ts';
-import { accessStore, storeArgument } from './store-location.ts';
+import type { StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
 import { noteOn } from './unflushed-note.ts';
 
-interface ReadCommandOptions {
+interface ReadCommandOptions extends StoreOptions {
   readonly from?: Place;
   readonly reverse?: true;
   readonly limit?: number;
   readonly follow?: true;
-  readonly objects?: string;
-  readonly json?: true;
 }
 
 export function readCommand(): Command {
-  return new Command('read')
+  return storeCommand('read')
     .summary('print the records of a stream')
     .description(
       "Prints the values of a stream's records as raw bytes, one per line. Use --json to see keys and headers, " +
         'or if values may contain newlines. Works while another process has the store open: a directory shows ' +
         "flushed records, the URL of the writer's server all durable ones.",
     )
-    .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName)
     .option('--from <place>', 'first (default), last, next, an offset, or @time: milliseconds or a date', parseFrom)
     .addOption(
@@ -59,19 +57,24 @@ export function readCommand(): Command {
         'millrace read http://127.0.0.1:6455 events --from next --follow',
       ),
     )
-    .action((store: string, stream: string, options: ReadCommandOptions) =>
+    .action((store: StoreLocation, stream: string, options: ReadCommandOptions) =>
       options.follow === true
         ? interruptible((signal) => read(store, stream, options, signal))
         : read(store, stream, options),
     );
 }
 
-async function read(location: string, name: string, options: ReadCommandOptions, until?: AbortSignal): Promise<void> {
+async function read(
+  location: StoreLocation,
+  name: string,
+  options: ReadCommandOptions,
+  until?: AbortSignal,
+): Promise<void> {
   const { reverse = false, limit } = options;
   const { from, reading }: Place = options.from ?? { from: reverse ? 'last' : 'first' };
   const json = options.json === true;
   if (reading !== undefined) warn(`--from is read as ${reading}`, json);
-  const store = await accessStore(location, 'read', options.objects);
+  const store = await accessStore(location, 'read', options);
   const noteUnflushed = async (): Promise<void> => {
     const text = noteOn(location, name, (await store.unflushed()).get(name) ?? 0);
     if (text !== undefined) note(text, json);

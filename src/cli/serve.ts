@@ -1,5 +1,5 @@
 /** `millrace serve`: the store over HTTP, with a dashboard. */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { ServeOptions } from '../server/options.ts';
 import { PORT_DEFAULT } from '../server/options.ts';
@@ -7,15 +7,17 @@ import { serve } from '../server/server.ts';
 import { open } from './engine.ts';
 import type { Store } from '../store/store.ts';
 import { parseBytes, parseDirectory, parseLimit, parsePort } from './arguments.ts';
+import { openSharedFor } from './directory-access.ts';
 import { asUsage } from './failure.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { openOrMake } from './open-existing.ts';
 import { note, print, printJson } from './output.ts';
-import { objectsGiven, objectsOption } from './place.ts';
+import { objectsGiven, objectsOption, PLACE_EXAMPLE } from './place.ts';
+import { inlineOption, StoreCommand, type StoreOptions } from './store-command.ts';
 
-interface ServeCommandOptions {
+interface ServeCommandOptions extends StoreOptions {
   readonly port: number;
   readonly host: string;
   readonly token?: string;
@@ -23,21 +25,19 @@ interface ServeCommandOptions {
   readonly maxBody?: number;
   readonly maxFollowers?: number;
   readonly readOnly?: true;
-  readonly objects?: string;
-  readonly json?: true;
 }
 
 const TOKEN_VARIABLE = 'MILLRACE_TOKEN';
 
 export function serveCommand(): Command {
-  return new Command('serve')
+  return new StoreCommand('serve')
     .summary('serve the store over HTTP, with a dashboard')
     .description(
       'Serves the store over HTTP until Ctrl-C: appends, reads, followers, metrics and a dashboard. Listens on ' +
         'the loopback interface by default. Any other address requires a token, and should be used with a TLS ' +
-        'proxy.',
+        'proxy. Any number of servers can serve one shared store.',
     )
-    .argument('<dir>', 'directory of the store', parseDirectory)
+    .storeArgument('<dir>', 'directory of the store', parseDirectory)
     .option('--port <number>', 'port to listen on; 0 picks a free one', parsePort, PORT_DEFAULT)
     .option('--host <host>', 'name or address to listen on', '127.0.0.1')
     .option(
@@ -49,24 +49,27 @@ export function serveCommand(): Command {
     .option('--max-followers <n>', 'maximum concurrent followers (default: 256)', parseLimit)
     .option('--read-only', 'serve flushed records only; another process may have the store open')
     .addOption(objectsOption())
+    .addOption(inlineOption())
     .option('--json', 'print the address as a JSON object')
     .addHelpText(
       'after',
       examples(
         'millrace serve ./data',
         'millrace serve ./data --port 8080 --read-only',
+        `millrace serve ${PLACE_EXAMPLE} --inline`,
         `${TOKEN_VARIABLE}=$(openssl rand -hex 24) millrace serve ./data --host 0.0.0.0`,
       ),
     )
-    .action((dir: string, options: ServeCommandOptions) =>
-      interruptible((signal) => serveDirectory(dir, options, signal)),
+    .action((dir: string | undefined, options: ServeCommandOptions) =>
+      interruptible((signal) => serveStore(dir, options, signal)),
     );
 }
 
-async function serveDirectory(dir: string, options: ServeCommandOptions, signal: AbortSignal): Promise<void> {
+async function serveStore(dir: string | undefined, options: ServeCommandOptions, signal: AbortSignal): Promise<void> {
   const json = options.json === true;
   if (options.readOnly === true && options.maxBody !== undefined)
     warnIgnored('--max-body', 'with --read-only', options.json);
+  if (options.readOnly === true && options.inline === true) warnIgnored('--inline', 'with --read-only', options.json);
   const store = await openFor(dir, options);
   store.on('failed', (error) => {
     const reason = error instanceof Error ? error.message : String(error);
@@ -76,8 +79,8 @@ async function serveDirectory(dir: string, options: ServeCommandOptions, signal:
   try {
     const server = await asUsage(() => serve(store, serveOptionsOf(options)));
     try {
-      if (json) await printJson({ url: server.url, dir, readOnly: options.readOnly === true });
-      else await print(`${dir} is served at ${server.url} until Ctrl-C\n`);
+      if (json) await printJson({ url: server.url, dir: dir ?? null, readOnly: options.readOnly === true });
+      else await print(`${dir ?? 'the shared store'} is served at ${server.url} until Ctrl-C\n`);
       await untilAborted(signal);
       note(`${String(signal.reason)}: finishing active requests`, json);
     } finally {
@@ -88,7 +91,9 @@ async function serveDirectory(dir: string, options: ServeCommandOptions, signal:
   }
 }
 
-async function openFor(dir: string, { readOnly, objects, json }: ServeCommandOptions): Promise<Store> {
+async function openFor(dir: string | undefined, options: ServeCommandOptions): Promise<Store> {
+  const { readOnly, objects, json } = options;
+  if (dir === undefined) return openSharedFor(readOnly === true ? 'read' : 'create', options);
   const where = { dir, ...(await objectsGiven(objects)) };
   if (readOnly === true) return open({ ...where, readOnly });
   const made = (): void => {

@@ -22,7 +22,9 @@ const SHELL_ADVICE: Readonly<Record<Topic, string>> = {
   conditionalWrites: 'add the parameter conditionalWrites=false to the s3:// URL',
   credentials: 'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE',
   schemaMissing: 'check the parameter schema of --coordinator',
-  schemaOld: 'commands never migrate it, so first open it from a program with migrate: true',
+  schemaOld:
+    'serve and ingest create a schema; without --inline, commands never migrate it, so open an old one ' +
+    'from a program with migrate: true',
   connections: 'raise max_connections, or try again later',
 };
 

@@ -1,21 +1,39 @@
-/** The argument that names a store by its directory or by the URL of its server. */
-import { Argument } from 'commander';
+/** How the everyday commands name a store: by its directory, the URL of its server, or its coordinator. */
+import type { Command } from 'commander';
 import { parseDirectory } from './arguments.ts';
-import { type AccessMode, openDirectory } from './directory-access.ts';
+import { type AccessMode, openDirectory, openSharedFor, storeAccessOf } from './directory-access.ts';
 import { usageError } from './failure.ts';
+import { warnIgnored } from './ignored-options.ts';
 import type { StoreAccess } from './store-access.ts';
+import { StoreCommand, type StoreOptions } from './store-command.ts';
 
 const SERVER_URL = /^https?:\/\//i;
 
-export function storeArgument(): Argument {
+/** A directory or the URL of a server; `undefined` with `--coordinator`. */
+export type StoreLocation = string | undefined;
+
+/** A command whose first argument is a `StoreLocation`. */
+export function storeCommand(name: string): Command {
   const description = 'directory of the store, or the http(s) URL of its server (token: MILLRACE_TOKEN)';
-  return new Argument('<store>', description).argParser((text) =>
+  return new StoreCommand(name).storeArgument('<store>', description, (text) =>
     SERVER_URL.test(text) ? text : parseDirectory(text),
   );
 }
 
-/** `location` is the value of `storeArgument`. */
-export async function accessStore(location: string, mode: AccessMode, objects?: string): Promise<StoreAccess> {
+/** For a command that appends no records: it must not upgrade the schema for nothing. */
+export function withoutInline({ inline, ...options }: StoreOptions): StoreOptions {
+  if (inline === true) warnIgnored('--inline', 'because this command appends no records', options.json);
+  return options;
+}
+
+export async function accessStore(
+  location: StoreLocation,
+  mode: AccessMode,
+  options: StoreOptions,
+): Promise<StoreAccess> {
+  if (location === undefined)
+    return storeAccessOf(await openSharedFor(mode, options), () => Promise.resolve(new Map()));
+  const { objects } = options;
   if (!SERVER_URL.test(location)) return openDirectory(location, mode, objects);
   if (objects !== undefined) throw usageError('--objects must not be used with a URL: the server knows its objects');
   const { RemoteStore } = await import('./remote/remote-store.ts');

@@ -1,43 +1,39 @@
 /** `millrace trim`: removes the beginning of a stream. */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { parseOffset, parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
 import { note, print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingStream } from './store-access.ts';
-import { accessStore, storeArgument } from './store-location.ts';
+import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
 import { counted } from './text.ts';
 
-interface TrimOptions {
-  readonly objects?: string;
-  readonly json?: true;
-}
-
 export function trimCommand(): Command {
-  return new Command('trim')
+  return storeCommand('trim')
     .summary('remove the records below an offset')
     .description(
       'Permanently removes the records of a stream below an offset. They become unreadable at once, and ' +
         'compaction frees their space later. Requires exclusive access to the directory, or a URL.',
     )
-    .addArgument(storeArgument())
     .argument('<stream>', 'name of the stream', parseStreamName)
     .argument('<offset>', 'the first offset to keep', parseOffset)
     .addOption(objectsOption())
+    .addOption(ignoredInlineOption())
     .option('--json', 'print a JSON object')
     .addHelpText(
       'after',
       examples('millrace trim ./data orders 1000', 'millrace trim http://127.0.0.1:6455 orders 1000'),
     )
-    .action((store: string, stream: string, offset: number, options: TrimOptions) =>
+    .action((store: StoreLocation, stream: string, offset: number, options: StoreOptions) =>
       trim(store, stream, offset, options),
     );
 }
 
-async function trim(location: string, name: string, offset: number, options: TrimOptions): Promise<void> {
+async function trim(location: StoreLocation, name: string, offset: number, options: StoreOptions): Promise<void> {
   const json = options.json === true;
-  const store = await accessStore(location, 'write', options.objects);
+  const store = await accessStore(location, 'write', withoutInline(options));
   try {
     const stream = await existingStream(store, name);
     await stream.trim(offset);

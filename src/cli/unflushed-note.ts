@@ -2,8 +2,8 @@
 import { counted } from './text.ts';
 
 /** `what`: the stream, or what holds `records` that are in no segment. */
-export function noteOn(dir: string, what: string, records: number): string | undefined {
-  if (records === 0) return undefined;
+export function noteOn(dir: string | undefined, what: string, records: number): string | undefined {
+  if (dir === undefined || records === 0) return undefined;
   const verb = records === 1 ? 'is' : 'are';
   return (
     `${counted(records, 'newer record')} of ${what} ${verb} in the write-ahead log only: ` +

@@ -118,9 +118,10 @@ export class BoundedAppender {
 
   /** Notes a refusal. Not async: that would keep the records, which are in the ring soon, until they are durable. */
   #send(target: AppendTarget, records: Records, bytes: number, weight: number): void {
+    const splits: GroupSplit[] = [];
     let appended: Promise<number>;
     try {
-      appended = target.appendOrThrow(records);
+      appended = target.appendOrThrow(records, splits);
     } catch (error) {
       if (records.length > 1 && isMillraceError(error, 'ERR_MILLRACE_RECORD_TOO_LARGE'))
         this.#sendEach(target, records);
@@ -130,11 +131,13 @@ export class BoundedAppender {
     const { length } = records;
     appended.then(
       (firstOffset) => {
+        // In a shared store, records of other processes may lie between the parts.
+        const last = splits.at(-1) ?? { index: 0, offset: firstOffset };
         this.#kept = {
           records: this.#kept.records + length,
           bytes: this.#kept.bytes + bytes,
           firstOffset: this.#kept.firstOffset ?? firstOffset,
-          nextOffset: firstOffset + length,
+          nextOffset: last.offset + length - last.index,
         };
         this.#settle(weight);
       },

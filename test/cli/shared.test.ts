@@ -1,0 +1,163 @@
+/** Commands and servers on a store in a real PostgreSQL. */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { after, before, suite, test, type TestContext } from 'node:test';
+import { INLINE_VERSION, SCHEMA_VERSION } from '../../src/coordinator/postgres/schema-version.ts';
+import { BoundedAppender } from '../../src/lines/bounded-appender.ts';
+import { atEnd } from '../support/at-end.ts';
+import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
+import { CliHost, type CliProcess, finished, nextLines, runCli, startCli, succeed } from './cli-process.ts';
+
+const programs = findPostgres();
+const BATCH = JSON.stringify({ appends: [{ stream: 's', expectedOffset: 2, records: [{ value: 'c' }] }] });
+
+function started(t: TestContext, ...args: readonly string[]): CliProcess {
+  const child = startCli(...args);
+  atEnd(t, () => child.kill('SIGKILL'));
+  return child;
+}
+
+async function urlOf(server: CliProcess): Promise<string> {
+  const [line = ''] = await nextLines(server, 1);
+  const { url, ...rest } = JSON.parse(line) as { url: string };
+  assert.deepEqual(rest, { dir: null, readOnly: false });
+  return url;
+}
+
+async function send(url: string, method: string, path: string, body?: string): Promise<number> {
+  const content = body === undefined ? {} : { body, headers: { 'content-type': 'application/json' } };
+  const response = await fetch(new URL(`/v1/${path}`, url), { method, ...content });
+  await response.text();
+  return response.status;
+}
+
+test('wrong uses of --coordinator are explained, without its password', async (t) => {
+  const host = new CliHost();
+  t.after(() => host.end());
+  const url = "postgresql://user:it's hunter2@127.0.0.1:1/db";
+  const place = [`--coordinator=${url}`, '--objects', 'objects'];
+  const refused = async (message: RegExp, ...args: readonly string[]): Promise<void> => {
+    const { code, stderr } = await host.run(args);
+    assert.equal(code, 2, stderr);
+    assert.match(stderr, message);
+    assert.doesNotMatch(stderr, /hunter2/);
+  };
+  for (const name of ['recover', 'backup', 'backups', 'restore', 'dump', 'load', 'completion']) {
+    await refused(new RegExp(`${name} does not take --coordinator: \\w`), name, ...place);
+  }
+  await refused(/either a directory/, 'serve', 'data', ...place);
+  await refused(/either a directory/, 'read', 'data', 's', ...place);
+  await refused(/both --coordinator and --objects/, 'ls', '--coordinator', url);
+  await refused(/missing required argument 'stream'/, 'read', ...place);
+  await refused(/at least one setting/, 'configure', 's', '--inline', ...place);
+  await refused(/--inline requires --coordinator/, 'serve', 'data', '--inline');
+  await refused(/unknown option '--cordinator=/, 'ls', `--cordinator=${url}`);
+  await refused(/unknown option/, `--coordinator=${url}`, 'ls');
+  await refused(/<stream>/, 'read', 's', url);
+});
+
+test("the summary of an ingest ends at its last record, although others' records lie in between", async () => {
+  const appender = new BoundedAppender({
+    appendOrThrow: (_, splits) => {
+      splits?.push({ index: 1, offset: 20 });
+      return Promise.resolve(5);
+    },
+  });
+  appender.append(['a', 'b', 'c'], 3);
+  await appender.finish();
+  assert.deepEqual(appender.kept, { records: 3, bytes: 3, firstOffset: 5, nextOffset: 22 });
+});
+
+suite('commands on a shared store', { skip: 'missing' in programs && programs.missing }, () => {
+  const objects = temporaryDirectory();
+  let database: PostgresServer;
+  let host: CliHost;
+  before(async () => {
+    if ('bin' in programs) database = await PostgresServer.start(programs.bin);
+    process.env['PGPASSWORD'] = database.options.password as string;
+    host = new CliHost();
+  });
+  after(async () => {
+    host.end();
+    await database.stop();
+    objects.remove();
+  });
+  const placeOf = (schema: string, login = 'postgres'): string[] => [
+    ...['--coordinator', `postgresql://${login}@127.0.0.1:${database.options.port}/postgres?schema=${schema}`],
+    ...['--objects', join(objects.path, schema)],
+  ];
+  const versionOf = async (schema: string): Promise<number> =>
+    (await database.query(`SELECT FROM ${schema}.schema_versions`)).length;
+
+  test('only serve and ingest create a schema', async () => {
+    const looking = ['ls', 'read s', 'info s', 'offsets s', 'verify', 'objects', 'serve --read-only --inline'];
+    for (const line of [...looking, 'gc', 'compact', 'trim s 1', 'configure s --max-age 1d', 'offsets s --set a=1']) {
+      const { stderr } = await host.run([...line.split(' '), ...placeOf('absent')]);
+      assert.match(stderr, /REFUSED: schema absent holds no store/, line);
+    }
+    assert.match((await runCli(['batch', '--inline', ...placeOf('absent')], BATCH)).stderr, /holds no store/);
+    assert.deepEqual(await database.query(`SELECT FROM pg_namespace WHERE nspname = 'absent'`), []);
+  });
+
+  test('a rejected password is not printed', async () => {
+    const { stdout, stderr } = await host.run(['serve', '--json', ...placeOf('absent', 'postgres:hunter2')]);
+    assert.match(stderr, /ERR_MILLRACE_REFUSED/);
+    assert.doesNotMatch(stdout + stderr, /hunter2/);
+  });
+
+  test('the everyday commands work, and only an append with --inline upgrades the schema', async (t) => {
+    const place = placeOf('everyday');
+    const output = (line: string): Promise<string> => host.succeed([...line.split(' '), ...place]);
+    assert.match((await runCli(['ingest', ...place, 's'], 'a\nb\n')).stderr, /schema everyday: created a new one/);
+    assert.match((await host.run(['trim', 's', '1', '--inline', ...place])).stderr, /--inline is ignored/);
+    assert.equal(await versionOf('everyday'), SCHEMA_VERSION);
+    const follower = started(t, 'read', 's', '--follow', ...place);
+    assert.deepEqual(await nextLines(follower, 1), ['b']);
+    assert.match(await succeed(['batch', '--inline', ...place], BATCH), /first offsets: 2/);
+    assert.equal(await versionOf('everyday'), INLINE_VERSION);
+    assert.equal((await database.query('SELECT FROM everyday.inline_objects')).length, 1);
+    assert.deepEqual(await nextLines(follower, 1), ['c']);
+    assert.equal((await runCli(['ingest', 's', '--expected-offset', '2', ...place], 'late\n')).code, 3);
+    await output('offsets s --set billing=1');
+    await output('configure s --metadata {"a":1}');
+    assert.match(await output('offsets s'), /billing +1 +1/);
+    assert.match(await output('info s --json'), /"metadata":\{"a":1\}/);
+    assert.match(await output('ls --json'), /^\{"directory":null,.*"records":2,/);
+    assert.equal(await output('read s'), 'b\nc\n');
+    assert.match(await output('verify'), /^intact/);
+  });
+
+  for (const flags of [[], ['--inline']]) {
+    test(`two servers front one store ${flags.length === 0 ? 'by default' : 'with --inline'}`, async (t) => {
+      const place = placeOf(`served_${flags.length}`);
+      const servers = [0, 1].map(() => started(t, 'serve', '--port', '0', '--json', ...place, ...flags));
+      const [one = '', other = ''] = await Promise.all(servers.map(urlOf));
+      assert.equal(await send(other, 'GET', 'streams/s'), 404);
+      assert.equal(await send(one, 'POST', 'streams/s/records?create=true', '0'), 200);
+      assert.equal(await host.succeed(['read', other, 's']), '0\n');
+      const follower = started(t, 'read', other, 's', '--follow');
+      assert.deepEqual(await nextLines(follower, 1), ['0']);
+      assert.equal(await send(other, 'POST', 'streams/s/records?expectedOffset=0', '1'), 409);
+      assert.equal(await send(other, 'POST', 'streams/s/records?expectedOffset=1', '1'), 200);
+      const race = await Promise.all([one, other].map((url) => send(url, 'POST', 'batch', BATCH)));
+      assert.deepEqual(race.sort(), [200, 409]);
+      assert.equal(await send(one, 'POST', 'streams/s/records', '3'), 200);
+      assert.equal(await send(other, 'GET', 'streams/s/records/3'), 200);
+      assert.deepEqual(await nextLines(follower, 3), ['1', 'c', '3']);
+      assert.equal(await send(one, 'PUT', 'streams/s/consumers/billing?durable=true', '{"offset":2}'), 200);
+      assert.match(await host.succeed(['offsets', other, 's']), /billing +2 +1/);
+
+      await send(one, 'DELETE', 'streams/s');
+      assert.equal(await send(one, 'POST', 'streams/s/records?create=true', '4'), 200);
+      assert.equal(await send(other, 'POST', 'streams/s/records?expectedOffset=1', '5'), 200);
+      assert.equal(await host.succeed(['read', other, 's']), '4\n5\n');
+      for (const path of ['stats', 'overview', '../metrics', '../readyz'])
+        assert.equal(await send(one, 'GET', path), 200);
+      for (const server of servers) {
+        server.kill('SIGTERM');
+        assert.equal((await finished(server)).code, 0);
+      }
+    });
+  }
+});
