@@ -160,7 +160,8 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     const store = await openStore({}, { maxConnections: 1 });
     await appendEach(store, ['0']);
     await server.script(`
-      CREATE FUNCTION ${schema}.forget() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN DEALLOCATE ALL; RETURN NULL; END $$;
+      CREATE FUNCTION ${schema}.forget() RETURNS trigger LANGUAGE plpgsql
+        AS $$ BEGIN DEALLOCATE ALL; RETURN NULL; END $$;
       CREATE TRIGGER forget AFTER INSERT ON ${schema}.streams EXECUTE FUNCTION ${schema}.forget()`);
     await store.stream('other');
     await appendEach(store, ['1']);
@@ -190,7 +191,8 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     await appendEach(store, numbers(4));
     assert.deepEqual((await store.verify()).problems, []);
     await server.script(`UPDATE ${schema}.inline_objects SET number = 9999 WHERE number = 2;
-      UPDATE ${schema}.inline_objects SET content = overlay(content PLACING 'damage' FROM padding_at - 16) WHERE number = 3`);
+      UPDATE ${schema}.inline_objects SET content = overlay(content PLACING 'damage' FROM padding_at - 16)
+        WHERE number = 3`);
     const { problems } = await store.verify();
     assert.deepEqual(
       [...new Set(problems.map(({ where, held }) => held?.[0]?.firstOffset ?? where))],

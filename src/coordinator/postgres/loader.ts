@@ -31,8 +31,8 @@ export class Loader {
   /** Something was written while loading. */
   wrote = false;
   /**
-   * Set where nothing is chosen by what was loaded. Rows then arrive with the reading of the time, and the writes travel
-   * with the COMMIT.
+   * Set where nothing is chosen by what was loaded. Rows then arrive with the reading of the time, and the writes
+   * travel with the COMMIT.
    */
   defers = false;
   /** Writes what belongs to the change and is no part of the state, if the command changes anything. */

@@ -2,14 +2,15 @@
  * The statements that one connection has prepared. Planning those of a commit takes longer than running them. They are
  * prepared in SQL, so that several still travel as one message.
  */
-import { randomUUID } from 'node:crypto';
 import type { ClientBase } from 'pg';
+import { systemRandom } from '../../base/random.ts';
 import { withValues } from './literals.ts';
 
 /** Each row is found by its key. A plan that scanned a table while it was small would be kept as the table grows. */
 export const BY_KEY = `SELECT FROM concat(set_config('plan_cache_mode', 'force_generic_plan', true),
   set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
-  set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true), set_config('jit', 'off', true))`;
+  set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true),
+  set_config('jit', 'off', true))`;
 
 interface Preparation {
   readonly text: string;
@@ -41,7 +42,7 @@ export class Prepared {
   /** A name is used only once its preparation is known to have succeeded. */
   run(text: string, values: readonly unknown[]): { preparation: Preparation[]; execution: string } {
     const known = this.#names.get(text);
-    const name = known ?? `millrace_${randomUUID().replaceAll('-', '')}`;
+    const name = known ?? `millrace_${Buffer.from(systemRandom.bytes(8)).toString('hex')}`;
     const list = values.length === 0 ? '' : `(${values.map((_, index) => `$${index + 1}`).join(', ')})`;
     const use = (): void => void this.#names.set(text, name);
     return {

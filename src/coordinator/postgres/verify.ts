@@ -94,5 +94,6 @@ function objectQuestions({ objects, runs, jobs, job_inputs, counters }: Tables):
 /** Bytes that are missing or damaged show when their objects are read. */
 function inlineQuestion({ inline_objects, objects }: Tables): string {
   return `SELECT format('object %s: its inline bytes have outlived it', number) AS violation
-    FROM ${inline_objects} AS inline WHERE NOT EXISTS (SELECT FROM ${objects} WHERE number = inline.number AND ${IS_INLINE})`;
+    FROM ${inline_objects} AS inline
+    WHERE NOT EXISTS (SELECT FROM ${objects} WHERE number = inline.number AND ${IS_INLINE})`;
 }
