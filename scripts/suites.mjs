@@ -14,6 +14,7 @@ export const SUITES = {
     'bench/heat-death.',
     'bench/load.',
     'bench/peers/footprint.',
+    'bench/shared.',
     'bench/sim/simulation.',
     'bench/start/start.',
     'bits/whole-store.',

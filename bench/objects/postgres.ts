@@ -4,7 +4,7 @@ import { runChild } from '../processes.ts';
 import type { PostgresAnswer, PostgresJob } from './postgres-child.ts';
 
 /** As a server comes: a commit is on the disk before it is answered. */
-const SETTINGS = { fsync: 'on', full_page_writes: 'on', shared_buffers: '128MB' };
+export const DURABLE_SETTINGS = { fsync: 'on', full_page_writes: 'on', shared_buffers: '128MB' } as const;
 
 export interface PostgresMeasured extends PostgresAnswer {
   /** Deadlocks that the server ended: the coordinator tries such a commit again. */
@@ -19,7 +19,7 @@ export async function measurePostgres(
 ): Promise<PostgresMeasured | string> {
   const programs = findPostgres();
   if ('missing' in programs) return programs.missing;
-  const server = await PostgresServer.start(programs.bin, SETTINGS);
+  const server = await PostgresServer.start(programs.bin, DURABLE_SETTINGS);
   try {
     const job: PostgresJob = { options: server.options, writers, commits };
     const found = (await runChild('objects/postgres-child.js', job, { timeout })) as PostgresAnswer;

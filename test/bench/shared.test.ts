@@ -1,0 +1,46 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { measure } from '../../bench/shared/measure.ts';
+import { parseSharedOptions } from '../../bench/shared/options.ts';
+import { sharedText } from '../../bench/shared/output.ts';
+import type { Sample } from '../../bench/shared/scenario.ts';
+import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
+
+const programs = findPostgres();
+const skip = 'missing' in programs && programs.missing;
+
+test('the benchmark of shared stores counts round trips and bucket requests', { skip }, async (t) => {
+  assert.ok('bin' in programs);
+  const server = await PostgresServer.start(programs.bin);
+  t.after(() => server.stop());
+  const results = await measure(server, { rounds: 1, writers: [1], warmUp: 0, duration: 0 }, () => undefined);
+  const appends = results.appends.flatMap(({ rounds }) => rounds);
+  assert.deepEqual(
+    appends.map(({ ownRequests }) => ownRequests),
+    [0, 1, 1, 0],
+  );
+  assert.equal(appends[0]?.roundTrips, 1);
+  assert.ok(appends.every(({ operations, roundTrips }) => operations === 1 && roundTrips > 0));
+  const [writer, cold] = results.reads.flatMap(({ rounds }) => rounds);
+  assert.deepEqual([writer?.ownRequests, cold?.ownRequests], [0, 100]);
+});
+
+test('inline commits are judged beside INSERT, without the requests of merges', () => {
+  const timed = { from: 0, to: 1_000, operations: 100, p50: 1, p99: 2, roundTrips: 100 };
+  const insert: Sample = { ...timed, ownRequests: 0, mergeRequests: 0, otherRequests: 0 };
+  const verdicts = (inline: Partial<Sample>): unknown => {
+    const appends = [1, 64].flatMap((writers) => [
+      { contender: 'INSERT' as const, writers, rounds: [insert] },
+      { contender: 'inline: true' as const, writers, rounds: [{ ...insert, ...inline }] },
+    ]);
+    return sharedText({ appends, reads: [] }).match(/\b(met|missed)$/gm);
+  };
+  assert.deepEqual(verdicts({ p50: 6, mergeRequests: 3 }), ['met', 'met', 'met']);
+  assert.deepEqual(verdicts({ p50: 6.1, operations: 99, ownRequests: 1 }), ['missed', 'missed', 'missed']);
+});
+
+test('the benchmark of shared stores names a wrong option', () => {
+  for (const option of ['--rounds', '--seconds', '--warm-up', '--writers']) {
+    assert.throws(() => parseSharedOptions([option, 'x']), new RegExp(`${option} must be`));
+  }
+});
