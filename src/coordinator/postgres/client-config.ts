@@ -56,6 +56,8 @@ export function destinationOf(connection: Connection): Destination {
       }
       super({ ...(common as pg.ClientConfig), ...config, ...(typeof password === 'function' && { password: ask }) });
       this.once('connect', () => (hasConnected = true));
+      // A broken connection rejects its queries. Unheard, even while the pool hands it over, this ends the process.
+      this.on('error', () => undefined);
       // The pool leaves a failed login's socket open, which holds one of the server's connections for a minute.
       this.connection.on('error', () => this.connection.stream.destroy());
     }

@@ -171,7 +171,6 @@ export class Database {
     } catch (error) {
       return { error, stage: 'none', duration: 0, isReused: false };
     }
-    client.on('error', ignore);
     const startedAt = clock.monotonic();
     const firstUse = this.#firstUses.get(client);
     this.#firstUses.set(client, firstUse ?? startedAt);
@@ -190,7 +189,6 @@ export class Database {
       return { error, stage, duration: clock.monotonic() - startedAt, isReused: firstUse !== undefined };
     } finally {
       isSpent ||= session.role?.isStandby === true && startedAt - (firstUse ?? startedAt) >= STANDBY_AGE_MAX;
-      client.removeListener('error', ignore);
       client.release(isSpent);
     }
   }
@@ -200,11 +198,6 @@ export class Database {
     if (role?.isStandby === false) this.#hasMetPrimary = true;
     if (role?.isStandby === true && this.#isWriter && this.#hasMetPrimary) throw standbyError();
   }
-}
-
-/** A connection that breaks while it is used rejects the query; the event says nothing more. */
-function ignore(): void {
-  // Without a listener the event would end the process.
 }
 
 /** Whether the connection may go back to the pool. */

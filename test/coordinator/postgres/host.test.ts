@@ -1,5 +1,7 @@
 /** A store lives with the settings of its database and its application, and with their bad days. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import pg from 'pg';
@@ -33,6 +35,16 @@ test('once a connection was made, only listed states are refusals', () => {
   assert.equal(codeOf('F0000', { ...place, hasConnected: () => false }), 'ERR_MILLRACE_REFUSED');
   const broken = new AssertionError('an invariant');
   assert.equal(postgresError(broken, place), broken);
+});
+
+test('a session that is ended in the packet that completes its login is an outage, not a crash', async (t) => {
+  const message = (type: string, body: string): string => `${type}\0\0\0${String.fromCharCode(body.length + 4)}${body}`;
+  const packet = message('R', '\0\0\0\0') + message('Z', 'I') + message('E', 'SFATAL\0C57P01\0Mterminating\0\0');
+  const server = createServer((socket) => socket.on('error', () => undefined).once('data', () => socket.end(packet)));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close());
+  const component = coordinatorOf({ host: '127.0.0.1', port: (server.address() as AddressInfo).port, user: 'any' });
+  await assert.rejects(component.open(), { code: 'ERR_MILLRACE_UNAVAILABLE' });
 });
 
 describe('a store on the PostgreSQL of its host', { skip }, () => {
