@@ -82,6 +82,7 @@ export const SUITES = {
     'tracking/publishers.',
     'tracking/rival-publishers.',
     'tracking/tracking-policy.',
+    'transfers/',
     'wal/alternating-recovery.',
     'wal/history.',
   ],
