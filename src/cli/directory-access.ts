@@ -8,6 +8,7 @@ import { changeOffsets } from '../stream/offset-changes.ts';
 import type { Stream } from '../stream/stream.ts';
 import { open } from './engine.ts';
 import { inspectLog } from './log-inspection.ts';
+import { refuseMisplaced } from './misplaced-objects.ts';
 import { openExisting, openOrMake } from './open-existing.ts';
 import { note } from './output.ts';
 import { objectsGiven, openShared } from './place.ts';
@@ -27,8 +28,9 @@ export async function openDirectory(dir: string, mode: AccessMode, objects: stri
 }
 
 /** The commands that create a store may run for long and be its only process, so they compact. */
-export function openSharedFor(mode: AccessMode, options: StoreOptions): Promise<Store> {
+export async function openSharedFor(mode: AccessMode, options: StoreOptions): Promise<Store> {
   if (mode === 'read') return openShared(options, { readOnly: true });
+  await refuseMisplaced(options);
   const diskless = { inline: options.inline === true };
   if (mode === 'write') return openShared(options, { diskless, compaction: false });
   return openShared(options, { diskless }, (schema) => {

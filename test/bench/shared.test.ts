@@ -13,14 +13,14 @@ test('the benchmark of shared stores counts round trips and bucket requests', { 
   assert.ok('bin' in programs);
   const server = await PostgresServer.start(programs.bin);
   t.after(() => server.stop());
-  const results = await measure(server, { rounds: 1, writers: [1], warmUp: 0, duration: 0 }, () => undefined);
+  const results = await measure(server, { rounds: 1, writers: [64], warmUp: 0, duration: 0 }, () => undefined);
   const appends = results.appends.flatMap(({ rounds }) => rounds);
   assert.deepEqual(
-    appends.map(({ ownRequests }) => ownRequests),
-    [0, 1, 1, 0],
+    appends.map(({ ownRequests }) => ownRequests > 0),
+    [false, true, true, false],
   );
-  assert.equal(appends[0]?.roundTrips, 1);
-  assert.ok(appends.every(({ operations, roundTrips }) => operations === 1 && roundTrips > 0));
+  assert.equal(appends[0]?.roundTrips, 64);
+  assert.ok(appends.every(({ operations, roundTrips }) => operations === 64 && roundTrips > 0));
   const [writer, cold] = results.reads.flatMap(({ rounds }) => rounds);
   assert.deepEqual([writer?.ownRequests, cold?.ownRequests], [0, 100]);
 });

@@ -119,6 +119,8 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.equal((await database.query('SELECT FROM everyday.inline_objects')).length, 1);
     assert.deepEqual(await nextLines(follower, 1), ['c']);
     assert.equal((await runCli(['ingest', 's', '--expected-offset', '2', ...place], 'late\n')).code, 3);
+    const mistyped = await runCli(['ingest', 's', ...place.with(-1, join(objects.path, 'mistyped'))], 'lost\n');
+    assert.match(mistyped.stderr, /OBJECT_NOT_FOUND: --objects must be/);
     await output('offsets s --set billing=1');
     await output('configure s --metadata {"a":1}');
     assert.match(await output('offsets s'), /billing +1 +1/);
