@@ -110,7 +110,9 @@ export class PostgresServer {
 
   /** Makes a standby a primary. */
   async promote(): Promise<void> {
-    await this.query('SELECT pg_promote(true, 240)');
+    // The snapshot of `SELECT pg_promote()` can block the replay that it waits for.
+    await this.#run('pg_ctl', ['-D', this.#data, '-W', 'promote']);
+    await until('the promotion', async () => (await this.query('SELECT WHERE pg_is_in_recovery()')).length === 0);
   }
 
   /** Starts it, after the first time with recovery from whatever it was stopped by. */
