@@ -1,6 +1,6 @@
 /**
- * Merges inline objects into the object store. They come by the thousand and stay for seconds, so no planner sees them:
- * they are taken in the order of their commits, and their outputs are planned like any others.
+ * Merges inline objects into the object store. They come by the thousand and stay for seconds, so no planner takes
+ * them: they go in the order of their commits, and their outputs are planned like flushed objects.
  */
 import { Turns } from '../base/turns.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';

@@ -3,6 +3,7 @@ import { required } from '../base/assert.ts';
 import { atOnce, type Sliced } from '../base/slices.ts';
 import type { FoundRun, RunReference } from '../coordinator/coordinator.ts';
 import type { Job, JobStream } from '../coordinator/job.ts';
+import { isInlineKey } from '../coordinator/object-key.ts';
 import type { Mutable } from '../record/run-columns.ts';
 import { JOB_LIMITS } from './job-limits.ts';
 import type { Layout, LayoutParent, LayoutRun, PlacedParent, StreamParents } from './layout.ts';
@@ -185,8 +186,9 @@ function layOutRun(
   return { streamId, firstOffset, nextOffset: end, visibleFrom, compression, snapshot, keys, parents };
 }
 
-/** Generation 0 is for objects of appends alone. */
-function generationOf({ kind, hints }: Job, { generation, keys }: PlacedParent): number {
+/** Generation 0 is for objects of appends alone. Merged inline objects are what one flush could have written. */
+function generationOf({ kind, hints }: Job, { run, generation, keys }: PlacedParent): number {
+  if (isInlineKey(run.objectKey)) return 0;
   // With the hint also for streams that no longer compact keys: their tombstones would make the output due again.
   if (keys === 'complete' || hints['compacted'] === true) return TOMBSTONE_FREE_GENERATION;
   // The count of merges must not carry into what a generation says about keys.

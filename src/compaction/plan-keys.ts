@@ -92,7 +92,11 @@ function usablePrefix(
   usable: ReadonlySet<ObjectFacts>,
   { limits }: PlanContext,
 ): readonly PlacedPart[] {
-  const prefix = prefixOf(parts, ({ object }) => usable.has(object));
+  const isUsable = ({ object }: PlacedPart): boolean => usable.has(object);
+  const refused = parts.findIndex((part) => !isUsable(part));
+  // Where inline and uploaded objects alternate, parts may overlap up to the present. The job then ends inside them.
+  const endsInside = limits.hasSteps && parts[refused]?.object.generation === 0;
+  const prefix = endsInside ? parts.slice(0, refused) : prefixOf(parts, isUsable);
   return limits.hasSteps ? prefix : fittingPrefix(prefix, limits, 1);
 }
 

@@ -6,6 +6,7 @@ import { required } from '../base/assert.ts';
 import { Slicer } from '../base/slices.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import { CHANGED_STREAMS_MAX, type ConfigChanges } from '../coordinator/complete/configs.ts';
+import type { ObjectDescription } from '../coordinator/coordinator.ts';
 import { isInlineKey } from '../coordinator/object-key.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { DeadRecords, type FooterReader } from './dead-records.ts';
@@ -55,7 +56,7 @@ export class ViewLoader {
   /** `thorough`: read as many footers as it takes. `signal` ends the wait for them. `withStreams`: of every object. */
   async load(force = false, thorough = false, signal?: AbortSignal, withStreams = false): Promise<CompactionView> {
     const committed = await this.#coordinator.listObjects({ state: 'committed' });
-    const listed = this.#showsInline ? committed : committed.filter(({ key }) => !isInlineKey(key));
+    const listed = this.#showsInline ? committed : withoutNewestInline(committed);
     const { now, streams } = await this.#coordinator.stats();
     const poll = await this.#poll(new Map(listed.map((object) => [object.key, object])), signal);
     const deadParts = await this.#deadRecords.load(poll);
@@ -85,7 +86,7 @@ export class ViewLoader {
         className,
         keyedParts,
         streamIds,
-        claimed: object.jobId !== undefined,
+        claimed: object.jobId !== undefined || isInlineKey(key),
         rewriteBy: rewriteByOf(object, dead, now, this.#settings),
         orphanedDeadline: orphanedDeadlineOf(object, dead),
         cleanBytes: cleanBytesOf(liveBytes - deadBytes, liveRuns, liveRuns + extraChunks),
@@ -116,4 +117,10 @@ export class ViewLoader {
     const configs = await configsOf(poll, [...changed]);
     return { ...poll, changed: new Map([...changed].map((streamId) => [streamId, configs.get(streamId)])) };
   }
+}
+
+/** Planners take no inline object, but must know of those whose runs may lie before the runs of other objects. */
+function withoutNewestInline(objects: readonly ObjectDescription[]): ObjectDescription[] {
+  const latest = objects.reduce((at, { key, committedAt }) => (isInlineKey(key) ? at : Math.max(at, committedAt)), 0);
+  return objects.filter(({ committedAt }) => committedAt <= latest);
 }

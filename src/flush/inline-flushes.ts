@@ -1,6 +1,7 @@
 /** Decides which fillings become inline objects, and encodes those on this thread: a worker would only add delay. */
 import type { Clock } from '../base/clock.ts';
 import type { InlineCoordinator, InlineTotals, WithContent } from '../coordinator/inline-objects.ts';
+import { isInlineKey } from '../coordinator/object-key.ts';
 import { KIB, MIB } from '../limits/limits.ts';
 import { MemoryObjectStore } from '../object/memory-object-store.ts';
 import { blockBytes, payloadBytesAt } from '../ring/block-format.ts';
@@ -75,11 +76,13 @@ export class InlineFlushes {
     return { segment, content };
   }
 
-  /** Call it once for each commit, when all earlier ones have their answers. */
-  contentOfCommit(key: string, content: Uint8Array): WithContent {
-    const answeredKey = this.#answeredKey;
-    this.#answeredKey = key;
-    return { inline: { content, answeredKey } };
+  contentOfCommit(content: Uint8Array): WithContent {
+    return { inline: { content, answeredKey: this.#answeredKey } };
+  }
+
+  /** Only after a success: the row of a commit that failed may be all that shows that a failover has undone it. */
+  answered(key: string): void {
+    if (isInlineKey(key)) this.#answeredKey = key;
   }
 
   async #look(): Promise<void> {

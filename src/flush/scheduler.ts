@@ -285,6 +285,7 @@ export class FlushScheduler {
     for (let written = first; ; written = await this.#write(lane, slots, snapshots)) {
       try {
         await this.#commit(lane, slots.at(-1) as SealedSlot, written);
+        this.#options.inline?.answered(written.segment.objectKey);
         return;
       } catch (error) {
         if (!isReservationEnded(error)) throw error;
@@ -308,7 +309,7 @@ export class FlushScheduler {
     const wal = { lane: from.lane, slotSequence: slot.slotSequence, blockSequence: slot.lastBlock };
     const { objectKey: key, bytes, checksum, runs, truncations } = segment;
     const batches = this.#options.batches?.(slot) ?? [];
-    const content = written.content && this.#options.inline?.contentOfCommit(key, written.content);
+    const content = written.content && this.#options.inline?.contentOfCommit(written.content);
     if (runs.length === 0) {
       assert(truncations.length === 0, 'the run of a truncated stream says at least that it was cut');
       if (!relative) await this.#persist(() => coordinator.advanceFlushed(wal));

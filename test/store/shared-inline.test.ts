@@ -8,7 +8,7 @@ import { after, afterEach, before, beforeEach, describe, test } from 'node:test'
 import { open, type OpenOptions, type Store } from '../../src/index.ts';
 import { postgres, type PostgresOptions } from '../../src/postgres.ts';
 import { until } from '../support/child-processes.ts';
-import { newSchema } from '../support/postgres-coordinators.ts';
+import { newSchema, openOn } from '../support/postgres-coordinators.ts';
 import { PostgresProxy } from '../support/postgres-proxy.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { sharedStores } from '../support/shared-stores.ts';
@@ -73,6 +73,7 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     assert.deepEqual(await valuesOf(plain), numbers(100));
     assert.equal((await plain.compact()).inputs, 100);
     assert.deepEqual([await count('inline_objects'), segments().length], [0, 1]);
+    assert.equal(await count('objects WHERE generation > 0'), 0);
     assert.deepEqual(await valuesOf(await openPlain()), numbers(100));
   });
 
@@ -106,7 +107,7 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     while (store.stats().compaction!.writtenBytes === 0) await stream.append(String(appended++));
     await store.close();
     assert.equal(await count('inline_objects'), 0);
-    assert.equal(await count(`objects WHERE key LIKE '%.inline' AND state <> 'reserved'`), 1);
+    assert.equal(await count(`objects WHERE key LIKE '%.inline' AND state <> 'reserved' AND number % 128 > 0`), appended % 128 === 0 ? 0 : 1);
     assert.deepEqual(await valuesOf(await openPlain()), numbers(appended));
   });
 
@@ -154,6 +155,20 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     await store.compact();
     await appendEach(store, ['1']);
     assert.deepEqual(await valuesOf(await openPlain()), numbers(2));
+    await store.compact();
+    assert.equal(await count('objects WHERE number = 2'), 1, 'the key that failed keeps its tombstone');
+  });
+
+  test('key compaction ends at one that cannot be moved, also inside an object that spans it', async () => {
+    const store = await openStore();
+    const stream = await store.stream('s', { cleanup: 'compact' });
+    for (const key of ['a', 'a', 'b', 'c']) await stream.append('value', { key });
+    const killed = await openOn(server, { schema });
+    const inputKeys = [(await killed.listObjects({}))[2]!.key];
+    await killed.claimJob('killed', { kind: 'merge', inputKeys, hints: {} }, HOUR);
+    await killed.close();
+    const { jobs, recordsDropped } = await store.compact({ force: true, signal: AbortSignal.timeout(60_000) });
+    assert.deepEqual([jobs, recordsDropped, (await valuesOf(store)).length], [2, 1, 3]);
   });
 
   test('a commit goes on when its prepared statements have vanished', async () => {
