@@ -9,6 +9,7 @@ import type { JobPlan } from '../coordinator/job.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
 import type { JobReport } from './job-run.ts';
+import { culpritOf } from './resting-inputs.ts';
 import { codedError, type Round } from './round.ts';
 
 /** A merge takes no more once it has one of these. Its commit holds up appends to its streams, so it is small. */
@@ -62,13 +63,16 @@ export class InlineMoves {
     const reports: JobReport[] = [];
     const errors: MillraceError[] = [];
     for (const inputKeys of groups) {
-      // An outage would fail all further merges too.
-      if (signal.aborted || isOver?.() === true || errors.at(-1)?.code === 'ERR_MILLRACE_UNAVAILABLE') break;
+      if (signal.aborted || isOver?.() === true) break;
       try {
         const report = await this.#run({ kind: 'merge', inputKeys, hints: { reason: 'inline objects' } }, signal);
         if (report !== undefined) reports.push(report);
       } catch (error) {
         errors.push(codedError(error));
+        const others = inputKeys.filter((key) => key !== culpritOf(error));
+        // A failure that is no input's would fail all further merges too.
+        if (others.length === inputKeys.length) break;
+        if (others.length > 0) groups.push(others);
       }
     }
     return { planned: groups.length, reports, errors };

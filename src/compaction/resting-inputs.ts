@@ -48,7 +48,7 @@ export class RestingInputs {
     if (isMillraceError(error, 'ERR_MILLRACE_CONFLICT')) {
       for (const key of inputKeys) this.#conflicts.set(key, true);
     }
-    const culprit = isMillraceError(error) ? (error.details['objectKey'] ?? error.details['key']) : undefined;
+    const culprit = culpritOf(error);
     const known = inputKeys.filter((key) => key === culprit);
     for (const key of known.length > 0 ? known : inputKeys) {
       const failures = this.#rests.get(key)?.failures ?? 0;
@@ -63,4 +63,9 @@ export class RestingInputs {
       this.#conflicts.delete(key);
     }
   }
+}
+
+/** The key of the object that an error names, if any. */
+export function culpritOf(error: unknown): unknown {
+  return isMillraceError(error) ? (error.details['objectKey'] ?? error.details['key']) : undefined;
 }

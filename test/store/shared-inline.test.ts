@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
 import { open, type OpenOptions, type Store } from '../../src/index.ts';
@@ -107,7 +107,10 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     while (store.stats().compaction!.writtenBytes === 0) await stream.append(String(appended++));
     await store.close();
     assert.equal(await count('inline_objects'), 0);
-    assert.equal(await count(`objects WHERE key LIKE '%.inline' AND state <> 'reserved' AND number % 128 > 0`), appended % 128 === 0 ? 0 : 1);
+    assert.equal(
+      await count(`objects WHERE key LIKE '%.inline' AND state <> 'reserved' AND number % 128 > 0`),
+      appended % 128 === 0 ? 0 : 1,
+    );
     assert.deepEqual(await valuesOf(await openPlain()), numbers(appended));
   });
 
@@ -213,10 +216,25 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
       [...new Set(problems.map(({ where, held }) => held?.[0]?.firstOffset ?? where))],
       ['manifest', 1, 2],
     );
-    const other = await openStore({ compaction: { interval: 10 } });
+    const other = await openStore();
     await assert.rejects((await other.stream('s')).get(1), { code: 'ERR_MILLRACE_OBJECT_NOT_FOUND' });
     await assert.rejects((await other.stream('s')).get(2), { code: 'ERR_MILLRACE_SEGMENT_CORRUPT' });
-    await until('the move', async () => (await count('inline_objects')) === 2);
+    await assert.rejects(other.compact(), { code: 'ERR_MILLRACE_OBJECT_NOT_FOUND' });
+    assert.equal(await count('inline_objects'), 2);
+  });
+
+  test('a process with another location does not move them there', async () => {
+    await appendEach(await openStore(), numbers(2));
+    const astray = await openStore({ objects: join(directory.path, 'mistyped'), compaction: {} });
+    await assert.rejects(astray.compact(), { code: 'ERR_MILLRACE_NOT_OWNER' });
+    await astray.close();
+    assert.deepEqual([await count('inline_objects'), await valuesOf(await openPlain())], [2, numbers(2)]);
+  });
+
+  test('a new store does not open with a location that takes no claim', async () => {
+    writeFileSync(join(directory.path, 'owners'), '');
+    await assert.rejects(openStore(), { code: 'ERR_MILLRACE_WRITE_FAILED' });
+    assert.equal(await count('schema_versions'), 3);
   });
 
   test('while the table is full, appends go to the object store', async () => {

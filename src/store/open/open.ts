@@ -22,6 +22,7 @@ import type { StorePaths } from '../directory/paths.ts';
 import { Store } from '../store.ts';
 import { cachingPool } from './caching-pool.ts';
 import { makeCompactionAgent } from './compaction-agent.ts';
+import { isBlank } from '../ownership/blank-store.ts';
 import { guardedPool } from '../ownership/guarded-pool.ts';
 import { GarbageWatch } from '../space/garbage-watch.ts';
 import {
@@ -194,10 +195,12 @@ function assemble(
 
 async function openInline(
   { settings, coordinator, environment }: JobContext,
-  { blocks }: OpenedObjects,
+  { blocks, guard }: OpenedObjects,
   compaction: CompactionAgent | undefined,
 ): Promise<InlineFlushes | undefined> {
   if (settings.diskless?.inline !== true) return undefined;
+  // Only a blank store may claim a location, and an inline commit would end that without a request to it.
+  if (guard?.isHeld === false && (await isBlank(coordinator, false))) await guard.requireClaim();
   return InlineFlushes.open({
     coordinator: inlineOf(coordinator),
     clock: environment.clock,

@@ -32,6 +32,8 @@ export async function guardedPool(pool: JobPool, parts: GuardedPoolParts): Promi
     rewrite: async (job) => {
       const objects = fenced?.() ?? job.objects;
       if (guard !== undefined) await guard.beforeJob();
+      // Other jobs show that the location is right by finding their inputs there.
+      if (job.contents !== undefined) await guard?.requireClaim();
       return pool.rewrite({ ...job, objects });
     },
     close: () => pool.close(),

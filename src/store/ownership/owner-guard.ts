@@ -144,6 +144,10 @@ export class OwnerGuard implements DeletionRights {
     return this.#ownership.doubt;
   }
 
+  get isHeld(): boolean {
+    return this.#ownership.isHeld;
+  }
+
   /** Whether an object that the coordinator knows must stay, as far as the latest check tells. */
   keeps(key: string): boolean {
     return this.doubt !== undefined && !this.#own.has(key);
@@ -213,6 +217,14 @@ export class OwnerGuard implements DeletionRights {
   /** Claims the location, once for each process. A `brief` job does not wait out an outage. */
   beforeJob(brief = false): Promise<void> {
     return brief ? this.#briefly(this.#claim()) : this.#claim();
+  }
+
+  /** Rejects unless the location has the store's claim, or takes it now. */
+  async requireClaim(): Promise<void> {
+    if (!this.#ownership.isHeld) await this.#turns.take(() => this.#ownership.claim());
+    if (this.doubt === undefined) return;
+    const problem = 'inline objects are moved only to a location that the store owns, so check that it is right';
+    throw new MillraceError(this.doubt.code, `${problem}; ${this.doubt.message}`);
   }
 
   async beforeRemoval(deletes: boolean): Promise<MillraceError | undefined> {

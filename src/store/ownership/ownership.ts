@@ -92,6 +92,11 @@ export class Ownership {
     return this.#doubt;
   }
 
+  /** The location had a claim of this owner at the latest check. */
+  get isHeld(): boolean {
+    return this.#held !== undefined && this.#doubt === undefined;
+  }
+
   /** Changes nothing. Throws what kept it from looking. */
   async check(): Promise<Standing> {
     const survey = await this.#survey().catch((error: unknown) => this.#unlessHidden(error));
