@@ -11,6 +11,7 @@ import type { Random } from '../base/random.ts';
 import { required } from '../base/assert.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { discardingWriter } from '../object/discarding-writer.ts';
+import { lostUploadAsOutage } from '../object/object-errors.ts';
 import type { ObjectStore } from '../object/object-store.ts';
 import { packRun, RUN_COLUMNS } from '../record/run-columns.ts';
 import { FrameChunker } from '../segment/frame-chunker.ts';
@@ -58,7 +59,7 @@ export async function runRewriteJob(
     return await rewrite.run();
   } catch (error) {
     await rewrite.abandon();
-    throw error;
+    throw lostUploadAsOutage(error);
   }
 }
 
