@@ -61,7 +61,7 @@ export function writeFailed(path: string, cause: unknown): Error {
   return new MillraceError('ERR_MILLRACE_WRITE_FAILED', message, { details: { path }, cause });
 }
 
-/** The `reason` of a write that a server has confirmed and then lacks, although it has stored others. */
+/** The `reason` of a write that a server has confirmed and then lacks, although it is known to be a bucket. */
 export const UPLOAD_LOST = 'UploadLost';
 
 /** An upload that the server has lost is the end of its writer, but only an outage for whoever still has the bytes. */

@@ -1,9 +1,9 @@
 /** What millrace stores beside each object in S3, and how it asks for it. */
 import { HeadObjectCommand } from '@aws-sdk/client-s3';
-import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
 import { isAbsent, isForbidden, isListed, misrouted } from './absence.ts';
 import type { S3Requests } from './requests.ts';
-import { isFromS3 } from './s3-errors.ts';
+import { isFromS3, notFromS3 } from './s3-errors.ts';
 
 /** A random word of the writer: tells our own object from another one under the same key. */
 export const WRITER_FIELD = 'millrace-writer';
@@ -40,7 +40,7 @@ async function askHead(requests: S3Requests, key: string, repeats: number = 0): 
             answer = error;
             throw error;
           });
-        if (ContentLength === undefined) throw lengthMissing(key, requests.place);
+        if (ContentLength === undefined) throw notFromS3('the response lacks the size of the object');
         return { bytes: ContentLength, writer: Metadata?.[WRITER_FIELD] };
       },
     });
@@ -51,8 +51,4 @@ async function askHead(requests: S3Requests, key: string, repeats: number = 0): 
     // It has been written since, or the 404 was a gateway's.
     return askHead(requests, key, repeats + 1);
   }
-}
-
-function lengthMissing(key: string, place: string): MillraceError {
-  return new MillraceError('ERR_MILLRACE_READ_FAILED', `${place} did not report the size of object ${key}`);
 }

@@ -1,7 +1,8 @@
 /**
  * Which error answers are outages. An answer alone cannot tell a gateway that has lost its server from a wrong
- * endpoint, but the store's past can: once a kind of request has worked, only a listed refusal of it is final.
+ * endpoint, but the store's past can: once the bucket has worked, only a listed refusal is final.
  */
+import type { ErrorCode } from '../../errors/codes.ts';
 
 export interface ErrorAnswer {
   readonly operation: string;
@@ -15,6 +16,8 @@ export interface ErrorAnswer {
 export interface Past {
   /** Any request, and so the credentials. */
   readonly wasAccepted?: boolean;
+  /** A listing, a read of a range or an upload, and so the endpoint. */
+  readonly isBucket?: boolean;
   readonly hasListed?: boolean;
   readonly hasWritten?: boolean;
 }
@@ -33,6 +36,9 @@ const DEFINITE_NAMES: ReadonlySet<string> = new Set([
 ]);
 /** The proxy's password is wrong, the key exists, the body is too large. */
 const DEFINITE_STATUSES: ReadonlySet<number> = new Set([407, 412, 413]);
+/** Until an upload has worked, these say that the endpoint is not set up to take one. */
+const SETUP_STATUSES: ReadonlySet<number> = new Set([405, 411, 501]);
+const SETUP_NAMES = /^KMS\.|^(InvalidDigest|MissingSecurityHeader)$/;
 
 const READS: ReadonlySet<string> = new Set(['GetObject', 'HeadObject', 'HeadBucket']);
 const WRITES: ReadonlySet<string> = new Set([
@@ -51,7 +57,16 @@ export function isOutage(answer: ErrorAnswer, past: Past): boolean {
   const isMisrouted = status === 404 || status < 400;
   if (isMisrouted || READS.has(operation)) return past.wasAccepted === true;
   // Deletions and sweeps have fallbacks for a refusal, which never stops the store.
-  return WRITES.has(operation) && past.hasWritten === true;
+  if (!WRITES.has(operation)) return false;
+  return (SETUP_STATUSES.has(status) || SETUP_NAMES.test(name) ? past.hasWritten : past.isBucket) === true;
+}
+
+/** Of a success that is not S3's. It is never a refusal, because a store that may not list goes on without claims. */
+export function codeOfPage(operation: string, past: Past): ErrorCode {
+  if ((operation === 'ListObjectsV2' ? past.hasListed : past.isBucket) === true) return 'ERR_MILLRACE_UNAVAILABLE';
+  return READS.has(operation) || operation.startsWith('List')
+    ? 'ERR_MILLRACE_READ_FAILED'
+    : 'ERR_MILLRACE_WRITE_FAILED';
 }
 
 function isDefinite({ operation, name, status, isFromS3 }: ErrorAnswer): boolean {

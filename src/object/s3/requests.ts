@@ -189,6 +189,7 @@ export class S3Requests {
     const { place, secrets, memory, conditionalWrites } = this.#options;
     const past = {
       wasAccepted: memory.wasAccepted,
+      isBucket: memory.isBucket,
       hasListed: memory.knows('hasListed'),
       hasWritten: memory.knows('hasWritten'),
     };

@@ -6,7 +6,7 @@ import { type TlsFailure, tlsFailureOf } from '../../base/tls-failure.ts';
 import { ADVICE } from '../../errors/advice.ts';
 import { isMillraceError, MillraceError, type ErrorDetails } from '../../errors/millrace-error.ts';
 import type { ErrorCode } from '../../errors/codes.ts';
-import { isOutage, type Past } from './outage-rules.ts';
+import { codeOfPage, isOutage, type Past } from './outage-rules.ts';
 
 /** The parts of an SDK or network error that are read; any may be absent. */
 interface RemoteError {
@@ -51,6 +51,7 @@ const CODE_BY_NAME: Readonly<Record<string, ErrorCode>> = {
   NoSuchUpload: 'ERR_MILLRACE_WRITE_FAILED',
 };
 
+const NOT_FROM_S3 = 'UnexpectedResponse';
 const NO_CREDENTIALS = 'CredentialsProviderError';
 const EXPIRY_NAMES: ReadonlySet<string> = new Set(['ExpiredToken', 'ExpiredTokenException', 'TokenRefreshRequired']);
 /** What some servers say once they have forgotten an expired token. The answer to HEAD has no name. */
@@ -58,6 +59,7 @@ const VAGUE_NAMES: ReadonlySet<string> = new Set(['InvalidToken', 'InvalidTokenI
 /** The requests that `conditionalWrites` changes. */
 const CONDITIONAL: ReadonlySet<string> = new Set(['PutObject', 'CompleteMultipartUpload']);
 
+const PAGE_REMEDY = '; check the endpoint, and any gateway in front of it';
 const PROXY_REMEDY = "; check the proxy's user, password and access rules";
 const TLS_REMEDIES: Readonly<Record<TlsFailure, string>> = {
   untrusted: "the server's certificate is not trusted: set NODE_EXTRA_CA_CERTS to the PEM file of its authority",
@@ -66,11 +68,17 @@ const TLS_REMEDIES: Readonly<Record<TlsFailure, string>> = {
   protocol: 'the TLS handshake failed: check the port, and use an http:// endpoint for a server without TLS',
 };
 
+/** For a request to throw when its answer has the status of a success, but not the content. */
+export function notFromS3(message: string = 'the response is not that of an S3 server'): Error {
+  return Object.assign(new Error(message), { name: NOT_FROM_S3 });
+}
+
 /** The coded form of a failed request. Errors that are coded already stay what they are. */
 export function s3Error(error: unknown, request: FailedRequest): MillraceError {
   if (isMillraceError(error)) return error;
   const name = errorName(error);
   if (name === NO_CREDENTIALS) return providerError(error, request);
+  if (name === NOT_FROM_S3) return coded(codeOfPage(request.operation, request), error, request, PAGE_REMEDY);
   const tls = tlsFailureOf(error);
   if (tls !== undefined) return coded('ERR_MILLRACE_REFUSED', error, request, `; ${TLS_REMEDIES[tls]}`);
   const status = statusOf(error);

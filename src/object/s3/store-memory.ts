@@ -7,7 +7,7 @@ const SIZE_CLASSES = 19;
 /** Bodies below 16 KiB are as good as none. */
 const SMALL_BITS = 14;
 const FIRST_FACT = FIRST_LIMIT + SIZE_CLASSES;
-const FACTS = ['hasListed', 'hasWritten', 'isDirectoryBucket'] as const;
+const FACTS = ['hasListed', 'hasRead', 'hasWritten', 'isDirectoryBucket'] as const;
 
 type Fact = (typeof FACTS)[number];
 
@@ -29,6 +29,11 @@ export class StoreMemory {
 
   accepted(): void {
     Atomics.store(this.#cells, ACCEPTED, 1);
+  }
+
+  /** Whether the endpoint has done what only a bucket does. A web site may accept any request. */
+  get isBucket(): boolean {
+    return this.knows('hasListed') || this.knows('hasRead') || this.knows('hasWritten');
   }
 
   knows(fact: Fact): boolean {

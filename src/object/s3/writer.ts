@@ -202,7 +202,7 @@ export class S3Writer implements ObjectWriter {
     const { requests, key } = this.#options;
     const stored = (await headObject(requests, key))?.bytes;
     if (stored === this.#bytes) return;
-    const lost = requests.memory.knows('hasWritten') ? { reason: UPLOAD_LOST } : {};
+    const lost = requests.memory.isBucket ? { reason: UPLOAD_LOST } : {};
     throw new MillraceError(
       'ERR_MILLRACE_WRITE_FAILED',
       `${requests.place} stored ${stored ?? 'none'} of the ${this.#bytes} bytes of object ${key}`,

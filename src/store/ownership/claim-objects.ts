@@ -1,5 +1,6 @@
 /** Lists, reads and writes the claims of one store at one location. */
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { lostUploadAsOutage } from '../../object/object-errors.ts';
 import type { ObjectEntry, ObjectStore, ObjectWriter } from '../../object/object-store.ts';
 import { ANCHOR_NAME, type Claim, CLAIM_BYTES_MAX, decodeClaim, generationOf } from './claim-format.ts';
 
@@ -62,6 +63,6 @@ export async function putOnce(objects: ObjectStore, key: string, bytes: Uint8Arr
     await writer.commit();
   } catch (error) {
     await writer?.abort();
-    if (!isMillraceError(error, 'ERR_MILLRACE_OBJECT_EXISTS')) throw error;
+    if (!isMillraceError(error, 'ERR_MILLRACE_OBJECT_EXISTS')) throw lostUploadAsOutage(error);
   }
 }

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { lostUploadAsOutage } from '../../../src/object/object-errors.ts';
 import { PART_BYTES_MIN } from '../../../src/object/s3/options.ts';
 import { s3 } from '../../../src/s3/index.ts';
+import { putOnce } from '../../../src/store/ownership/claim-objects.ts';
 import { patternBytes, putObject } from '../../../src/testing/object-store-contract.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { until } from '../../support/child-processes.ts';
@@ -18,21 +19,35 @@ const REFUSED = coded('ERR_MILLRACE_REFUSED');
 const NO_ROUTE = { status: 404, body: '404 page not found\n' };
 const PAGE = { headers: { 'content-type': 'text/html' }, body: '<html><body>Back soon</body></html>' };
 
+const PAGES: Readonly<Record<string, ScriptedAnswer>> = {
+  'a page with 200': PAGE,
+  'text with 200': { headers: { 'content-type': 'text/plain' }, body: 'Back soon' },
+  'JSON with 200': {
+    headers: { 'content-type': 'application/json', 'content-length': '2', etag: '"2-a"' },
+    body: '{}',
+  },
+  'text as long as the object': {
+    headers: { 'content-type': 'text/plain', 'content-length': '10' },
+    body: 'Back soon.',
+  },
+  'an empty 200': {},
+};
 const PASSING: Readonly<Record<string, ScriptedAnswer>> = {
   'a plain 404': NO_ROUTE,
   'an empty 404': { status: 404 },
   'a page with 403': { ...PAGE, status: 403 },
-  'a page with 200': PAGE,
+  'a bare 400': { status: 400, body: 'x' },
+  ...PAGES,
   'a redirect': { status: 302, headers: { location: '/maintenance' } },
   'a redirect of S3': failure(307, 'TemporaryRedirect'),
   throttling: failure(400, 'KMS.ThrottlingException'),
   'an unknown error': failure(400, 'SomethingNew'),
 };
 for (const [what, answer] of Object.entries(PASSING)) {
-  test(`${what} is an outage of a bucket that has worked`, async (t) => {
+  test(`${what} is an outage of a bucket that has only been listed`, async (t) => {
     const gateway = await openGateway(t);
     const { objects } = gateway;
-    await putObject(objects, 'k', BYTES);
+    gateway.bucket.objects.set('k', Buffer.from(BYTES));
     await collect(objects.list());
     gateway.fault = () => answer;
     await assert.rejects(putObject(objects, 'other', BYTES), OUTAGE);
@@ -43,6 +58,51 @@ for (const [what, answer] of Object.entries(PASSING)) {
     assert.deepEqual(await objects.delete(['k']).catch(() => []), []);
   });
 }
+
+test('a web site never becomes an outage or an empty bucket', async (t) => {
+  for (const answer of Object.values(PAGES)) {
+    const gateway = await openGateway(t);
+    gateway.fault = () => answer;
+    for (const key of ['first', 'second']) {
+      await assert.rejects(collect(gateway.objects.list()), coded('ERR_MILLRACE_READ_FAILED'));
+      await assert.rejects(putObject(gateway.objects, key, BYTES), { code: /_(READ|WRITE)_FAILED$/ });
+    }
+  }
+});
+
+test('only a whole listing is a listing, whatever the headers say', async (t) => {
+  const gateway = await openGateway(t);
+  gateway.fault = () => ({ body: '<?xml version="1.0"?>\n<ListBucketResult xmlns="urn:s3"/>\n' });
+  assert.deepEqual(await collect(gateway.objects.list()), []);
+  for (const body of ['', PAGE.body, '<Status>down</Status>', '<ListAllMyBucketsResult/>', '<ListBucketResult>']) {
+    gateway.fault = () => ({ headers: { 'x-amz-request-id': '1' }, body });
+    await assert.rejects(collect(gateway.objects.list()), OUTAGE);
+    await assert.rejects(gateway.objects.removeUnfinished(0), OUTAGE);
+  }
+});
+
+test('a read proves the endpoint, but not that it takes uploads', async (t) => {
+  const gateway = await openGateway(t);
+  gateway.bucket.objects.set('k', Buffer.from(BYTES));
+  await gateway.objects.read('k', 0, 1);
+  for (const [answer, expected] of [
+    [PAGE, OUTAGE],
+    [{ status: 405 }, REFUSED],
+    [{ status: 501 }, coded('ERR_MILLRACE_UNSUPPORTED')],
+    [failure(400, 'KMS.InvalidKeyUsageException'), REFUSED],
+    [failure(403, 'AccessDenied'), REFUSED],
+  ] as const) {
+    gateway.fault = () => answer;
+    await assert.rejects(putObject(gateway.objects, 'other', BYTES), expected);
+  }
+});
+
+test('the lost upload of a claim is an outage, so that the claim is made again', async (t) => {
+  const gateway = await openGateway(t);
+  await collect(gateway.objects.list());
+  gateway.fault = ({ method }) => (method === 'PUT' ? {} : undefined);
+  await assert.rejects(putOnce(gateway.objects, 'k', BYTES), OUTAGE);
+});
 
 test('a wrong region or endpoint fails without a retry, however often it is asked', async (t) => {
   for (const answer of [failure(301, 'PermanentRedirect'), NO_ROUTE]) {
@@ -110,7 +170,7 @@ test('a completion that finds no upload has succeeded if the object is there, an
 });
 
 for (const wal of [false, SMALL_WAL] as const) {
-  test(`a store ${wal === false ? 'without' : 'with'} a WAL outlasts plain 404s and lost uploads`, async (t) => {
+  test(`a store ${wal === false ? 'without' : 'with'} a WAL outlasts a gateway's answers and lost uploads`, async (t) => {
     const gateway = await openGateway(t);
     const objects = s3(gateway.options);
     await collect((await objects.open()).list());
@@ -121,7 +181,7 @@ for (const wal of [false, SMALL_WAL] as const) {
     const stream = await store.stream('s');
     // The first one meets the claim of the location.
     const faults: (typeof gateway.fault)[] = [
-      () => NO_ROUTE,
+      ({ method }) => (method === 'PUT' ? { ...PAGE, status: 403 } : undefined),
       () => NO_ROUTE,
       ({ method }) => (method === 'PUT' ? {} : undefined),
     ];
@@ -134,6 +194,8 @@ for (const wal of [false, SMALL_WAL] as const) {
       OUTAGE(errors.splice(0)[0]);
     }
     gateway.fault = () => NO_ROUTE;
+    await assert.rejects(store.compact({ force: true }), OUTAGE);
+    gateway.fault = ({ method }) => (method === 'PUT' ? {} : undefined);
     await assert.rejects(store.compact({ force: true }), OUTAGE);
     gateway.fault = undefined;
     assert.equal((await store.compact({ force: true })).inputs, 3);
