@@ -223,17 +223,21 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     assert.equal(await count('inline_objects'), 2);
   });
 
-  test('a process with another location does not move them there', async () => {
+  test('a process with another location does not move them there, and does not open once it lacks objects', async () => {
     await appendEach(await openStore(), numbers(2));
     const astray = await openStore({ objects: join(directory.path, 'mistyped'), compaction: {} });
     await assert.rejects(astray.compact(), { code: 'ERR_MILLRACE_NOT_OWNER' });
     await astray.close();
     assert.deepEqual([await count('inline_objects'), await valuesOf(await openPlain())], [2, numbers(2)]);
+    await (await openPlain()).compact();
+    await assert.rejects(openStore({ objects: join(directory.path, 'mistyped') }), {
+      code: 'ERR_MILLRACE_OBJECT_NOT_FOUND',
+    });
   });
 
   test('a new store does not open with a location that takes no claim', async () => {
     writeFileSync(join(directory.path, 'owners'), '');
-    await assert.rejects(openStore(), { code: 'ERR_MILLRACE_WRITE_FAILED' });
+    await assert.rejects(openStore(), { code: 'ERR_MILLRACE_DIRECTORY_UNUSABLE' });
     assert.equal(await count('schema_versions'), 3);
   });
 
@@ -262,7 +266,7 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
   test('the golden schema of version 4 opens whole and takes appends', async () => {
     schema = 'golden';
     await server.script(readFileSync(GOLDEN, 'utf8'));
-    const store = await openStore();
+    const store = await openStore({ takeOver: true });
     assert.deepEqual([await valuesOf(store), (await store.verify()).problems], [numbers(3), []]);
     assert.equal(await (await store.stream('s')).publisher('p').lastPublishingId(), 7);
     await appendEach(store, ['3']);

@@ -27,6 +27,21 @@ export async function refuseMisplaced(
   if (!settings.salvage) await refuseElsewhere(committed, objects, settings);
 }
 
+/** The same for a shared store. Without `diskless.inline` it only warns, as released programs may open it so. */
+export async function refuseMisplacedShared(
+  settings: Settings,
+  coordinator: Coordinator,
+  objects: ObjectStore,
+): Promise<void> {
+  if (settings.diskless?.inline !== true || settings.salvage) return;
+  await refuseElsewhere(await uploadedKeys(coordinator), objects, settings);
+}
+
+async function uploadedKeys(coordinator: Coordinator): Promise<string[]> {
+  const committed = await coordinator.listObjects({ state: 'committed' });
+  return committed.map(({ key }) => key).filter((key) => !isInlineKey(key));
+}
+
 /** A committed object lies in the directory, and not where it should. The oldest and the newest are looked at. */
 async function refuseLeftBehind(
   fileSystem: FileSystem,
@@ -71,8 +86,7 @@ async function refuseElsewhere(committed: readonly string[], objects: ObjectStor
  * that reads whole. Costs a listing.
  */
 export async function refuseOutdated(coordinator: Coordinator, objects: ObjectStore): Promise<void> {
-  const committed = (await coordinator.listObjects({ state: 'committed' })).map(({ key }) => key);
-  const absent = new Set(committed.filter((key) => !isInlineKey(key)));
+  const absent = new Set(await uploadedKeys(coordinator));
   try {
     for await (const { key } of objects.list()) absent.delete(key);
   } catch {

@@ -6,7 +6,7 @@ import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-sto
 import type { StorePaths } from '../directory/paths.ts';
 import { GuardedObjectStore } from '../ownership/guarded-objects.ts';
 import { InlineReads } from './inline-reads.ts';
-import { refuseMisplaced, refuseOutdated } from './misplaced-objects.ts';
+import { refuseMisplaced, refuseMisplacedShared, refuseOutdated } from './misplaced-objects.ts';
 import { type GuardParts, type OwnerGuard, ownerGuard } from '../ownership/owner-guard.ts';
 
 /** Most objects are read once or twice. Whole blocks pay for the request for the size only in those read more often. */
@@ -65,6 +65,7 @@ export async function admitWriter(parts: GuardParts, opened: OpenedObjects): Pro
   if (settings.takeOver && !settings.salvage) await refuseOutdated(coordinator, objects);
   const paths = parts.directory?.paths;
   if (paths !== undefined) await refuseMisplaced(environment.fileSystem, paths, settings, coordinator, objects);
+  else if (guard?.doubt !== undefined) await refuseMisplacedShared(settings, coordinator, objects);
   await guard?.establish();
   // What a crash left of objects in the making; only a lone writer may judge that.
   if (paths !== undefined && guard?.doubt === undefined) await directory?.removeUnfinished(Infinity);
