@@ -78,10 +78,8 @@ async function sample(
   return { ...timed, ...counts };
 }
 
-/** A bucket cannot tell the upload of appends from that of a merge, but the coordinator can. */
+/** A bucket cannot tell the upload of appends from that of a merge, but only the first has an answer. */
 async function flushedKeys(server: PostgresServer): Promise<Set<string>> {
-  const rows = await server.query<{ key: string }>(
-    `SELECT key FROM ${SCHEMA}.objects WHERE generation = 0 AND bytes > 0`,
-  );
+  const rows = await server.query<{ key: string }>(`SELECT key FROM ${SCHEMA}.objects WHERE answer IS NOT NULL`);
   return new Set(rows.map(({ key }) => key));
 }

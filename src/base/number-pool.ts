@@ -18,6 +18,8 @@ export class NumberPool {
   #freePages: number[] = [];
   /** By capacity. Each free block names the next in its first number. */
   readonly #firstFree: Map<number, number> = new Map();
+  /** By capacity, in the newest page. A pool that lives for one transaction touches only the blocks that it uses. */
+  readonly #firstUnused: Map<number, number> = new Map();
   #blocks: number = 0;
 
   /** Blocks in use. */
@@ -58,12 +60,17 @@ export class NumberPool {
       this.#firstFree.set(capacity, this.get(free, 0) | 0);
       return free;
     }
+    const block = this.#firstUnused.get(capacity) ?? this.#addPage(capacity);
+    if (((block + capacity) & PAGE_MASK) === 0) this.#firstUnused.delete(capacity);
+    else this.#firstUnused.set(capacity, block + capacity);
+    return block;
+  }
+
+  #addPage(capacity: number): number {
     const page = this.#freePages.pop() ?? this.#pages.length;
     this.#pages[page] = new Float64Array(Math.max(capacity, PAGE_NUMBERS));
     this.#capacities[page] = capacity;
-    const block = page << PAGE_BITS;
-    for (let at = PAGE_NUMBERS - capacity; at > 0; at -= capacity) this.#offer(block + at, capacity);
-    return block;
+    return page << PAGE_BITS;
   }
 
   #free(block: number): void {
@@ -72,6 +79,7 @@ export class NumberPool {
     if (this.#blocks === 0) {
       [this.#pages, this.#capacities, this.#freePages] = [[], [], []];
       this.#firstFree.clear();
+      this.#firstUnused.clear();
     } else if (capacity < PAGE_NUMBERS) {
       this.#offer(block, capacity);
     } else {

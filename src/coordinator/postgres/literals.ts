@@ -14,7 +14,7 @@ export function withValues(text: string, values: readonly unknown[]): string {
 }
 
 /** An escape string means the same whatever `standard_conforming_strings` is. The server refuses U+0000 itself. */
-function literalOf(value: unknown): string {
+export function literalOf(value: unknown): string {
   if (value === null || value === undefined) return 'NULL';
   return `E'${textOf(value).replaceAll('\\', '\\\\').replaceAll("'", "''").replaceAll('\0', '\\000')}'`;
 }

@@ -4,7 +4,7 @@
  */
 import type { ClientBase } from 'pg';
 import { systemRandom } from '../../base/random.ts';
-import { withValues } from './literals.ts';
+import { literalOf } from './literals.ts';
 
 /** Each row is found by its key. A plan that scanned a table while it was small would be kept as the table grows. */
 export const BY_KEY = `SELECT FROM concat(set_config('plan_cache_mode', 'force_generic_plan', true),
@@ -43,11 +43,11 @@ export class Prepared {
   run(text: string, values: readonly unknown[]): { preparation: Preparation[]; execution: string } {
     const known = this.#names.get(text);
     const name = known ?? `millrace_${Buffer.from(systemRandom.bytes(8)).toString('hex')}`;
-    const list = values.length === 0 ? '' : `(${values.map((_, index) => `$${index + 1}`).join(', ')})`;
+    const list = values.length === 0 ? '' : `(${values.map(literalOf).join(', ')})`;
     const use = (): void => void this.#names.set(text, name);
     return {
       preparation: known === undefined ? [{ text: `PREPARE ${name} AS ${text}`, use }] : [],
-      execution: withValues(`EXECUTE ${name}${list}`, values),
+      execution: `EXECUTE ${name}${list}`,
     };
   }
 }

@@ -171,7 +171,7 @@ export class Session {
   /** Queues a statement that changes exactly `count` rows. The server checks that, as COMMIT may travel with it. */
   change(count: number, text: string, values: readonly unknown[] = []): Promise<void> {
     return this.queue(
-      `WITH changed AS (${text} RETURNING 1) SELECT 1 / (count(*) = $${values.length + 1})::int FROM changed`,
+      `WITH changed AS (${text} RETURNING 1) SELECT FROM changed HAVING 1 / (count(*) = $${values.length + 1})::int = 0`,
       [...values, count],
     );
   }
@@ -241,7 +241,8 @@ export class Session {
 
   #queueSettings(settings: readonly string[]): void {
     const { statement, lock } = this.limits;
-    const columns = [ROLE, setting('statement_timeout', statement), setting('lock_timeout', lock), ...settings];
+    const all = [setting('statement_timeout', statement), setting('lock_timeout', lock), ...settings];
+    const columns = [ROLE, `concat(${all.join(', ')})`];
     if (this.guard !== undefined) columns.push(this.guard.column());
     const use = ([role]: ServerRole[]): void => {
       this.role = role;
@@ -249,7 +250,7 @@ export class Session {
       this.guard?.check(role);
       if (this.stage === 'beginning') this.stage = 'open';
     };
-    this.#queue.push({ text: `SELECT ${columns.join(', ')}`, use });
+    this.#queue.push({ text: `SELECT ${columns.join(', ')}`, values: [], use });
   }
 
   #spelled({ text, values, use }: Queued): Queued[] {
