@@ -10,8 +10,8 @@ import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { print, printJson } from './output.ts';
 import { withProgress } from './progress.ts';
-import { forShell } from './shell-words.ts';
 import { bytes, counted, table, time } from './text.ts';
+import { problemLine } from './verify.ts';
 
 interface BackupsOptions {
   readonly verify?: true;
@@ -81,7 +81,7 @@ async function verify(target: string, { backup, json }: BackupsOptions): Promise
     await printJson({ intact: problems.length === 0, objects, bytes: size, chunks, records, problems });
     return;
   }
-  for (const { where, problem } of problems) await print(`damaged: ${where}: ${forShell(problem)}\n`);
+  for (const problem of problems) await print(problemLine(problem));
   const verdict = problems.length === 0 ? 'intact' : counted(problems.length, 'problem');
   await print(`${verdict}: ${counted(records, 'record')} in ${counted(objects, 'segment')} (${bytes(size)})\n`);
 }

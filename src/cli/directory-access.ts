@@ -7,6 +7,8 @@ import { type ListStreamsOptions, streamPages } from '../store/stream-listing.ts
 import { changeOffsets } from '../stream/offset-changes.ts';
 import type { Stream } from '../stream/stream.ts';
 import { open } from './engine.ts';
+import { asUsage } from './failure.ts';
+import { noteFailures } from './failure-notes.ts';
 import { inspectLog } from './log-inspection.ts';
 import { refuseMisplaced } from './misplaced-objects.ts';
 import { openExisting, openOrMake } from './open-existing.ts';
@@ -27,8 +29,14 @@ export async function openDirectory(dir: string, mode: AccessMode, objects: stri
   return storeAccessOf(store, async () => (await inspectLog(dir, 'unflushed')).unflushed);
 }
 
-/** The commands that create a store may run for long and be its only process, so they compact. */
 export async function openSharedFor(mode: AccessMode, options: StoreOptions): Promise<Store> {
+  const store = await asUsage(() => openInMode(mode, options));
+  noteFailures(store, options.json === true);
+  return store;
+}
+
+/** The commands that create a store may run for long and be its only process, so they compact. */
+async function openInMode(mode: AccessMode, options: StoreOptions): Promise<Store> {
   if (mode === 'read') return openShared(options, { readOnly: true });
   await refuseMisplaced(options);
   const diskless = { inline: options.inline === true };

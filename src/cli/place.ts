@@ -91,11 +91,17 @@ export async function openShared(
   } catch (error) {
     const { schema, version } = isMillraceError(error, 'ERR_MILLRACE_REFUSED') ? error.details : ({} as ErrorDetails);
     const mayMigrate = version === 0 ? made !== undefined : version !== undefined && options.diskless?.inline === true;
-    if (!mayMigrate) throw error;
+    if (!mayMigrate) throw version === 0 ? noStore(error as MillraceError) : error;
     const store = await attempt(true);
     if (version === 0) made?.(String(schema));
     return store;
   }
+}
+
+function noStore({ code, details }: MillraceError): MillraceError {
+  const advice =
+    'check the parameter schema of --coordinator, or create a store with "millrace ingest" or "millrace serve"';
+  return new MillraceError(code, `schema ${String(details.schema)} holds no store: ${advice}`, { details });
 }
 
 async function coordinatorAt(text: string, migrate: boolean): Promise<CoordinatorComponent> {

@@ -2,6 +2,7 @@
 import { Command } from 'commander';
 import { PACKAGE_VERSION } from '../base/package-version.ts';
 import { warnOfAddress } from './bare-address.ts';
+import { warnOfParameters } from './coordinator-parameters.ts';
 import { notingDeletions } from './deletion-note.ts';
 import { warnOfRepeats } from './ignored-options.ts';
 import { refuseUnshared } from './unshared-commands.ts';
@@ -71,6 +72,7 @@ async function buildProgram(names: readonly string[]): Promise<Command> {
     .configureOutput({ outputError: () => undefined })
     .exitOverride()
     .hook('preAction', (_, command) => warnOfAddress(command))
+    .hook('preAction', (_, command) => warnOfParameters(command))
     .addHelpText('after', DETAILS);
   for (const name of names) {
     const command = await COMMANDS[name]?.(program);

@@ -28,6 +28,7 @@ interface ServeCommandOptions extends StoreOptions {
 }
 
 const TOKEN_VARIABLE = 'MILLRACE_TOKEN';
+const WATCH_INTERVAL = 250;
 
 export function serveCommand(): Command {
   return new StoreCommand('serve')
@@ -71,11 +72,17 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
     warnIgnored('--max-body', 'with --read-only', options.json);
   if (options.readOnly === true && options.inline === true) warnIgnored('--inline', 'with --read-only', options.json);
   const store = await openFor(dir, options);
-  store.on('failed', (error) => {
+  let hasStopped = false;
+  const stopped = (error: unknown): void => {
+    if (hasStopped) return;
+    hasStopped = true;
     const reason = error instanceof Error ? error.message : String(error);
     note(`the store has stopped, and rejects appends until this process is restarted: ${reason}`, json);
     process.exitCode = 1;
-  });
+  };
+  store.on('failed', stopped);
+  // Lost commits emit no event unless a write meets them.
+  const watch = setInterval(() => store.failure && stopped(store.failure), WATCH_INTERVAL);
   try {
     const server = await asUsage(() => serve(store, serveOptionsOf(options)));
     try {
@@ -87,6 +94,7 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
       await server.close();
     }
   } finally {
+    clearInterval(watch);
     await store.close();
   }
 }

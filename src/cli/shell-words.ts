@@ -12,7 +12,7 @@ const SHELL_ADVICE: Readonly<Record<Topic, string>> = {
     '"millrace recover <dir> --salvage" to continue without them',
   objectMissing: 'set --objects to the location it was written to',
   walCorrupt: 'run "millrace recover <dir> --salvage" to skip the lost records',
-  segmentCorrupt: 'run "millrace verify <dir>" to list the affected records',
+  segmentCorrupt: 'run "millrace verify" on the store to list the affected records',
   storeMissing: 'check the path, or create one with "millrace ingest"',
   streamMissing: '"millrace ls" lists the streams',
   consumerMissing: '"millrace offsets" lists its consumers',

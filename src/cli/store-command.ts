@@ -29,7 +29,8 @@ export class StoreCommand extends Command {
       this.registeredArguments = this.registeredArguments.slice(1);
       // The program has taken those between the command's name and the first option.
       const operands = [...(this.parent?.args.slice(1, -args.length) ?? []), ...parsed.operands];
-      placeOf(operands.length > this.registeredArguments.length ? operands[0] : undefined, options);
+      if (operands.length > this.registeredArguments.length) throw surplusError(operands, args);
+      placeOf(undefined, options);
     } else if (options.inline === true) throw usageError('--inline requires --coordinator');
     return parsed;
   }
@@ -39,6 +40,14 @@ export class StoreCommand extends Command {
       act.apply(this, this.opts<StoreOptions>().coordinator === undefined ? args : [undefined, ...args]),
     );
   }
+}
+
+function surplusError(operands: readonly string[], args: readonly string[]): Error {
+  const value = args.find((text, index) => args[index - 1] === '--inline' && /^(true|false|yes|no|on|off)$/.test(text));
+  if (value !== undefined) return usageError(`unexpected argument '${value}': --inline takes no value`);
+  // A URL may hold a password.
+  const named = operands.map((text) => (/^[\w./-]+$/.test(text) ? `'${text}'` : '...')).join(', ');
+  return usageError(`too many arguments (${named}): specify either a directory or --coordinator`);
 }
 
 export function inlineOption(): Option {

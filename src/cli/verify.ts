@@ -19,7 +19,7 @@ export function verifyCommand(): Command {
     .summary('check a store for corruption')
     .description(
       'Checks the manifest, every byte of every segment, and the write-ahead log. Changes nothing, and works ' +
-        'while another process has the store open. Exit code 1 if anything is corrupt.',
+        'while another process has the store open. Exit code 1 if anything is corrupt or cannot be checked.',
     )
     .option('--json', 'print the report as a JSON object')
     .addHelpText(
@@ -56,8 +56,7 @@ async function verify(place: Place, json: boolean): Promise<void> {
     });
     return;
   }
-  for (const problem of problems)
-    await print(`damaged: ${problem.where}: ${forShell(problem.problem)}${held(problem)}\n`);
+  for (const problem of problems) await print(problemLine(problem));
   if (overdueBytes > 0) {
     await print(`overdue: ${bytes(overdueBytes)} of segments past a deletion deadline; run millrace compact\n`);
   }
@@ -76,6 +75,10 @@ async function verifySegments(place: Place): Promise<VerifyReport> {
 function summary(report: VerifyReport, log: LogInspection): string {
   const segments = `${counted(report.records, 'record')} in ${counted(report.objects, 'segment')}`;
   return `${segments} (${bytes(report.bytes)}), ${counted(unflushedTotal(log), 'record')} in the log only`;
+}
+
+export function problemLine(found: VerifyProblem): string {
+  return `${found.unchecked ? 'unchecked' : 'damaged'}: ${found.where}: ${forShell(found.problem)}${held(found)}\n`;
 }
 
 function held({ held: ranges = [] }: VerifyProblem): string {

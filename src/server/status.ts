@@ -12,9 +12,11 @@ export function getHealth(exchange: Exchange): void {
 /** Whether requests should come here: not while the server stops, and not once the store refuses appends. */
 export function getReadiness(exchange: Exchange): void {
   const { store, stopping } = exchange.context;
-  const failure = stopping.aborted ? undefined : store.stats().wal?.failure;
+  const failure = stopping.aborted ? undefined : (store.stats().wal?.failure ?? store.failure?.code);
+  // The message names the database, and this route takes no token.
+  const why = store.failure?.details.reason === 'rolled back' ? { reason: 'rolled back' } : {};
   if (!stopping.aborted && failure === undefined) exchange.json({ status: 'ready' });
-  else exchange.json(failure === undefined ? { status: 'stopping' } : { status: 'failed', code: failure }, 503);
+  else exchange.json(failure === undefined ? { status: 'stopping' } : { status: 'failed', code: failure, ...why }, 503);
 }
 
 export function getStats(exchange: Exchange): void {

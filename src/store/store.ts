@@ -88,7 +88,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     this.#directory = dir === undefined || coordinator !== undefined ? undefined : resolve(dir);
     emitMessages(this, parts.announcer);
     this.#steadyTime = new SteadyTime(parts.clock);
-    this.#gauge = new CatalogueGauge(parts.coordinator);
+    this.#gauge = new CatalogueGauge(parts.coordinator, parts.settings.diskless?.inline === true);
     this.#gauge.start(parts.timers);
     const { segments } = parts;
     const removals = new Removals();
@@ -355,7 +355,13 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   stats(): StoreStats {
     this.#check();
     const housekeeping = this.#janitor?.counters;
-    return statsOf(this.#parts, { objects: this.#gauge.latest, housekeeping, orphans: this.#orphans });
+    const { latest: objects, inline } = this.#gauge;
+    return { ...statsOf(this.#parts, { objects, housekeeping, orphans: this.#orphans }), ...(inline && { inline }) };
+  }
+
+  /** @internal Why the store has to be reopened, if it has. */
+  get failure(): MillraceError | undefined {
+    return this.#parts.writer?.lane.failure ?? this.#gauge.lostCommits;
   }
 
   /**

@@ -1,9 +1,17 @@
 /** Commands and servers on a store in a real PostgreSQL. */
 import assert from 'node:assert/strict';
+import { EventEmitter, once } from 'node:events';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
+import { noteFailures } from '../../src/cli/failure-notes.ts';
+import { problemLine } from '../../src/cli/verify.ts';
+import { checkPostgresOptions } from '../../src/coordinator/postgres/options.ts';
 import { INLINE_VERSION, SCHEMA_VERSION } from '../../src/coordinator/postgres/schema-version.ts';
+import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { BoundedAppender } from '../../src/lines/bounded-appender.ts';
+import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
+import { verifyObjects } from '../../src/store/maintenance/verify.ts';
+import type { StoreEvents } from '../../src/store/store-events.ts';
 import { atEnd } from '../support/at-end.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
@@ -55,6 +63,53 @@ test('wrong uses of --coordinator are explained, without its password', async (t
   await refused(/unknown option '--cordinator=/, 'ls', `--cordinator=${url}`);
   await refused(/unknown option/, `--coordinator=${url}`, 'ls');
   await refused(/<stream>/, 'read', 's', url);
+  await refused(/'false': --inline takes no value/, 'ingest', 's', '--inline', 'false', ...place);
+  await refused(/too many arguments \('data', \.\.\.\)/, 'ls', 'data', url, ...place);
+  const invalid = place.with(0, `--coordinator=${url}?schema=Bad-x&shema=a&schema=b&sslmode=disable`);
+  await refused(
+    /^.*shema of --coordinator is ignored\n.*only the first one counts\n.*schema must be/,
+    'ls',
+    ...invalid,
+  );
+  assert.equal((await host.run(['verify', ...invalid])).code, 1);
+});
+
+test('a schema in the connection string of a program is ignored with one warning', (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
+  const connectionString = 'postgresql://127.0.0.1/db?schema=mine';
+  checkPostgresOptions({ connectionString, schema: 'mine' });
+  assert.equal(mock.callCount(), 0);
+  for (let call = 0; call < 2; call += 1) assert.equal(checkPostgresOptions({ connectionString }).schema, 'millrace');
+  assert.equal(mock.callCount(), 1);
+});
+
+test('each kind of failure is noted once a minute', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const { mock } = t.mock.method(process.stderr, 'write', () => true);
+  const store = new EventEmitter<StoreEvents>();
+  noteFailures(store, false);
+  for (let second = 0; second < 90; second += 1) {
+    for (const event of ['flushFailed', 'compactionFailed'] as const) store.emit(event, new Error('down'));
+    t.mock.timers.tick(1_000);
+  }
+  mock.restore();
+  assert.equal(mock.callCount(), 4);
+  assert.equal(mock.calls[0]?.arguments[0], 'millrace: note: appends are waiting: down\n');
+});
+
+test('verify claims neither damage nor loss of an object that it cannot reach', async () => {
+  for (const code of ['ERR_MILLRACE_UNAVAILABLE', 'ERR_MILLRACE_REFUSED'] as const) {
+    const objects = new MemoryObjectStore();
+    objects.size = () => Promise.reject(new MillraceError(code, 'down'));
+    const { problems } = await verifyObjects(
+      objects,
+      new Uint8Array(16),
+      [{ key: 'k', bytes: 1, checksum: '0' }],
+      {},
+      () => Promise.resolve({ held: [{ stream: 's', firstOffset: 0, nextOffset: 1 }] }),
+    );
+    assert.deepEqual(problems.map(problemLine), ['unchecked: k: it could not be checked: down\n']);
+  }
 });
 
 test("the summary of an ingest ends at its last record, although others' records lie in between", async () => {
@@ -94,7 +149,7 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     const looking = ['ls', 'read s', 'info s', 'offsets s', 'verify', 'objects', 'serve --read-only --inline'];
     for (const line of [...looking, 'gc', 'compact', 'trim s 1', 'configure s --max-age 1d', 'offsets s --set a=1']) {
       const { stderr } = await host.run([...line.split(' '), ...placeOf('absent')]);
-      assert.match(stderr, /REFUSED: schema absent holds no store/, line);
+      assert.match(stderr, /REFUSED: schema absent holds no store: check the parameter/, line);
     }
     assert.match((await runCli(['batch', '--inline', ...placeOf('absent')], BATCH)).stderr, /holds no store/);
     assert.deepEqual(await database.query(`SELECT FROM pg_namespace WHERE nspname = 'absent'`), []);
@@ -128,6 +183,43 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.match(await output('ls --json'), /^\{"directory":null,.*"records":2,/);
     assert.equal(await output('read s'), 'b\nc\n');
     assert.match(await output('verify'), /^intact/);
+  });
+
+  test('a role that may not upgrade the schema is told who may', async () => {
+    await runCli(['ingest', 's', ...placeOf('owned')], '');
+    await database.query(`CREATE ROLE app LOGIN PASSWORD 'app' IN ROLE pg_read_all_data, pg_write_all_data`);
+    const { stderr } = await runCli(['ingest', 's', '--inline', ...placeOf('owned', 'app:app')], '');
+    assert.match(stderr, /REFUSED: .*the owner of the schema and its tables must open the store once/);
+  });
+
+  test('a server counts inline objects, and is not ready after lost commits', { timeout: 60_000 }, async (t) => {
+    const server = started(t, 'serve', '--port', '0', '--json', '--inline', ...placeOf('lost'));
+    let notes = '';
+    server.stderr.on('data', (text) => (notes += String(text)));
+    const url = await urlOf(server);
+    await send(url, 'POST', 'streams/s/records?create=true', '0');
+    let metrics = '';
+    while (!/^millrace_inline_objects 1$/m.test(metrics))
+      metrics = await (await fetch(new URL('/metrics', url))).text();
+    assert.match(metrics, /^millrace_inline_bytes 4096$/m);
+    // As after a restore: the stream's id has not been handed out, and the table is in another file.
+    await database.query(`DELETE FROM lost.counters WHERE name = 'stream'`);
+    await database.query('VACUUM FULL lost.streams');
+    while (!notes.includes('has stopped')) await once(server.stderr, 'data');
+    assert.match(notes, /has lost commits/);
+    const response = await fetch(new URL('/readyz', url));
+    assert.equal(response.status, 503);
+    assert.deepEqual(await response.json(), { status: 'failed', code: 'ERR_MILLRACE_REFUSED', reason: 'rolled back' });
+  });
+
+  test('a server is not ready once a refused commit has stopped its store', async (t) => {
+    await runCli(['ingest', 's', ...placeOf('stopped')], '');
+    await database.query(`CREATE ROLE revoked LOGIN PASSWORD 'revoked' IN ROLE pg_read_all_data`);
+    await database.query('GRANT ALL ON ALL TABLES IN SCHEMA stopped TO revoked');
+    await database.query('REVOKE INSERT ON stopped.runs FROM revoked');
+    const url = await urlOf(started(t, 'serve', '--port', '0', '--json', ...placeOf('stopped', 'revoked:revoked')));
+    assert.equal(await send(url, 'POST', 'streams/s/records', '0'), 502);
+    assert.equal(await send(url, 'GET', '../readyz'), 503);
   });
 
   for (const flags of [[], ['--inline']]) {

@@ -1,4 +1,5 @@
 /** Brings a schema up to the version of this code, once, however many processes open it at the same time. */
+import { MillraceError } from '../../errors/millrace-error.ts';
 import { INLINE_MIGRATIONS } from './migrations.ts';
 import {
   checkVersion,
@@ -25,7 +26,15 @@ export async function prepareSchema(
     return;
   }
   await session.beginWrite();
-  await runMigrations(session, schema, tables, needed);
+  await runMigrations(session, schema, tables, needed).catch((error: unknown) => {
+    if (needed !== INLINE_VERSION || (error as { readonly code?: unknown }).code !== '42501') throw error;
+    throw new MillraceError(
+      'ERR_MILLRACE_REFUSED',
+      `this role may not upgrade schema ${schema} for inline objects (${(error as Error).message}): ` +
+        'the owner of the schema and its tables must open the store once with diskless.inline or --inline',
+      { details: { reason: 'SQLSTATE 42501' } },
+    );
+  });
   await session.commit();
 }
 

@@ -1,6 +1,7 @@
 /** What `postgres` takes: checked once, with every default in one place. */
 import type { ConnectionOptions } from 'node:tls';
 import { flag, invalid, optional, whole } from '../../errors/argument-checks.ts';
+import { warnIgnored } from '../../errors/ignored-options.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { parseConnectionString } from './connection-string.ts';
 import { SCHEMA_DEFAULT, SCHEMA_PATTERN } from './tables.ts';
@@ -97,6 +98,12 @@ export function checkPostgresOptions(options: PostgresOptions): PostgresSettings
   if (typeof schema !== 'string' || !SCHEMA_PATTERN.test(schema)) {
     throw invalid(
       'option schema must be at most 63 lower-case letters, digits and underscores, and must not start with pg_',
+    );
+  }
+  if (options.schema === undefined && parameters?.getAll('schema').some((name) => name !== schema) === true) {
+    warnIgnored(
+      'parameter schema of connectionString',
+      `the store is in schema ${schema}; the option schema chooses another`,
     );
   }
   return {

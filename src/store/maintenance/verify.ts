@@ -15,6 +15,8 @@ export interface VerifyProblem {
   readonly problem: string;
   /** What a damaged or missing object held: a part of it or all may be lost. */
   readonly held?: readonly HeldRange[];
+  /** A service was unavailable or refused the read, so nothing is known of the object: verify again. */
+  readonly unchecked?: true;
 }
 
 /** Offsets of a stream: [firstOffset, nextOffset). */
@@ -93,7 +95,10 @@ export async function verifyObjects(
     const found = await verifyObject(objects, storeId, object, counts, signal);
     throwIfAborted(signal);
     const known = found.length > 0 ? await judge(object.key) : undefined;
-    if (known !== undefined) for (const problem of found) problems.push({ where: object.key, problem, ...known });
+    if (known !== undefined) {
+      for (const finding of found)
+        problems.push({ where: object.key, ...finding, ...(finding.unchecked ? {} : known) });
+    }
     done += object.bytes;
     progress?.(done, bytes);
   }
@@ -106,17 +111,21 @@ async function verifyObject(
   { key, bytes, checksum }: CommittedObject,
   counts: { chunks: number; records: number },
   signal: AbortSignal | undefined,
-): Promise<string[]> {
+): Promise<Pick<VerifyProblem, 'problem' | 'unchecked'>[]> {
   try {
     const size = await objects.size(key);
-    if (size !== bytes) return [size === undefined ? 'it is missing' : `expected ${bytes} bytes, found ${size}`];
+    if (size !== bytes)
+      return [{ problem: size === undefined ? 'it is missing' : `expected ${bytes} bytes, found ${size}` }];
     const source = { size, read: (position: number, length: number) => objects.read(key, position, length, signal) };
     const report = await verifySegment(source, { objectKey: key, storeId, checksum: BigInt(`0x${checksum}`) });
     counts.chunks += report.chunks;
     counts.records += report.records;
-    return report.problems.map((problem) => describe(problem, key));
+    return report.problems.map((problem) => ({ problem: describe(problem, key) }));
   } catch (error) {
-    return [describe(error, key)];
+    const problem = describe(error, key);
+    const isOfService =
+      isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE') || isMillraceError(error, 'ERR_MILLRACE_REFUSED');
+    return [isOfService ? { problem: `it could not be checked: ${problem}`, unchecked: true } : { problem }];
   }
 }
 

@@ -4,6 +4,9 @@
  */
 import type { Timers } from '../../base/timers.ts';
 import type { Coordinator, CoordinatorStats } from '../../coordinator/coordinator.ts';
+import { inlineOf } from '../../coordinator/inline-objects.ts';
+import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
+import type { StoreStats } from './stats.ts';
 
 /** How old the counts get while nothing else refreshes them. */
 const INTERVAL = 1_000;
@@ -21,10 +24,14 @@ const NOTHING: CoordinatorStats = {
 
 export class CatalogueGauge {
   readonly #coordinator: Coordinator;
+  readonly #countsInline: boolean;
   #latest: CoordinatorStats = NOTHING;
+  #inline: StoreStats['inline'];
+  #lostCommits: MillraceError | undefined;
   #stopTimer: (() => void) | undefined;
 
-  constructor(coordinator: Coordinator) {
+  constructor(coordinator: Coordinator, countsInline: boolean) {
+    this.#countsInline = countsInline;
     this.#coordinator = coordinator;
   }
 
@@ -32,10 +39,21 @@ export class CatalogueGauge {
     return this.#latest;
   }
 
+  get inline(): StoreStats['inline'] {
+    return this.#inline;
+  }
+
+  /** Set while the coordinator refuses this process because it has lost commits. Even an idle store learns of it here. */
+  get lostCommits(): MillraceError | undefined {
+    return this.#lostCommits;
+  }
+
   start(timers: Timers): void {
     this.#stopTimer = timers.every(INTERVAL, () => {
       // A coordinator that cannot be reached leaves the counts as they were.
-      this.refresh().catch(() => undefined);
+      this.refresh().catch((error: unknown) => {
+        if (isMillraceError(error) && error.details.reason === 'rolled back') this.#lostCommits = error;
+      });
     });
   }
 
@@ -45,5 +63,9 @@ export class CatalogueGauge {
 
   async refresh(): Promise<void> {
     this.#latest = await this.#coordinator.stats();
+    this.#lostCommits = undefined;
+    if (!this.#countsInline) return;
+    const { objects, bytes } = await inlineOf(this.#coordinator).inlineTotals();
+    this.#inline = { objects, bytes };
   }
 }

@@ -26,6 +26,18 @@ const ROWS: readonly MetricRow[] = [
       { labels: { kind: 'deleting' }, value: objects.deletingBytes },
     ],
   },
+  {
+    name: 'millrace_inline_objects',
+    type: 'gauge',
+    help: 'Inline objects in PostgreSQL.',
+    value: ({ inline }) => inline?.objects,
+  },
+  {
+    name: 'millrace_inline_bytes',
+    type: 'gauge',
+    help: 'Bytes of inline objects; from 256 MiB on, appends wait for uploads.',
+    value: ({ inline }) => inline?.bytes,
+  },
   { name: 'millrace_jobs', type: 'gauge', help: 'Live compaction jobs.', value: ({ objects }) => objects.jobs },
   { name: 'millrace_ring_slots', type: 'gauge', help: 'Slots in the ring.', value: ({ ring }) => ring?.slots },
   {

@@ -18,6 +18,13 @@ import type { TrackingStats } from '../../tracking/trackers.ts';
 export interface StoreStats {
   /** The coordinator's counts of streams, runs and objects. */
   readonly objects: CoordinatorStats;
+  /** What waits in PostgreSQL to be moved to the object store, of all processes; absent without `diskless.inline`. */
+  readonly inline?: {
+    /** Inline objects. */
+    readonly objects: number;
+    /** Their size, as it counts towards the bound of 256 MiB. */
+    readonly bytes: number;
+  };
   /** The ring; `undefined` in a read-only store. */
   readonly ring:
     | {
