@@ -35,6 +35,7 @@ export function openRequests(
     bucket,
     prefix,
     place: `bucket ${bucket} of ${endpoint ?? 'AWS'}`,
+    proxy: () => transport.proxy,
     secrets,
     policy: { ...RETRY_DEFAULT, attempts: options.attempts ?? ATTEMPTS_DEFAULT },
     environment,

@@ -156,7 +156,7 @@ const RULES: readonly Rule[] = [
   },
   {
     name: 'proxy',
-    wanted: 'an http or https URL, or false',
+    wanted: 'a string with an http or https URL, or false',
     holds: ({ proxy = false }) => proxy === false || isProxyUrl(proxy),
   },
   { name: 'forcePathStyle', wanted: 'a boolean', holds: (options) => isOptionalBoolean(options.forcePathStyle) },

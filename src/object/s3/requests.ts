@@ -8,7 +8,7 @@ import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { RequestCounts } from '../request-tally.ts';
 import { retry, type RetryEnvironment, type RetryPolicy } from '../retry.ts';
 import type { Patience } from './patience.ts';
-import { errorName, type FailedRequest, isExpiry, mayBeExpiry, providerError, s3Error } from './s3-errors.ts';
+import { errorName, type FailedRequest, isExpiry, mayBeExpiry, providerError, s3Error, through } from './s3-errors.ts';
 import type { Signer, SigningClient } from './signing-client.ts';
 import type { StoreMemory } from './store-memory.ts';
 import { Watch } from './watch.ts';
@@ -43,6 +43,7 @@ export interface S3RequestsOptions {
   readonly prefix: string;
   /** Bucket and endpoint for messages. */
   readonly place: string;
+  readonly proxy?: () => string | undefined;
   readonly secrets: readonly string[];
   readonly policy: RetryPolicy;
   readonly environment: RetryEnvironment;
@@ -193,12 +194,21 @@ export class S3Requests {
       hasListed: memory.knows('hasListed'),
       hasWritten: memory.knows('hasWritten'),
     };
-    return { operation, key, place, secrets: signer?.secrets ?? secrets, ...past, conditionalWrites };
+    return {
+      operation,
+      key,
+      place,
+      proxy: this.#options.proxy?.(),
+      secrets: signer?.secrets ?? secrets,
+      ...past,
+      conditionalWrites,
+    };
   }
 
   #timedOut(operation: string, watch: Watch, what: string = 'no progress'): MillraceError {
     watch.timedOut();
-    const message = `${operation} at ${this.place} timed out: ${what} for ${Math.round(watch.limit)} ms`;
+    const place = this.place + through(this.#options.proxy?.());
+    const message = `${operation} at ${place} timed out: ${what} for ${Math.round(watch.limit)} ms`;
     return new MillraceError('ERR_MILLRACE_UNAVAILABLE', message, { details: { operation } });
   }
 

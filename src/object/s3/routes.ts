@@ -38,14 +38,21 @@ export class Routes {
     this.#tunnels = rules.https === undefined ? undefined : new TunnelAgent(new URL(rules.https), pooling, timeout);
   }
 
+  /** `undefined` for a server that is reached directly. */
+  proxyOf(server: Server): string | undefined {
+    const { host, port } = addressOf(server);
+    const url = server.protocol === 'https:' ? this.#rules.https : this.#rules.http;
+    return url === undefined || isExempt(this.#rules, host, port) ? undefined : url;
+  }
+
   request(server: Server, message: Message): ClientRequest {
     const { host, port } = addressOf(server);
+    const isDirect = this.proxyOf(server) === undefined;
     if (server.protocol === 'https:') {
-      const isDirect = this.#tunnels === undefined || isExempt(this.#rules, host, port);
       return https.request({ ...message, host, port, agent: isDirect ? this.#secure : this.#tunnels });
     }
     const proxy = this.#forwarder;
-    if (proxy === undefined || isExempt(this.#rules, host, port)) {
+    if (proxy === undefined || isDirect) {
       return http.request({ ...message, host, port, agent: this.#plain });
     }
     // A proxy rebuilds the header `Host` from this URL, and the signature covers that header.

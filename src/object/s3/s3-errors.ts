@@ -23,6 +23,8 @@ export interface FailedRequest extends Past {
   readonly key: string | undefined;
   /** Bucket and endpoint, without credentials. */
   readonly place: string;
+  /** The forward proxy on the way, without credentials. */
+  readonly proxy?: string | undefined;
   /** Whatever must not show up in a message. */
   readonly secrets: readonly string[];
   /** The answer has shown that the clock was off: the next signature will have the server's time. Default false. */
@@ -80,7 +82,7 @@ export function s3Error(error: unknown, request: FailedRequest): MillraceError {
   if (name === NO_CREDENTIALS) return providerError(error, request);
   if (name === NOT_FROM_S3) return coded(codeOfPage(request.operation, request), error, request, PAGE_REMEDY);
   const tls = tlsFailureOf(error);
-  if (tls !== undefined) return coded('ERR_MILLRACE_REFUSED', error, request, `; ${TLS_REMEDIES[tls]}`);
+  if (tls !== undefined) return coded('ERR_MILLRACE_REFUSED', error, request, tlsRemedy(tls, request));
   const status = statusOf(error);
   const answer = { operation: request.operation, name, isFromS3: isFromS3(error) };
   const isPassing = status !== undefined && isOutage({ ...answer, status }, request);
@@ -89,7 +91,20 @@ export function s3Error(error: unknown, request: FailedRequest): MillraceError {
   const isCured = request.isClockCorrected === true || request.isRenewable === true;
   const code = verdict === 'ERR_MILLRACE_REFUSED' && isCured ? 'ERR_MILLRACE_UNAVAILABLE' : verdict;
   const isOfProxy = status === 407 || name === 'ProxyRefused';
-  return coded(code, error, request, isOfProxy ? PROXY_REMEDY : remedy(code, name, request));
+  const mayBeOfProxy = request.proxy !== undefined && status === 403 && !answer.isFromS3;
+  const advice = (isOfProxy || mayBeOfProxy ? PROXY_REMEDY : '') + (isOfProxy ? '' : remedy(code, name, request));
+  return coded(code, error, request, advice);
+}
+
+function tlsRemedy(tls: TlsFailure, { proxy }: FailedRequest): string {
+  if (proxy?.startsWith('https:') !== true) return `; ${TLS_REMEDIES[tls]}`;
+  if (tls !== 'protocol') return `; ${TLS_REMEDIES[tls]} (the server may be the proxy)`;
+  return '; the TLS handshake failed: use an http:// URL for a proxy or an endpoint without TLS';
+}
+
+/** What follows the place in a message. */
+export function through(proxy: string | undefined): string {
+  return proxy === undefined ? '' : ` through the proxy ${proxy}`;
 }
 
 /** The provider gave no credentials. It cannot tell an outage from a mistake, but the store's past can. */
@@ -134,7 +149,7 @@ function coded(code: ErrorCode, error: unknown, request: FailedRequest, advice: 
   // The answer to HEAD has no body that would say more than its status.
   const answer = status === undefined ? name : `${name === 'Unknown' ? '' : `${name}, `}HTTP ${status}`;
   const what = key === undefined ? operation : `${operation} of ${key}`;
-  const message = `${what} at ${place} failed: ${answer}${advice}`;
+  const message = `${what} at ${place}${through(request.proxy)} failed: ${answer}${advice}`;
   return new MillraceError(code, message, { details, cause: redactedCause(remote, name, request.secrets) });
 }
 

@@ -36,6 +36,7 @@ export class Transport {
   readonly #routes: Routes;
   readonly #timeout: number;
   #isDestroyed = false;
+  #proxy: string | undefined;
 
   /** `timeout` is the silence, in milliseconds, that ends a request without a watch. */
   constructor(timeout: number, proxies: ProxyRules) {
@@ -43,11 +44,19 @@ export class Transport {
     this.#timeout = timeout;
   }
 
+  /** The proxy that the last request to the bucket took, without its credentials. Only the SDK knows AWS's host. */
+  get proxy(): string | undefined {
+    return this.#proxy && new URL(this.#proxy).origin;
+  }
+
   handle(request: SignedRequest, options: { readonly abortSignal?: object | undefined } = {}): Promise<Handled> {
     const { method, headers } = request;
     const body = typeof request.body === 'string' ? Buffer.from(request.body) : (request.body ?? Buffer.alloc(0));
     const watch = Watch.of(options.abortSignal);
-    if (watch !== undefined) watch.isSigned = true;
+    if (watch !== undefined) {
+      watch.isSigned = true;
+      this.#proxy = this.#routes.proxyOf(request);
+    }
     return new Promise((resolve, reject) => {
       // A provider retries by itself, and its new connection would keep the process alive.
       if (this.#isDestroyed) throw new Error('the object store was closed');

@@ -3,6 +3,7 @@
  * and the keys of their objects, and each would delete what the other still needs.
  */
 import { createHash } from 'node:crypto';
+import { messageOf } from '../../base/any-error.ts';
 import { agree, type Facts } from '../../base/facts.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import type { Random } from '../../base/random.ts';
@@ -99,8 +100,12 @@ export class Ownership {
 
   /** Changes nothing. Throws what kept it from looking. */
   async check(): Promise<Standing> {
-    const survey = await this.#survey().catch((error: unknown) => this.#unlessHidden(error));
-    const standing = await this.#judge(survey, await this.#parts.owner());
+    let refusal = '';
+    const survey = await this.#survey().catch((error: unknown) => {
+      refusal = `; listing the location was refused, so correct that first (${messageOf(error)})`;
+      return this.#unlessHidden(error);
+    });
+    const standing = await this.#judge(survey, await this.#parts.owner(), refusal);
     return survey === undefined && standing === 'free' ? 'hidden' : standing;
   }
 
@@ -156,7 +161,7 @@ export class Ownership {
   }
 
   /** `found` is `undefined` where the location cannot be listed. */
-  async #judge(found: Survey | undefined, owner: Facts): Promise<Standing> {
+  async #judge(found: Survey | undefined, owner: Facts, refusal = ''): Promise<Standing> {
     const { directory, location, isBlank, own } = this.#parts;
     let survey = found ?? NOTHING;
     if (survey.claims.length === 0 && this.#recorded === undefined && this.#isFounder === undefined) {
@@ -178,7 +183,7 @@ export class Ownership {
     this.#isFounder = false;
     const message = `${directory ?? 'this schema'} deletes only objects that it has written itself, as ${reason}`;
     const details = directory === undefined ? {} : { directory };
-    this.#doubt = new MillraceError('ERR_MILLRACE_NOT_OWNER', `${message}: ${ADVICE.notOwner}`, { details });
+    this.#doubt = new MillraceError('ERR_MILLRACE_NOT_OWNER', `${message}${refusal}: ${ADVICE.notOwner}`, { details });
     const era = JSON.stringify([directory, owner, claims.at(-1)?.key]);
     await own.enter(createHash('sha256').update(era).digest('hex').slice(0, ERA_DIGITS), notes);
     return 'unproven';

@@ -43,7 +43,7 @@ export class CatalogueGauge {
     return this.#inline;
   }
 
-  /** Set while the coordinator refuses this process because it has lost commits. Even an idle store learns of it here. */
+  /** Set while the coordinator refuses this process because it has lost commits. Even an idle store learns of it. */
   get lostCommits(): MillraceError | undefined {
     return this.#lostCommits;
   }

@@ -160,6 +160,30 @@ test('a proxy that refuses, fails or stays silent gives a coded error and keeps 
   }
 });
 
+test('errors name the proxy without its password, and give advice about it', async (t) => {
+  const refusing = (status: number): Promise<string> =>
+    listen(
+      t,
+      createServer((_, response) => response.writeHead(status).end()),
+    );
+  for (const [url, advice] of [
+    [
+      await listen(
+        t,
+        createServer(({ socket }) => socket.destroy()),
+      ),
+      'ECONNRESET',
+    ],
+    [await refusing(403), "the proxy's user"],
+    [await refusing(407), "the proxy's user"],
+    [(await refusing(403)).replace('http', 'https'), 'http:// URL for a proxy'],
+  ]) {
+    const { objects } = await openGateway(t, { proxy: withPassword(url) });
+    await assert.rejects(objects.read('k', 0, 1), new RegExp(`through the proxy ${url} failed: .*${advice}`));
+  }
+  assert.throws(() => s3({ bucket: 'bucket', proxy: new URL('http://127.0.0.1') as never }), /must be a string/);
+});
+
 test('an idle worker lets go of a connection that the server has ended', async (t) => {
   const { options } = await openGateway(t);
   const sockets: Socket[] = [];

@@ -232,6 +232,16 @@ suite('a location that keeps no claims', () => {
     await assertWhole(site.open());
   });
 
+  test('is named as the cause when it refuses a listing', async (t) => {
+    const site = await filled(t);
+    const objects = steered(site.objects, (call) => {
+      if (call === 'list') throw DENIED;
+    });
+    const store = await site.open({ objects, dir: site.copy() });
+    const { deletionError } = await store.compact({ force: true });
+    assert.ok(deletionError?.message.includes(`was refused, so correct that first (${DENIED.message})`));
+  });
+
   test('takes a restore, where only segments may be listed', async (t) => {
     const site = await filled(t);
     await (await site.open()).backup(site.beside('backup'));
