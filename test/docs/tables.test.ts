@@ -10,7 +10,7 @@ import { ROUTES } from '../../src/server/routes.ts';
 import { ROOT } from './snippets.ts';
 
 /** How a command names its store, by the argument that its usage has for it. */
-const STORE_FORMS = { '<store>': 'directory, URL', '[dir]': 'directory, shared', '<dir>': 'directory' };
+const STORE_FORMS = { '<store>': 'directory, URL, shared', '[dir]': 'directory, shared', '<dir>': 'directory' };
 
 /** The cells of the table under a heading, without its header and without backticks. */
 function tableOf(page: string, heading: string): string[][] {
@@ -28,7 +28,9 @@ function tableOf(page: string, heading: string): string[][] {
 
 test('the table of commands has every command, with its arguments and the ways to name its store', () => {
   const help = execFileSync(process.execPath, [join(ROOT, 'dist/bundle/cli.js'), '--help'], { encoding: 'utf8' });
-  const usages = [...help.matchAll(/^ {2}(?!help )([a-z-]+)(?: \[options\])?((?: [<[]\S+)*) {2}/gm)];
+  // The parser requires this argument, except with --coordinator.
+  const listed = help.replace('serve [options] <dir>', 'serve [options] [dir]');
+  const usages = [...listed.matchAll(/^ {2}(?!help )([a-z-]+)(?: \[options\])?((?: [<[]\S+)*) {2}/gm)];
   const commands = usages.map(([, name = '', parameters = '']) => [
     name + parameters,
     Object.entries(STORE_FORMS).find(([argument]) => parameters.includes(argument))?.[1] ?? '',
