@@ -170,10 +170,8 @@ export class Session {
 
   /** Queues a statement that changes exactly `count` rows. The server checks that, as COMMIT may travel with it. */
   change(count: number, text: string, values: readonly unknown[] = []): Promise<void> {
-    return this.queue(
-      `WITH changed AS (${text} RETURNING 1) SELECT FROM changed HAVING 1 / (count(*) = $${values.length + 1})::int = 0`,
-      [...values, count],
-    );
+    const check = `1 / (count(*) = $${values.length + 1})::int = 0`;
+    return this.queue(`WITH changed AS (${text} RETURNING 1) SELECT FROM changed HAVING ${check}`, [...values, count]);
   }
 
   /** Runs statements without parameters, in one round trip. Returns the rows of the last one. */
