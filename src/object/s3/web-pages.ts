@@ -9,7 +9,7 @@ const HTML_START = /^\s*<(!doctype html|html|head|body|h1)/i;
 const TEXT_START = /^\s*[^\s<]/;
 const START_BYTES = 256;
 /** Servers differ in the name of the root element. */
-const LISTING_ROOT = String.raw`(\w+:)?(List(Bucket|Objects|MultipartUploads)\w*|\w*Results?)`;
+const LISTING_ROOT = String.raw`(\w+:)?(List(Bucket|Objects|MultipartUploads)\w*|Result)`;
 const LISTING_END = new RegExp(String.raw`</${LISTING_ROOT}\s*>|<${LISTING_ROOT}(\s[^<>]*)?/>`);
 
 interface RawResponse {
