@@ -20,6 +20,8 @@ import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 
 const WRITERS = 8;
 const LEASE = 60_000;
+/** Appended to and merged, but never trimmed or deleted: the other streams may all end up empty. */
+const KEPT = 'kept';
 /** What two processes that do not know of each other may run into. */
 const EXPECTED_REFUSALS = [
   'ERR_MILLRACE_CONFLICT',
@@ -184,6 +186,8 @@ describe('PostgreSQL coordinator with several writers', { skip }, () => {
   test('everything at once: no deadlock reaches anybody, and the invariants hold', async () => {
     const steps = 40;
     for (const name of ['a', 'b', 'c', 'd']) await makeStream(first(), name, { retention: { maxBytes: 400 } });
+    const kept = await makeStream(first(), KEPT);
+    await commitRuns(first(), [sampleRun(kept, 0, 1)]);
     const refusals = new Map<string, number>();
     const work = async (coordinator: Coordinator, writer: number): Promise<void> => {
       const random = new SeededRandom(writer);
@@ -202,7 +206,9 @@ describe('PostgreSQL coordinator with several writers', { skip }, () => {
     };
     await Promise.all(coordinators.map(work));
     assert.deepEqual(await first().verify(), []);
-    assert.ok((await first().stats()).runs > 0, 'something is left to have verified');
+    const { records, nextOffset } = await first().streamTotals(kept);
+    assert.ok(records > 0, 'something is left to have verified');
+    assert.equal(records, nextOffset);
     // Sessions report what they met when they end. Deadlocks would be retried, but the order of locks leaves none.
     await Promise.all(coordinators.map((coordinator) => coordinator.close()));
     const [row] = await server.query<{ deadlocks: string }>(
@@ -214,7 +220,8 @@ describe('PostgreSQL coordinator with several writers', { skip }, () => {
 
 async function anything(coordinator: Coordinator, random: SeededRandom): Promise<unknown> {
   const streams = await coordinator.streams();
-  const { streamId = 1 } = streams[random.below(streams.length)] ?? {};
+  const removable = streams.filter(({ name }) => name !== KEPT);
+  const { streamId = 1 } = removable[random.below(Math.max(1, removable.length))] ?? {};
   const { firstOffset, nextOffset } = await coordinator.findRuns(streamId, 0, { maxRuns: 1, maxBytes: 1 });
   switch (random.below(12)) {
     case 0:
