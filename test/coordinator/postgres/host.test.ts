@@ -102,6 +102,14 @@ describe('a store on the PostgreSQL of its host', { skip }, () => {
     assert.equal(await appended, 1);
   });
 
+  test('a connection string lifts a read-only default', async (t) => {
+    await server.script('CREATE DATABASE guarded');
+    await server.script('ALTER DATABASE guarded SET default_transaction_read_only = on');
+    const connectionString = 'postgresql://127.0.0.1/?options=-c%20default_transaction_read_only%3Doff';
+    const store = await openStore(t, { database: 'guarded', connectionString });
+    assert.equal(await (await store.stream('s')).append('written'), 0);
+  });
+
   test('appends wait however the password function fails, and its logins hold no connections', async (t) => {
     const working = (): unknown => server.options.password;
     let ask = working;
