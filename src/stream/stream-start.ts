@@ -52,7 +52,9 @@ export async function placeOf(
   const { streamId, name, assigned, storedOffset } = stream;
   const { coordinator, tail, clock } = context;
   const lookups = options.follow === true ? context.watcher?.lookups : undefined;
-  const found = await (lookups ?? coordinator).findRuns(streamId, 0, ONE_RUN);
+  // A standby that has yet to replay the offset is an outage, which it can report only if it is asked for that offset.
+  const asked = typeof from === 'number' && Number.isSafeInteger(from) ? Math.max(0, from) : 0;
+  const found = await (lookups ?? coordinator).findRuns(streamId, asked, ONE_RUN);
   const next = tail.durableNextOffset(streamId, found);
   // Whoever truncates knows more of it than segments do.
   const epoch = Math.max(found.epoch, assigned.epoch);

@@ -19,6 +19,7 @@ export async function findStream(database: Database, name: string): Promise<Stre
       return [...creation, ...database.doubtsAbout(found.stream_id)];
     },
   );
+  database.history.lag?.checkName(name, row?.stream_id);
   if (row !== undefined) database.history.note({ streamId: row.stream_id, name });
   return row === undefined ? undefined : descriptionOf(row);
 }

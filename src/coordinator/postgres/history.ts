@@ -12,6 +12,7 @@ import { withValues } from './literals.ts';
 import { formerPrimaryError, type Place, rolledBackError } from './postgres-errors.ts';
 import type { Guard, Session } from './session.ts';
 import { findMissing, type Sighting } from './sightings.ts';
+import { StandbyLag } from './standby-lag.ts';
 import type { Tables } from './tables.ts';
 
 interface Server {
@@ -33,6 +34,8 @@ const SERVERS_MAX = 32;
 const UNCHECKED = 'millrace.server_has_changed';
 
 export class History {
+  /** Of the answer that `run` has just returned, if it came from a standby that is behind. */
+  lag: StandbyLag | undefined;
   readonly #tables: Tables;
   readonly #place: Place;
   readonly #clock: Clock;
@@ -59,14 +62,16 @@ export class History {
   /** Runs `work` to its end, on a server that has lost nothing. It is begun again after the server was examined. */
   async run<Answer>(session: Session, work: (session: Session) => Promise<Answer>): Promise<Answer> {
     session.guard = this.#guard(this.#sequence === 0 ? undefined : this.#checkedNames());
+    let lag: StandbyLag | undefined;
     const answer = await work(session).catch(async (error: unknown) => {
       if (!isUnchecked(error)) throw error;
-      await this.#examine(session);
+      lag = await this.#examine(session);
       return work(session).catch((again: unknown) => {
         throw isUnchecked(again) ? new Error('the server changed again while it was examined') : again;
       });
     });
     await session.rollBack();
+    this.lag = lag;
     this.#answering = this.#serverOf(session);
     if (this.#sequence === 0) this.#committedOn = this.#answering;
     return answer;
@@ -130,7 +135,7 @@ export class History {
     };
   }
 
-  async #examine(session: Session): Promise<void> {
+  async #examine(session: Session): Promise<StandbyLag | undefined> {
     await session.rollBack();
     session.guard = this.#guard(undefined);
     // Before the moment begins: what is seen later may have been committed later.
@@ -149,6 +154,8 @@ export class History {
     session.guard = this.#guard([session.role?.server ?? '']);
     // A standby that is behind may yet replay another history, so it answers from the moment that was examined.
     if (!isStandby) await session.rollBack();
+    const behind = missing.map(({ sighting }) => sighting);
+    return behind.length === 0 ? undefined : new StandbyLag(this.#place, behind);
   }
 
   #serverOf({ role }: Session): Server {

@@ -10,6 +10,7 @@ interface AnswerRow extends KeyedRun, LastCommitRow {
   readonly id: number;
   /** Of the question, from 1. */
   readonly ordinal: number;
+  readonly from_offset: number;
   readonly log_start: number | null;
   readonly watermark: number;
   readonly stream_epoch: number;
@@ -34,13 +35,18 @@ export async function findManyRuns(
     bounded(maxBytes),
   ];
   const rows = await database.read((session) => session.rows<AnswerRow>(statementOf(database.tables), values));
+  const { history } = database;
   const answers = questions.map((): RunsAnswer => 'unchanged');
   let runs: FoundRun[] = [];
   for (const row of rows) {
     const { ordinal, log_start: firstOffset, watermark: nextOffset, stream_epoch: epoch } = row;
     if (answers[ordinal - 1] === 'unchanged') {
       runs = [];
-      if (firstOffset !== null) database.history.note(endSighting(row.id, nextOffset, epoch, row));
+      if (firstOffset === null) history.lag?.checkAbsent(row.id);
+      else {
+        history.lag?.checkPosition(row.id, row.from_offset, nextOffset);
+        history.note(endSighting(row.id, nextOffset, epoch, row));
+      }
       answers[ordinal - 1] = firstOffset === null ? 'gone' : { firstOffset, nextOffset, epoch, runs };
     }
     if ((row.object_number as number | null) !== null) runs.push(toFoundRun(row));

@@ -115,6 +115,14 @@ export function formerPrimaryError(): Error {
   return Object.assign(new Error('another server has taken over from this one'), { code: '25006' });
 }
 
+export function standbyBehindError(place: Place): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_UNAVAILABLE',
+    `${place.name} is a standby that has yet to replay what this process has read: try again`,
+    { details: { reason: 'standby behind' } },
+  );
+}
+
 export function rolledBackError(place: Place): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_REFUSED',

@@ -33,7 +33,7 @@ export async function keepOffsets(
     (state) =>
       state.streams.has(streamId) ? { ...storeOffsets(state, streamId, offsets), answer: true } : decide(false),
   );
-  if (!exists) throw notFound(streamId);
+  if (!exists) throw notFound(database, streamId);
 }
 
 export async function trackedOffsets(
@@ -51,7 +51,7 @@ export async function trackedOffsets(
     return session.rows<ConsumerOfStream>(text, [storableId(streamId), belowStart]);
   });
   const [first] = rows;
-  if (first === undefined) throw notFound(streamId);
+  if (first === undefined) throw notFound(database, streamId);
   database.history.note(endSighting(streamId, first.next_offset, first.epoch, first));
   const offsets = new Map<string, number>();
   for (const row of rows) {
@@ -77,7 +77,7 @@ export async function publisherMark(
     // Records up to the mark are acknowledged as duplicates.
     (rows) => rows.flatMap(({ publishing_id: id }) => (id === null ? [] : [`mark ${streamId} ${id} ${reference}`])),
   );
-  if (row === undefined) throw notFound(streamId);
+  if (row === undefined) throw notFound(database, streamId);
   database.history.note(endSighting(streamId, row.next_offset, row.epoch, row));
   return row.publishing_id === null ? undefined : { publishingId: row.publishing_id, offset: row.marked_offset };
 }

@@ -60,7 +60,7 @@ export async function findRuns(
   const rows = await database.read((session) => {
     return session.rows<FoundRow>(text, [storableId(streamId), bounded(fromOffset), ...limits]);
   });
-  return foundRunsOf(database, streamId, rows);
+  return foundRunsOf(database, streamId, fromOffset, rows);
 }
 
 /** Descends the covering index from the end of the run that holds the offset before `beforeOffset`. */
@@ -82,16 +82,18 @@ export async function findRunsBefore(
     ) AS found ON true LEFT JOIN ${objects} ON number = found.object_number
     WHERE stream.stream_id = $1 ORDER BY found.end_offset DESC`;
   const values = [storableId(streamId), bounded(beforeOffset), bounded(maxRuns, RUNS_MAX)];
-  return foundRunsOf(database, streamId, await database.read((session) => session.rows<FoundRow>(text, values)));
+  const rows = await database.read((session) => session.rows<FoundRow>(text, values));
+  return foundRunsOf(database, streamId, beforeOffset, rows);
 }
 
-function foundRunsOf({ history }: Database, streamId: number, rows: readonly FoundRow[]): FoundRuns {
+function foundRunsOf(database: Database, streamId: number, offset: number, rows: readonly FoundRow[]): FoundRuns {
   const [head] = rows;
-  if (head === undefined) throw notFound(streamId);
+  if (head === undefined) throw notFound(database, streamId);
   // A stream without an answer is one row of nulls.
   const found = rows.filter((row) => (row.object_number as number | null) !== null);
   const { log_start: firstOffset, watermark: nextOffset, stream_epoch: epoch } = head;
-  history.note(endSighting(streamId, nextOffset, epoch, head));
+  database.history.lag?.checkPosition(streamId, offset, nextOffset);
+  database.history.note(endSighting(streamId, nextOffset, epoch, head));
   return { firstOffset, nextOffset, epoch, runs: found.map(toFoundRun) };
 }
 
@@ -108,7 +110,7 @@ export async function findTrackingRuns(database: Database, streamId: number): Pr
     LEFT JOIN ${objects} ON number = object_number
     WHERE stream.stream_id = $1 ORDER BY position`;
   const rows = await database.read((session) => session.rows<KeyedRun>(text, [storableId(streamId)]));
-  if (rows.length === 0) throw notFound(streamId);
+  if (rows.length === 0) throw notFound(database, streamId);
   return rows.filter((row) => (row.object_number as number | null) !== null).map(toFoundRun);
 }
 
@@ -129,7 +131,7 @@ export async function listOffsets(
   const [row] = await database.read((session) => {
     return session.rows<{ found: number | null }>(text, [storableId(streamId), least]);
   });
-  if (row === undefined) throw notFound(streamId);
+  if (row === undefined) throw notFound(database, streamId);
   return row.found ?? undefined;
 }
 
@@ -159,7 +161,7 @@ export async function streamTotals(database: Database, streamId: number): Promis
         AND NOT (end_offset <= stream.first_offset AND run.first_offset < stream.first_offset)
     ) AS seen WHERE stream_id = $1`;
   const [row] = await database.read((session) => session.rows<TotalsRow>(text, [storableId(streamId)]));
-  if (row === undefined) throw notFound(streamId);
+  if (row === undefined) throw notFound(database, streamId);
   database.history.note(endSighting(streamId, row.next_offset, row.epoch, row));
   return {
     firstOffset: row.first_offset,
@@ -191,7 +193,8 @@ export function bounded(value: number, most: number = FAR): number {
   return Math.max(0, Math.min(most, Math.floor(value)));
 }
 
-export function notFound(streamId: number): MillraceError {
+export function notFound({ history }: Database, streamId: number): MillraceError {
+  history.lag?.checkAbsent(streamId);
   return new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', `there is no stream with id ${streamId}`, {
     details: { streamId },
   });
