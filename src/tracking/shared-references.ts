@@ -250,7 +250,7 @@ export class SharedReferences implements StreamReferences {
   }
 
   committed(reference: string): Promise<PublisherMark | undefined> {
-    return this.#host.coordinator.publisherMark(this.#streamId, reference).catch(() => undefined);
+    return this.#host.coordinator.publisherMark(this.#streamId, reference);
   }
 
   published(reference: string, publishingId: number, offset: number): void {
