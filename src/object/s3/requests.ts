@@ -2,6 +2,7 @@
  * Sends requests to one bucket: one place for attempts, timeouts, error codes and counters. The SDK's own retries are
  * off: they would multiply with these, and they know neither our clock nor our signal.
  */
+import { onAbort } from '../../base/abort-listeners.ts';
 import { aborted, throwIfAborted, unlessAborted } from '../../errors/aborted.ts';
 import type { S3Client } from '@aws-sdk/client-s3';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
@@ -61,7 +62,8 @@ export class S3Requests {
   readonly environment: RetryEnvironment;
   readonly memory: StoreMemory;
   readonly #options: S3RequestsOptions;
-  #isClosed = false;
+  /** Ends the pauses between attempts, whose timers would keep the process alive. */
+  readonly #closing = new AbortController();
   /** When renewed credentials last got a refusal that names no cause, by the monotonic clock. */
   #forbiddenAt = -Infinity;
 
@@ -95,7 +97,17 @@ export class S3Requests {
       const watch = this.watch(request.isLengthy);
       return this.#attempt(request, attempt, watch).finally(() => (usefulTime += watch.usefulTime));
     };
-    return retry(attemptOnce, this.policy, { ...this.environment, clock: wasted }, request.signal);
+    const sleep = (milliseconds: number): Promise<void> => this.#pause(milliseconds, request.signal);
+    return retry(attemptOnce, this.policy, { ...this.environment, clock: wasted, sleep }, request.signal);
+  }
+
+  /** If it ends early, the next attempt says why. */
+  async #pause(milliseconds: number, signal: AbortSignal | undefined): Promise<void> {
+    this.#throwIfClosed();
+    const pause = new AbortController();
+    const releases = [this.#closing.signal, signal].map((cause) => cause && onAbort(cause, () => pause.abort()));
+    await this.environment.sleep(milliseconds, pause.signal).catch(() => undefined);
+    for (const release of releases) release?.();
   }
 
   /** Sends once, or twice if the credentials had to be renewed. */
@@ -116,7 +128,7 @@ export class S3Requests {
   }
 
   close(): void {
-    this.#isClosed = true;
+    this.#closing.abort();
     this.#options.client.destroy();
   }
 
@@ -214,7 +226,7 @@ export class S3Requests {
 
   /** What was under way when the store was closed is not tried again. */
   #throwIfClosed(): void {
-    if (this.#isClosed) throw new MillraceError('ERR_MILLRACE_CLOSED', 'the object store was closed');
+    if (this.#closing.signal.aborted) throw new MillraceError('ERR_MILLRACE_CLOSED', 'the object store was closed');
   }
 }
 

@@ -3,15 +3,14 @@ import { parseObjectKey } from '../../coordinator/object-key.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { S3_MODULE } from '../../object/own-modules.ts';
 import { SEGMENTS_PROBED_MAX } from './blank-store.ts';
-import { isSegmentOf } from './segment-origin.ts';
 
 /** For a bucket or a directory of objects. Never rejects: a location that cannot be read gives no warning. */
 export async function warnOfForeignSegments(
   objects: ObjectStore,
   { module, options: { bucket, prefix = '', root } }: ObjectStoreDescriptor,
-  storeId: Uint8Array,
+  ownKeys: ReadonlySet<string>,
 ): Promise<void> {
-  const key = await findForeignSegment(objects, storeId).catch(() => undefined);
+  const key = await findForeignSegment(objects, ownKeys).catch(() => undefined);
   if (key === undefined) return;
   const place = module === S3_MODULE ? `s3://${String(bucket)}/${String(prefix)}` : String(root);
   process.emitWarning(
@@ -22,11 +21,11 @@ export async function warnOfForeignSegments(
   );
 }
 
-/** The new store may have written segments of its own before the listing arrives. */
-async function findForeignSegment(objects: ObjectStore, storeId: Uint8Array): Promise<string | undefined> {
+/** When the listing arrives, the new store may have segments of its own, or be closed and unable to read any. */
+async function findForeignSegment(objects: ObjectStore, ownKeys: ReadonlySet<string>): Promise<string | undefined> {
   let probed = 0;
-  for await (const entry of objects.list('segments/')) {
-    if (parseObjectKey(entry.key) !== undefined && !(await isSegmentOf(objects, storeId, entry))) return entry.key;
+  for await (const { key } of objects.list('segments/')) {
+    if (parseObjectKey(key) !== undefined && !ownKeys.has(key)) return key;
     if ((probed += 1) === SEGMENTS_PROBED_MAX) break;
   }
   return undefined;

@@ -30,8 +30,6 @@ import { isFinal, mayBeRefusal, Ownership, type Standing } from './ownership.ts'
 
 /** Milliseconds that opening and closing wait for the object store to say who owns it. */
 const PATIENCE = 5_000;
-/** The same for a warning, which a program that closes at once would otherwise miss. */
-const WARNING_PATIENCE = 500;
 
 /** What the guard needs of a store's directory. */
 interface GuardedDirectory {
@@ -123,6 +121,8 @@ export class OwnerGuard implements DeletionRights {
   #claiming: Promise<void> | undefined;
   #announcer: Announcer | undefined;
   #isTold = false;
+  /** The keys that a new store reserves while it looks for another store's segments. */
+  #earlyKeys: Set<string> | undefined;
 
   constructor(
     ownership: Ownership,
@@ -160,14 +160,16 @@ export class OwnerGuard implements DeletionRights {
 
   /** What an outage leaves open is settled before the first job or deletion. */
   async admit(descriptor: ObjectStoreDescriptor): Promise<void> {
-    await Promise.all([this.#checkAtOpen(descriptor), this.#warnIfOccupied(descriptor)]);
+    void this.#warnIfOccupied(descriptor);
+    await this.#checkAtOpen(descriptor);
   }
 
   /** A custom object store can rely on getting no call from a new store before its first flush. */
   async #warnIfOccupied(descriptor: ObjectStoreDescriptor): Promise<void> {
     if (this.#directory?.isNew !== true || ![S3_MODULE, DIRECTORY_MODULE].includes(descriptor.module)) return;
-    const search = warnOfForeignSegments(this.#objects, descriptor, this.#directory.storeId);
-    await finishesWithin(search, WARNING_PATIENCE, this.#timers);
+    this.#earlyKeys = new Set();
+    await warnOfForeignSegments(this.#objects, descriptor, this.#earlyKeys);
+    this.#earlyKeys = undefined;
   }
 
   async #checkAtOpen({ module, options }: ObjectStoreDescriptor): Promise<void> {
@@ -206,9 +208,10 @@ export class OwnerGuard implements DeletionRights {
 
   /** Every key that the store writes under is reserved through this. */
   async reserve(call: () => Promise<Reservation>): Promise<Reservation> {
-    if (this.doubt === undefined) return call();
-    const note = this.#own.reserving();
+    const note = this.doubt === undefined ? undefined : this.#own.reserving();
     const reservation = await call();
+    for (const key of reservation.keys) this.#earlyKeys?.add(key);
+    if (note === undefined) return reservation;
     // Without the note, the next process keeps more than it has to.
     await this.#briefly(note(reservation.keys[0] ?? '')).catch(() => undefined);
     return reservation;

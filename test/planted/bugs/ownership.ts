@@ -94,8 +94,8 @@ export const OWNERSHIP_BUGS: readonly PlantedBug[] = [
   {
     name: 'non-owner keeps no note of what it wrote',
     file: GUARD,
-    source: `if (this.doubt === undefined) return call();`,
-    replacement: `if (this.doubt === undefined || this.#directory !== undefined) return call();`,
+    source: `if (note === undefined) return reservation;`,
+    replacement: `if (note === undefined || this.#directory !== undefined) return reservation;`,
     breaks: 'a non-owner deletes what it has written itself',
     caughtBy: test(NON_OWNER, 'is still its own'),
   },

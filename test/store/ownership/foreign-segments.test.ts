@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
+import { EventEmitter, once } from 'node:events';
 import { test } from 'node:test';
+import { DirectoryObjectStore } from '../../../src/object/directory-object-store.ts';
+import type { ObjectEntry } from '../../../src/object/object-store.ts';
 import { s3 } from '../../../src/s3/index.ts';
 import { openGateway } from '../../object/s3/gateway-fixture.ts';
 import { until } from '../../support/child-processes.ts';
+import { SINGLE_THREAD } from '../../support/single-thread.ts';
 import { assertWhole, fill, Site } from './ownership-site.ts';
 
 for (const kind of ['bucket', 'directory']) {
@@ -23,3 +27,20 @@ for (const kind of ['bucket', 'directory']) {
     assert.match(warnings().join(), /another store's segments, such as segments\//);
   });
 }
+
+test('open and close do not wait for the listing, which still tells own segments from foreign ones', async (t) => {
+  const foreign = 'segments/0000000000000009-000000000000.seg';
+  // A bounded wait would never end.
+  const site = new Site(t, { ...SINGLE_THREAD, timers: { ...SINGLE_THREAD.timers, after: () => () => undefined } });
+  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
+  const events = new EventEmitter();
+  async function* lateListing(): AsyncGenerator<ObjectEntry> {
+    await once(events, 'closed');
+    for (const key of [...site.segments(), foreign]) yield { key, bytes: 4096, modifiedAt: 0 };
+  }
+  t.mock.method(DirectoryObjectStore.prototype, 'list', lateListing, { times: 1 });
+  await fill(site.open());
+  events.emit('closed');
+  await until('the warning', async () => mock.callCount() > 0);
+  assert.ok(String(mock.calls[0]?.arguments[0]).includes(foreign));
+});
