@@ -9,6 +9,7 @@ import type { ImageObject, StateFacts, StateImage } from '../coordinator/manifes
 import { throwIfAborted } from '../errors/aborted.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { checkedDelete } from '../object/checked-delete.ts';
+import { isLostUpload } from '../object/object-errors.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
 import { SegmentReader } from '../segment/reader.ts';
 import { type BackupPlace, listBackups, readHead, readKeys } from './catalogue.ts';
@@ -16,6 +17,7 @@ import { type CopyOptions, copyAll } from './copier.ts';
 import type { CopyJob, CopyRunner } from './copy-job.ts';
 import { BACKUP_HEAD_BYTES, backupKey, type BackupHead, encodeHead, SEGMENT_PREFIX } from './format.ts';
 import { holdSegments } from './held-segments.ts';
+import { repeatIfLost, UPLOADS_MAX } from './lost-uploads.ts';
 
 /** What is backed up. */
 export interface BackupSource {
@@ -104,7 +106,7 @@ export async function takeBackup(
     imageBytes: encoded.length,
     wal: source.wal(),
   };
-  await writeObject(place.objects, backupKey(number), [encodeHead(head), encoded]);
+  await repeatIfLost(() => writeObject(place.objects, backupKey(number), [encodeHead(head), encoded]));
   const removal = await removeOld(place, [...numbers, number], options.keep ?? Infinity, image);
   return {
     backup: number,
@@ -154,6 +156,9 @@ async function copyInstant(
       for (const object of image.objects) if (!there.has(object.key)) count(object);
       return { image, walProblem: instant.walProblem };
     } catch (error) {
+      // The flush of the WAL's records reports a lost upload as an outage.
+      if (isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE') && isLostUpload(error.cause) && attempt < UPLOADS_MAX)
+        continue;
       // Its grace ended: another process compacts the store, or has trimmed it. A later instant does without it.
       if (!isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND') || attempt === INSTANTS_MAX) throw error;
     } finally {

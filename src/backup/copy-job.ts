@@ -1,6 +1,7 @@
 /** Copies one segment from one object store to another, in a pool worker: writers of directories block. */
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
 import { type CopiedSegment, copySegment } from '../segment/copy.ts';
+import { repeatIfLost } from './lost-uploads.ts';
 
 /** Plain data: it crosses a thread. */
 export interface CopyJob {
@@ -27,7 +28,7 @@ export async function runCopyJob(job: CopyJob, from: ObjectStore, to: ObjectStor
   const { key: objectKey, bytes: size, storeId } = job;
   const source = { size, read: (position: number, length: number) => from.read(objectKey, position, length) };
   const expected = { objectKey, storeId, checksum: BigInt(`0x${job.checksum}`) };
-  return copySegment(source, expected, await to.create(objectKey), job.newStoreId);
+  return repeatIfLost(async () => copySegment(source, expected, await to.create(objectKey), job.newStoreId));
 }
 
 export function checksumText(checksum: bigint): string {

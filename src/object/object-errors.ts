@@ -64,11 +64,15 @@ export function writeFailed(path: string, cause: unknown): Error {
 /** The `reason` of a write that a server has confirmed and then lacks, although it is known to be a bucket. */
 export const UPLOAD_LOST = 'UploadLost';
 
+export function isLostUpload(error: unknown): error is MillraceError {
+  if (!isMillraceError(error, 'ERR_MILLRACE_WRITE_FAILED')) return false;
+  return error.details['reason'] === 'NoSuchUpload' || error.details['reason'] === UPLOAD_LOST;
+}
+
 /** An upload that the server has lost is the end of its writer, but only an outage for whoever still has the bytes. */
 export function lostUploadAsOutage(error: unknown): unknown {
-  if (!isMillraceError(error, 'ERR_MILLRACE_WRITE_FAILED')) return error;
+  if (!isLostUpload(error)) return error;
   const { message, details } = error;
-  if (details['reason'] !== 'NoSuchUpload' && details['reason'] !== UPLOAD_LOST) return error;
   return new MillraceError('ERR_MILLRACE_UNAVAILABLE', message, { details, cause: error });
 }
 
