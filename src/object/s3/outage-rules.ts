@@ -37,8 +37,7 @@ const DEFINITE_NAMES: ReadonlySet<string> = new Set([
 /** The proxy's password is wrong, the key exists, the body is too large. */
 const DEFINITE_STATUSES: ReadonlySet<number> = new Set([407, 412, 413]);
 /** Until an upload has worked, these say that the endpoint is not set up to take one. */
-const SETUP_STATUSES: ReadonlySet<number> = new Set([405, 411, 501]);
-const SETUP_NAMES = /^KMS\.|^(InvalidDigest|MissingSecurityHeader)$/;
+const SETUP_STATUSES: ReadonlySet<number> = new Set([400, 401, 403, 405, 411, 501]);
 
 const READS: ReadonlySet<string> = new Set(['GetObject', 'HeadObject', 'HeadBucket']);
 const WRITES: ReadonlySet<string> = new Set([
@@ -58,7 +57,7 @@ export function isOutage(answer: ErrorAnswer, past: Past): boolean {
   if (isMisrouted || READS.has(operation)) return past.wasAccepted === true;
   // Deletions and sweeps have fallbacks for a refusal, which never stops the store.
   if (!WRITES.has(operation)) return false;
-  return (SETUP_STATUSES.has(status) || SETUP_NAMES.test(name) ? past.hasWritten : past.isBucket) === true;
+  return (SETUP_STATUSES.has(status) || name.startsWith('KMS.') ? past.hasWritten : past.isBucket) === true;
 }
 
 /** Of a success that is not S3's. It is never a refusal, because a store that may not list goes on without claims. */

@@ -32,23 +32,33 @@ const PAGES: Readonly<Record<string, ScriptedAnswer>> = {
   },
   'an empty 200': {},
 };
+const DENIALS: Readonly<Record<string, ScriptedAnswer>> = {
+  'a bare 400': { status: 400, body: 'x' },
+  'an empty 401': { status: 401 },
+  'a page with 403': { ...PAGE, status: 403 },
+  'an unknown error': failure(400, 'SomethingNew'),
+};
 const PASSING: Readonly<Record<string, ScriptedAnswer>> = {
   'a plain 404': NO_ROUTE,
   'an empty 404': { status: 404 },
-  'a page with 403': { ...PAGE, status: 403 },
-  'a bare 400': { status: 400, body: 'x' },
+  ...DENIALS,
   ...PAGES,
   'a redirect': { status: 302, headers: { location: '/maintenance' } },
   'a redirect of S3': failure(307, 'TemporaryRedirect'),
   throttling: failure(400, 'KMS.ThrottlingException'),
-  'an unknown error': failure(400, 'SomethingNew'),
 };
 for (const [what, answer] of Object.entries(PASSING)) {
-  test(`${what} is an outage of a bucket that has only been listed`, async (t) => {
+  test(`${what} is an outage of a bucket that has worked`, async (t) => {
     const gateway = await openGateway(t);
     const { objects } = gateway;
     gateway.bucket.objects.set('k', Buffer.from(BYTES));
     await collect(objects.list());
+    if (Object.values(DENIALS).includes(answer)) {
+      gateway.fault = () => answer;
+      await assert.rejects(putObject(objects, 'first', BYTES), REFUSED, 'no upload has worked yet');
+      gateway.fault = undefined;
+      await putObject(objects, 'first', BYTES);
+    }
     gateway.fault = () => answer;
     await assert.rejects(putObject(objects, 'other', BYTES), OUTAGE);
     await assert.rejects(objects.size('k'), OUTAGE);
@@ -169,6 +179,15 @@ test('a completion that finds no upload has succeeded if the object is there, an
   await assert.rejects(putObject(gateway.objects, 'lost', bytes), (error) => OUTAGE(lostUploadAsOutage(error)));
 });
 
+test('an append rejects where listings work and every upload is denied', async (t) => {
+  const gateway = await openGateway(t);
+  gateway.fault = ({ method }) => (method === 'PUT' ? { status: 403 } : undefined);
+  const store = await openStore(t, { wal: false, objects: s3(gateway.options) });
+  store.on('flushFailed', () => (gateway.fault = undefined));
+  await assert.rejects((await store.stream('s')).append('a'), REFUSED);
+  await store.close().catch(REFUSED);
+});
+
 for (const wal of [false, SMALL_WAL] as const) {
   test(`a store ${wal === false ? 'without' : 'with'} a WAL outlasts a gateway's answers and lost uploads`, async (t) => {
     const gateway = await openGateway(t);
@@ -181,8 +200,8 @@ for (const wal of [false, SMALL_WAL] as const) {
     const stream = await store.stream('s');
     // The first one meets the claim of the location.
     const faults: (typeof gateway.fault)[] = [
-      ({ method }) => (method === 'PUT' ? { ...PAGE, status: 403 } : undefined),
       () => NO_ROUTE,
+      ({ method }) => (method === 'PUT' ? { ...PAGE, status: 403 } : undefined),
       ({ method }) => (method === 'PUT' ? {} : undefined),
     ];
     for (const value of numbered(3)) {
