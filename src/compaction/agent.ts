@@ -265,7 +265,12 @@ export class CompactionAgent {
     };
     const [moved] = await Promise.allSettled([this.#untilDone(move, request, summary)]);
     const { now: requestedAt } = await this.#options.coordinator.stats();
-    const round = (): Promise<Round> => this.#round({ force, streamId, requestedAt }, request.signal);
+    let hasMergedInVain = false;
+    const round = async (): Promise<Round> => {
+      const done = await this.#round({ force, streamId, requestedAt, hasMergedInVain }, request.signal);
+      hasMergedInVain ||= mergedInVain(done);
+      return done;
+    };
     await this.#untilDone(() => this.#turns.take(round), request, summary);
     if (moved.status === 'rejected') throw moved.reason;
     return summary;
@@ -465,6 +470,11 @@ export class CompactionAgent {
 
 function byUrgency({ plan: left }: SteppedJob, { plan: right }: SteppedJob): number {
   return (left.rank ?? 0) - (right.rank ?? 0);
+}
+
+function mergedInVain({ reports }: Round): boolean {
+  const merges = reports.filter(({ plan }) => plan.hints['reason'] === PILED_UP);
+  return merges.length > 0 && merges.reduce((sum, { runsRemoved }) => sum + runsRemoved, 0) <= 0;
 }
 
 function newSummary(): CompactSummary {

@@ -33,6 +33,8 @@ export interface PlanRequest {
   readonly streamId?: number | undefined;
   /** Coordinator time of the `compact` call that this is for: neither its outputs nor later flushes are chased. */
   readonly requestedAt?: number | undefined;
+  /** A merge of piled-up runs for this request has removed none. Default false. */
+  readonly hasMergedInVain?: boolean;
   /** Default `JOB_LIMITS`. */
   readonly limits?: JobLimits;
   /** The user has set `minFirstGenerationAge`: it then holds even when runs pile up. */

@@ -55,14 +55,17 @@ function gainOf(inputs: readonly ObjectFacts[], { view, settings }: PlanContext)
   return joined - (2 * liveBytesOf(inputs)) / settings.targetBytes;
 }
 
-/** Runs that may lie between those of `objects`, where each prevents a join. Later flushes cannot. */
+/**
+ * Runs that may lie between those of `objects`, where each prevents a join. Later flushes do so only if another round
+ * has merged still later ones, which shows in a merge that joins nothing.
+ */
 function runsBetween(
   objects: readonly ObjectFacts[],
-  { view, requestedAt = Infinity }: PlanContext,
+  { view, requestedAt = Infinity, hasMergedInVain = false }: PlanContext,
   ripeBy: number,
 ): number {
   const taken = new Set(objects);
   const isLater = ({ generation, committedAt }: ObjectFacts): boolean =>
-    generation === 0 && committedAt > Math.min(ripeBy, requestedAt);
+    !hasMergedInVain && generation === 0 && committedAt > Math.min(ripeBy, requestedAt);
   return liveRunsOf(view.objects.filter((object) => !taken.has(object) && !isLater(object)));
 }
