@@ -188,7 +188,7 @@ export class Publisher {
 
   /**
    * The highest id published so far, appends in flight included; `undefined` when there is none. With `durable` it
-   * resolves once that id is durable, and rejects if a failed write or a coordinator's outage leaves that unknown.
+   * resolves once that id is durable, and rejects if a failed write left that unknown.
    */
   async lastPublishingId(options: LastIdOptions = {}): Promise<number | undefined> {
     checkOptionNames(options, LAST_ID_OPTIONS, 'lastPublishingId');

@@ -39,6 +39,7 @@ export interface BatchedOffsetsHold {
 
 export class SharedReferences implements StreamReferences {
   readonly #streamId: number;
+  #hasWarned = false;
   readonly #host: SharedReferencesHost;
   /** Stored and not with the coordinator yet; `undefined` means removed. */
   #pending = new Map<string, number | undefined>();
@@ -249,8 +250,17 @@ export class SharedReferences implements StreamReferences {
     return this.#publishers.get(reference);
   }
 
-  committed(reference: string): Promise<PublisherMark | undefined> {
-    return this.#host.coordinator.publisherMark(this.#streamId, reference);
+  async committed(reference: string): Promise<PublisherMark | undefined> {
+    try {
+      const mark = await this.#host.coordinator.publisherMark(this.#streamId, reference);
+      this.#hasWarned = false;
+      return mark;
+    } catch (error) {
+      const message = `the last id of publisher ${JSON.stringify(reference)} may be out of date`;
+      if (!this.#hasWarned) process.emitWarning(`${message}: ${String(error)}`, { code: 'MILLRACE_UNCONFIRMED_ID' });
+      this.#hasWarned = true;
+      return undefined;
+    }
   }
 
   published(reference: string, publishingId: number, offset: number): void {

@@ -37,7 +37,7 @@ export interface PublisherReferences {
   ready(reference: string): Promise<void> | undefined;
   /** The publisher's latest record as far as it is known here. */
   publisher(reference: string): PublisherMark | undefined;
-  /** Where other processes may publish: the latest record that is committed now. Rejects in an outage. */
+  /** Where other processes may publish: the latest record that is committed now, if that can be found out. */
   committed?(reference: string): Promise<PublisherMark | undefined>;
   /** A publisher's record entered the ring. `sharesFrame`: in the frame of the one before it. */
   published(reference: string, publishingId: number, offset: number, sharesFrame?: boolean): void;
