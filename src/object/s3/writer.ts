@@ -71,7 +71,8 @@ export class S3Writer implements ObjectWriter {
     assert(this.#state === 'open', 'a writer commits once, and not after a failure');
     await this.#guard(() => (this.#upload === undefined ? this.#commitWhole() : this.#commitParts(this.#upload)));
     this.#state = 'committed';
-    this.#options.requests.memory.learn('hasWritten');
+    // A gateway's rule for paths or sizes may let a claim pass and deny every segment.
+    if (!this.#options.key.startsWith('owners/')) this.#options.requests.memory.learn('hasWritten');
     this.#giveBack();
     return this.#bytes;
   }

@@ -179,9 +179,9 @@ test('a completion that finds no upload has succeeded if the object is there, an
   await assert.rejects(putObject(gateway.objects, 'lost', bytes), (error) => OUTAGE(lostUploadAsOutage(error)));
 });
 
-test('an append rejects where listings work and every upload is denied', async (t) => {
+test('an append rejects where listings and the claim work and every segment is denied', async (t) => {
   const gateway = await openGateway(t);
-  gateway.fault = ({ method }) => (method === 'PUT' ? { status: 403 } : undefined);
+  gateway.fault = ({ method, url }) => (method === 'PUT' && url?.includes('segments/') ? { status: 403 } : undefined);
   const store = await openStore(t, { wal: false, objects: s3(gateway.options) });
   store.on('flushFailed', () => (gateway.fault = undefined));
   await assert.rejects((await store.stream('s')).append('a'), REFUSED);
