@@ -138,7 +138,7 @@ async function copyInstant(
     copied.objects += 1;
     copied.bytes += bytes;
   };
-  for (let attempt = 1; ; attempt += 1) {
+  for (let attempt = 1, lost = 0; ; attempt += 1) {
     const instant = await source.instant(number, BACKUP_HEAD_BYTES);
     const uncopied = instant.objects.filter(({ key }) => there.get(key)?.named !== true);
     const held = await holdSegments(source.objects, source.isFollower === true ? uncopied : [], runner, target);
@@ -157,10 +157,10 @@ async function copyInstant(
       return { image, walProblem: instant.walProblem };
     } catch (error) {
       // The flush of the WAL's records reports a lost upload as an outage.
-      if (isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE') && isLostUpload(error.cause) && attempt < UPLOADS_MAX)
+      if (isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE') && isLostUpload(error.cause) && ++lost < UPLOADS_MAX)
         continue;
       // Its grace ended: another process compacts the store, or has trimmed it. A later instant does without it.
-      if (!isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND') || attempt === INSTANTS_MAX) throw error;
+      if (!isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND') || attempt >= INSTANTS_MAX) throw error;
     } finally {
       await held.close();
     }
