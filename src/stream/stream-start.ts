@@ -47,14 +47,13 @@ export async function placeOf(
   options: ReadOptions,
   halt: Halt,
   { begunAt, hasFailed }: Attempt,
+  position: number = positionOf(options.from, 0),
 ): Promise<CursorStart> {
   const { from = 'first' } = options;
   const { streamId, name, assigned, storedOffset } = stream;
   const { coordinator, tail, clock } = context;
   const lookups = options.follow === true ? context.watcher?.lookups : undefined;
-  // A standby that has yet to replay the offset is an outage, which it can report only if it is asked for that offset.
-  const asked = typeof from === 'number' && Number.isSafeInteger(from) ? Math.max(0, from) : 0;
-  const found = await (lookups ?? coordinator).findRuns(streamId, asked, ONE_RUN);
+  const found = await (lookups ?? coordinator).findRuns(streamId, position, ONE_RUN);
   const next = tail.durableNextOffset(streamId, found);
   // Whoever truncates knows more of it than segments do.
   const epoch = Math.max(found.epoch, assigned.epoch);
@@ -94,6 +93,11 @@ export async function placeOf(
   return { ...oldest, offset: Math.min(inRuns ?? inMemory ?? next, voidFrom), timestamp };
 }
 
+/** The offset to look up first. A standby that has yet to replay it reports an outage instead of an older end. */
+function positionOf(from: ReadFrom | undefined, ahead: number): number {
+  return typeof from === 'number' && Number.isSafeInteger(from + ahead) ? Math.max(0, from + ahead) : 0;
+}
+
 /** As `placeOf` for a backward reading, which returns the records below this offset. */
 export async function backwardPlaceOf(
   context: StreamContext,
@@ -102,19 +106,16 @@ export async function backwardPlaceOf(
   halt: Halt,
 ): Promise<CursorStart> {
   const { from = 'last' } = options;
-  const forwards = (place: ReadFrom): Promise<CursorStart> =>
-    placeOf(context, stream, { ...options, from: place, onTrimmed: 'skip', skipped: () => undefined }, halt, {
-      begunAt: undefined,
-      hasFailed: false,
-    });
-  const end = await forwards('next');
+  const forwards = (place: ReadFrom, position?: number): Promise<CursorStart> => {
+    const skipping = { ...options, from: place, onTrimmed: 'skip', skipped: () => undefined } as const;
+    return placeOf(context, stream, skipping, halt, { begunAt: undefined, hasFailed: false }, position);
+  };
+  // Refuses what is no offset, or beyond the end. The last batch of a backward reading continues at -1.
+  if (typeof from === 'number' && from !== -1) await forwards(from);
+  const end = await forwards('next', positionOf(from, 1));
   const below = (offset: number): CursorStart => ({ ...end, offset: Math.min(end.offset, offset) });
   if (from === 'last' || from === 'next') return end;
-  if (typeof from === 'number') {
-    // Refuses what is no offset, or beyond the end. The last batch of a backward reading continues at -1.
-    if (from !== -1) await forwards(from);
-    return below(from + 1);
-  }
+  if (typeof from === 'number') return below(from + 1);
   assert(from === 'first' || 'timestamp' in from, 'consumers read forwards');
   // A search by time passes over the runs without records that may lie in front of the oldest one.
   const timestamp = from === 'first' ? -Number.MAX_VALUE : Math.floor(timestampOf(from.timestamp)) + 1;

@@ -13,6 +13,11 @@ const programs = findPostgres();
 const skip = 'missing' in programs && programs.missing;
 const BEHIND = { code: 'ERR_MILLRACE_UNAVAILABLE', details: { reason: 'standby behind' } };
 
+async function nextValue(reading: AsyncIterator<{ value: unknown }>): Promise<string> {
+  const next = await reading.next();
+  return next.done === true ? 'the end' : String(next.value.value);
+}
+
 test('what a standby has yet to replay is an outage for whoever has seen it', { skip }, async (t) => {
   assert.ok('bin' in programs);
   const objects = temporaryDirectory();
@@ -47,7 +52,7 @@ test('what a standby has yet to replay is an outage for whoever has seen it', { 
   const followers = streams.map((stream) => stream.read({ from: 'last', follow: true }));
   const backwards = grown!.read({ reverse: true });
   for (const reading of [...followers, backwards]) await reading.next();
-  const next = followers.map((follower) => follower.next().then(({ value }) => String(value?.value), String));
+  const next = followers.map((follower) => nextValue(follower).catch(String));
   const reasons = new Set<unknown>();
   reader.on('followFailed', (error) => reasons.add(isMillraceError(error) && error.details['reason']));
 
@@ -56,8 +61,9 @@ test('what a standby has yet to replay is an outage for whoever has seen it', { 
   await assert.rejects(grown!.info(), { code: 'ERR_MILLRACE_UNAVAILABLE' });
   address.plan(() => 'pass');
   await until('the standby', async () => (await grown!.info().catch(() => undefined))?.nextOffset === 2);
-  assert.equal(String((await grown!.read().next()).value?.value), 'a');
+  assert.equal(await nextValue(grown!.read()), 'a');
   await assert.rejects(backwards.next(), BEHIND);
+  for (const from of [2, 3, 4]) await assert.rejects(grown!.read({ from, reverse: true }).next(), BEHIND);
   await assert.rejects(grown!.read({ from: 3 }).next(), BEHIND);
   await assert.rejects(grown!.read({ from: 5 }).next(), { code: 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE' });
   for (const stream of changed) {
