@@ -86,8 +86,11 @@ export class StoreProcess {
     const id = this.#lastId;
     const answer = new Promise((resolve, reject) => {
       this.#waiting.set(id, { resolve, reject });
+      // A fault may kill the process between two calls.
+      this.#child.send({ id, name, args }, (error) => {
+        if (error !== null) void this.#ended.then(() => reject(new RemoteError('ENDED', error.message)));
+      });
     });
-    this.#child.send({ id, name, args });
     return answer as ReturnType<StoreCommands[Name]>;
   }
 
