@@ -1,5 +1,5 @@
 /** The input side of `millrace ingest`: its options, and standard input on the way to an appender. */
-import { fstatSync } from 'node:fs';
+import { type BigIntStats, fstatSync } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { type Command, Option } from 'commander';
 import { type LineMemory, lineMemory } from '../codec/line-memory.ts';
@@ -111,9 +111,14 @@ interface Input {
   readonly totalBytes: number | undefined;
 }
 
+/** After a plain `fstat` of a pipe, Node's module loader finds that result in its buffer and stops following links. */
+function statOfInput(): BigIntStats {
+  return fstatSync(STDIN, { bigint: true });
+}
+
 /** A directory reads as an input that is empty. `example` is a command line that does better. */
 export function refuseDirectory(example: string): void {
-  if (!fstatSync(STDIN).isDirectory()) return;
+  if (!statOfInput().isDirectory()) return;
   throw new MillraceError(
     'ERR_MILLRACE_INVALID_ARGUMENT',
     `standard input is a directory (EISDIR): use a file or a pipe, as in \`${example}\``,
@@ -122,8 +127,8 @@ export function refuseDirectory(example: string): void {
 
 function openInput(signal: AbortSignal): Input {
   if (process.stdin.isTTY) note('reading lines from the terminal; Ctrl-D ends the input', false);
-  const stat = fstatSync(STDIN);
-  if (stat.isFile()) return { ...fileInput(STDIN, signal), totalBytes: stat.size };
+  const stat = statOfInput();
+  if (stat.isFile()) return { ...fileInput(STDIN, signal), totalBytes: Number(stat.size) };
   return { memory: lineMemory(1, PIPE_BYTES), chunks: chunksOf(process.stdin, signal), totalBytes: undefined };
 }
 

@@ -1,9 +1,11 @@
 /** The input of `ingest` beside that of HTTP. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
+import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
 import fc from 'fast-check';
 import type { RecordInput, Store } from '../../src/index.ts';
 import { MIB, RECORD_BYTES_DEFAULT } from '../../src/limits/limits.ts';
@@ -135,4 +137,15 @@ test('a quiet pipe is not waited for when Ctrl-C came before the first read', as
   // Its input stays open, so without the stop only the timeout ends it.
   const child = spawn(process.execPath, ['--input-type=module', '--eval', script], { timeout: 30_000 });
   assert.deepEqual(await finished(child), { code: 0, stdout: 'stopped\n', stderr: '' });
+});
+
+test('a look at piped input leaves Node able to resolve packages behind symbolic links', async (t) => {
+  const link = await newPath(t);
+  symlinkSync(import.meta.dirname, link);
+  const script = `import { refuseDirectory } from '${import.meta.resolve('../../src/cli/ingest-input.js')}';
+    import.meta.resolve('${pathToFileURL(link).href}/store-fixture.js');
+    refuseDirectory('');
+    console.log(import.meta.resolve('${pathToFileURL(link).href}/cli-process.js'));`;
+  const { stdout } = await finished(spawn(process.execPath, ['--input-type=module', '--eval', script]));
+  assert.equal(stdout.trim(), import.meta.resolve('./cli-process.js'));
 });
