@@ -144,7 +144,9 @@ export class History {
     const server = this.#serverOf(session);
     const isStandby = session.role?.isStandby === true;
     const unchecked = entries.filter((entry) => entry.sequence > server.checked);
-    const missing = server.isRolledBack ? [] : await findMissing(session, this.#tables, unchecked, this.#clock.now());
+    const absent = server.isRolledBack ? [] : await findMissing(session, this.#tables, unchecked, this.#clock.now());
+    for (const { sighting, substitute } of absent) Object.assign(sighting, substitute);
+    const missing = absent.filter(({ substitute }) => substitute === undefined);
     const lost = missing.filter(({ isReplaced }) => isReplaced || !isStandby);
     server.isRolledBack ||= lost.some(({ sighting }) => isStandby || sighting.serverNumber <= server.number);
     if (server.isRolledBack) throw rolledBackError(this.#place);

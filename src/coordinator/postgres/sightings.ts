@@ -14,6 +14,7 @@ import type { Tables } from './tables.ts';
 export const ANCHOR_SPACING = 128;
 /** Milliseconds for which the row of any other object certainly outlives a sighting. */
 const ROW_LIFE_MIN = COORDINATOR_TIMES_DEFAULT.tombstoneRetention / 2;
+const COMMIT = `concat_ws(' ', key, committed_at, generation)`;
 
 export interface Sighting {
   /** 0 for a commit of this process, which stands for all of its streams. */
@@ -24,12 +25,16 @@ export interface Sighting {
   readonly key?: string;
   /** A commit that was undone and repeated has a later time. Correcting the clock only makes it earlier. */
   readonly committedAt?: number;
+  /** The object only holds records that were committed before it. */
+  readonly isMerge?: boolean;
   /** When the key was seen, by this process's wall clock, which also runs while the machine sleeps. */
   readonly seenAt?: number;
 }
 
+type SeenCommit = Pick<Sighting, 'key' | 'committedAt' | 'isMerge'>;
+
 export interface LastCommitRow {
-  /** The key and the time, or null for a stream without runs. */
+  /** The key, the time and the generation, or null for a stream without runs. */
   readonly last_commit: string | null;
 }
 
@@ -37,6 +42,8 @@ export interface Missing<Seen> {
   readonly sighting: Seen;
   /** Something else has taken its place, so the server is not merely behind. */
   readonly isReplaced: boolean;
+  /** Only a merge is missing: this commit, which is older, holds the last record that was seen. */
+  readonly substitute: SeenCommit | undefined;
 }
 
 /** At least `count`, so that a reservation from `first` on ends with an anchor. */
@@ -46,13 +53,17 @@ export function countToAnchor(first: number, count: number): number {
 
 /** A column for every query that tells where a stream ends. */
 export function lastCommit({ objects, runs }: Tables, streamId: string): string {
-  return `(SELECT key || ' ' || committed_at FROM ${objects} WHERE number = (
+  return `(SELECT ${COMMIT} FROM ${objects} WHERE number = (
     SELECT object_number FROM ${runs} WHERE stream_id = ${streamId} ORDER BY position DESC LIMIT 1)) AS last_commit`;
 }
 
 export function endSighting(streamId: number, nextOffset: number, epoch: number, row: LastCommitRow): Sighting {
-  const [key, time] = row.last_commit?.split(' ') ?? [];
-  return { streamId, nextOffset, epoch, ...(key !== undefined && { key, committedAt: Number(time) }) };
+  return { streamId, nextOffset, epoch, ...commitOf(row) };
+}
+
+function commitOf(row: LastCommitRow): SeenCommit | undefined {
+  const [key, time, generation] = row.last_commit?.split(' ') ?? [];
+  return key === undefined ? undefined : { key, committedAt: Number(time), isMerge: Number(generation) > 0 };
 }
 
 export async function findMissing<Seen extends Sighting>(
@@ -64,7 +75,7 @@ export async function findMissing<Seen extends Sighting>(
   const missing: Missing<Seen>[] = [];
   for (let from = 0; from < sightings.length; from += PAGE_ROWS) {
     const part = sightings.slice(from, from + PAGE_ROWS).map((sighting, index) => {
-      const { streamId: id, name, nextOffset: next, epoch, key, committedAt: time, seenAt = 0 } = sighting;
+      const { streamId: id, name, nextOffset: next, epoch, key, committedAt: time, isMerge, seenAt = 0 } = sighting;
       const recent = now - seenAt < ROW_LIFE_MIN;
       return {
         index: from + index,
@@ -75,17 +86,22 @@ export async function findMissing<Seen extends Sighting>(
         key,
         time,
         recent,
+        merged: isMerge,
         number: parseObjectKey(key ?? '')?.number,
       };
     });
-    const rows = await session.rows<{ index: number; replaced: boolean }>(missingQuery(tables), [JSON.stringify(part)]);
-    for (const { index, replaced } of rows) missing.push({ sighting: sightings[index] as Seen, isReplaced: replaced });
+    const rows = await session.rows<{ index: number; replaced: boolean } & LastCommitRow>(missingQuery(tables), [
+      JSON.stringify(part),
+    ]);
+    for (const row of rows) {
+      missing.push({ sighting: sightings[row.index] as Seen, isReplaced: row.replaced, substitute: commitOf(row) });
+    }
   }
   return missing;
 }
 
 /** A row that is absent although its number was handed out has been deleted since. */
-function missingQuery({ streams, objects, counters }: Tables): string {
+function missingQuery({ streams, objects, runs, counters }: Tables): string {
   const next = (name: string): string => `coalesce((SELECT next FROM ${counters} WHERE name = '${name}'), 1)`;
   const uncommitted = `(object.committed_at = 0 OR seen.number >= ${next('object')})`;
   const ends = (operator: string): string => `(stream.epoch, stream.next_offset) ${operator} (seen.epoch, seen.next)`;
@@ -95,9 +111,15 @@ function missingQuery({ streams, objects, counters }: Tables): string {
   const replaced = `stream.name <> seen.name OR object.key <> seen.key OR object.committed_at > seen.time
     OR ${uncommitted} AND ${ends('>')} OR ${reused}`;
   return `
-    SELECT index, (${replaced}) IS TRUE AS replaced
+    SELECT index, (${replaced}) IS TRUE AS replaced, (
+      SELECT ${COMMIT} FROM ${objects} WHERE seen.merged AND committed_at < seen.time AND number = (
+        SELECT object_number FROM ${runs} WHERE stream_id = seen.id AND end_offset >= seen.next
+        ORDER BY end_offset, position LIMIT 1
+      )
+    ) AS last_commit
     FROM json_to_recordset($1::json) AS seen (
-      index integer, id bigint, name text, next bigint, epoch bigint, key text, time bigint, number bigint, recent bool
+      index integer, id bigint, name text, next bigint, epoch bigint, key text, time bigint, number bigint,
+      recent bool, merged bool
     )
     LEFT JOIN ${streams} AS stream ON stream.stream_id = seen.id
     LEFT JOIN ${objects} AS object ON object.number = seen.number

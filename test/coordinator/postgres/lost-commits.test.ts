@@ -7,7 +7,13 @@ import { SIGHTINGS_MAX } from '../../../src/coordinator/postgres/history.ts';
 import type { PostgresOptions } from '../../../src/coordinator/postgres/options.ts';
 import { open } from '../../../src/index.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
-import { makeStream, reserveKey, sampleCommit, sampleRun } from '../../../src/testing/coordinator/samples.ts';
+import {
+  makeStream,
+  mergedOutput,
+  reserveKey,
+  sampleCommit,
+  sampleRun,
+} from '../../../src/testing/coordinator/samples.ts';
 import { findPgBouncer, startPgBouncer } from '../../support/pgbouncer.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
 import { PostgresProxy } from '../../support/postgres-proxy.ts';
@@ -91,6 +97,36 @@ describe('PostgreSQL that loses commits', { skip }, () => {
     await first.trim(1, 3);
     for (const reader of readers) await assert.rejects(reader.findRuns(1, 2, LIMITS), ROLLED_BACK);
   });
+
+  for (const isRecordLost of [false, true]) {
+    test(`a lost merge ${isRecordLost ? 'of a lost record refuses' : 'alone does not refuse'} its reader`, async (t) => {
+      const { schema, join, first, backUp } = await prepare(t);
+      const tick = (): Promise<void> =>
+        server.script(`UPDATE ${schema}.clock SET now = ${schema}.wall_clock() + 1000 * ${++ticks}`);
+      let ticks = 0;
+      const merge = async (merger: Coordinator): Promise<void> => {
+        await tick();
+        const inputKeys = (await merger.listObjects({ unclaimed: true })).map(({ key }) => key);
+        const job = (await merger.claimJob('w', { kind: 'merge', inputKeys, hints: {} }, 60_000))!;
+        const outputs = [mergedOutput(job, await reserveKey(merger))];
+        await merger.commitJob({ jobId: job.jobId, token: job.token, outputs, dropped: [] });
+      };
+      await append(first);
+      const [other, reader, restore] = [await join(), await join(), await backUp()];
+      if (isRecordLost) await append(other);
+      await merge(other);
+      await reader.streamTotals(1);
+      await restore();
+      await server.script(`DELETE FROM ${schema}.finished_jobs`);
+      await append(first);
+      if (isRecordLost) return assert.rejects(reader.streamTotals(1), ROLLED_BACK);
+      await reader.findStream('a');
+      // The next change of server comes after the merge was repeated.
+      await merge(first);
+      await server.script(`VACUUM FULL ${schema}.streams`);
+      assert.equal((await reader.streamTotals(1)).nextOffset, 3);
+    });
+  }
 
   test('a writer whose commit was undone commits nothing more', async (t) => {
     const { join, first, backUp } = await prepare(t);
