@@ -111,8 +111,8 @@ export class S3ObjectStore implements ObjectStore {
     return deleteObjects(this.#requests, keys, this.#pace, failed);
   }
 
-  list(prefix = ''): AsyncIterable<ObjectEntry> {
-    return listObjects(this.#requests, prefix);
+  list(prefix = '', signal?: AbortSignal): AsyncIterable<ObjectEntry> {
+    return listObjects(this.#requests, prefix, signal);
   }
 
   /** Aborts multipart uploads: a process that was stopped in the middle of one leaves its parts behind. */

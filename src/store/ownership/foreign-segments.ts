@@ -1,16 +1,21 @@
 /** Somebody who has lost a store's directory may expect a new one to find the streams in the old location. */
 import { parseObjectKey } from '../../coordinator/object-key.ts';
-import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
+import type { ObjectEntry, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { S3_MODULE } from '../../object/own-modules.ts';
 import { SEGMENTS_PROBED_MAX } from './blank-store.ts';
 
+interface Listable {
+  list(prefix: string, signal: AbortSignal): AsyncIterable<ObjectEntry>;
+}
+
 /** For a bucket or a directory of objects. Never rejects: a location that cannot be read gives no warning. */
 export async function warnOfForeignSegments(
-  objects: ObjectStore,
+  objects: Listable,
   { module, options: { bucket, prefix = '', root } }: ObjectStoreDescriptor,
   ownKeys: ReadonlySet<string>,
+  signal: AbortSignal,
 ): Promise<void> {
-  const key = await findForeignSegment(objects, ownKeys).catch(() => undefined);
+  const key = await findForeignSegment(objects.list('segments/', signal), ownKeys).catch(() => undefined);
   if (key === undefined) return;
   const place = module === S3_MODULE ? `s3://${String(bucket)}/${String(prefix)}` : String(root);
   process.emitWarning(
@@ -22,9 +27,12 @@ export async function warnOfForeignSegments(
 }
 
 /** When the listing arrives, the new store may have segments of its own, or be closed and unable to read any. */
-async function findForeignSegment(objects: ObjectStore, ownKeys: ReadonlySet<string>): Promise<string | undefined> {
+async function findForeignSegment(
+  entries: AsyncIterable<ObjectEntry>,
+  ownKeys: ReadonlySet<string>,
+): Promise<string | undefined> {
   let probed = 0;
-  for await (const { key } of objects.list('segments/')) {
+  for await (const { key } of entries) {
     if (parseObjectKey(key) !== undefined && !ownKeys.has(key)) return key;
     if ((probed += 1) === SEGMENTS_PROBED_MAX) break;
   }

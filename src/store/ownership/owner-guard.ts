@@ -168,7 +168,11 @@ export class OwnerGuard implements DeletionRights {
   async #warnIfOccupied(descriptor: ObjectStoreDescriptor): Promise<void> {
     if (this.#directory?.isNew !== true || ![S3_MODULE, DIRECTORY_MODULE].includes(descriptor.module)) return;
     this.#earlyKeys = new Set();
-    await warnOfForeignSegments(this.#objects, descriptor, this.#earlyKeys);
+    const stop = new AbortController();
+    // A request that hangs would keep a process alive that never closes its store.
+    const cancel = this.#timers.after(PATIENCE, () => stop.abort());
+    await warnOfForeignSegments(this.#objects, descriptor, this.#earlyKeys, stop.signal);
+    cancel();
     this.#earlyKeys = undefined;
   }
 

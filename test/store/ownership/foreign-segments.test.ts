@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
+import { createServer, type IncomingMessage } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { DirectoryObjectStore } from '../../../src/object/directory-object-store.ts';
 import type { ObjectEntry } from '../../../src/object/object-store.ts';
@@ -43,4 +45,21 @@ test('open and close do not wait for the listing, which still tells own segments
   events.emit('closed');
   await until('the warning', async () => mock.callCount() > 0);
   assert.ok(String(mock.calls[0]?.arguments[0]).includes(foreign));
+});
+
+test('a listing that hangs is given up, so that it does not keep the process alive', async (t) => {
+  const waits: (() => void)[] = [];
+  const after = (_delay: number, end: () => void) => (waits.push(end), () => undefined);
+  const site = new Site(t, { ...SINGLE_THREAD, timers: { ...SINGLE_THREAD.timers, after } });
+  const server = createServer();
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close());
+  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const asked = once(server, 'request');
+  await site.open({ objects: s3({ ...(await openGateway(t)).options, endpoint, requestTimeout: 600_000 }) });
+  const [{ socket }] = (await asked) as [IncomingMessage];
+  server.on('request', (_request, response) => response.writeHead(403).end());
+  assert.notEqual(waits.length, 0);
+  for (const end of waits.splice(0)) end();
+  await until('the end of the connection', async () => socket.destroyed);
 });
