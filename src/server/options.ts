@@ -65,15 +65,11 @@ const NAMES: ReadonlySet<string> = new Set([...Object.keys(NUMBERS), ...OTHERS])
 export function serverSettings(options: ServeOptions): ServerSettings {
   checkOptionNames(options, NAMES, 'serve');
   const { host = '127.0.0.1', token, allowedHosts = [], onError = () => undefined } = options;
-  if (typeof host !== 'string' || host === '') {
-    throw invalid(`option host must be a host name or an address, got ${shown(host)}`);
-  }
+  checkHost(host);
   const areNames = Array.isArray(allowedHosts) && allowedHosts.every((name) => typeof name === 'string');
   if (!areNames) throw invalid('option allowedHosts must be an array of host names');
   checkFunction('onError', onError);
-  if (token !== undefined && !isToken(token)) {
-    throw invalid(`option token must have at least ${TOKEN_CHARACTERS_MIN} printable ASCII characters and no spaces`);
-  }
+  checkToken(token);
   const numbers = Object.fromEntries(
     (Object.keys(NUMBERS) as NumberName[]).map((name) => [name, numberOf(name, options[name])]),
   ) as Record<NumberName, number>;
@@ -89,6 +85,18 @@ export function serverSettings(options: ServeOptions): ServerSettings {
     allowedHosts: allowedHosts.map((name) => name.toLowerCase()),
     onError,
   };
+}
+
+export function checkHost(host: string): void {
+  if (typeof host !== 'string' || host === '') {
+    throw invalid(`option host must be a host name or an address, got ${shown(host)}`);
+  }
+}
+
+export function checkToken(token: string | undefined): void {
+  if (token !== undefined && !isToken(token)) {
+    throw invalid(`option token must have at least ${TOKEN_CHARACTERS_MIN} printable ASCII characters and no spaces`);
+  }
 }
 
 function isToken(token: unknown): boolean {

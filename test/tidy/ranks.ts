@@ -12,7 +12,7 @@ const RANKS: readonly (readonly string[])[] = [
   ['tracking'],
   ['stream'],
   ['store', 'lines'],
-  ['index', 's3', 'server', 'testing', 'report'],
+  ['index', 's3', 'server', 'kafka', 'testing', 'report'],
   ['cli'],
 ];
 
