@@ -66,6 +66,8 @@ export interface CursorTarget {
   readonly name: string;
   /** Told that the reader is given the records up to `nextOffset`. */
   readonly reached?: (nextOffset: number) => void;
+  /** Bytes taken at once, a multiple of 8. By default it depends on the limit. */
+  readonly readBytes?: number;
 }
 
 /** Where a cursor starts. */
@@ -182,7 +184,7 @@ async function* step(
 ): AsyncGenerator<RecordBatch> {
   const { streamId, name } = target;
   const { limit = Infinity } = options;
-  const readBytes = limit <= FEW_RECORDS_MAX ? READ_BYTES_FEW : READ_BYTES;
+  const readBytes = target.readBytes ?? (limit <= FEW_RECORDS_MAX ? READ_BYTES_FEW : READ_BYTES);
   const unflushed = source.tail.unflushed.firstOffset(streamId);
   if (unflushed !== undefined && offset >= unflushed) {
     const frames = source.tail.unflushed.read(streamId, offset, readBytes);

@@ -21,7 +21,7 @@ import { parseSegmentHeader } from '../segment/header.ts';
 import { SegmentReader } from '../segment/reader.ts';
 import type { SegmentSource } from '../segment/source.ts';
 import { BatchCache } from './batch-cache.ts';
-import { Prefetch, RunFetches, type WantedRecords } from './prefetch.ts';
+import { Prefetch, RunFetches, type WantedRecords, WINDOW_BYTES } from './prefetch.ts';
 import { lru } from '../base/lru.ts';
 
 /** A run up to this size is read whole rather than through its segment's footer. */
@@ -98,6 +98,11 @@ export class SegmentAccess {
   /** For a reader that goes through `runs` in their order; `undefined` where there is nothing to gain. */
   prefetch(runs: readonly FoundRun[], wanted: WantedRecords): Prefetch | undefined {
     return this.#fetches !== undefined && runs.length > 1 ? new Prefetch(this.#fetches, runs, wanted) : undefined;
+  }
+
+  /** The most that one `prefetch` holds. */
+  get prefetchBytes(): number {
+    return this.#fetches === undefined ? 0 : WINDOW_BYTES;
   }
 
   /** Drops the object from the block cache, for those who must see what the object store holds. */

@@ -23,18 +23,20 @@ export interface WatcherParts {
   readonly outages: Outages;
 }
 
+export type Watched = Pick<Watch, 'streamId' | 'seen' | 'tell' | 'doubt'>;
+
 /** Followers that have seen the same of a stream. */
 interface Group {
   readonly question: RunsQuestion;
   readonly seen: Sighting;
-  readonly watches: Watch[];
+  readonly watches: Watched[];
 }
 
 export class Watcher {
   readonly lookups: SharedLookups;
   readonly #parts: WatcherParts;
   readonly #scans: SharedScans;
-  readonly #watches = new Set<Watch>();
+  readonly #watches = new Set<Watched>();
   #isLooking = false;
   #failures = 0;
 
@@ -51,7 +53,12 @@ export class Watcher {
     return watch;
   }
 
-  leave(watch: Watch): void {
+  /** As `watch`, for one who does not read the runs. */
+  add(watch: Watched): void {
+    this.#watches.add(watch);
+  }
+
+  leave(watch: Watched): void {
     this.#watches.delete(watch);
     if (this.#watches.size === 0) this.#scans.clear();
   }

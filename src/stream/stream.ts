@@ -217,6 +217,12 @@ export class Stream {
     return context === this.#context ? this.#state : undefined;
   }
 
+  /** @internal Throws what a read would. */
+  readParts(): { readonly context: StreamContext; readonly state: StreamState } {
+    this.#check();
+    return { context: this.#context, state: this.#state };
+  }
+
   /** @internal Throws what an append would. */
   checkAppendable(): void {
     this.#lane();
@@ -248,14 +254,11 @@ export class Stream {
   #iterate(options: BatchReadOptions, watch?: StartWatch): BatchIterator {
     const { streamId, name } = this.#state;
     const stream: ReadStream = {
-      begunAt: watch?.begunAt,
-      started: watch?.started,
+      ...watch,
       streamId,
       name,
       assigned: this.#context.tail.assignedEnd(this.#state),
-      check: () => {
-        this.#check();
-      },
+      check: () => this.#check(),
       storedOffset: (reference, lookups) => this.#storedOffset(reference, lookups),
       // Storing the offset of a record that was read then takes no lookup, and works in an outage.
       reached: (nextOffset) => {
@@ -446,17 +449,12 @@ export class Stream {
     return withoutLosing(this.#context.coordinator, () => streamInfo(this.#context, this.#description, assigned));
   }
 
-  /**
-   * A `Writable` of records: values, or objects with `value` and the `AppendOptions`. Its backpressure is the ring's.
-   */
+  /** A `Writable` of values, or of objects with `value` and the `AppendOptions`. Its backpressure is the ring's. */
   writable(): Writable {
     return new RecordWritable((records) => this.appendMany(records));
   }
 
-  /**
-   * The stream as one of JSON values of type `T`. A view: records that go through it and records that do not are of one
-   * stream.
-   */
+  /** A view of the same stream whose records are JSON values of type `T`. */
   json<T = unknown>(): JsonStream<T> {
     return new JsonStream(this);
   }

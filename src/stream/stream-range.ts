@@ -1,0 +1,104 @@
+/** Where a stream starts and ends, without the counting that `info` does. */
+import { onAbort } from '../base/abort-listeners.ts';
+import { type FoundRuns, ONE_RUN } from '../coordinator/coordinator.ts';
+import { Follower } from '../read/followers.ts';
+import type { StoredRange } from '../read/stream-info.ts';
+import { type Sighting, sightingOf } from '../read/watch.ts';
+import type { Watched } from '../read/watcher.ts';
+import type { StreamContext } from './context.ts';
+import type { Stream } from './stream.ts';
+
+const NOTHING_STORED: StoredRange = { firstOffset: 0, nextOffset: 0, epoch: 0 };
+
+/** The numbers are those of `StreamInfo`. */
+export interface StreamRange {
+  readonly firstOffset: number;
+  readonly durableOffset: number;
+  readonly nextOffset: number;
+  readonly epoch: number;
+  readonly stored: FoundRuns;
+}
+
+/**
+ * Never older than the call. On a shared store, concurrent calls share a query. A standby that has yet to replay
+ * `position` reports an outage instead of an older end.
+ */
+export async function rangeOf(stream: Stream, position: number = 0): Promise<StreamRange> {
+  for (;;) {
+    const { context, state } = stream.readParts();
+    const { tail, watcher, coordinator } = context;
+    // Memory first: a flush may empty it after the coordinator has answered.
+    const inMemory = tail.durableNextOffset(state.streamId, NOTHING_STORED);
+    const { epoch } = tail.assignedEnd(state);
+    const stored = await (watcher?.lookups ?? coordinator).findRuns(state.streamId, position, ONE_RUN);
+    const durableOffset = Math.max(inMemory, tail.durableNextOffset(state.streamId, stored));
+    const assigned = tail.assignedEnd(state);
+    if (assigned.epoch !== epoch) continue;
+    state.committedEnd = Math.max(state.committedEnd, durableOffset);
+    const nextOffset = Math.max(durableOffset, assigned.nextOffset);
+    return { firstOffset: stored.firstOffset, durableOffset, nextOffset, epoch: Math.max(epoch, stored.epoch), stored };
+  }
+}
+
+/** Calls `changed` when a stream has grown, was truncated or can no longer be read, whoever caused it. */
+export class RangeWatch extends Follower implements Watched {
+  readonly streamId: number;
+  seen: Sighting | undefined;
+  readonly #stream: Stream;
+  readonly #context: StreamContext;
+  readonly #changed: () => void;
+  readonly #unfollow: () => void;
+  readonly #forgetClosing: () => void;
+  #removalsSeen = 0;
+
+  /** `changed` runs in the middle of the engine's work, so it must only take note. */
+  constructor(stream: Stream, changed: () => void) {
+    super();
+    this.streamId = stream.streamId;
+    this.#stream = stream;
+    this.#context = stream.readParts().context;
+    this.#changed = changed;
+    this.#unfollow = this.#context.follow(this.streamId, this);
+    this.#forgetClosing = onAbort(this.#context.closing, changed);
+    this.#context.watcher?.add(this);
+  }
+
+  /** Whether this process may have removed records of the stream since `range` was last called. */
+  get mayHaveShrunk(): boolean {
+    return this.#removals() !== this.#removalsSeen;
+  }
+
+  /** As `rangeOf`. The changes of other processes are noticed from the first answer on. */
+  async range(position: number): Promise<StreamRange> {
+    const { watcher, removals } = this.#context;
+    const { own } = removals;
+    this.#removalsSeen = this.#removals();
+    const range = await rangeOf(this.#stream, position);
+    this.seen = watcher && sightingOf({ streamId: this.streamId, fromOffset: position }, range.stored, own);
+    return range;
+  }
+
+  override wake(): void {
+    this.#changed();
+  }
+
+  tell(news: Sighting): void {
+    this.seen = news;
+    this.#changed();
+  }
+
+  doubt(): void {
+    this.#changed();
+  }
+
+  close(): void {
+    this.#unfollow();
+    this.#forgetClosing();
+    this.#context.watcher?.leave(this);
+  }
+
+  #removals(): number {
+    const { removals, tail } = this.#context;
+    return removals.own + tail.unflushed.truncations(this.streamId, Infinity).count;
+  }
+}
