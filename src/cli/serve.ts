@@ -1,6 +1,7 @@
 /** `millrace serve`: the store over HTTP, with a dashboard. */
 import type { Command } from 'commander';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import type { KafkaBroker } from '../kafka/index.ts';
 import type { ServeOptions } from '../server/options.ts';
 import { PORT_DEFAULT } from '../server/options.ts';
 import { serve } from '../server/server.ts';
@@ -12,12 +13,13 @@ import { asUsage } from './failure.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
+import { type KafkaFlags, kafkaOptionsOf, listenForKafka, withKafkaFlags } from './serve-kafka.ts';
 import { openOrMake } from './open-existing.ts';
 import { note, print, printJson } from './output.ts';
 import { objectsGiven, objectsOption, PLACE_EXAMPLE } from './place.ts';
 import { inlineOption, StoreCommand, type StoreOptions } from './store-command.ts';
 
-interface ServeCommandOptions extends StoreOptions {
+interface ServeCommandOptions extends StoreOptions, KafkaFlags {
   readonly port: number;
   readonly host: string;
   readonly token?: string;
@@ -31,12 +33,12 @@ const TOKEN_VARIABLE = 'MILLRACE_TOKEN';
 const WATCH_INTERVAL = 250;
 
 export function serveCommand(): Command {
-  return new StoreCommand('serve')
+  const command = new StoreCommand('serve')
     .summary('serve the store over HTTP, with a dashboard')
     .description(
       'Serves the store over HTTP until Ctrl-C: appends, reads, followers, metrics and a dashboard. Listens on ' +
         'the loopback interface by default. Any other address requires a token, and should be used with a TLS ' +
-        'proxy. Any number of servers can serve one shared store.',
+        'proxy. Any number of servers can serve one shared store. With --kafka, Kafka clients can connect too.',
     )
     .storeArgument('<dir>', 'directory of the store', parseDirectory)
     .option('--port <number>', 'port to listen on; 0 picks a free one', parsePort, PORT_DEFAULT)
@@ -50,12 +52,14 @@ export function serveCommand(): Command {
     .option('--max-followers <n>', 'maximum concurrent followers (default: 256)', parseLimit)
     .option('--read-only', 'serve flushed records only; another process may have the store open')
     .addOption(objectsOption())
-    .addOption(inlineOption())
+    .addOption(inlineOption());
+  return withKafkaFlags(command)
     .option('--json', 'print the address as a JSON object')
     .addHelpText(
       'after',
       examples(
         'millrace serve ./data',
+        'millrace serve ./data --kafka 9092',
         'millrace serve ./data --port 8080 --read-only',
         `millrace serve ${PLACE_EXAMPLE} --inline`,
         `${TOKEN_VARIABLE}=$(openssl rand -hex 24) millrace serve ./data --host 0.0.0.0`,
@@ -71,6 +75,8 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
   if (options.readOnly === true && options.maxBody !== undefined)
     warnIgnored('--max-body', 'with --read-only', options.json);
   if (options.readOnly === true && options.inline === true) warnIgnored('--inline', 'with --read-only', options.json);
+  const serveOptions = serveOptionsOf(options);
+  const kafka = await kafkaOptionsOf(options, serveOptions);
   const store = await openFor(dir, options);
   let hasStopped = false;
   const stopped = (error: unknown): void => {
@@ -84,14 +90,18 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
   // Lost commits emit no event unless a write meets them.
   const watch = setInterval(() => store.failure && stopped(store.failure), WATCH_INTERVAL);
   try {
-    const server = await asUsage(() => serve(store, serveOptionsOf(options)));
+    const server = await asUsage(() => serve(store, serveOptions));
+    let broker: KafkaBroker | undefined;
     try {
-      if (json) await printJson({ url: server.url, dir: dir ?? null, readOnly: options.readOnly === true });
-      else await print(`${dir ?? 'the shared store'} is served at ${server.url} until Ctrl-C\n`);
+      broker = kafka && (await listenForKafka(store, kafka, json));
+      const served = { url: server.url, dir: dir ?? null, readOnly: options.readOnly === true };
+      const also = broker === undefined ? '' : ` and to Kafka clients at ${broker.address}`;
+      if (json) await printJson({ ...served, kafka: broker?.address });
+      else await print(`${dir ?? 'the shared store'} is served at ${server.url}${also} until Ctrl-C\n`);
       await untilAborted(signal);
       note(`${String(signal.reason)}: finishing active requests`, json);
     } finally {
-      await server.close();
+      await Promise.all([server.close(), broker?.close()]);
     }
   } finally {
     clearInterval(watch);

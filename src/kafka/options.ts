@@ -45,7 +45,7 @@ export interface KafkaOptions {
   readonly shutdownGrace?: number;
   /** On a shared store, how long this listener may be silent before another takes over. Default 10,000. */
   readonly leaseDuration?: number;
-  /** Called when the listener starts or stops serving, as `active` changes. */
+  /** Called with true when the listener starts to serve, and with false when it loses the lease of a shared store. */
   readonly onActive?: (active: boolean) => void;
   /** Called with storage errors, internal errors, and the reason whenever a connection is refused. */
   readonly onError?: (error: unknown) => void;

@@ -1,22 +1,21 @@
 /** The HTTP server of a store. */
-import { lookup } from 'node:dns/promises';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { AddressInfo, Socket } from 'node:net';
-import { messageOf } from '../base/any-error.ts';
+import type { Socket } from 'node:net';
 import { systemClock } from '../base/clock.ts';
 import { finishesWithin } from '../base/bounded-wait.ts';
 import { clearTimeout, setTimeout } from '../base/event-loop.ts';
 import { systemTimers } from '../base/timers.ts';
 import { lineMemory } from '../codec/line-memory.ts';
 import { invalid } from '../errors/argument-checks.ts';
-import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
 import { KIB } from '../limits/limits.ts';
 import type { Store } from '../store/store.ts';
-import { Access, isLoopback } from './access.ts';
+import { Access } from './access.ts';
 import { BodyMemory } from './body-memory.ts';
 import { ClientGone, Connections } from './connections.ts';
 import type { ServerContext } from './context.ts';
 import { Layout } from './layout.ts';
+import { listen, listeningAddress } from './listen.ts';
 import { Exchange, SAFE_HEADERS } from './exchange.ts';
 import { type ServeOptions, serverSettings, type ServerSettings } from './options.ts';
 import { Places } from './places.ts';
@@ -93,14 +92,7 @@ export async function serve(store: Store, options: ServeOptions = {}): Promise<S
   if (typeof (store as Partial<Store> | null | undefined)?.stats !== 'function')
     throw invalid('the first argument of serve must be an open store');
   const settings = serverSettings(options);
-  const { address, family } = await addressOf(settings.host);
-  const loopback = isLoopback(address, family);
-  if (!loopback && settings.token === undefined) {
-    throw new MillraceError(
-      'ERR_MILLRACE_INVALID_ARGUMENT',
-      `${settings.host} is reachable from other machines: set a token to authenticate requests`,
-    );
-  }
+  const { address, loopback } = await listeningAddress(settings);
   const stopping = new AbortController();
   const monotonic = (): number => systemClock.monotonic();
   const context = {
@@ -119,23 +111,12 @@ export async function serve(store: Store, options: ServeOptions = {}): Promise<S
   const access = new Access({ ...settings, loopback });
   const server = makeServer(settings, new Handler(context, access, new Router(ROUTES)));
   server.on('connection', (socket: Socket) => context.connections.add(socket));
-  await listen(server, settings.port, address).catch((error: unknown) => {
+  const bound = await listen(server, settings.port, address).catch((error: unknown) => {
     context.connections.stop();
     throw error;
   });
   context.sampler.start();
-  const { port } = server.address() as AddressInfo;
-  const host = family === 6 ? `[${address}]` : address;
-  return new StoreServer(server, context, stopping, `http://${host}:${port}`);
-}
-
-async function addressOf(host: string): Promise<{ address: string; family: 4 | 6 }> {
-  try {
-    const { address, family } = await lookup(host);
-    return { address, family: family === 6 ? 6 : 4 };
-  } catch (error) {
-    throw cannotListen(host, error);
-  }
+  return new StoreServer(server, context, stopping, `http://${bound}`);
 }
 
 function makeServer(settings: ServerSettings, handler: Handler): Server {
@@ -154,26 +135,6 @@ function makeServer(settings: ServerSettings, handler: Handler): Server {
     answerGarbage(error, socket);
   });
   return server;
-}
-
-function listen(server: Server, port: number, address: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const failed = (error: Error): void => reject(cannotListen(`${address}:${port}`, error));
-    server.once('error', failed);
-    server.listen({ port, host: address }, () => {
-      server.off('error', failed);
-      resolve();
-    });
-  });
-}
-
-function cannotListen(where: string, error: unknown): MillraceError {
-  const reason = messageOf(error);
-  return new MillraceError(
-    'ERR_MILLRACE_UNAVAILABLE',
-    `cannot listen on ${where}: ${reason}: choose another port or host`,
-    { cause: error },
-  );
 }
 
 /** What is no HTTP, has headers that are too long, or took too long to send them. */

@@ -1,0 +1,95 @@
+/** `millrace serve --kafka`. The listener is loaded only with that flag. */
+import { readFile } from 'node:fs/promises';
+import type { Command } from 'commander';
+import { LRUCache } from 'lru-cache';
+import { isError, messageOf } from '../base/any-error.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
+import type { KafkaBroker, KafkaOptions } from '../kafka/index.ts';
+import type { ServeOptions } from '../server/options.ts';
+import type { Store } from '../store/store.ts';
+import { parseBytes, parseLimit, parsePort } from './arguments.ts';
+import { asUsage, usageError } from './failure.ts';
+import { note } from './output.ts';
+
+export interface KafkaFlags {
+  readonly kafka?: number;
+  readonly kafkaAdvertise?: string;
+  readonly kafkaPartitions?: number;
+  readonly kafkaAutoCreate: boolean;
+  readonly kafkaMaxMessage?: number;
+  readonly kafkaTlsCert?: string;
+  readonly kafkaTlsKey?: string;
+  readonly readOnly?: true;
+}
+
+/** Clients retry many times a second, so the same message is printed once in this time. */
+const REPEAT_INTERVAL = 60_000;
+
+export function withKafkaFlags(command: Command): Command {
+  return command
+    .option('--kafka <port>', 'also listen for Kafka clients; 0 picks a free port', parsePort)
+    .option('--kafka-advertise <address>', 'host or host:port that Kafka clients are told to connect to')
+    .option('--kafka-partitions <n>', 'partitions of a topic that is created without a count (default: 1)', parseLimit)
+    .option('--no-kafka-auto-create', 'do not create topics on first use')
+    .option('--kafka-max-message <size>', 'maximum size of a record batch (default: about 1 MiB)', parseBytes)
+    .option('--kafka-tls-cert <file>', 'PEM certificate chain: serve Kafka clients over TLS')
+    .option('--kafka-tls-key <file>', 'PEM private key of that certificate');
+}
+
+/** Checked before a store is opened or created. `undefined` without `--kafka`. */
+export async function kafkaOptionsOf(
+  flags: KafkaFlags,
+  { host, token }: ServeOptions,
+): Promise<KafkaOptions | undefined> {
+  const own = defined({
+    advertisedAddress: flags.kafkaAdvertise,
+    defaultPartitions: flags.kafkaPartitions,
+    autoCreateTopics: flags.kafkaAutoCreate ? undefined : false,
+    maxMessageBytes: flags.kafkaMaxMessage,
+    tls: await tlsOf(flags),
+  });
+  if (flags.kafka === undefined) {
+    if (Object.keys(own).length > 0) throw usageError('the options of the Kafka listener need --kafka <port>');
+    return undefined;
+  }
+  if (flags.readOnly === true) throw usageError('--kafka cannot be used with --read-only: consumers commit offsets');
+  const options = defined({ ...own, port: flags.kafka, host, token });
+  const { kafkaSettings } = await import('../kafka/options.ts');
+  await asUsage(() => kafkaSettings(options));
+  return options;
+}
+
+export async function listenForKafka(store: Store, options: KafkaOptions, json: boolean): Promise<KafkaBroker> {
+  const { serveKafka } = await import('../kafka/index.ts');
+  const printed = new LRUCache<string, true>({ max: 1_000, ttl: REPEAT_INTERVAL });
+  const onError = (error: unknown): void => {
+    const text = isError(error) && !isMillraceError(error) ? String(error.stack) : messageOf(error);
+    if (printed.has(text)) return;
+    printed.set(text, true);
+    note(text, json);
+  };
+  let hasStarted = false;
+  const onActive = (active: boolean): void => {
+    if (hasStarted) note(`the Kafka listener ${active ? 'has taken over' : 'waits for'} the store's lease`, json);
+  };
+  const broker = await asUsage(() => serveKafka(store, { ...options, onError, onActive }));
+  hasStarted = true;
+  if (!broker.active) onActive(false);
+  return broker;
+}
+
+async function tlsOf({ kafkaTlsCert, kafkaTlsKey }: KafkaFlags): Promise<KafkaOptions['tls']> {
+  if (kafkaTlsCert === undefined && kafkaTlsKey === undefined) return undefined;
+  if (kafkaTlsCert === undefined || kafkaTlsKey === undefined) {
+    throw usageError('--kafka-tls-cert and --kafka-tls-key must be given together');
+  }
+  const read = (path: string): Promise<Buffer> =>
+    readFile(path).catch((error: unknown) => {
+      throw usageError(`cannot read ${path}: ${messageOf(error)}`);
+    });
+  return { cert: await read(kafkaTlsCert), key: await read(kafkaTlsKey) };
+}
+
+function defined(options: { readonly [Name in keyof KafkaOptions]: KafkaOptions[Name] | undefined }): KafkaOptions {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+}

@@ -1,0 +1,65 @@
+/** Reads exact numbers of bytes from a socket, and pauses it while nobody asks for them. */
+import type { Readable } from 'node:stream';
+import { Signal } from '../../base/signal.ts';
+import { KIB } from '../../limits/limits.ts';
+
+/** Reading ahead a little also shows when a client leaves during a long poll. */
+const AHEAD_BYTES: number = 64 * KIB;
+
+export class SocketInput {
+  readonly #socket: Readable;
+  readonly #chunks: Buffer[] = [];
+  readonly #changed = new Signal();
+  #bytes = 0;
+  #ended = false;
+
+  constructor(socket: Readable) {
+    this.#socket = socket;
+    socket.on('data', (chunk: Buffer) => {
+      if (this.#ended) return;
+      this.#chunks.push(chunk);
+      this.#bytes += chunk.length;
+      if (this.#bytes > AHEAD_BYTES) socket.pause();
+      this.#changed.notify();
+    });
+    for (const event of ['end', 'close']) socket.on(event, () => this.#end());
+  }
+
+  /** Bytes that have arrived and were not read yet. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** `undefined` if the input ends first. */
+  async read(count: number): Promise<Buffer | undefined> {
+    const bytes = Buffer.allocUnsafe(count);
+    for (let filled = 0; filled < count;) {
+      const [chunk] = this.#chunks;
+      if (chunk === undefined) {
+        if (this.#ended) return undefined;
+        this.#socket.resume();
+        await this.#changed.wait();
+        continue;
+      }
+      const copied = chunk.copy(bytes, filled);
+      filled += copied;
+      this.#bytes -= copied;
+      if (copied === chunk.length) this.#chunks.shift();
+      else this.#chunks[0] = chunk.subarray(copied);
+    }
+    return bytes;
+  }
+
+  /** Drops all input from now on. Closing a socket with unread bytes resets it, and the last responses are lost. */
+  discard(): void {
+    this.#chunks.length = 0;
+    this.#bytes = 0;
+    this.#end();
+    this.#socket.resume();
+  }
+
+  #end(): void {
+    this.#ended = true;
+    this.#changed.notify();
+  }
+}

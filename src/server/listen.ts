@@ -1,0 +1,40 @@
+/** Binds the HTTP server and the Kafka listener. Neither is reachable from other machines without a token. */
+import { lookup } from 'node:dns/promises';
+import type { AddressInfo, Server } from 'node:net';
+import { messageOf } from '../base/any-error.ts';
+import { invalid } from '../errors/argument-checks.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
+import { isLoopback } from './access.ts';
+
+export async function listeningAddress(settings: {
+  readonly host: string;
+  readonly token: string | undefined;
+}): Promise<{ address: string; loopback: boolean }> {
+  const { address, family } = await lookup(settings.host).catch((error: unknown) => {
+    throw cannotListen(settings.host, error);
+  });
+  const loopback = isLoopback(address, family === 6 ? 6 : 4);
+  if (loopback || settings.token !== undefined) return { address, loopback };
+  throw invalid(`${settings.host} is reachable from other machines: set a token to authenticate requests`);
+}
+
+/** Resolves with `address:port`. */
+export function listen(server: Server, port: number, address: string): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const failed = (error: Error): void => reject(cannotListen(`${address}:${port}`, error));
+    server.once('error', failed);
+    server.listen({ port, host: address }, () => {
+      server.off('error', failed);
+      resolve(`${address.includes(':') ? `[${address}]` : address}:${(server.address() as AddressInfo).port}`);
+    });
+  });
+}
+
+function cannotListen(where: string, error: unknown): MillraceError {
+  const reason = messageOf(error);
+  return new MillraceError(
+    'ERR_MILLRACE_UNAVAILABLE',
+    `cannot listen on ${where}: ${reason}: choose another port or host`,
+    { cause: error },
+  );
+}
