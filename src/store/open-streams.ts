@@ -1,5 +1,6 @@
 /** The streams that are open here: one handle for all who ask, for as long as anything refers to it. */
 import { finishesWithin } from '../base/bounded-wait.ts';
+import type { CompactionSettings } from '../compaction/settings.ts';
 import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { assert } from '../base/assert.ts';
@@ -32,7 +33,7 @@ const CONFIGS_AT_ONCE = 8_192;
 /** Milliseconds that a deletion waits for earlier calls on its stream. */
 const DELETION_PATIENCE = 1_000;
 
-type Parts = Pick<StoreParts, 'coordinator' | 'writer' | 'wal' | 'shared' | 'compression' | 'recovered'>;
+type Parts = Pick<StoreParts, 'coordinator' | 'writer' | 'wal' | 'shared' | 'compression' | 'recovered' | 'settings'>;
 
 export class OpenStreams {
   readonly #parts: Parts;
@@ -90,6 +91,57 @@ export class OpenStreams {
     return found;
   }
 
+  /** The schedule that all streams share. */
+  get compaction(): CompactionSettings {
+    return this.#parts.settings.compaction;
+  }
+
+  /** The stream if it is open here. Another process may have deleted it. */
+  opened(name: string): Stream | undefined {
+    return this.#streams.use(name)?.handle;
+  }
+
+  /** By name or id, without opening the stream. */
+  async describe(key: string | number): Promise<StreamDescription | undefined> {
+    const { coordinator } = this.#parts;
+    if (typeof key === 'string') return coordinator.findStream(key);
+    return (await selectStreams(coordinator, { streamIds: [key] }))[0];
+  }
+
+  /** Creates a stream without opening it. `undefined` if the name is taken, whose stream stays as it is. */
+  async create(name: string, options: StreamOptions): Promise<StreamDescription | undefined> {
+    const { coordinator } = this.#parts;
+    this.#context.writer();
+    checkMetadataSupport(coordinator, options);
+    const { stream, created } = await this.#inTurn(name, () => coordinator.createStream(name, configOf(options)));
+    return created ? stream : undefined;
+  }
+
+  /** Configures a stream from its present config, atomically and without opening it. `edit` may run more than once. */
+  change(
+    { name, streamId }: StreamDescription,
+    edit: (config: StreamConfig) => StreamOptions,
+  ): Promise<StreamDescription> {
+    const { coordinator } = this.#parts;
+    return this.#inTurn(name, async () => {
+      this.#context.writer();
+      const description = await coordinator.configureStream(streamId, (config) => {
+        const options = edit(config);
+        checkMetadataSupport(coordinator, options);
+        return configOf(options, config);
+      });
+      this.#context.configured(description);
+      this.#streams.find(streamId)?.handle.reconfigured(description);
+      return description;
+    });
+  }
+
+  /** As `delete`, but spares a later stream of the same name. */
+  deleteExactly({ name, streamId }: StreamDescription): Promise<boolean> {
+    this.#context.writer();
+    return this.delete(name, streamId);
+  }
+
   /** The streams that were used last. */
   recent(): Iterable<OpenStream> {
     return this.#streams.recent();
@@ -109,16 +161,16 @@ export class OpenStreams {
   }
 
   /** Returns false when there is none of that name. */
-  delete(name: string): Promise<boolean> {
+  delete(name: string, onlyId?: number): Promise<boolean> {
     checkStreamName(name);
     const open = this.#streams.use(name);
-    if (open === undefined) return this.#inTurn(name, () => this.#delete(name));
+    if (open === undefined) return this.#inTurn(name, () => this.#delete(name, onlyId));
     // It takes its place among the calls on the handle, and among the openings of the name, at once.
     const earlier = this.#earlierCalls(open);
     const release = this.#context.order.hold(open, () => true);
     return this.#inTurn(name, async () => {
       await earlier;
-      return this.#delete(name);
+      return this.#delete(name, onlyId);
     }).finally(release);
   }
 
@@ -251,13 +303,14 @@ export class OpenStreams {
     this.#refusals.delete(description.streamId);
   }
 
-  async #delete(name: string): Promise<boolean> {
+  async #delete(name: string, onlyId: number | undefined): Promise<boolean> {
     const { coordinator, writer, compression } = this.#parts;
     assert(writer !== undefined, 'a writable store deletes');
     const description = await coordinator.findStream(name);
     // Nobody may have confirmed the deletion that removed it: this one, of an id that no stream has, waits for it.
     if (description === undefined) return this.#parts.shared && coordinator.deleteStream(0);
     const { streamId } = description;
+    if (onlyId !== undefined && streamId !== onlyId) return false;
     writer.laneFor(streamId);
     const open = this.#streams.use(name);
     open?.handle.markDeleted();

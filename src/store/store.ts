@@ -202,6 +202,12 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     return inSlices(sortedByName(streams));
   }
 
+  /** @internal For the Kafka listener, which manages streams without opening them. */
+  get catalogue(): OpenStreams {
+    this.#check();
+    return this.#streams;
+  }
+
   /** @internal Whether other processes write to it too. */
   async isShared(): Promise<boolean> {
     this.#check();

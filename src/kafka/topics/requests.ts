@@ -1,0 +1,71 @@
+/** What the handlers of administrative requests share. */
+import { setImmediate } from 'node:timers/promises';
+import { type BrokerContext, NODE_ID } from '../api.ts';
+import { type Failure, failureOf, KafkaError } from '../errors.ts';
+import { PARTITIONS_MAX } from './layout.ts';
+import type { Topics } from './topics.ts';
+
+export interface TopicParts {
+  readonly context: BrokerContext;
+  readonly topics: Topics;
+}
+
+const STEP_ITEMS = 32;
+
+/** Answers each item of a request, a few at a time. An item that fails does so alone. */
+export async function answerEach<Item, Answer, Refusal>(
+  context: BrokerContext,
+  items: readonly Item[],
+  answer: (item: Item) => Promise<Answer>,
+  refusal: (item: Item) => Refusal,
+): Promise<(Answer | (Refusal & Failure))[]> {
+  const answers: (Answer | (Refusal & Failure))[] = [];
+  for (let from = 0; from < items.length; from += STEP_ITEMS) {
+    if (from > 0) await setImmediate();
+    const step = items
+      .slice(from, from + STEP_ITEMS)
+      .map((item) => answer(item).catch((error: unknown) => ({ ...refusal(item), ...failureOf(error, context) })));
+    answers.push(...(await Promise.all(step)));
+  }
+  return answers;
+}
+
+/** As `answerEach`. Items with the same subject are refused, in one answer. */
+export function answerDistinct<Item, Answer, Refusal>(
+  context: BrokerContext,
+  items: readonly Item[],
+  subjectOf: (item: Item) => string,
+  answer: (item: Item) => Promise<Answer>,
+  refusal: (item: Item) => Refusal,
+): Promise<(Answer | (Refusal & Failure))[]> {
+  const distinct = new Map<string, Item>();
+  const repeated = new Set<Item>();
+  for (const item of items) {
+    if (distinct.has(subjectOf(item))) repeated.add(item);
+    distinct.set(subjectOf(item), item);
+  }
+  const answerOnce = async (item: Item): Promise<Answer> => {
+    if (repeated.has(item)) throw invalidRequest(`the request must name ${subjectOf(item)} only once`);
+    return answer(item);
+  };
+  return answerEach(context, [...distinct.values()], answerOnce, refusal);
+}
+
+/** Counts the partitions that one request creates. */
+export class PartitionBudget {
+  #left: number = PARTITIONS_MAX;
+
+  spend(count: number, refusal: 'POLICY_VIOLATION' | 'LEADER_NOT_AVAILABLE' = 'POLICY_VIOLATION'): void {
+    if (count > this.#left) throw new KafkaError(refusal, `a request must create at most ${PARTITIONS_MAX} partitions`);
+    this.#left -= count;
+  }
+}
+
+export function checkReplicas(assignments: readonly { readonly brokerIds: readonly number[] }[]): void {
+  if (assignments.every(({ brokerIds }) => brokerIds.length === 1 && brokerIds[0] === NODE_ID)) return;
+  throw new KafkaError('INVALID_REPLICA_ASSIGNMENT', `each partition must have one replica, on broker ${NODE_ID}`);
+}
+
+export function invalidRequest(message: string): KafkaError {
+  return new KafkaError('INVALID_REQUEST', message);
+}

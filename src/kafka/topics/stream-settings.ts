@@ -1,0 +1,56 @@
+/** Translates between Kafka's topic configs and the settings of a stream. */
+import type { StreamConfig } from '../../record/stream-config.ts';
+
+/** The configs that are set for a topic, by Kafka's names. */
+export type Configs = Readonly<Record<string, string>>;
+
+export const SETTINGS = ['compression', 'cleanup', 'retention'] as const;
+export type Setting = (typeof SETTINGS)[number];
+
+const SOURCES: Record<Setting, readonly string[]> = {
+  compression: ['compression.type'],
+  cleanup: ['cleanup.policy'],
+  retention: ['cleanup.policy', 'retention.ms', 'retention.bytes'],
+};
+
+/** The settings that depend on any of these configs. */
+export function settingsBehind(names: readonly string[]): Setting[] {
+  return SETTINGS.filter((setting) => SOURCES[setting].some((name) => names.includes(name)));
+}
+
+export function listOf(text: string): string[] {
+  return text.trim() === '' ? [] : text.split(',').map((item) => item.trim());
+}
+
+export function settingsOf(configs: Configs): Pick<StreamConfig, Setting> {
+  const policies = listOf(configs['cleanup.policy'] ?? 'delete');
+  const maxAge = boundOf(configs['retention.ms']);
+  const maxBytes = boundOf(configs['retention.bytes']);
+  return {
+    compression: configs['compression.type'] === 'uncompressed' ? 'none' : 'lz4',
+    cleanup: policies.includes('compact') ? 'compact' : 'delete',
+    retention: policies.includes('delete') ? { ...(maxBytes && { maxBytes }), ...(maxAge && { maxAge }) } : {},
+  };
+}
+
+/** The engine's least bound is 1. Clients also say "for ever" with the largest 64-bit integer. */
+function boundOf(text: string | undefined): number | undefined {
+  const bound = Number(text);
+  return Number.isSafeInteger(bound) && bound >= 0 ? Math.max(bound, 1) : undefined;
+}
+
+/** What clients have set, corrected where the application has configured the stream otherwise. */
+export function configsInForce(stored: Configs, { compression, cleanup, retention }: StreamConfig): Configs {
+  const configs = { ...stored };
+  const meant = settingsOf(stored);
+  const { maxAge, maxBytes } = retention;
+  if (meant.compression !== compression) configs['compression.type'] = compression === 'none' ? 'uncompressed' : 'lz4';
+  const expires = (maxAge ?? maxBytes) !== undefined;
+  if (meant.cleanup !== cleanup || (expires && stored['cleanup.policy']?.includes('delete') === false)) {
+    configs['cleanup.policy'] = cleanup === 'compact' && expires ? 'compact,delete' : cleanup;
+  }
+  const bounds = settingsOf(configs).retention;
+  if (bounds.maxAge !== maxAge) configs['retention.ms'] = String(maxAge ?? -1);
+  if (bounds.maxBytes !== maxBytes) configs['retention.bytes'] = String(maxBytes ?? -1);
+  return configs;
+}
