@@ -9,7 +9,7 @@ import { HttpError } from './problem.ts';
 
 export async function listConsumers(exchange: Exchange): Promise<void> {
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
-  exchange.json({ consumers: await stream.offsets() });
+  exchange.json({ consumers: await exchange.context.store.externalConsumers.listWithStored(stream) });
 }
 
 /** `{"set": {consumer: offset}, "delete": [consumer]}`: several durable changes, all checked before any applies. */
@@ -29,7 +29,7 @@ export async function patchConsumers(exchange: Exchange): Promise<void> {
   }
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
   await exchange.patiently(changeOffsets(stream, { set: set as Record<string, number>, delete: deleted as string[] }));
-  exchange.json({ consumers: await stream.offsets() });
+  exchange.json({ consumers: await exchange.context.store.externalConsumers.listWithStored(stream) });
 }
 
 export async function getConsumer(exchange: Exchange): Promise<void> {

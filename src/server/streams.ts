@@ -53,14 +53,22 @@ async function firstMatches(exchange: Exchange, limit: number): Promise<StreamDe
 
 async function detailsOf(exchange: Exchange, name: string): Promise<object | undefined> {
   const stream = await exchange.context.store.findStream(name);
-  return stream && { ...(await stream.info()), consumers: await stream.offsets() };
+  return (
+    stream && {
+      ...(await stream.info()),
+      consumers: await exchange.context.store.externalConsumers.listWithStored(stream),
+    }
+  );
 }
 
 export async function getStream(exchange: Exchange): Promise<void> {
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
   const token = tokenOf(exchange);
   if (token !== undefined) await checkedHistory(exchange, stream, token);
-  exchange.json({ ...(await stream.info()), consumers: await stream.offsets() });
+  exchange.json({
+    ...(await stream.info()),
+    consumers: await exchange.context.store.externalConsumers.listWithStored(stream),
+  });
 }
 
 /** Makes a stream, or changes the options that are given of one there is. */

@@ -8,19 +8,18 @@ import type { StreamContext } from '../stream/context.ts';
 import { type ConsumerOffset, lagsOf, trackedOffsets } from '../tracking/consumers.ts';
 import { StreamTracker } from '../tracking/tracker.ts';
 import type { OpenStreams } from './open-streams.ts';
+import type { ExternalConsumers } from './stats/external-consumers.ts';
 import type { LagSource } from './stats/lag-gauge.ts';
 import { streamPages } from './stream-listing.ts';
 
-export function lagSource(context: StreamContext, streams: OpenStreams): LagSource {
-  const hint = context.shared ? ({ withOffsets: true } as const) : {};
+export function lagSource(context: StreamContext, streams: OpenStreams, external: ExternalConsumers): LagSource {
   return {
     async *all() {
-      const pages = streamPages({ streams: (page) => selectStreams(context.coordinator, { ...page, ...hint }) }, {});
-      for await (const page of pages) {
+      for await (const page of candidates(context, external)) {
         for (const stream of page) {
           await context.loopShare.pause(READ_COST);
           context.closing.throwIfAborted();
-          const consumers = await consumersOf(context, streams, stream).catch(unlessOutage);
+          const consumers = await consumersOf(context, streams, external, stream).catch(unlessOutage);
           if (consumers.length > 0) yield [stream.name, consumers];
         }
       }
@@ -33,19 +32,37 @@ export function lagSource(context: StreamContext, streams: OpenStreams): LagSour
         // `open.nextOffset` includes appends that are not durable yet. Segments end where memory begins.
         const flushedEnd = Math.min(open.nextOffset, context.tail.unflushed.firstOffset(streamId) ?? Infinity);
         const nextOffset = context.tail.durableNextOffset(streamId, { firstOffset, nextOffset: flushedEnd, epoch });
-        yield [name, lagsOf({ offsets: tracker.offsets(), firstOffset, nextOffset })];
+        yield [
+          name,
+          external.added(streamId, lagsOf({ offsets: tracker.offsets(), firstOffset, nextOffset }), nextOffset),
+        ];
       }
     },
   };
 }
 
+/** Pages of the streams that may have consumers. */
+async function* candidates(
+  { coordinator, shared }: StreamContext,
+  external: ExternalConsumers,
+): AsyncGenerator<readonly StreamDescription[]> {
+  const hint = shared ? ({ withOffsets: true } as const) : {};
+  const unlisted = new Set(external.source?.streamIds());
+  for await (const page of streamPages({ streams: (range) => selectStreams(coordinator, { ...range, ...hint }) }, {})) {
+    for (const { streamId } of page) unlisted.delete(streamId);
+    yield page;
+  }
+  if (unlisted.size > 0) yield await selectStreams(coordinator, { streamIds: [...unlisted] });
+}
+
 async function consumersOf(
   context: StreamContext,
   streams: OpenStreams,
+  external: ExternalConsumers,
   stream: StreamDescription,
 ): Promise<ConsumerOffset[]> {
   const tracked = await trackedOffsets(context, stream.streamId, await streams.trackerOf(stream));
-  return lagToNewestRecord(context, stream, lagsOf(tracked));
+  return lagToNewestRecord(context, stream, external.added(stream.streamId, lagsOf(tracked), tracked.nextOffset));
 }
 
 /** A stream that was deleted meanwhile, or is corrupt, must not hide the others. */

@@ -10,6 +10,8 @@ import type {
   TrimMessage,
 } from '../base/channels.ts';
 import { nextTick } from '../base/event-loop.ts';
+import type { Coordinator } from '../coordinator/coordinator.ts';
+import { selectStreams } from '../coordinator/select-streams.ts';
 
 /**
  * What a store emits, and with which arguments. None is named `error`, which ends a program that does not listen: what
@@ -84,4 +86,16 @@ export function emitLater(emitter: EventEmitter<StoreEvents>, event: keyof Store
   nextTick(() => {
     (emitter as EventEmitter).emit(event, ...args);
   });
+}
+
+/** Whatever becomes of it, the log start has moved. A stream that was deleted meanwhile has no name any more. */
+export async function tellTrim(
+  announcer: Announcer,
+  coordinator: Coordinator,
+  streamId: number,
+  firstOffset: number,
+): Promise<void> {
+  const streams = await selectStreams(coordinator, { streamIds: [streamId] }).catch(() => []);
+  const stream = streams[0]?.name;
+  if (stream !== undefined) announcer.tell('trim', () => ({ stream, firstOffset }));
 }

@@ -4,11 +4,10 @@ import { resolve } from 'node:path';
 import { inspect } from 'node:util';
 import { SteadyTime } from '../base/clock.ts';
 import { assert, required } from '../base/assert.ts';
-import type { Announcer } from '../base/channels.ts';
 import { inSlices } from '../base/slices.ts';
 import type { BackupOptions, BackupReport } from '../backup/backup.ts';
 import type { CompactRequest, CompactSummary } from '../compaction/agent.ts';
-import type { Coordinator, ObjectDescription, ObjectFilter } from '../coordinator/coordinator.ts';
+import type { ObjectDescription, ObjectFilter } from '../coordinator/coordinator.ts';
 import { selectStreams, sortedByName } from '../coordinator/select-streams.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { checkProgress, invalid } from '../errors/argument-checks.ts';
@@ -25,6 +24,7 @@ import type { StreamOptions } from '../stream/stream-options.ts';
 import { backUp } from './backup/backup.ts';
 import type { BackupTarget } from './backup/backup-target.ts';
 import { CatalogueGauge } from './stats/catalogue-gauge.ts';
+import { ExternalConsumers } from './stats/external-consumers.ts';
 import { LagGauge } from './stats/lag-gauge.ts';
 import { lagSource } from './lag-source.ts';
 import { closeAll } from './closing.ts';
@@ -40,7 +40,7 @@ import { overdueBytes } from './maintenance/overdue.ts';
 import { Refreshing } from './maintenance/refreshing.ts';
 import { statsOf } from './collect-stats.ts';
 import type { StoreStats } from './stats/stats.ts';
-import { emitLater, emitMessages, type StoreEvents } from './store-events.ts';
+import { emitLater, emitMessages, type StoreEvents, tellTrim } from './store-events.ts';
 import { streamContext } from './stream-context.ts';
 import { type ListStreamsOptions, streamFilterOf } from './stream-listing.ts';
 import { Trimming } from './maintenance/trimming.ts';
@@ -57,6 +57,7 @@ const VERIFY_OPTIONS: ReadonlySet<string> = new Set(['signal', 'progress']);
  * `ERR_MILLRACE_CLOSED`.
  */
 export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable {
+  readonly #external: ExternalConsumers;
   readonly #parts: StoreParts;
   readonly #directory: string | undefined;
   readonly #gauge: CatalogueGauge;
@@ -106,7 +107,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     });
     this.#context = context;
     this.#streams = new OpenStreams(parts, segments, context);
-    this.#lags = new LagGauge(lagSource(context, this.#streams), parts.clock, parts.timers);
+    this.#external = new ExternalConsumers(context);
+    this.#lags = new LagGauge(lagSource(context, this.#streams, this.#external), parts.clock, parts.timers);
     if (parts.wal !== undefined) {
       parts.wal.producers.openStream = async (name, options, take) => {
         this.#check();
@@ -137,6 +139,11 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   /** @internal In hexadecimal digits. */
   get id(): string {
     return Buffer.from(this.#parts.storeId).toString('hex');
+  }
+
+  /** @internal */
+  get externalConsumers(): ExternalConsumers {
+    return this.#external;
   }
 
   /** @internal Where its metadata is; `undefined` where a service keeps that. */
@@ -490,16 +497,4 @@ function trimmingOf(parts: StoreParts, writer: StoreWriter, removals: Removals):
     trimming.enforce().catch(() => undefined);
   };
   return trimming;
-}
-
-/** Whatever becomes of it, the log start has moved. A stream that was deleted meanwhile has no name any more. */
-async function tellTrim(
-  announcer: Announcer,
-  coordinator: Coordinator,
-  streamId: number,
-  firstOffset: number,
-): Promise<void> {
-  const streams = await selectStreams(coordinator, { streamIds: [streamId] }).catch(() => []);
-  const stream = streams[0]?.name;
-  if (stream !== undefined) announcer.tell('trim', () => ({ stream, firstOffset }));
 }

@@ -176,7 +176,7 @@ function drawConsumers(consumers) {
     ({ reference }) => reference,
     make,
     (row, { offset, lag }) => {
-      setText(row.children[1], count(offset));
+      setText(row.children[1], offset < 0 ? 'none' : count(offset));
       setText(row.children[2], count(lag));
     },
   );

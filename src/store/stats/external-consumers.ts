@@ -1,0 +1,52 @@
+/** Consumers whose positions are kept outside their streams, as those of Kafka groups are. Only lag reports see them. */
+import { ONE_RUN } from '../../coordinator/coordinator.ts';
+import { lagToNewestRecord } from '../../stream/consumer-lag.ts';
+import type { StreamContext } from '../../stream/context.ts';
+import type { Stream } from '../../stream/stream.ts';
+import type { ConsumerOffset } from '../../tracking/consumers.ts';
+
+export interface ExternalPosition {
+  readonly reference: string;
+  /** The last record that it is done with; -1 for none. May lie beyond the end. */
+  readonly offset: number;
+  /** What it last stored in the stream. Any other offset there is the application's, and is reported instead. */
+  readonly mirror: number | null;
+}
+
+export interface PositionSource {
+  streamIds(): Iterable<number>;
+  positions(streamId: number): readonly ExternalPosition[];
+}
+
+export class ExternalConsumers {
+  source: PositionSource | undefined;
+  readonly #context: StreamContext;
+
+  constructor(context: StreamContext) {
+    this.#context = context;
+  }
+
+  /** The `stored` consumers of a stream that ends at `nextOffset`, together with the external ones. */
+  added(streamId: number, stored: ConsumerOffset[], nextOffset: number): ConsumerOffset[] {
+    const positions = this.source?.positions(streamId) ?? [];
+    if (positions.length === 0) return stored;
+    const all = new Map(stored.map((consumer) => [consumer.reference, consumer]));
+    for (const { reference, offset: position, mirror } of positions) {
+      if ((all.get(reference)?.offset ?? mirror) !== mirror) continue;
+      const offset = Math.min(position, nextOffset - 1);
+      all.set(reference, { reference, offset, lag: nextOffset - offset - 1 });
+    }
+    return [...all.values()];
+  }
+
+  /** As `stream.offsets()`, with the external consumers. */
+  async listWithStored(stream: Stream): Promise<ConsumerOffset[]> {
+    const { streamId } = stream;
+    const stored = await stream.offsets();
+    if (!this.source?.positions(streamId).length) return stored;
+    const { coordinator, tail } = this.#context;
+    const nextOffset = tail.durableNextOffset(streamId, await coordinator.findRuns(streamId, 0, ONE_RUN));
+    const all = await lagToNewestRecord(this.#context, stream, this.added(streamId, stored, nextOffset));
+    return all.sort((left, right) => (left.reference < right.reference ? -1 : 1));
+  }
+}
