@@ -1,0 +1,167 @@
+/** The commits of all groups. One change runs at a time, and the commits that arrive meanwhile share the next. */
+import { messageOf } from '../../base/any-error.ts';
+import { finishesWithin } from '../../base/bounded-wait.ts';
+import { Turns } from '../../base/turns.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { KafkaError } from '../errors.ts';
+import type { Commit, CommitKey } from './format.ts';
+import { COMMIT_BYTES_MAX, type CommitParts, Ledger } from './ledger.ts';
+import { CommitLog } from './log.ts';
+import { CHECKPOINT_STREAM, LOG_STREAM, recoverCommits } from './recovery.ts';
+import type { CommitTable } from './table.ts';
+
+const SWEEP_INTERVAL_MIN = 100;
+const SWEEP_INTERVAL_MAX = 60_000;
+const RELOAD_DELAY = 5_000;
+/** How long the listener's start and end wait for the commits. */
+const PATIENCE = 5_000;
+
+interface Round {
+  readonly commits: (readonly Commit[])[];
+  readonly done: Promise<ReadonlySet<Commit>>;
+}
+
+export interface OffsetParts extends CommitParts {
+  readonly commits: Commits;
+}
+
+/** Methods throw and reject with `KafkaError`. */
+export class Commits {
+  readonly #parts: CommitParts;
+  readonly #maxBytes: number;
+  readonly #turns = new Turns();
+  #ledger: Ledger | undefined;
+  /** Why there is no ledger. */
+  #refusal = new KafkaError('COORDINATOR_LOAD_IN_PROGRESS');
+  /** The round that has not begun yet. */
+  #gathering: Round | undefined;
+  /** Groups that have gained their first member or lost their last since the last round. */
+  #changed = new Set<string>();
+  #cancelTimer: (() => void) | undefined;
+  #isClosed = false;
+
+  /** Never rejects: without its commits, a broker still serves records. */
+  static async open(parts: CommitParts, maxBytes: number = COMMIT_BYTES_MAX): Promise<Commits> {
+    const commits = new Commits(parts, maxBytes);
+    await finishesWithin(commits.#tend(), PATIENCE, parts.context.timers);
+    return commits;
+  }
+
+  private constructor(parts: CommitParts, maxBytes: number) {
+    this.#parts = parts;
+    this.#maxBytes = maxBytes;
+    parts.groups.onOccupancy = (group) => {
+      if (this.#ledger === undefined || this.#isClosed) return;
+      this.#changed.add(group);
+      // After a failure, the next sweep records the state.
+      this.commit([]).catch(() => undefined);
+    };
+  }
+
+  /** Throws while the commits cannot be read. `groups` and `protocolType` then know of none. */
+  check(): void {
+    this.#loaded();
+  }
+
+  /** What is durable. */
+  table(): Pick<CommitTable, 'get' | 'commits'> {
+    return this.#loaded().table;
+  }
+
+  groups(): Iterable<string> {
+    return this.#ledger?.table.groups() ?? [];
+  }
+
+  /** `undefined` without commits, and empty for a group that never had members. */
+  protocolType(group: string): string | undefined {
+    return this.#ledger?.table.state(group)?.protocolType;
+  }
+
+  /** Resolves when they are durable, with a set that has those for which there was no room. */
+  async commit(commits: readonly Commit[]): Promise<ReadonlySet<Commit>> {
+    this.check();
+    this.#gathering ??= this.#newRound();
+    this.#gathering.commits.push(commits);
+    return this.#gathering.done;
+  }
+
+  deleteOffsets(keys: readonly CommitKey[]): Promise<void> {
+    return this.#inTurn((ledger) => ledger.remove([...new Set(keys.flatMap((key) => ledger.table.get(key) ?? []))]));
+  }
+
+  deleteGroup(group: string): Promise<void> {
+    return this.#inTurn((ledger) => ledger.remove([...ledger.table.commits(group)]));
+  }
+
+  /** Call it before the members are dismissed, so that their groups stay on record as occupied. */
+  async close(): Promise<void> {
+    const { store, timers } = this.#parts.context;
+    const last = this.#inTurn((ledger) => ledger.repair()).catch(() => undefined);
+    this.#isClosed = true;
+    this.#cancelTimer?.();
+    await finishesWithin(last, PATIENCE, timers);
+    if (store.externalConsumers.source === this.#ledger?.table) store.externalConsumers.source = undefined;
+  }
+
+  #loaded(): Ledger {
+    if (this.#isClosed) throw new KafkaError('NOT_COORDINATOR');
+    if (this.#ledger === undefined) throw this.#refusal;
+    return this.#ledger;
+  }
+
+  #newRound(): Round {
+    const commits: Round['commits'] = [];
+    const done = this.#inTurn((ledger) => {
+      if (this.#gathering?.commits === commits) this.#gathering = undefined;
+      const changed = this.#changed;
+      this.#changed = new Set();
+      return ledger.commit(commits.flat(), changed);
+    });
+    return { commits, done };
+  }
+
+  async #inTurn<T>(work: (ledger: Ledger) => Promise<T>): Promise<T> {
+    const ledger = this.#loaded();
+    // Later commits must not overtake this work.
+    this.#gathering = undefined;
+    try {
+      return await this.#turns.take(() => work(ledger));
+    } catch (error) {
+      if (isDeposed(error)) throw new KafkaError('NOT_COORDINATOR');
+      this.#parts.context.settings.onError(error);
+      throw new KafkaError('COORDINATOR_NOT_AVAILABLE', messageOf(error));
+    }
+  }
+
+  async #tend(): Promise<void> {
+    const { timers, settings } = this.#parts.context;
+    if (this.#ledger === undefined) await this.#load();
+    await this.#inTurn((ledger) => ledger.sweep()).catch(() => undefined);
+    if (this.#isClosed) return;
+    const interval = Math.max(SWEEP_INTERVAL_MIN, Math.min(settings.offsetsRetention / 2, SWEEP_INTERVAL_MAX));
+    this.#cancelTimer = timers.after(this.#ledger === undefined ? RELOAD_DELAY : interval, () => void this.#tend());
+  }
+
+  async #load(): Promise<void> {
+    const { context } = this.#parts;
+    try {
+      const log = new CommitLog(context, await recoverCommits(context));
+      if (this.#isClosed) return;
+      this.#ledger = new Ledger(this.#parts, log, this.#maxBytes);
+      context.store.externalConsumers.source = log.table;
+    } catch (cause) {
+      const remedy =
+        isMillraceError(cause) && cause.retryable
+          ? 'The listener keeps trying'
+          : `Restore a backup, or reset all groups by deleting ${LOG_STREAM} and ${CHECKPOINT_STREAM}`;
+      const message = `consumer groups cannot resume, as ${LOG_STREAM} cannot be read: ${messageOf(cause)}. ${remedy}`;
+      if (message !== this.#refusal.message && !isDeposed(cause))
+        context.settings.onError(new Error(message, { cause }));
+      this.#refusal = new KafkaError('COORDINATOR_NOT_AVAILABLE', message);
+    }
+  }
+}
+
+function isDeposed(error: unknown): boolean {
+  return isMillraceError(error, 'ERR_MILLRACE_OFFSET_CONFLICT') || isMillraceError(error, 'ERR_MILLRACE_CLOSED');
+}

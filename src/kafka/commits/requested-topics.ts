@@ -1,0 +1,30 @@
+/** The topics that a request about commits names. */
+import { Slicer } from '../../base/slices.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { failureOf, KafkaError } from '../errors.ts';
+import type { Topic } from '../topics/topic.ts';
+import type { CommitParts } from './ledger.ts';
+import { ENTRY_WORK } from './recovery.ts';
+
+/** A failed lookup must not look like a topic without commits, and needs a code that consumers retry. */
+export async function findTopics(
+  { topics, context }: CommitParts,
+  names: Iterable<string>,
+): Promise<ReadonlyMap<string, Topic | undefined>> {
+  const found = new Map<string, Topic | undefined>();
+  const slicer = new Slicer();
+  try {
+    for (const name of new Set(names)) {
+      await slicer.spend(ENTRY_WORK);
+      found.set(name, await topics.find(name));
+    }
+  } catch (error) {
+    const code = isMillraceError(error, 'ERR_MILLRACE_CLOSED') ? 'NOT_COORDINATOR' : 'COORDINATOR_NOT_AVAILABLE';
+    throw new KafkaError(code, failureOf(error, context).errorMessage);
+  }
+  return found;
+}
+
+export function hasPartition(topic: Topic | undefined, index: number): topic is Topic {
+  return topic !== undefined && index >= 0 && index < topic.partitionCount;
+}
