@@ -1,5 +1,9 @@
 /** The parts of a broker and the table of its APIs. On a shared store, each term of the lease has its own parts. */
 import type { Api, BrokerContext } from './api.ts';
+import { Commits } from './commits/commits.ts';
+import { OFFSET_COMMIT } from './commits/offset-commit.ts';
+import { OFFSET_DELETE } from './commits/offset-delete.ts';
+import { OFFSET_FETCH } from './commits/offset-fetch.ts';
 import { GroupCoordinator } from './groups/coordinator.ts';
 import { FIND_COORDINATOR } from './groups/find-coordinator.ts';
 import { HEARTBEAT } from './groups/heartbeat.ts';
@@ -13,6 +17,7 @@ export interface Broker {
   readonly context: BrokerContext;
   readonly topics: Topics;
   readonly groups: GroupCoordinator;
+  readonly commits: Commits;
   /** Called when no request runs any more, or the grace period has passed. The store may be closed already. */
   close(): Promise<void>;
 }
@@ -24,16 +29,22 @@ export const BROKER_APIS: readonly Api<Broker>[] = [
   SYNC_GROUP,
   HEARTBEAT,
   LEAVE_GROUP,
+  OFFSET_COMMIT,
+  OFFSET_FETCH,
+  OFFSET_DELETE,
 ];
 
 export async function openBroker(context: BrokerContext): Promise<Broker> {
   const topics = new Topics(context);
   const groups = new GroupCoordinator(context);
+  const commits = await Commits.open({ context, topics, groups });
   return {
     context,
     topics,
     groups,
+    commits,
     close: async () => {
+      await commits.close();
       groups.close();
       topics.close();
     },

@@ -6,6 +6,7 @@ import { required } from '../../base/assert.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { Stream } from '../../stream/stream.ts';
+import { rangeOf } from '../../stream/stream-range.ts';
 import type { BrokerContext } from '../api.ts';
 import { type Checkpoint, type Commit, encode, type Entry } from './format.ts';
 import { CHECKPOINT_STREAM, isWhole, LOG_STREAM, type Recovered } from './recovery.ts';
@@ -109,7 +110,7 @@ export class CommitLog {
     const options = { cleanup: 'delete', retention: {} } as const;
     const checkpoints = await store.stream(CHECKPOINT_STREAM, options);
     const stream = (this.#stream = await store.stream(LOG_STREAM, options));
-    const { durableOffset: from, epoch } = await stream.info();
+    const { durableOffset: from, epoch } = await rangeOf(stream);
     this.#bytes = 0;
     await this.write(this.table.snapshot());
     const checkpoint: Checkpoint = { type: 'checkpoint', streamId: stream.streamId, epoch, from };

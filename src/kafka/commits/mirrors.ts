@@ -1,5 +1,6 @@
 /** Shows a commit as the consumer offset of the group's name. A commit never fails because of its mirror. */
 import type { Stream } from '../../stream/stream.ts';
+import { rangeOf } from '../../stream/stream-range.ts';
 import { KafkaError } from '../errors.ts';
 import type { TopicLookup } from '../topics/topic.ts';
 import type { Commit, Mirror } from './format.ts';
@@ -13,7 +14,7 @@ export async function withMirror(topics: TopicLookup, given: Commit, previous: M
     const stream = await partitionOf(topics, commit);
     commit = { ...commit, streamId: stream.streamId };
     if (await isApplications(stream, commit)) commit = { ...commit, shared: true };
-    const mirror = Math.min(Number(commit.offset), (await stream.info()).durableOffset) - 1;
+    const mirror = Math.min(Number(commit.offset), (await rangeOf(stream)).durableOffset) - 1;
     if (mirror < 0) return commit.shared ? commit : { ...commit, mirror: null };
     return { commit, stream, mirror };
   } catch {

@@ -1,6 +1,7 @@
 /** Replays the commit log from its checkpoint. Throws if commits may be missing. */
 import { Slicer } from '../../base/slices.ts';
 import type { Stream } from '../../stream/stream.ts';
+import { rangeOf } from '../../stream/stream-range.ts';
 import type { BrokerContext } from '../api.ts';
 import { type Checkpoint, decode } from './format.ts';
 import { bytesOf, CommitTable, ENTRY_BYTES } from './table.ts';
@@ -42,7 +43,7 @@ export async function recoverCommits({ store, settings }: BrokerContext): Promis
 
 export async function isWhole(stream: Stream | undefined, checkpoint: Checkpoint): Promise<boolean> {
   if (stream?.streamId !== checkpoint.streamId) return false;
-  const { firstOffset, epoch } = await stream.info();
+  const { firstOffset, epoch } = await rangeOf(stream);
   return firstOffset <= checkpoint.from && epoch === checkpoint.epoch;
 }
 

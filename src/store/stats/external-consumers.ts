@@ -1,8 +1,8 @@
 /** Consumers whose positions are kept outside their streams, as those of Kafka groups are. Only lag reports see them. */
-import { ONE_RUN } from '../../coordinator/coordinator.ts';
 import { lagToNewestRecord } from '../../stream/consumer-lag.ts';
 import type { StreamContext } from '../../stream/context.ts';
 import type { Stream } from '../../stream/stream.ts';
+import { rangeOf } from '../../stream/stream-range.ts';
 import type { ConsumerOffset } from '../../tracking/consumers.ts';
 
 export interface ExternalPosition {
@@ -44,9 +44,8 @@ export class ExternalConsumers {
     const { streamId } = stream;
     const stored = await stream.offsets();
     if (!this.source?.positions(streamId).length) return stored;
-    const { coordinator, tail } = this.#context;
-    const nextOffset = tail.durableNextOffset(streamId, await coordinator.findRuns(streamId, 0, ONE_RUN));
-    const all = await lagToNewestRecord(this.#context, stream, this.added(streamId, stored, nextOffset));
+    const { durableOffset } = await rangeOf(stream);
+    const all = await lagToNewestRecord(this.#context, stream, this.added(streamId, stored, durableOffset));
     return all.sort((left, right) => (left.reference < right.reference ? -1 : 1));
   }
 }

@@ -1,0 +1,83 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { attachProducer, type ConsumerOffset } from '../../../src/index.ts';
+import { serve } from '../../../src/server/server.ts';
+import { atEnd } from '../../support/at-end.ts';
+import { sharedStores } from '../../support/shared-stores.ts';
+import { numbered } from '../../support/test-store.ts';
+import { DAY, Subject } from './subject.ts';
+
+function lagsIn(metrics: string): Record<string, number> {
+  const samples = [...metrics.matchAll(/lag_records\{stream="t",consumer="(.*)"\} (\d+)/g)];
+  return Object.fromEntries(samples.map(([, group = '', lag]) => [group, Number(lag)]));
+}
+
+for (const mode of ['local', 'shared']) {
+  test(`lag shows in the metrics and over HTTP in a ${mode} store`, async (t) => {
+    const subject = await Subject.open(t, mode === 'shared' ? (await sharedStores()).options : {});
+    const stream = await subject.store.stream('t');
+    const server = await serve(subject.store, { port: 0 });
+    atEnd(t, () => server.close());
+    const expect = async (lags: Record<string, number>): Promise<void> => {
+      assert.deepEqual(lagsIn(await subject.store.freshMetrics()), lags);
+      const { consumers } = (await (await fetch(`${server.url}/v1/streams/t/consumers`)).json()) as {
+        consumers?: ConsumerOffset[];
+      };
+      assert.deepEqual(Object.fromEntries((consumers ?? []).map(({ reference, lag }) => [reference, lag])), lags);
+    };
+    await subject.commit('zero', 5);
+    await subject.commit('zero', 0);
+    assert.deepEqual(await stream.offsets(), []);
+    await expect({ zero: 10 });
+    await stream.trim(3);
+    await Promise.all([subject.commit('start', 3), subject.commit('beyond', 12), subject.commit('none', -1)]);
+    await stream.appendMany(numbered(3));
+    await subject.restart();
+    await expect({ zero: 13, start: 10, beyond: 1 });
+    for (const group of ['start', 'beyond']) await subject.parts.commits.deleteGroup(group);
+    await expect({ zero: 13 });
+    await subject.store.deleteStream('t');
+    await expect({});
+  });
+}
+
+test('an offset that the application has stored outlives the group of the same name', async (t) => {
+  const subject = await Subject.open(t);
+  const stream = await subject.store.stream('t');
+  for (const group of ['before', 'zero']) await stream.storeOffset(group, 4);
+  for (const group of ['before', 'between', 'after', 'never']) await subject.commit(group, 5);
+  for (const group of ['between', 'after']) await stream.storeOffset(group, 6);
+  await subject.commit('between', 9);
+  await subject.commit('zero', 0);
+  assert.equal(lagsIn(subject.store.metrics())['after'], 3);
+  await subject.restart();
+  await subject.parts.commits.deleteGroup('after');
+  await subject.pass(7 * DAY);
+  const left = (await stream.offsets()).map(({ reference, offset }) => `${reference} ${offset}`);
+  assert.deepEqual(left, ['after 6', 'before 4', 'between 8', 'zero 4']);
+});
+
+test('a mirror that cannot be stored fails neither its commit nor other mirrors', async (t) => {
+  const subject = await Subject.open(t, { wal: { slots: 2, slotBytes: 4 * 1024 * 1024 } });
+  const stream = await subject.store.stream('t');
+  await subject.commit('known', 1);
+  const crowd = subject.store.batch();
+  for (const reference of numbered(65_535)) crowd.storeOffset(stream, reference, 9);
+  await crowd.commit();
+  const groups = ['', 'x'.repeat(256), 'surplus', 'known'];
+  assert.deepEqual(await Promise.all(groups.map((group) => subject.commit(group, 4))), [0, 0, 0, 0]);
+  assert.deepEqual([await stream.queryOffset('known'), await stream.queryOffset('surplus')], [3, undefined]);
+  assert.equal(await subject.fetch('surplus'), 4);
+});
+
+test('a group commits on a stream that a producer thread holds', async (t) => {
+  const subject = await Subject.open(t);
+  await subject.commit('g', 1);
+  const producer = await attachProducer(await subject.store.producer());
+  atEnd(t, () => producer.close());
+  await (await producer.stream('t')).append('held');
+  assert.equal(await subject.commit('g', 4), 0);
+  assert.deepEqual(lagsIn(await subject.store.freshMetrics()), { g: 7 });
+  await subject.parts.commits.deleteGroup('g');
+  assert.deepEqual(lagsIn(await subject.store.freshMetrics()), {});
+});
