@@ -5,7 +5,8 @@ const MAGIC = '{"kafkaCommits":';
 
 export interface CommitKey {
   readonly group: string;
-  readonly topicId: string;
+  /** The stream id of partition 0: the part of the topic's id that stays the same in a restored backup. */
+  readonly head: number;
   readonly partition: number;
 }
 
@@ -55,7 +56,7 @@ type Check = (value: unknown) => boolean;
 const text: Check = (value) => typeof value === 'string';
 const number: Check = (value) => typeof value === 'number';
 const numberOrNull: Check = (value) => value === null || number(value);
-const KEY: Record<keyof CommitKey, Check> = { group: text, topicId: text, partition: Number.isInteger };
+const KEY: Record<keyof CommitKey, Check> = { group: text, head: number, partition: Number.isInteger };
 
 const FIELDS: Record<Stored['type'], Record<string, Check>> = {
   commit: {

@@ -9,6 +9,7 @@ import type { Commit, Entry, GroupState } from './format.ts';
 import type { CommitLog } from './log.ts';
 import { removeMirror, withMirror } from './mirrors.ts';
 import { ENTRY_WORK } from './recovery.ts';
+import { isTopicOf } from './requested-topics.ts';
 import { bytesOf, type CommitTable, partitionKey } from './table.ts';
 
 export const COMMIT_BYTES_MAX: number = 128 * MIB;
@@ -66,13 +67,13 @@ export class Ledger {
     await this.repair();
     const states: GroupState[] = [];
     const due: Commit[] = [];
-    const gone = new Map<string, boolean>();
-    const isDue = (commit: Commit): boolean => gone.get(commit.topicId) === true || this.#hasExpired(commit);
+    const gone = new Map<number, boolean>();
+    const isDue = (commit: Commit): boolean => gone.get(commit.head) === true || this.#hasExpired(commit);
     for (const entry of this.table.snapshot()) {
       await this.#slicer.spend(1);
       if (entry.type !== 'commit') states.push(...this.#newState(entry.group, false));
       else {
-        if (!gone.has(entry.topicId)) gone.set(entry.topicId, await this.#isTopicGone(entry));
+        if (!gone.has(entry.head)) gone.set(entry.head, await this.#isTopicGone(entry));
         if (isDue(entry)) due.push(entry);
       }
     }
@@ -145,9 +146,9 @@ export class Ledger {
     return age >= (retention ?? context.settings.offsetsRetention) && !groups.hasMembers(group);
   }
 
-  #isTopicGone({ topic, topicId }: Commit): Promise<boolean> {
-    return this.#parts.topics.find(topic).then(
-      (found) => found?.id !== topicId,
+  #isTopicGone(commit: Commit): Promise<boolean> {
+    return this.#parts.topics.find(commit.topic).then(
+      (found) => !isTopicOf(found, commit),
       () => false,
     );
   }

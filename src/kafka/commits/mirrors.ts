@@ -5,6 +5,7 @@ import { KafkaError } from '../errors.ts';
 import type { TopicLookup } from '../topics/topic.ts';
 import type { Commit, Mirror } from './format.ts';
 import type { Write } from './log.ts';
+import { isTopicOf } from './requested-topics.ts';
 
 export const NO_MIRROR: Mirror = { streamId: null, mirror: null, shared: false };
 
@@ -41,6 +42,6 @@ async function isApplications(stream: Stream, { group, mirror, shared }: Commit)
 
 async function partitionOf(topics: TopicLookup, commit: Commit): Promise<Stream> {
   const topic = await topics.find(commit.topic);
-  if (topic?.id !== commit.topicId) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION');
+  if (!isTopicOf(topic, commit)) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION');
   return topics.partition(topic, commit.partition);
 }

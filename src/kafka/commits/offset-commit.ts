@@ -1,6 +1,7 @@
 /** OffsetCommit. Version 0 stored offsets in ZooKeeper, and version 9 adds only what KIP-848 needs. */
 import { type Api, defineApi } from '../api.ts';
 import { CODES, failureOf } from '../errors.ts';
+import { headIdOf } from '../topics/directory.ts';
 import { array, between, bigInt64, int16, int32, int64, since, string, struct, type ValueOf } from '../wire/schema.ts';
 import type { OffsetParts } from './commits.ts';
 import type { Commit } from './format.ts';
@@ -96,7 +97,7 @@ async function commitsOf(
       commits.set(partition, {
         type: 'commit',
         group: groupId,
-        topicId: topic.id,
+        head: headIdOf(topic.id),
         partition: partition.partitionIndex,
         topic: name,
         offset: String(partition.committedOffset),

@@ -1,6 +1,7 @@
 /** OffsetDelete: removes a group's commits for topics that none of its members subscribes to. */
 import { type Api, defineApi } from '../api.ts';
 import { CODES, failureOf, KafkaError } from '../errors.ts';
+import { headIdOf } from '../topics/directory.ts';
 import { array, int16, int32, string, struct } from '../wire/schema.ts';
 import type { OffsetParts } from './commits.ts';
 import type { CommitKey } from './format.ts';
@@ -39,7 +40,7 @@ export const OFFSET_DELETE: Api<OffsetParts> = defineApi({
           if (!hasPartition(topic, partitionIndex))
             return { partitionIndex, errorCode: CODES.UNKNOWN_TOPIC_OR_PARTITION };
           if (isSubscribed) return { partitionIndex, errorCode: CODES.GROUP_SUBSCRIBED_TO_TOPIC };
-          keys.push({ group, topicId: topic.id, partition: partitionIndex });
+          keys.push({ group, head: headIdOf(topic.id), partition: partitionIndex });
           return { partitionIndex, errorCode: CODES.NONE };
         });
         return { name, partitions: answers };

@@ -2,11 +2,12 @@
 import { Slicer } from '../../base/slices.ts';
 import { type Api, defineApi } from '../api.ts';
 import { CODES, failureOf } from '../errors.ts';
+import { headIdOf } from '../topics/directory.ts';
 import { array, between, bigInt64, bool, int16, int32, since, string, struct, type ValueOf } from '../wire/schema.ts';
 import type { OffsetParts } from './commits.ts';
 import type { Commit } from './format.ts';
 import { ENTRY_WORK } from './recovery.ts';
-import { findTopics } from './requested-topics.ts';
+import { findTopics, isTopicOf } from './requested-topics.ts';
 
 /** Null for all that the group has committed. */
 const WANTED = array(struct({ name: string, partitionIndexes: array(int32) })).orNull;
@@ -95,12 +96,11 @@ async function topicsOf(parts: OffsetParts, group: string, lists: readonly Wante
   const add = (name: string, index: number, commit: Commit | undefined): void => {
     topics.set(name, (topics.get(name) ?? new Map<number, Partition>()).set(index, partitionOf(index, commit)));
   };
-  for (const commit of all)
-    if (found.get(commit.topic)?.id === commit.topicId) add(commit.topic, commit.partition, commit);
+  for (const commit of all) if (isTopicOf(found.get(commit.topic), commit)) add(commit.topic, commit.partition, commit);
   for (const { name, partitionIndexes } of named) {
     const topic = found.get(name);
     for (const partition of partitionIndexes)
-      add(name, partition, topic && table.get({ group, topicId: topic.id, partition }));
+      add(name, partition, topic && table.get({ group, head: headIdOf(topic.id), partition }));
   }
   return [...topics].map(([name, partitions]) => ({ name, partitions: [...partitions.values()] }));
 }

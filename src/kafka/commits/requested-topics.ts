@@ -1,14 +1,16 @@
 /** The topics that a request about commits names. */
 import { Slicer } from '../../base/slices.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { BrokerContext } from '../api.ts';
 import { failureOf, KafkaError } from '../errors.ts';
-import type { Topic } from '../topics/topic.ts';
-import type { CommitParts } from './ledger.ts';
+import { headIdOf } from '../topics/directory.ts';
+import type { Topic, TopicLookup } from '../topics/topic.ts';
+import type { CommitKey } from './format.ts';
 import { ENTRY_WORK } from './recovery.ts';
 
 /** A failed lookup must not look like a topic without commits, and needs a code that consumers retry. */
 export async function findTopics(
-  { topics, context }: CommitParts,
+  { topics, context }: { readonly topics: TopicLookup; readonly context: BrokerContext },
   names: Iterable<string>,
 ): Promise<ReadonlyMap<string, Topic | undefined>> {
   const found = new Map<string, Topic | undefined>();
@@ -27,4 +29,9 @@ export async function findTopics(
 
 export function hasPartition(topic: Topic | undefined, index: number): topic is Topic {
   return topic !== undefined && index >= 0 && index < topic.partitionCount;
+}
+
+/** False for a later topic of the same name. */
+export function isTopicOf(topic: Topic | undefined, { head }: CommitKey): topic is Topic {
+  return topic !== undefined && headIdOf(topic.id) === head;
 }

@@ -95,8 +95,8 @@ export class CommitTable implements PositionSource {
   }
 }
 
-export function partitionKey({ topicId, partition }: CommitKey): string {
-  return `${topicId}:${partition}`;
+export function partitionKey({ head, partition }: CommitKey): string {
+  return `${head}:${partition}`;
 }
 
 /** An estimate of the memory that an entry takes. */

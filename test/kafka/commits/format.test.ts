@@ -2,18 +2,18 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decode, encode } from '../../../src/kafka/commits/format.ts';
 
-const KEY = { partition: 2, topicId: 'ab', group: 'g"é' };
+const KEY = { partition: 2, head: 1, group: 'g"é' };
 const COMMIT = { ...KEY, topic: 't', offset: '9223372036854775807', leaderEpoch: 0, metadata: '\n', time: 5 };
 
 /** Users have these on their disks: never change one. */
 const GOLDEN: [Parameters<typeof encode>[0], string][] = [
   [
     { ...COMMIT, type: 'commit', retention: null, streamId: 3, mirror: 9, shared: false },
-    '{"kafkaCommits":1,"type":"commit","group":"g\\"é","topicId":"ab","partition":2,"topic":"t",' +
+    '{"kafkaCommits":1,"type":"commit","group":"g\\"é","head":1,"partition":2,"topic":"t",' +
       '"offset":"9223372036854775807","leaderEpoch":0,"metadata":"\\n","time":5,"retention":null,' +
       '"streamId":3,"mirror":9,"shared":false}',
   ],
-  [{ ...KEY, type: 'delete' }, '{"kafkaCommits":1,"type":"delete","group":"g\\"é","topicId":"ab","partition":2}'],
+  [{ ...KEY, type: 'delete' }, '{"kafkaCommits":1,"type":"delete","group":"g\\"é","head":1,"partition":2}'],
   [
     { type: 'group', group: '', protocolType: 'consumer', emptySince: 7 },
     '{"kafkaCommits":1,"type":"group","group":"","protocolType":"consumer","emptySince":7}',

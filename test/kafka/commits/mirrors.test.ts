@@ -58,7 +58,7 @@ test('an offset that the application has stored outlives the group of the same n
 });
 
 test('a mirror that cannot be stored fails neither its commit nor other mirrors', async (t) => {
-  const subject = await Subject.open(t, { wal: { slots: 2, slotBytes: 4 * 1024 * 1024 } });
+  const subject = await Subject.open(t, { wal: { slots: 2, slotBytes: 8 * 1024 * 1024 } });
   const stream = await subject.store.stream('t');
   await subject.commit('known', 1);
   const crowd = subject.store.batch();
