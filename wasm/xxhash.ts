@@ -6,14 +6,20 @@ export interface Xxhash64 {
   /** Hashes one piece of memory. Its WebAssembly memory grows to the size of the largest piece. */
   h64Raw(bytes: Uint8Array, seed?: bigint): bigint;
   /** Starts a hash that takes pieces. */
-  create64(seed?: bigint): Xxhash64Stream;
+  create64(seed?: bigint): XxhashStream<bigint>;
 }
 
-export interface Xxhash64Stream {
-  update(bytes: Uint8Array): Xxhash64Stream;
-  digest(): bigint;
+/** With XXH32, the checksum of LZ4 frames. */
+export interface Xxhash extends Xxhash64 {
+  h32Raw(bytes: Uint8Array): number;
+  create32(): XxhashStream<number>;
 }
 
-export async function loadXxhash(): Promise<Xxhash64> {
+export interface XxhashStream<Hash> {
+  update(bytes: Uint8Array): XxhashStream<Hash>;
+  digest(): Hash;
+}
+
+export async function loadXxhash(): Promise<Xxhash> {
   return xxhash();
 }

@@ -267,7 +267,7 @@ export function groupOf(records: GroupInput, published: PublishedBatch | undefin
 export function groupRoom(
   group: RecordGroup,
   published: Publishing | undefined,
-  { maxRecordBytes, geometry }: LaneOptions,
+  { maxRecordBytes, geometry }: Pick<LaneOptions, 'maxRecordBytes' | 'geometry'>,
   now: number,
 ): GroupRoom {
   const extensionBytes = published === undefined ? 0 : publisherExtensionBytes(published.tag.reference.length);

@@ -20,16 +20,18 @@ const HEADER_FIELDS = 4;
 export class PackedRecords {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
-  #fields: Int32Array = new Int32Array(16);
+  #fields: Int32Array;
   #end: number = 0;
   /** By record: where its numbers begin. */
   #starts: number[] = [];
   /** By record; `NaN` for the time of the append. */
   #timestamps: number[] = [];
 
-  constructor(bytes: Uint8Array) {
+  /** `expected`: how many records to make room for. */
+  constructor(bytes: Uint8Array, expected: number = 0) {
     if (bytes.length >= 2 ** 31) throw invalid('packed records must lie in less than 2 GiB');
     this.#bytes = bytes;
+    this.#fields = new Int32Array(Math.max(16, expected * FIELD.end));
     this.#view = viewOf(bytes);
   }
 

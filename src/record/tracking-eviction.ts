@@ -13,6 +13,12 @@ const MARKER_PREFIX = '\u0001';
 /** Of the markers that date records. Only coordinators hold them, in the room that consumers leave. */
 export const DATE_MARKER_PREFIX: string = `${MARKER_PREFIX}@`;
 
+/**
+ * Of the publishers that stand for Kafka producers. Each start of a client makes a new one, so a stream with too many
+ * publishers forgets these first.
+ */
+export const TRANSIENT_PUBLISHER_PREFIX = '@kafka-producer:';
+
 type Offsets = ReadonlyMap<string, number>;
 
 /** Whether the record that a consumer at `offset` would read next is gone. */

@@ -2,7 +2,7 @@
 import type { GroupSplit } from '../append/durability.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
-import type { PublishedBatch, Publishing } from '../append/record-group.ts';
+import { type GroupInput, groupOf, groupRoom, type PublishedBatch, type Publishing } from '../append/record-group.ts';
 import type { RefusedIds } from '../append/refused-ids.ts';
 import { onAbort } from '../base/abort-listeners.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -175,6 +175,10 @@ export class PublisherClaims {
       return true;
     });
     return firstOffset;
+  }
+
+  isAtomic({ maxRecordBytes, producer: { geometry }, clock }: Lane, records: GroupInput): boolean {
+    return groupRoom(groupOf(records, undefined), this.#publishing, { maxRecordBytes, geometry }, clock.now()).isAtomic;
   }
 
   /** Returns what forgets the ids claimed so far. */

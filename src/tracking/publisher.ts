@@ -186,6 +186,26 @@ export class Publisher {
     return this.#submit({ ids, bounded: false, signal, answer: answerRange }, () => records);
   }
 
+  /** @internal Whether the records enter the log in one piece, which neither a crash nor another process divides. */
+  isAtomic(records: PackedRecords): boolean {
+    return records.length === 1 || this.#claims.isAtomic(this.#host.lane(), records);
+  }
+
+  /** @internal Calls `work` with the last id. No failure or truncation comes between that and what `work` appends. */
+  withLastId<T>(work: (last: number | undefined) => T): Promise<T> {
+    return this.#inTurn<T>(() => {
+      const { order, stream } = this.#host;
+      const isNow = this.#isReady() && order?.isHeld(stream) !== true;
+      return isNow ? work(this.#lastId()) : this.withLastId(work);
+    });
+  }
+
+  /** @internal Waits for the appends in flight. The next call then asks the coordinator for the last id. */
+  async reload(): Promise<void> {
+    await this.#claim?.offset.catch(() => undefined);
+    if (this.#isIdle) this.#host.references().forget(this.reference);
+  }
+
   /**
    * The highest id published so far, appends in flight included; `undefined` when there is none. With `durable` it
    * resolves once that id is durable, and rejects if a failed write left that unknown.
@@ -272,7 +292,7 @@ export class Publisher {
     return order.run([this.#host.stream], () => this.#submit(call, () => records), { keptBytes: bytesOf(records) });
   }
 
-  async #inTurn<T>(work: () => T): Promise<T> {
+  async #inTurn<T>(work: () => T | Promise<T>): Promise<T> {
     const isReady = this.#isReady();
     const { order, stream } = this.#host;
     if (order?.isHeld(stream) === true) return order.run([stream], () => this.#inTurn(work));

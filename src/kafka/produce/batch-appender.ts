@@ -1,0 +1,81 @@
+/** Takes the batch of one partition from the wire into its stream. Nothing is appended unless all of it is valid. */
+import type { GroupSplit } from '../../append/durability.ts';
+import { LoopShare } from '../../base/loop-share.ts';
+import { KIB, MIB } from '../../limits/limits.ts';
+import type { PackedRecords } from '../../record/packed-records.ts';
+import type { Stream } from '../../stream/stream.ts';
+import type { BrokerContext } from '../api.ts';
+import { CODEC } from '../records/batch-format.ts';
+import { readBatch } from '../records/batch-reader.ts';
+import { readRecords } from '../records/record-reader.ts';
+import type { Topic } from '../topics/topic.ts';
+import { AppendBudget } from './append-budget.ts';
+import { baseOffsetOf, type Queued } from './appended.ts';
+import { IdempotentProducers } from './idempotent-producers.ts';
+
+const BUDGET_BYTES: number = 128 * MIB;
+/** What a batch costs however small it is: about the memory of its promises, and the time of copying so many bytes. */
+export const BATCH_COST: number = 4 * KIB;
+
+export interface SentBatch {
+  readonly topic: Topic;
+  readonly stream: Stream;
+  readonly bytes: Buffer;
+  /** Of the request. */
+  readonly version: number;
+  /** Drops the batch if it still waits for room. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export class BatchAppender {
+  readonly loopShare: LoopShare = new LoopShare();
+  readonly #context: BrokerContext;
+  readonly #budget: AppendBudget;
+  readonly #producers: IdempotentProducers;
+
+  constructor(context: BrokerContext, budgetBytes: number = BUDGET_BYTES) {
+    this.#context = context;
+    this.#budget = new AppendBudget(budgetBytes);
+    this.#producers = new IdempotentProducers(context.shared);
+  }
+
+  /** Waits while too many bytes are not durable yet. */
+  async queue({ topic, stream, bytes, version, signal }: SentBatch): Promise<Queued> {
+    const batch = readBatch(bytes, version, topic.maxMessageBytes);
+    const { maxDecompressedBytes } = this.#context.settings;
+    const reserved = batch.codec === CODEC.none ? bytes.length : maxDecompressedBytes;
+    await this.#budget.enter(reserved, signal);
+    try {
+      const rules = {
+        maxDecompressedBytes,
+        maxRecordBytes: stream.maxRecordBytes,
+        needsKeys: stream.config.cleanup === 'compact',
+        now: this.#context.clock.now(),
+        logAppendTime: topic.logAppendTime,
+      };
+      const { records, memoryBytes } = await readRecords(batch, rules, this.loopShare);
+      const logAppendTime = topic.logAppendTime ? rules.now : -1;
+      const queued =
+        batch.producer === undefined
+          ? appendPlain(stream, records, logAppendTime)
+          : await this.#producers.append(stream, { stamp: batch.producer, records, logAppendTime });
+      this.charge(BATCH_COST + memoryBytes, queued.durable);
+      return queued;
+    } finally {
+      this.#budget.adjust(-reserved);
+    }
+  }
+
+  /** Counts memory against the bound until the promise settles. */
+  charge(bytes: number, until: Promise<unknown>): void {
+    const release = (): void => this.#budget.adjust(-bytes);
+    this.#budget.adjust(bytes);
+    until.then(release, release);
+  }
+}
+
+function appendPlain(stream: Stream, records: PackedRecords, logAppendTime: number): Queued {
+  const splits: GroupSplit[] = [];
+  const firstOffset = stream.appendOrThrow(records, splits);
+  return { durable: firstOffset.then((first) => ({ baseOffset: baseOffsetOf(first, splits), logAppendTime })) };
+}

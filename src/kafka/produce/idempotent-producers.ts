@@ -1,0 +1,124 @@
+/**
+ * Stores each batch of an idempotent producer once and in order. The truth is the last id of the producer's publisher.
+ * What is kept here only improves the answers to retries, and may be lost at any time.
+ */
+import { lru } from '../../base/lru.ts';
+import type { PackedRecords } from '../../record/packed-records.ts';
+import { TRANSIENT_PUBLISHER_PREFIX } from '../../record/tracking-eviction.ts';
+import type { Stream } from '../../stream/stream.ts';
+import type { Publisher } from '../../tracking/publisher.ts';
+import { KafkaError } from '../errors.ts';
+import type { ProducerStamp } from '../records/batch-reader.ts';
+import { type Appended, baseOffsetOf, type Queued } from './appended.ts';
+import { beganMidway, epochOf, firstIdOf, outOfOrder } from './publishing-ids.ts';
+
+/** As many as a client may have in flight. */
+const BATCHES_KEPT = 5;
+/** Pairs of a producer and a partition. */
+const HISTORIES_MAX = 16_384;
+
+export interface StampedBatch {
+  readonly stamp: ProducerStamp;
+  readonly records: PackedRecords;
+  readonly logAppendTime: number;
+}
+
+interface RecentBatch extends Queued {
+  readonly firstId: number;
+  readonly lastId: number;
+}
+
+export class IdempotentProducers {
+  readonly #histories = lru<string, History>(HISTORIES_MAX);
+  readonly #shared: boolean;
+
+  constructor(shared: boolean) {
+    this.#shared = shared;
+  }
+
+  async append(stream: Stream, batch: StampedBatch): Promise<Queued> {
+    const publisher = stream.publisher(`${TRANSIENT_PUBLISHER_PREFIX}${batch.stamp.id}`);
+    const key = `${stream.streamId} ${batch.stamp.id}`;
+    const append = (last: number | undefined): Queued => {
+      const history = this.#histories.get(key) ?? new History();
+      this.#histories.set(key, history);
+      return history.append(publisher, batch, last);
+    };
+    try {
+      return await publisher.withLastId(append);
+    } catch (error) {
+      if (!this.#shared || !(error instanceof KafkaError)) throw error;
+      // What looks like a gap may have been stored through another listener.
+      await publisher.reload();
+      return publisher.withLastId(append);
+    }
+  }
+}
+
+/** Of one producer on one partition. */
+class History {
+  #recent: RecentBatch[] = [];
+  /** The id that an unknown producer began with, until a batch is stored: if that fails, later ones must not pass it. */
+  #openingId: number | undefined;
+
+  append(publisher: Publisher, batch: StampedBatch, last: number | undefined): Queued {
+    const { stamp, records } = batch;
+    const firstId = firstIdOf(stamp, records.length, last);
+    const lastId = firstId + records.length - 1;
+    if (last === undefined) this.#open(stamp, firstId);
+    else if (firstId <= last) {
+      const original = this.#recent.find((recent) => recent.firstId === firstId && recent.lastId === lastId);
+      if (original !== undefined) return original;
+      if (!this.#mayBeRetry(firstId, lastId, last)) throw outOfOrder(stamp, last + 1);
+      if (lastId <= last) return { durable: confirm(publisher, firstId, records) };
+    }
+    const queued = { firstId, lastId, durable: this.#publish(publisher, firstId, batch) };
+    // They must be consecutive, which they are not after a truncation or the term of another listener.
+    if (this.#recent.at(-1)?.lastId !== firstId - 1) this.#recent = [];
+    if (this.#recent.push(queued) > BATCHES_KEPT) this.#recent.shift();
+    return queued;
+  }
+
+  #open(stamp: ProducerStamp, firstId: number): void {
+    const openingId = this.#openingId ?? firstId;
+    if (firstId > openingId && epochOf(openingId) === stamp.epoch) throw outOfOrder(stamp, openingId);
+    this.#openingId = firstId;
+    this.#recent = [];
+  }
+
+  /** Whether a batch that is none of the recent ones can be one that was stored, whole or in part, and forgotten. */
+  #mayBeRetry(firstId: number, lastId: number, last: number): boolean {
+    if (lastId < last && beganMidway(last)) return false;
+    if (this.#recent.every((recent) => recent.lastId < firstId)) return true;
+    return this.#recent.length < BATCHES_KEPT && this.#recent.every((recent) => recent.firstId > lastId);
+  }
+
+  #publish(publisher: Publisher, firstId: number, { records, logAppendTime }: StampedBatch): Promise<Appended> {
+    return publisher.appendPacked(firstId, records).then(
+      ({ duplicates, firstOffset, splits }) => {
+        this.#openingId = undefined;
+        return storedAt(duplicates === 0 ? baseOffsetOf(firstOffset, splits) : undefined, logAppendTime);
+      },
+      (error: unknown) => {
+        this.#recent = [];
+        // Sequences keep the order. The publisher would also hold back a new epoch.
+        publisher.skipRefused();
+        throw error;
+      },
+    );
+  }
+}
+
+/** Waits until the original is durable. Its last offset gives its first only if it cannot have been stored in parts. */
+async function confirm(publisher: Publisher, firstId: number, records: PackedRecords): Promise<Appended> {
+  const isWhole = publisher.isAtomic(records);
+  const { lastOffset = NaN } = await publisher.appendPacked(firstId, records);
+  const baseOffset = lastOffset - records.length + 1;
+  return storedAt(isWhole && baseOffset >= 0 ? baseOffset : undefined, -1);
+}
+
+function storedAt(baseOffset: number | undefined, logAppendTime: number): Appended {
+  if (baseOffset !== undefined) return { baseOffset, logAppendTime };
+  // Clients take this error as a success without offsets.
+  throw new KafkaError('DUPLICATE_SEQUENCE_NUMBER', 'the batch is stored, and its offsets are not known');
+}
