@@ -75,6 +75,16 @@ export interface LineKernel extends KernelMemory {
   ): number;
 }
 
+/** `INPUT_BYTES` of `crc32c.c`. */
+export const CRC_INPUT_BYTES = 131_072;
+
+export interface CrcKernel extends Pick<KernelMemory, 'memory'> {
+  /** Called once. Returns where the input goes. */
+  start(): number;
+  /** Continues the register of a CRC-32C over `length` bytes of input, and overwrites them. */
+  update(crc: number, length: number): number;
+}
+
 const modules = new Map<string, object>();
 
 /** Throws where WebAssembly has no 128-bit vectors: on processors without SSE4.1, or with `--jitless`. */
@@ -85,6 +95,11 @@ export function startChunkKernel(): ChunkKernel {
 /** Throws where `startChunkKernel` does. */
 export function startLineKernel(): LineKernel {
   return new Instance(moduleOf('lines.wasm'), {}).exports as LineKernel;
+}
+
+/** Throws where `startChunkKernel` does. */
+export function startCrcKernel(): CrcKernel {
+  return new Instance(moduleOf('crc32c.wasm'), {}).exports as CrcKernel;
 }
 
 /** `memory` is a shared `WebAssembly.Memory`. Throws where the module cannot run. */
