@@ -190,6 +190,24 @@ export class FrameAppender {
     return true;
   }
 
+  /** As `extend`, for packed records. `publishingIds` are theirs, if the open frame is a publisher's. */
+  extendFrom(records: PackedRecords, index: number, now: number, publishingIds?: readonly number[]): number {
+    const limit = Math.min(this.#start + FRAME_BYTES_TARGET, this.#end + this.#producer.room) - FRAME_PADDING;
+    let end = this.#end;
+    let userBytes = 0;
+    let next = index;
+    for (; next < records.length; next += 1) {
+      const delta = records.timestamp(next, now) - this.#timestamp;
+      if (Math.abs(delta) > DELTA_MAX || end + records.recordBytes(next) > limit) break;
+      end = records.write(next, this.#memory, end, delta | 0);
+      if (records.headerCount(next) > 0) this.#flags = FRAME_FLAG.headers;
+      userBytes += records.userBytes(next);
+    }
+    if (publishingIds !== undefined) this.#publishingId = publishingIds[next - 1] as number;
+    this.#wrote(this.#stream, end, next - index, userBytes);
+    return next - index;
+  }
+
   /**
    * Adds the byte values from `index` on to the open frame, for as long as they fit. Returns how many. The records
    * are checked, and the one before them has just been appended with `timestamp`.

@@ -36,7 +36,7 @@ export interface GroupRoom {
 /** A publisher, as the lane sees it. */
 export interface Publishing {
   readonly tag: PublisherTag;
-  /** Called for each record as it enters the log: from then on the id may be in a snapshot, and not before. */
+  /** Called with the last of the records that have entered a frame: only from then on may its id be in a snapshot. */
   readonly placed: (publishingId: number, offset: number) => void;
   /** What `Lane.append` returns, in place of a new promise, for a record that joins the frame of the one before. */
   frameDurable?: Promise<number> | undefined;
@@ -242,9 +242,12 @@ class PackedRecordGroup implements RecordGroup {
     const published = this.#published;
     for (let left = slice; index < records.length && left > 0; index += 1) {
       if (published !== undefined) published.tag.publishingId = published.publishingIds[index] as number;
+      const before = stream.userBytes;
       if (!appender.appendFrom(stream, records, index, now, published?.tag)) break;
-      published?.placed(published.tag.publishingId, stream.nextOffset - 1);
-      left -= records.userBytes(index) + RECORD_HEADER_BYTES;
+      const more = appender.extendFrom(records, index + 1, now, published?.publishingIds);
+      index += more;
+      published?.placed(published.publishingIds[index] as number, stream.nextOffset - 1);
+      left -= stream.userBytes - before + (1 + more) * RECORD_HEADER_BYTES;
     }
     return index;
   }
