@@ -10,12 +10,16 @@ import { HEARTBEAT } from './groups/heartbeat.ts';
 import { JOIN_GROUP } from './groups/join-group.ts';
 import { LEAVE_GROUP } from './groups/leave-group.ts';
 import { SYNC_GROUP } from './groups/sync-group.ts';
+import { BatchAppender } from './produce/batch-appender.ts';
+import { INIT_PRODUCER_ID } from './produce/init-producer-id.ts';
+import { PRODUCE } from './produce/produce.ts';
 import { TOPIC_APIS } from './topics/apis.ts';
 import { Topics } from './topics/topics.ts';
 
 export interface Broker {
   readonly context: BrokerContext;
   readonly topics: Topics;
+  readonly appender: BatchAppender;
   readonly groups: GroupCoordinator;
   readonly commits: Commits;
   /** Called when no request runs any more, or the grace period has passed. The store may be closed already. */
@@ -24,6 +28,8 @@ export interface Broker {
 
 export const BROKER_APIS: readonly Api<Broker>[] = [
   ...TOPIC_APIS,
+  PRODUCE,
+  INIT_PRODUCER_ID,
   FIND_COORDINATOR,
   JOIN_GROUP,
   SYNC_GROUP,
@@ -41,6 +47,7 @@ export async function openBroker(context: BrokerContext): Promise<Broker> {
   return {
     context,
     topics,
+    appender: new BatchAppender(context),
     groups,
     commits,
     close: async () => {

@@ -1,6 +1,7 @@
 /** Produce. Each partition succeeds or fails alone, and a success means that its batch is durable. */
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { Stream } from '../../stream/stream.ts';
+import { rangeOf } from '../../stream/stream-range.ts';
 import { type Api, type BrokerContext, type Call, defineApi } from '../api.ts';
 import { CODES, failureOf, KafkaError } from '../errors.ts';
 import { KeylessRecords, RECORD_ERRORS_MAX } from '../records/record-reader.ts';
@@ -130,8 +131,8 @@ class RequestAppends {
 
   async #settle(position: number, stream: Stream, { durable }: Queued): Promise<void> {
     try {
-      const { baseOffset, logAppendTime } = await durable;
-      this.#outcomes[position] = { baseOffset, logAppendTimeMs: logAppendTime, logStartOffset: await logStartOf(stream) };
+      const [{ baseOffset, logAppendTime }, logStartOffset] = await Promise.all([durable, logStartOf(stream)]);
+      this.#outcomes[position] = { baseOffset, logAppendTimeMs: logAppendTime, logStartOffset };
     } catch (error) {
       this.#outcomes[position] = this.#failure(error);
     }
@@ -150,5 +151,8 @@ class RequestAppends {
 }
 
 function logStartOf(stream: Stream): Promise<number> {
-  return stream.info().then(({ firstOffset }) => firstOffset, () => -1);
+  return rangeOf(stream).then(
+    ({ firstOffset }) => firstOffset,
+    () => -1,
+  );
 }

@@ -36,7 +36,10 @@ export function readBatch(bytes: Buffer, version: number, maxBytes: number): Pro
   checkFraming(bytes, version);
   if (bytes.readBigInt64BE(format.BASE_OFFSET_AT) !== 0n) throw invalidRecord('the base offset of a batch must be 0');
   if (bytes.length > maxBytes) {
-    throw new KafkaError('MESSAGE_TOO_LARGE', `a batch of ${bytes.length} bytes exceeds max.message.bytes (${maxBytes})`);
+    throw new KafkaError(
+      'MESSAGE_TOO_LARGE',
+      `a batch of ${bytes.length} bytes exceeds max.message.bytes (${maxBytes})`,
+    );
   }
   if (crc32c(bytes.subarray(format.ATTRIBUTES_AT)) !== bytes.readUInt32BE(format.CRC_AT)) {
     throw new KafkaError('CORRUPT_MESSAGE', 'the CRC of the batch does not match');

@@ -44,7 +44,8 @@ export class KeylessRecords extends KafkaError {
 export async function readRecords(batch: ProducedBatch, rules: RecordRules, share: LoopShare): Promise<DecodedRecords> {
   const { codec, body, count } = batch;
   const bytes = codec === CODEC.none ? body : await decompress(codec, body, rules.maxDecompressedBytes, share);
-  if (count * RECORD_BYTES_MIN > bytes.length) throw invalidRecord(`${bytes.length} bytes cannot hold ${count} records`);
+  if (count * RECORD_BYTES_MIN > bytes.length)
+    throw invalidRecord(`${bytes.length} bytes cannot hold ${count} records`);
   const reader = new RecordReader(bytes, batch, rules);
   try {
     while (!reader.step()) await share.pause(MIB);
@@ -106,7 +107,10 @@ class RecordReader {
     const { needsKeys, maxRecordBytes } = this.#rules;
     if (needsKeys && keyBytes < 0 && this.#keyless.length < RECORD_ERRORS_MAX) this.#keyless.push(index);
     if (length > maxRecordBytes && this.#records.userBytes(index) > maxRecordBytes) {
-      throw new KafkaError('MESSAGE_TOO_LARGE', `record ${index} exceeds the store's maxRecordBytes (${maxRecordBytes})`);
+      throw new KafkaError(
+        'MESSAGE_TOO_LARGE',
+        `record ${index} exceeds the store's maxRecordBytes (${maxRecordBytes})`,
+      );
     }
   }
 

@@ -32,7 +32,10 @@ function* decodeFrame(input: Input, output: Output, xxhash: Xxhash): Steps {
   if (flags & FLAG.contentChecksum) yield* verify(output.from(start), xxhash.create32(), input.integer(4));
 }
 
-function readDescriptor(input: Input, xxhash: Xxhash): { flags: number; blockBytesMax: number; size: number | undefined } {
+function readDescriptor(
+  input: Input,
+  xxhash: Xxhash,
+): { flags: number; blockBytesMax: number; size: number | undefined } {
   const start = input.at;
   const flags = input.byte();
   const blockCode = input.byte();

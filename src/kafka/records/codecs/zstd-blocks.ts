@@ -22,7 +22,8 @@ function code(least: number, extraBits: readonly number[], logMax: number, prede
 }
 
 const times = (count: number, value: number): number[] => new Array<number>(count).fill(value);
-const range = (first: number, last: number): number[] => times(last - first + 1, first).map((_, index) => first + index);
+const range = (first: number, last: number): number[] =>
+  times(last - first + 1, first).map((_, index) => first + index);
 
 const LITERAL_LENGTH = code(
   0,

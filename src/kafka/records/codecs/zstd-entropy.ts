@@ -92,7 +92,7 @@ export function readFseTable(input: Input, logMax: number, symbolMax: number): T
   const log = 5 + read(4);
   if (log > logMax) throw malformed('an FSE table is too large');
   const counts: number[] = [];
-  for (let left = 1 << log; left > 0; ) {
+  for (let left = 1 << log; left > 0;) {
     if (counts.length > symbolMax) throw malformed('an FSE table has too many symbols');
     const bits = highestBit(left + 1);
     const shortCodes = (2 << bits) - 2 - left;
@@ -100,7 +100,7 @@ export function readFseTable(input: Input, logMax: number, symbolMax: number): T
     if (value >= shortCodes && read(1) === 1) value += (1 << bits) - shortCodes;
     counts.push(value - 1);
     left -= Math.abs(value - 1);
-    for (let zeros = 3; value === 1 && zeros === 3 && counts.length <= symbolMax; ) {
+    for (let zeros = 3; value === 1 && zeros === 3 && counts.length <= symbolMax;) {
       zeros = read(2);
       counts.push(...[0, 0, 0].slice(0, zeros));
     }
@@ -115,7 +115,8 @@ export function readHuffmanTable(input: Input): Table {
   const total = weights.reduce((sum, weight) => sum + ((1 << weight) >> 1), 0);
   const log = highestBit(total) + 1;
   const rest = (1 << log) - total;
-  if (total === 0 || log > HUFFMAN_LOG_MAX || (rest & (rest - 1)) !== 0) throw malformed('a Huffman tree is incomplete');
+  if (total === 0 || log > HUFFMAN_LOG_MAX || (rest & (rest - 1)) !== 0)
+    throw malformed('a Huffman tree is incomplete');
   weights.push(highestBit(rest) + 1);
   const cells: number[] = [];
   for (let weight = 1; weight <= log; weight += 1) {

@@ -18,7 +18,7 @@ function* decodeFrame(input: Input, output: Output, xxhash: Xxhash): Steps {
   output.expect(size ?? 0);
   const start = (output.windowStart = output.length);
   const blocks = new ZstdBlocks();
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     const header = input.integer(3);
     const [kind, bytes, before] = [(header >> 1) & 3, header >> 3, output.length];
     isLast = (header & 1) === 1;
