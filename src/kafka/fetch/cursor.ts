@@ -1,0 +1,120 @@
+/** A read of one partition that can go on in the connection's next fetch. It holds memory, but no object or file. */
+import { alignUp } from '../../base/bytes.ts';
+import type { Clock } from '../../base/clock.ts';
+import { FRAME_BYTES_TARGET, MIB } from '../../limits/limits.ts';
+import { readBatchesFrom } from '../../read/batch-cursor.ts';
+import { Halt } from '../../read/halt.ts';
+import type { RecordBatch } from '../../record/record-batch.ts';
+import type { StreamRange } from '../../stream/stream-range.ts';
+import type { Stream } from '../../stream/stream.ts';
+import type { FetchMemory } from './memory.ts';
+
+/** A batch counts this many times: as frames, as their index, and as the compressed chunk. */
+const BATCH_COPIES = 3;
+
+export interface CursorPlace {
+  readonly stream: Stream;
+  readonly range: StreamRange;
+  readonly offset: number;
+  /** What one fetch takes at most. */
+  readonly maxBytes: number;
+}
+
+export class Cursor {
+  readonly epoch: number;
+  /** Where the consumer goes on. */
+  offset: number;
+  /** Read and not yet sent. Never empty. */
+  records: RecordBatch | undefined;
+  /** Set at the end: there is no record from `offset` to here. */
+  gapEnd: number | undefined;
+  failure: { readonly error: unknown } | undefined;
+  isLoading: boolean = false;
+  /** Monotonic time at which it last began to load, or gave records. */
+  usedAt: number = 0;
+  /** Not a promise, on which every fetch that passes a hanging read would leave a reaction. */
+  onLoaded: (() => void) | undefined;
+  readonly #batches: AsyncGenerator<RecordBatch>;
+  readonly #halt = new Halt();
+  readonly #memory: FetchMemory;
+  readonly #clock: Clock;
+  readonly #bufferBytes: number;
+  #chargedBytes = 0;
+
+  constructor(place: CursorPlace, memory: FetchMemory, clock: Clock) {
+    const { stream, range, offset } = place;
+    this.epoch = range.epoch;
+    this.offset = offset;
+    this.#memory = memory;
+    this.#clock = clock;
+    const isFrugal = !Cursor.fits(place, memory);
+    const { readBytes, prefetchBytes } = isFrugal ? { readBytes: FRAME_BYTES_TARGET, prefetchBytes: 0 } : sizes(place);
+    this.#bufferBytes = 2 * readBytes + prefetchBytes;
+    const target = { streamId: stream.streamId, name: stream.name, readBytes };
+    const start = { offset, epoch: range.epoch, firstOffset: range.firstOffset, exact: true };
+    // At this level, the limit only bounds what is prefetched.
+    const options = { reuse: true, limit: prefetchBytes === 0 ? 0 : Infinity };
+    this.#batches = readBatchesFrom(stream.readParts().context, target, start, options, this.#halt);
+    this.#charge(FRAME_BYTES_TARGET);
+  }
+
+  /** Whether there is memory to read ahead. Otherwise a cursor reads one chunk at a time. */
+  static fits(place: CursorPlace, memory: FetchMemory): boolean {
+    const { readBytes, prefetchBytes } = sizes(place);
+    return (2 + BATCH_COPIES) * readBytes + prefetchBytes <= memory.cursorRoom;
+  }
+
+  /** Sets `records`, `gapEnd` or `failure`, unless one is set. The stream is known to be durable up to `end`. */
+  load(end: number): void {
+    if (this.isLoading || (this.records ?? this.gapEnd ?? this.failure) !== undefined) return;
+    this.isLoading = true;
+    this.usedAt = this.#clock.monotonic();
+    void this.#load(end);
+  }
+
+  /** The first `count` of `records` were encoded. */
+  consume(records: RecordBatch, count: number): void {
+    this.offset = records.offset(count - 1) + 1;
+    this.records = count < records.length ? records.rest(count) : undefined;
+    this.usedAt = this.#clock.monotonic();
+  }
+
+  close(): void {
+    this.onLoaded = undefined;
+    this.#halt.set();
+    this.#memory.cursorBytes -= this.#chargedBytes;
+    this.#chargedBytes = 0;
+    this.#batches.return(undefined).catch(() => undefined);
+  }
+
+  async #load(end: number): Promise<void> {
+    try {
+      const next = await this.#batches.next();
+      if (next.done === true) this.gapEnd = end;
+      else this.records = next.value;
+      if (!this.#halt.isSet) this.#charge(this.records?.frameBytes ?? 0);
+    } catch (error) {
+      this.failure = { error };
+    }
+    this.isLoading = false;
+    this.onLoaded?.();
+  }
+
+  /** The memory of the largest batch is used again, so the charge never falls. */
+  #charge(batchBytes: number): void {
+    const more = Math.max(0, this.#bufferBytes + BATCH_COPIES * batchBytes - this.#chargedBytes);
+    this.#chargedBytes += more;
+    this.#memory.cursorBytes += more;
+  }
+}
+
+/** A consumer near the end needs neither large reads nor a prefetch. */
+function sizes({ stream, range, maxBytes }: CursorPlace): { readBytes: number; prefetchBytes: number } {
+  const { runs, nextOffset } = range.stored;
+  const isFar = runs[0] !== undefined && runs[0].endOffset < nextOffset;
+  const wanted = Math.min(MIB, maxBytes, isFar ? Infinity : (runs[0]?.byteLength ?? MIB / 4));
+  return {
+    readBytes: alignUp(Math.max(1, wanted), FRAME_BYTES_TARGET),
+    prefetchBytes: isFar ? stream.readParts().context.segments.prefetchBytes : 0,
+  };
+}

@@ -1,0 +1,252 @@
+/** One partition of one fetch. No method waits: it starts work, and tells the fetch when that has ended. */
+import { required } from '../../base/assert.ts';
+import type { Clock } from '../../base/clock.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import type { RecordBatch } from '../../record/record-batch.ts';
+import { RangeWatch, type StreamRange } from '../../stream/stream-range.ts';
+import { KafkaError } from '../errors.ts';
+import { writeBatch, writeGap } from '../records/batch-writer.ts';
+import { Cursor, type CursorPlace } from './cursor.ts';
+import type { KeptCursors } from './kept-cursors.ts';
+import type { LedPartition } from './leader.ts';
+import type { FetchMemory } from './memory.ts';
+import type { ResponseBudget } from './response-budget.ts';
+
+/** Milliseconds after which a fetch goes on without a partition whose storage has not answered. */
+export const SLOW_AFTER = 500;
+/** Milliseconds after which that partition is answered with an error. */
+export const STALLED_AFTER = 10_000;
+
+export interface WantedPartition {
+  /** Names the partition, the same in each request. */
+  readonly key: string;
+  readonly offset: number;
+  readonly maxBytes: number;
+  open(): Promise<LedPartition>;
+}
+
+export type PartitionOutcome =
+  | { readonly error: unknown }
+  | { readonly logStartOffset: number; readonly highWatermark: number; readonly records: readonly Uint8Array[] };
+
+export interface FetchParts {
+  readonly clock: Clock;
+  readonly memory: FetchMemory;
+  readonly cursors: KeptCursors;
+  readonly budget: ResponseBudget;
+  /** A lookup or a read has ended. */
+  readonly progressed: () => void;
+  /** The partition needs another `look`. */
+  readonly changed: (partition: PartitionFetch) => void;
+}
+
+export class PartitionFetch {
+  readonly wanted: WantedPartition;
+  failure: { readonly error: unknown } | undefined;
+  readonly #parts: FetchParts;
+  #partition: LedPartition | undefined;
+  #watch: RangeWatch | undefined;
+  #range: StreamRange | undefined;
+  #cursor: Cursor | undefined;
+  #lookingSince: number | undefined;
+  #batches: Uint8Array[] = [];
+  #bytes = 0;
+  /** One past the last record in `#batches`. */
+  #offset: number;
+  /** If it is beyond `#offset`, there is no record between them. */
+  #gapEnd = 0;
+  #isFull = false;
+  #isClosed = false;
+
+  constructor(wanted: WantedPartition, parts: FetchParts) {
+    this.wanted = wanted;
+    this.#parts = parts;
+    this.#offset = wanted.offset;
+  }
+
+  /** Monotonic time since which it waits for storage; `undefined` when it does not. */
+  get busySince(): number | undefined {
+    return this.#lookingSince ?? (this.#cursor?.isLoading === true ? this.#cursor.usedAt : undefined);
+  }
+
+  /** Whether records that it has gathered may have been removed since. */
+  get isInDoubt(): boolean {
+    return this.#bytes > 0 && this.#watch?.mayHaveShrunk === true;
+  }
+
+  /** Whether it has records to give, has given none yet, and is not slow. */
+  get isUnserved(): boolean {
+    return this.#bytes === 0 && this.#unread() !== undefined && !this.#hasWaited(SLOW_AFTER);
+  }
+
+  /** Looks up the stream's range. Returns false while an earlier lookup runs, whose answer may be too old. */
+  look(): boolean {
+    if (this.#lookingSince !== undefined) return false;
+    this.#lookingSince = this.#parts.clock.monotonic();
+    void this.#look();
+    return true;
+  }
+
+  /** Starts its first read before its turn, if there is memory for that. */
+  prime(): void {
+    const place = this.#unread();
+    try {
+      if (place !== undefined && Cursor.fits(place, this.#parts.memory)) this.#load(place);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  /** Encodes records until it has to wait for storage, has reached the end, or has no more room. */
+  advance(): void {
+    try {
+      while (!this.#isFull && !this.#parts.budget.isFull) {
+        const place = this.#unread();
+        if (place === undefined) break;
+        const cursor = this.#load(place);
+        if (cursor.isLoading) return;
+        if (cursor.records === undefined) this.#endOf(cursor);
+        else this.#encode(cursor, cursor.records);
+      }
+      this.#releaseCursor();
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  /** Records in front of a failure are returned: the next fetch meets it again. */
+  outcome(): PartitionOutcome {
+    if (this.#bytes === 0 && this.failure !== undefined) return this.failure;
+    const range = this.#range;
+    if (range === undefined || (this.#bytes === 0 && this.#hasWaited(STALLED_AFTER))) {
+      const message = `partition ${this.wanted.key}: its storage has not answered a read in time`;
+      return { error: new MillraceError('ERR_MILLRACE_UNAVAILABLE', message) };
+    }
+    if (this.#gapEnd > this.#offset && this.#lookingSince === undefined && this.failure === undefined) {
+      const { budget } = this.#parts;
+      const gap = writeGap(this.#offset, this.#gapEnd);
+      if (budget.bytes === 0 || gap.length <= Math.min(budget.room, this.#room)) this.#add(gap);
+    }
+    const highWatermark = Math.max(range.durableOffset, this.#bytes === 0 ? 0 : this.#offset);
+    return { logStartOffset: range.firstOffset, highWatermark, records: this.#batches };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#watch?.close();
+    this.#releaseCursor();
+  }
+
+  get #room(): number {
+    return this.wanted.maxBytes - this.#bytes;
+  }
+
+  #hasWaited(milliseconds: number): boolean {
+    return this.#parts.clock.monotonic() >= (this.busySince ?? Infinity) + milliseconds;
+  }
+
+  async #look(): Promise<void> {
+    try {
+      this.#partition ??= await this.wanted.open();
+      if (this.#isClosed) return;
+      this.#watch ??= new RangeWatch(this.#partition.stream, () => this.#parts.changed(this));
+      this.#adopt(await this.#watch.range(Number.isSafeInteger(this.#offset) ? Math.max(0, this.#offset) : 0));
+    } catch (error) {
+      this.#discard();
+      this.#fail(error);
+    }
+    this.#lookingSince = undefined;
+    this.#parts.progressed();
+  }
+
+  #adopt(range: StreamRange): void {
+    const { offset } = this.wanted;
+    if (offset < range.firstOffset || offset > range.nextOffset) throw new KafkaError('OFFSET_OUT_OF_RANGE');
+    const before = this.#range ?? range;
+    if (range.epoch !== before.epoch || range.durableOffset < before.durableOffset) this.#discard();
+    this.#range = range;
+  }
+
+  /** Where to read; `undefined` when there is nothing to read, or that is not known now. */
+  #unread(): CursorPlace | undefined {
+    const range = this.#range;
+    if (range === undefined || this.#lookingSince !== undefined || this.failure !== undefined) return undefined;
+    const offset = Math.max(this.#offset, this.#gapEnd);
+    if (offset >= range.durableOffset) return undefined;
+    const { stream } = required(this.#partition, 'a partition with a range is open');
+    return { stream, range, offset, maxBytes: this.wanted.maxBytes };
+  }
+
+  #load(place: CursorPlace): Cursor {
+    const { cursors, memory, clock, progressed } = this.#parts;
+    const cursor = (this.#cursor ??= cursors.take(place) ?? new Cursor(place, memory, clock));
+    cursor.onLoaded = progressed;
+    cursor.load(place.range.durableOffset);
+    return cursor;
+  }
+
+  #encode(cursor: Cursor, records: RecordBatch): void {
+    const { budget } = this.#parts;
+    const written = writeBatch(records, {
+      maxBytes: Math.min(this.#room, budget.room),
+      atLeastOne: budget.bytes === 0,
+      logAppendTime: this.#partition?.topic.logAppendTime === true,
+    });
+    if (written === undefined) {
+      this.#isFull = true;
+      budget.refuse(this.#room);
+    } else {
+      this.#add(written.bytes);
+      cursor.consume(records, written.count);
+      this.#offset = cursor.offset;
+    }
+  }
+
+  #add(batch: Uint8Array): void {
+    this.#batches.push(batch);
+    this.#bytes += batch.length;
+    this.#parts.budget.add(batch.length);
+  }
+
+  /** A read also ends early because of a truncation. Only another lookup tells that from a compacted gap. */
+  #endOf({ failure, gapEnd }: Cursor): void {
+    if (failure === undefined) this.#gapEnd = required(gapEnd, 'a cursor without records has failed or ended');
+    else if (isMillraceError(failure.error, 'ERR_MILLRACE_STREAM_TRUNCATED')) this.#discard();
+    else throw failure.error;
+    this.#closeCursor();
+    this.look();
+  }
+
+  #fail(error: unknown): void {
+    this.failure = { error };
+    this.#closeCursor();
+  }
+
+  #discard(): void {
+    if (this.#isClosed) return;
+    this.#closeCursor();
+    if (this.#partition !== undefined) this.#parts.cursors.drop(this.#partition.stream);
+    this.#parts.budget.add(-this.#bytes);
+    this.#batches = [];
+    this.#bytes = 0;
+    this.#offset = this.wanted.offset;
+    this.#gapEnd = 0;
+    this.#isFull = false;
+  }
+
+  /** A slow read is kept even beyond the bound: it has its memory anyway, and must not start again with each fetch. */
+  #releaseCursor(): void {
+    if (this.#cursor === undefined) return;
+    const { cursors, memory } = this.#parts;
+    const stream = this.#unread()?.stream;
+    if (stream !== undefined && (memory.mayKeepCursor || this.#hasWaited(SLOW_AFTER)))
+      cursors.keep(stream, this.#cursor);
+    else this.#cursor.close();
+    this.#cursor = undefined;
+  }
+
+  #closeCursor(): void {
+    this.#cursor?.close();
+    this.#cursor = undefined;
+  }
+}
