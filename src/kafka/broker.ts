@@ -4,6 +4,10 @@ import { Commits } from './commits/commits.ts';
 import { OFFSET_COMMIT } from './commits/offset-commit.ts';
 import { OFFSET_DELETE } from './commits/offset-delete.ts';
 import { OFFSET_FETCH } from './commits/offset-fetch.ts';
+import { FETCH } from './fetch/fetch.ts';
+import { Fetcher } from './fetch/fetcher.ts';
+import { LIST_OFFSETS } from './fetch/list-offsets.ts';
+import { OFFSET_FOR_LEADER_EPOCH } from './fetch/offset-for-leader-epoch.ts';
 import { GroupCoordinator } from './groups/coordinator.ts';
 import { FIND_COORDINATOR } from './groups/find-coordinator.ts';
 import { HEARTBEAT } from './groups/heartbeat.ts';
@@ -20,6 +24,7 @@ export interface Broker {
   readonly context: BrokerContext;
   readonly topics: Topics;
   readonly appender: BatchAppender;
+  readonly fetcher: Fetcher;
   readonly groups: GroupCoordinator;
   readonly commits: Commits;
   /** Called when no request runs any more, or the grace period has passed. The store may be closed already. */
@@ -30,6 +35,9 @@ export const BROKER_APIS: readonly Api<Broker>[] = [
   ...TOPIC_APIS,
   PRODUCE,
   INIT_PRODUCER_ID,
+  FETCH,
+  LIST_OFFSETS,
+  OFFSET_FOR_LEADER_EPOCH,
   FIND_COORDINATOR,
   JOIN_GROUP,
   SYNC_GROUP,
@@ -48,6 +56,7 @@ export async function openBroker(context: BrokerContext): Promise<Broker> {
     context,
     topics,
     appender: new BatchAppender(context),
+    fetcher: new Fetcher(context),
     groups,
     commits,
     close: async () => {

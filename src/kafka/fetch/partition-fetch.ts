@@ -117,11 +117,12 @@ export class PartitionFetch {
   /** Records in front of a failure are returned: the next fetch meets it again. */
   outcome(): PartitionOutcome {
     if (this.#bytes === 0 && this.failure !== undefined) return this.failure;
-    const range = this.#range;
-    if (range === undefined || (this.#bytes === 0 && this.#hasWaited(STALLED_AFTER))) {
+    if (this.#bytes === 0 && this.#hasWaited(STALLED_AFTER)) {
       const message = `partition ${this.wanted.key}: its storage has not answered a read in time`;
       return { error: new MillraceError('ERR_MILLRACE_UNAVAILABLE', message) };
     }
+    const range = this.#range;
+    if (range === undefined) return { logStartOffset: -1, highWatermark: -1, records: [] };
     if (this.#gapEnd > this.#offset && this.#lookingSince === undefined && this.failure === undefined) {
       const { budget } = this.#parts;
       const gap = writeGap(this.#offset, this.#gapEnd);
