@@ -135,3 +135,10 @@ test('a group is listed and described, and deleted only once it is empty', async
   await client.call('LeaveGroup', 0, member);
   assert.deepEqual([await remove(), await remove(), await list({})], [CODES.NONE, CODES.GROUP_ID_NOT_FOUND, []]);
 });
+
+test('a consumer of KIP-848 is told to use the classic protocol', async (t) => {
+  const client = await (await startKafka(t)).connect();
+  const { errorCode, errorMessage } = await client.call('ConsumerGroupHeartbeat', 1);
+  assert.equal(errorCode, CODES.UNSUPPORTED_VERSION);
+  assert.match(errorMessage, /group\.protocol=classic/);
+});
