@@ -8,12 +8,8 @@ import { FETCH } from './fetch/fetch.ts';
 import { Fetcher } from './fetch/fetcher.ts';
 import { LIST_OFFSETS } from './fetch/list-offsets.ts';
 import { OFFSET_FOR_LEADER_EPOCH } from './fetch/offset-for-leader-epoch.ts';
+import { GROUP_APIS } from './groups/apis.ts';
 import { GroupCoordinator } from './groups/coordinator.ts';
-import { FIND_COORDINATOR } from './groups/find-coordinator.ts';
-import { HEARTBEAT } from './groups/heartbeat.ts';
-import { JOIN_GROUP } from './groups/join-group.ts';
-import { LEAVE_GROUP } from './groups/leave-group.ts';
-import { SYNC_GROUP } from './groups/sync-group.ts';
 import { BatchAppender } from './produce/batch-appender.ts';
 import { INIT_PRODUCER_ID } from './produce/init-producer-id.ts';
 import { PRODUCE } from './produce/produce.ts';
@@ -38,11 +34,7 @@ export const BROKER_APIS: readonly Api<Broker>[] = [
   FETCH,
   LIST_OFFSETS,
   OFFSET_FOR_LEADER_EPOCH,
-  FIND_COORDINATOR,
-  JOIN_GROUP,
-  SYNC_GROUP,
-  HEARTBEAT,
-  LEAVE_GROUP,
+  ...GROUP_APIS,
   OFFSET_COMMIT,
   OFFSET_FETCH,
   OFFSET_DELETE,

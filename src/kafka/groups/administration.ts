@@ -5,7 +5,7 @@ import { array, bool, bytes, int16, int32, since, string, struct } from '../wire
 import type { GroupCoordinator } from './coordinator.ts';
 import type { GroupOverview } from './messages.ts';
 
-interface Parts {
+export interface GroupParts {
   readonly context: BrokerContext;
   readonly groups: GroupCoordinator;
   readonly commits: {
@@ -28,7 +28,7 @@ const LISTED_GROUP = struct({
   groupType: since(5, string),
 });
 
-export const LIST_GROUPS: Api<Parts> = defineApi({
+export const LIST_GROUPS: Api<GroupParts> = defineApi({
   key: 16,
   name: 'ListGroups',
   versions: [0, 5],
@@ -72,7 +72,7 @@ const DESCRIBED_GROUP = struct({
   authorizedOperations: since(3, int32),
 });
 
-export const DESCRIBE_GROUPS: Api<Parts> = defineApi({
+export const DESCRIBE_GROUPS: Api<GroupParts> = defineApi({
   key: 15,
   name: 'DescribeGroups',
   versions: [0, 5],
@@ -91,7 +91,7 @@ export const DESCRIBE_GROUPS: Api<Parts> = defineApi({
   },
 });
 
-export const DELETE_GROUPS: Api<Parts> = defineApi({
+export const DELETE_GROUPS: Api<GroupParts> = defineApi({
   key: 42,
   name: 'DeleteGroups',
   versions: [0, 2],
@@ -113,11 +113,11 @@ function filterOf(names: readonly string[]): (name: string) => boolean {
   return (name) => wanted.size === 0 || wanted.has(name.toLowerCase());
 }
 
-function protocolTypeOf(groupId: string, { groups, commits }: Parts): string | undefined {
+function protocolTypeOf(groupId: string, { groups, commits }: GroupParts): string | undefined {
   return groups.protocolType(groupId) ?? commits.protocolType(groupId);
 }
 
-async function deleteGroup(groupId: string, { context, groups, commits }: Parts): Promise<number> {
+async function deleteGroup(groupId: string, { context, groups, commits }: GroupParts): Promise<number> {
   if (groups.hasMembers(groupId)) return CODES.NON_EMPTY_GROUP;
   if (!groups.forget(groupId) && commits.protocolType(groupId) === undefined) return CODES.GROUP_ID_NOT_FOUND;
   try {
