@@ -7,7 +7,7 @@ import { assert } from '../base/assert.ts';
 import { READ_COST } from '../base/loop-share.ts';
 import { Turns } from '../base/turns.ts';
 import { ADVICE } from '../errors/advice.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { oldSpaceBytes } from '../limits/heap.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
@@ -85,7 +85,13 @@ export class OpenStreams {
     const found: Promise<Stream | undefined> = this.#inTurn(name, async () => {
       if (this.#finds.get(name) === found) this.#finds.delete(name);
       if ((await this.#parts.coordinator.findStream(name)) === undefined) return undefined;
-      return (await this.#open(name, configOf({}))).handle;
+      try {
+        return (await this.#open(name, undefined)).handle;
+      } catch (error) {
+        // Another process has just deleted it.
+        if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) return undefined;
+        throw error;
+      }
     });
     this.#finds.set(name, found);
     return found;
@@ -226,14 +232,15 @@ export class OpenStreams {
     }
   }
 
-  async #open(name: string, config: StreamConfig): Promise<OpenStream> {
+  /** Creates a missing stream only if it is given a `config`. */
+  async #open(name: string, config: StreamConfig | undefined): Promise<OpenStream> {
     const { coordinator, writer, shared } = this.#parts;
     const known = this.#streams.use(name);
     if (known !== undefined && writer !== undefined && !shared) return known;
     if (known === undefined && this.#streams.size >= RECENT_STREAMS) await this.#makeRoom(name);
     // Looked for first: a store that has stopped takes no commands, and its streams can still be read.
     let description = await coordinator.findStream(name);
-    if (description === undefined && writer !== undefined) {
+    if (description === undefined && writer !== undefined && config !== undefined) {
       description = (await coordinator.createStream(name, config)).stream;
     }
     if (description === undefined) {

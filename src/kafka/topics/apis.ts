@@ -1,13 +1,24 @@
 /** The requests about topics, their configs and the cluster. */
 import type { Api } from '../api.ts';
+import { ALTER_CONFIGS, INCREMENTAL_ALTER_CONFIGS } from './alter-configs.ts';
 import { DESCRIBE_CLUSTER, LIST_PARTITION_REASSIGNMENTS } from './cluster.ts';
+import { CREATE_PARTITIONS } from './create-partitions.ts';
 import { CREATE_TOPICS } from './create-topics.ts';
+import { DELETE_RECORDS } from './delete-records.ts';
+import { DELETE_TOPICS } from './delete-topics.ts';
+import { DESCRIBE_CONFIGS } from './describe-configs.ts';
 import { METADATA } from './metadata.ts';
 import type { TopicParts } from './requests.ts';
 
 export const TOPIC_APIS: readonly Api<TopicParts>[] = [
   METADATA,
   CREATE_TOPICS,
+  DELETE_TOPICS,
+  CREATE_PARTITIONS,
+  DELETE_RECORDS,
+  DESCRIBE_CONFIGS,
+  ALTER_CONFIGS,
+  INCREMENTAL_ALTER_CONFIGS,
   DESCRIBE_CLUSTER,
   LIST_PARTITION_REASSIGNMENTS,
 ];

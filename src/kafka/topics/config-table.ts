@@ -4,7 +4,7 @@ import { KafkaError } from '../errors.ts';
 import { type Configs, listOf, settingsOf } from './stream-settings.ts';
 
 export const CONFIG_TYPES = { boolean: 1, string: 2, int: 3, long: 5, double: 6, list: 7 } as const;
-export const CONFIG_SOURCES = { topic: 1, staticBroker: 4, default: 5 } as const;
+export const CONFIG_SOURCES = { topic: 1, broker: 2, cluster: 3, staticBroker: 4, default: 5 } as const;
 
 export interface ConfigDefinition {
   readonly type: keyof typeof CONFIG_TYPES;
@@ -28,7 +28,11 @@ const LONG_MAX: bigint = 2n ** 63n - 1n;
 /** All of a topic's configs must fit a stream's metadata. */
 const VALUE_LENGTH_MAX = 1_024;
 
-function long(fallback: number | bigint, least: number | bigint, most: number | bigint = LONG_MAX): ConfigDefinition {
+export function long(
+  fallback: number | bigint,
+  least: number | bigint,
+  most: number | bigint = LONG_MAX,
+): ConfigDefinition {
   return {
     type: 'long',
     fallback: String(fallback),
@@ -37,7 +41,7 @@ function long(fallback: number | bigint, least: number | bigint, most: number | 
   };
 }
 
-function int(fallback: number, least: number, most: number = 2 ** 31 - 1): ConfigDefinition {
+export function int(fallback: number, least: number, most: number = 2 ** 31 - 1): ConfigDefinition {
   return { ...long(fallback, least, most), type: 'int' };
 }
 
@@ -118,15 +122,7 @@ export class ConfigTable {
   /** All configs of a topic as they are stored. Throws `INVALID_CONFIG`. */
   checked(given: Iterable<readonly [name: string, value: string | null]>): Configs {
     const configs: Record<string, string> = {};
-    for (const [name, value] of given) {
-      const definition = this.definition(name);
-      if (value === null) throw invalidConfig(`${name} must not be null`);
-      if (value.length > VALUE_LENGTH_MAX)
-        throw invalidConfig(`${name} must be at most ${VALUE_LENGTH_MAX} characters`);
-      if (!definition.accepts(value.trim()))
-        throw invalidConfig(`${name} must be ${definition.expected}, not "${value}"`);
-      configs[name] = definition.type === 'boolean' ? value.trim().toLowerCase() : listOf(value).join(',');
-    }
+    for (const [name, value] of given) configs[name] = checkedValue(name, value, this.definition(name));
     if (settingsOf(configs).cleanup === 'compact') this.#checkCompaction(configs);
     const bound = TIMESTAMP_BOUNDS.find((name) => Number.isSafeInteger(Number(configs[name])));
     if (bound !== undefined && configs['message.timestamp.type'] !== 'LogAppendTime') {
@@ -160,6 +156,13 @@ export class ConfigTable {
         : { name, configType, readOnly: false, value, configSource: CONFIG_SOURCES.topic, overridden: fallback };
     });
   }
+}
+
+export function checkedValue(name: string, value: string | null, definition: ConfigDefinition): string {
+  if (value === null) throw invalidConfig(`${name} must not be null`);
+  if (value.length > VALUE_LENGTH_MAX) throw invalidConfig(`${name} must be at most ${VALUE_LENGTH_MAX} characters`);
+  if (!definition.accepts(value.trim())) throw invalidConfig(`${name} must be ${definition.expected}, not "${value}"`);
+  return definition.type === 'boolean' ? value.trim().toLowerCase() : listOf(value).join(',');
 }
 
 export function invalidConfig(message: string): KafkaError {

@@ -37,6 +37,11 @@ export function partitionName(topic: string, index: number): string {
   return index === 0 ? topic : `${topic}@${index}`;
 }
 
+/** Of a stream that has a mark. */
+export function partitionIndexOf(name: string): number {
+  return Number(name.split('@')[1] ?? 0);
+}
+
 /** `undefined` also for anything under the mark's key that the listener cannot have written. */
 export function markOf({ name, config }: Pick<StreamDescription, 'name' | 'config'>): Mark | undefined {
   const mark = config.metadata?.[MARK_KEY] as Partial<Mark> | null | undefined;

@@ -1,6 +1,7 @@
 /** Brings the streams of a topic's other partitions into line with partition 0. Every step can be repeated. */
 import type { StreamDescription } from '../../record/stream-config.ts';
 import type { Store } from '../../store/store.ts';
+import type { StreamOptions } from '../../stream/stream-options.ts';
 import { KafkaError } from '../errors.ts';
 import type { StoredTopic } from './directory.ts';
 import { type Mark, marked, markOf, partitionName } from './layout.ts';
@@ -38,22 +39,22 @@ export class PartitionStreams {
     });
   }
 
-  /** Creates those of the partitions `from` to `to - 1` that are missing. */
-  create(topic: StoredTopic, from: number, to: number): Promise<void> {
-    return this.#each(topic.name, from, to, async (name, stream) => stream ?? this.#create(topic, name));
+  /** Makes the partitions `from` to `to - 1` exist, with the topic's mark and these settings. */
+  provide(topic: StoredTopic, from: number, to: number, settings: StreamOptions = {}): Promise<void> {
+    const { catalogue } = this.#store;
+    return this.#each(topic.name, from, to, (name, stream) =>
+      stream === undefined
+        ? catalogue.create(name, { ...topic.head.config, metadata: marked({}, copyOf(topic)) })
+        : catalogue.change(stream, (config) => ({ ...settings, metadata: marked(config, copyOf(topic)) })),
+    );
   }
 
   /** Completes what partition 0's mark announces. */
   async settle(topic: StoredTopic): Promise<void> {
     const { unsettled, ...settled } = topic.mark;
     if (unsettled === undefined || topic.partitionCount === 1) return;
-    const { catalogue } = this.#store;
     const settings = Object.fromEntries(unsettled.map((setting) => [setting, topic.head.config[setting]]));
-    await this.#each(topic.name, 1, topic.partitionCount, (name, stream) =>
-      stream === undefined
-        ? this.#create(topic, name)
-        : catalogue.change(stream, (config) => ({ ...settings, metadata: marked(config, copyOf(topic)) })),
-    );
+    await this.provide(topic, 1, topic.partitionCount, settings);
     await this.#mark(topic.head, settled);
   }
 
@@ -94,10 +95,6 @@ export class PartitionStreams {
   async #isUnused(name: string): Promise<boolean> {
     const stream = await this.#store.findStream(name);
     return stream === undefined || (await stream.info()).nextOffset === 0;
-  }
-
-  #create(topic: StoredTopic, name: string): Promise<unknown> {
-    return this.#store.catalogue.create(name, { ...topic.head.config, metadata: marked({}, copyOf(topic)) });
   }
 
   #mark(stream: StreamDescription, mark: Mark): Promise<unknown> {

@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { type BrokerContext, NODE_ID } from '../api.ts';
 import { type Failure, failureOf, KafkaError } from '../errors.ts';
-import { PARTITIONS_MAX } from './layout.ts';
+import { checkTopicName, PARTITIONS_MAX } from './layout.ts';
 import type { Topics } from './topics.ts';
 
 export interface TopicParts {
@@ -11,6 +11,7 @@ export interface TopicParts {
 }
 
 const STEP_ITEMS = 32;
+const RESOURCE_TYPES = { topic: 2, broker: 4 } as const;
 
 /** Answers each item of a request, a few at a time. An item that fails does so alone. */
 export async function answerEach<Item, Answer, Refusal>(
@@ -68,4 +69,19 @@ export function checkReplicas(assignments: readonly { readonly brokerIds: readon
 
 export function invalidRequest(message: string): KafkaError {
   return new KafkaError('INVALID_REQUEST', message);
+}
+
+/** What has configs. */
+export interface Resource {
+  readonly resourceType: number;
+  readonly resourceName: string;
+}
+
+export function kindOf({ resourceType, resourceName }: Resource): 'topic' | 'broker' {
+  if (resourceType === RESOURCE_TYPES.broker) return 'broker';
+  if (resourceType !== RESOURCE_TYPES.topic) {
+    throw invalidRequest(`only topics and the broker have configs, not resources of type ${resourceType}`);
+  }
+  checkTopicName(resourceName);
+  return 'topic';
 }

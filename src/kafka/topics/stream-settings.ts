@@ -22,8 +22,12 @@ export function listOf(text: string): string[] {
   return text.trim() === '' ? [] : text.split(',').map((item) => item.trim());
 }
 
+export function policiesOf(configs: Configs): string[] {
+  return listOf(configs['cleanup.policy'] ?? 'delete');
+}
+
 export function settingsOf(configs: Configs): Pick<StreamConfig, Setting> {
-  const policies = listOf(configs['cleanup.policy'] ?? 'delete');
+  const policies = policiesOf(configs);
   const maxAge = boundOf(configs['retention.ms']);
   const maxBytes = boundOf(configs['retention.bytes']);
   return {
@@ -46,7 +50,7 @@ export function configsInForce(stored: Configs, { compression, cleanup, retentio
   const { maxAge, maxBytes } = retention;
   if (meant.compression !== compression) configs['compression.type'] = compression === 'none' ? 'uncompressed' : 'lz4';
   const expires = (maxAge ?? maxBytes) !== undefined;
-  if (meant.cleanup !== cleanup || (expires && stored['cleanup.policy']?.includes('delete') === false)) {
+  if (meant.cleanup !== cleanup || (expires && !policiesOf(stored).includes('delete'))) {
     configs['cleanup.policy'] = cleanup === 'compact' && expires ? 'compact,delete' : cleanup;
   }
   const bounds = settingsOf(configs).retention;

@@ -4,6 +4,8 @@
  */
 import { lru } from '../../base/lru.ts';
 import { Turns } from '../../base/turns.ts';
+import type { ErrorCode } from '../../errors/codes.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
 import { streamPages } from '../../store/stream-listing.ts';
 import type { Stream } from '../../stream/stream.ts';
@@ -11,7 +13,7 @@ import type { BrokerContext } from '../api.ts';
 import { failureOf, KafkaError } from '../errors.ts';
 import { ConfigTable } from './config-table.ts';
 import { Directory, headIdOf, type StoredTopic } from './directory.ts';
-import { checkTopicName, marked, markOf, partitionName, PARTITIONS_MAX } from './layout.ts';
+import { checkTopicName, marked, markOf, partitionIndexOf, partitionName, PARTITIONS_MAX } from './layout.ts';
 import { PartitionStreams } from './partition-streams.ts';
 import { type Configs, configsInForce, type Setting, settingsOf } from './stream-settings.ts';
 import type { Topic, TopicLookup } from './topic.ts';
@@ -19,6 +21,7 @@ import type { Topic, TopicLookup } from './topic.ts';
 /** How long an open partition of a shared store is used without asking whether another process has deleted it. */
 const HANDLE_LIFETIME = 5_000;
 const HANDLES_MAX = 50_000;
+const MARK_REFUSALS: readonly ErrorCode[] = ['ERR_MILLRACE_INVALID_ARGUMENT', 'ERR_MILLRACE_UNSUPPORTED'];
 
 export class Topics implements TopicLookup {
   readonly configTable: ConfigTable;
@@ -74,8 +77,9 @@ export class Topics implements TopicLookup {
     if (open !== undefined && belongs(open, topic)) {
       if (!shared || clock.monotonic() - (this.#seenAt.get(open.streamId) ?? -Infinity) < HANDLE_LIFETIME) return open;
     }
-    const stream = (await store.findStream(name)) ?? (await this.#replace(topic, index));
-    if (stream === undefined || !belongs(stream, topic)) throw noPartition(topic, index);
+    const found = await store.findStream(name);
+    const stream = found !== undefined && belongs(found, topic) ? found : await this.#replace(topic, index);
+    if (stream === undefined) throw noPartition(topic, index);
     if (shared) this.#seenAt.set(stream.streamId, clock.monotonic());
     return stream;
   }
@@ -123,7 +127,7 @@ export class Topics implements TopicLookup {
       await this.#streams.makeRoom(name, from, partitions, validateOnly);
       if (validateOnly) return;
       // The streams come first, since the store may have no room for them. Their marks still have the old count.
-      await this.#orDiscard(this.#streams.create(topic, from, partitions), topic, from, partitions);
+      await this.#orDiscard(this.#streams.provide(topic, from, partitions), topic, from, partitions);
       await this.#rewrite(topic, partitions, (configs) => configs, []);
     });
   }
@@ -172,12 +176,15 @@ export class Topics implements TopicLookup {
     }
   }
 
-  /** A topic cannot have a hole, so a partition that the application has deleted starts again, empty. */
+  /**
+   * A topic cannot have a hole, so a partition that the application has deleted starts again, empty. One whose mark
+   * names another partition 0 is taken over: the application has copied the streams with their metadata.
+   */
   #replace({ name, id }: Topic, index: number): Promise<Stream | undefined> {
     return this.#change(name, async () => {
       const topic = await this.current(name);
       if (index === 0 || topic?.id !== id) return undefined;
-      await this.#streams.create(topic, index, index + 1);
+      await this.#streams.provide(topic, index, index + 1);
       return this.#context.store.findStream(partitionName(name, index));
     });
   }
@@ -187,17 +194,21 @@ export class Topics implements TopicLookup {
       this.#streams.checkRunning();
       for (const stream of page) {
         const mark = markOf(stream);
-        if (mark?.unsettled ?? mark?.deleting)
-          await this.#reporting(this.#change(mark.topic, () => this.#finish(stream)));
+        if (mark === undefined) continue;
+        const isHalfDone = mark.unsettled ?? mark.deleting ?? partitionIndexOf(stream.name) >= mark.partitions;
+        if (isHalfDone) await this.#reporting(this.#change(mark.topic, () => this.#finish(mark.topic, stream)));
       }
     }
   }
 
-  async #finish({ name }: StreamDescription): Promise<void> {
+  async #finish(topicName: string, { name }: StreamDescription): Promise<void> {
+    const topic = await this.current(topicName);
+    const index = partitionIndexOf(name);
+    if (topic !== undefined && index === 0) return this.#streams.settle(topic);
+    if (topic !== undefined && index >= topic.partitionCount)
+      await this.#streams.discardUnused(topic, index, index + 1);
     const stream = await this.#context.store.catalogue.describe(name);
-    if (stream === undefined) return;
-    if (name.includes('@')) await this.#streams.concludeDeletion(stream);
-    else await this.#streams.settle(this.#directory.topicOf(stream));
+    if (stream !== undefined) await this.#streams.concludeDeletion(stream);
   }
 
   #reporting(work: Promise<void>): Promise<void> {
@@ -216,6 +227,10 @@ export class Topics implements TopicLookup {
         this.#streams.checkRunning();
         return work();
       });
+    } catch (error) {
+      // The mark does not fit beside the user's metadata, or the coordinator keeps none. A retry would not help.
+      const isFinal = isMillraceError(error) && MARK_REFUSALS.includes(error.code);
+      throw isFinal ? new KafkaError('POLICY_VIOLATION', `cannot store topic ${name}: ${error.message}`) : error;
     } finally {
       this.#directory.changed();
       if (turns.isIdle) this.#turns.delete(name);

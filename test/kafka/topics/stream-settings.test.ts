@@ -1,0 +1,23 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { configsInForce, settingsOf } from '../../../src/kafka/topics/stream-settings.ts';
+
+const bound = fc.constantFrom('-1', '0', '1', '5000', '9223372036854775807');
+const configs = fc.record(
+  {
+    'cleanup.policy': fc.constantFrom('', 'delete', 'compact', 'delete,compact'),
+    'compression.type': fc.constantFrom('producer', 'uncompressed', 'gzip'),
+    'retention.ms': bound,
+    'retention.bytes': bound,
+  },
+  { requiredKeys: [] },
+);
+
+test('reported configs say what the stream does, and are as the client gave them while that is true', () => {
+  const property = fc.property(configs, configs, (stored, other) => {
+    assert.deepEqual(configsInForce(stored, settingsOf(stored)), { ...stored });
+    assert.deepEqual(settingsOf(configsInForce(stored, settingsOf(other))), settingsOf(other));
+  });
+  fc.assert(property, { numRuns: 1_000 });
+});
