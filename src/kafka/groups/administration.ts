@@ -1,5 +1,6 @@
 /** Lists, describes and deletes groups. A group exists while the coordinator remembers it, or while it has commits. */
 import { type Api, type BrokerContext, defineApi } from '../api.ts';
+import type { Commits } from '../commits/commits.ts';
 import { CODES, failureOf } from '../errors.ts';
 import { array, bool, bytes, int16, int32, since, string, struct } from '../wire/schema.ts';
 import type { GroupCoordinator } from './coordinator.ts';
@@ -8,12 +9,7 @@ import type { GroupOverview } from './messages.ts';
 export interface GroupParts {
   readonly context: BrokerContext;
   readonly groups: GroupCoordinator;
-  readonly commits: {
-    groups(): Iterable<string>;
-    /** `undefined` for a group without commits. */
-    protocolType(groupId: string): string | undefined;
-    deleteGroup(groupId: string): Promise<void>;
-  };
+  readonly commits: Commits;
 }
 
 const GROUP_TYPE = 'classic';
@@ -36,7 +32,8 @@ export const LIST_GROUPS: Api<GroupParts> = defineApi({
   request: struct({ statesFilter: since(4, array(string)), typesFilter: since(5, array(string)) }),
   response: struct({ throttleTimeMs: since(1, int32), errorCode: int16, groups: array(LISTED_GROUP) }),
   handle: ({ statesFilter, typesFilter }, _call, parts) => {
-    if (!filterOf(typesFilter)(GROUP_TYPE)) return {};
+    const errorCode = availability(parts);
+    if (errorCode !== CODES.NONE || !filterOf(typesFilter)(GROUP_TYPE)) return { errorCode };
     const states = new Map<string, GroupOverview['groupState']>();
     for (const groupId of parts.commits.groups()) states.set(groupId, 'Empty');
     for (const { groupId, groupState } of parts.groups.list()) states.set(groupId, groupState);
@@ -81,8 +78,10 @@ export const DESCRIBE_GROUPS: Api<GroupParts> = defineApi({
   response: struct({ throttleTimeMs: since(1, int32), groups: array(DESCRIBED_GROUP) }),
   handle: (request, _call, parts) => {
     const authorizedOperations = request.includeAuthorizedOperations ? ALL_OPERATIONS : OPERATIONS_OMITTED;
+    const errorCode = availability(parts);
     // Each group once, or a small request could ask for a response of any size.
     const groups = [...new Set(request.groups)].map((groupId) => {
+      if (errorCode !== CODES.NONE) return { groupId, errorCode, authorizedOperations: OPERATIONS_OMITTED };
       const protocolType = protocolTypeOf(groupId, parts);
       const groupState = protocolType === undefined ? 'Dead' : 'Empty';
       return { groupId, groupState, ...parts.groups.describe(groupId), protocolType, authorizedOperations };
@@ -99,13 +98,24 @@ export const DELETE_GROUPS: Api<GroupParts> = defineApi({
   request: struct({ groupsNames: array(string) }),
   response: struct({ throttleTimeMs: int32, results: array(struct({ groupId: string, errorCode: int16 })) }),
   handle: async ({ groupsNames }, _call, parts) => {
+    const errorCode = availability(parts);
     const results = [...new Set(groupsNames)].map(async (groupId) => ({
       groupId,
-      errorCode: await deleteGroup(groupId, parts),
+      errorCode: errorCode === CODES.NONE ? await deleteGroup(groupId, parts) : errorCode,
     }));
     return { results: await Promise.all(results) };
   },
 });
+
+/** While the commits cannot be read, it is unknown which groups exist. */
+function availability({ context, commits }: GroupParts): number {
+  try {
+    commits.check();
+    return CODES.NONE;
+  } catch (error) {
+    return failureOf(error, context).errorCode;
+  }
+}
 
 /** Ignores case. An empty filter lets everything pass. */
 function filterOf(names: readonly string[]): (name: string) => boolean {

@@ -40,9 +40,15 @@ export class GroupCoordinator implements Membership {
   join(join: Join, reply: Reply<Joined>): void {
     const { groupId, memberId } = join;
     const refusal = this.#checkId(groupId) ?? this.#checkSessionTimeout(join.sessionTimeoutMs);
-    if (refusal !== undefined) return reply({ errorCode: CODES[refusal], memberId });
+    if (refusal !== undefined) {
+      reply({ errorCode: CODES[refusal], memberId });
+      return;
+    }
     const known = this.#groups.get(groupId);
-    if (known === undefined && memberId !== '') return reply({ errorCode: CODES.UNKNOWN_MEMBER_ID, memberId });
+    if (known === undefined && memberId !== '') {
+      reply({ errorCode: CODES.UNKNOWN_MEMBER_ID, memberId });
+      return;
+    }
     const group = known ?? new Group(groupId, this.#context, this.#budget, (changed) => this.#review(changed));
     group.join(join, reply);
     if (group.isVacant) return;

@@ -75,7 +75,10 @@ export class Group {
   sync(sync: Sync, reply: Reply<Synced>): void {
     const { memberId } = sync;
     const refusal = this.#checkGeneration(sync) ?? this.#checkSync(sync);
-    if (refusal !== undefined) return reply({ errorCode: CODES[refusal] });
+    if (refusal !== undefined) {
+      reply({ errorCode: CODES[refusal] });
+      return;
+    }
     this.#answerSync(memberId, 'REBALANCE_IN_PROGRESS');
     this.#syncs.set(memberId, reply);
     this.#unsynced.delete(memberId);
@@ -214,7 +217,8 @@ export class Group {
     const before = this.#state;
     this.#state = 'PreparingRebalance';
     if (before === 'Empty') {
-      return this.#delayJoins(this.#context.settings.initialRebalanceDelay, this.#roster.rebalanceTimeout());
+      this.#delayJoins(this.#context.settings.initialRebalanceDelay, this.#roster.rebalanceTimeout());
+      return;
     }
     if (before !== 'PreparingRebalance') {
       this.#answerSyncs('REBALANCE_IN_PROGRESS');
@@ -228,7 +232,10 @@ export class Group {
 
   /** A new group waits again and again while members keep arriving, for `allowance` in all. */
   #delayJoins(delay: number, allowance: number): void {
-    if (delay <= 0) return this.#completeJoins();
+    if (delay <= 0) {
+      this.#completeJoins();
+      return;
+    }
     const known = new Set(this.#newcomers);
     this.#inInitialDelay = true;
     this.#after(PHASE, delay, () => {
@@ -245,7 +252,8 @@ export class Group {
     }
     const timeout = this.#roster.rebalanceTimeout();
     if (this.hasMembers && this.#joins.size === 0) {
-      return this.#after(PHASE, Math.max(timeout, JOIN_EXTENSION_MIN), () => this.#completeJoins());
+      this.#after(PHASE, Math.max(timeout, JOIN_EXTENSION_MIN), () => this.#completeJoins());
+      return;
     }
     const [firstToJoin = ''] = this.#joins.keys();
     if (!this.#joins.has(this.#leader)) this.#leader = firstToJoin;
@@ -320,7 +328,10 @@ export class Group {
   #renewSession(memberId: string): void {
     const member = this.#roster.members.get(memberId);
     if (member === undefined) return;
-    if (this.#newcomers.has(memberId)) return this.#after(memberId, FIRST_JOIN_TIMEOUT, () => this.#expel(memberId));
+    if (this.#newcomers.has(memberId)) {
+      this.#after(memberId, FIRST_JOIN_TIMEOUT, () => this.#expel(memberId));
+      return;
+    }
     this.#after(memberId, member.sessionTimeout, () => {
       // A member that waits for an answer cannot send heartbeats. The answer renews its session.
       if (!this.#joins.has(memberId) && !this.#syncs.has(memberId)) this.#expel(memberId);

@@ -142,3 +142,20 @@ test('a consumer of KIP-848 is told to use the classic protocol', async (t) => {
   assert.equal(errorCode, CODES.UNSUPPORTED_VERSION);
   assert.match(errorMessage, /group\.protocol=classic/);
 });
+
+test('while the commits cannot be read, no group is reported as missing', async (t) => {
+  const { store, broker, connect } = await startKafka(t);
+  await store.stream('t');
+  await (
+    await connect()
+  ).call('OffsetCommit', 8, { groupId: 'g', generationIdOrMemberEpoch: -1, topics: [{ name: 't', partitions: [{}] }] });
+  await broker.close();
+  await store.deleteStream('@kafka-commits');
+  const client = await (await startKafka(t, {}, store)).connect();
+  const answers = [
+    await client.call('ListGroups', 5),
+    (await client.call('DescribeGroups', 5, { groups: ['g'] })).groups[0],
+    (await client.call('DeleteGroups', 2, { groupsNames: ['g'] })).results[0],
+  ];
+  for (const { errorCode } of answers) assert.equal(errorCode, CODES.COORDINATOR_NOT_AVAILABLE);
+});
