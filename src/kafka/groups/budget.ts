@@ -2,7 +2,7 @@
 import { MIB } from '../../limits/limits.ts';
 
 /** Of names, metadata and assignments. */
-export const MEMBER_BYTES_MAX: number = 128 * MIB;
+const MEMBER_BYTES_MAX: number = 128 * MIB;
 
 export class Budget {
   #freeMembers: number;
