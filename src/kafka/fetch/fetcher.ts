@@ -8,7 +8,7 @@ import { KeptCursors } from './kept-cursors.ts';
 import { LongPoll } from './long-poll.ts';
 import { FetchMemory } from './memory.ts';
 import type { PartitionOutcome, WantedPartition } from './partition-fetch.ts';
-import { ResponseBudget } from './response-budget.ts';
+import { ResponseBuffer } from './response-buffer.ts';
 
 /** Milliseconds for which the same error does not go to `onError` again: clients retry many times a second. */
 const REPORT_INTERVAL = 60_000;
@@ -35,7 +35,7 @@ export class Fetcher {
 
   constructor(context: BrokerContext) {
     this.#context = context;
-    this.memory = new FetchMemory(context.settings.maxBufferedFetchBytes);
+    this.memory = new FetchMemory(context.settings.maxBufferedFetchBytes, context.timers);
     this.#reporting = { ...context.settings, onError: (error) => this.#report(error) };
   }
 
@@ -49,8 +49,8 @@ export class Fetcher {
     const consumer = this.#consumerOf(call.peer);
     const unserved = wanted.findIndex(({ key }) => key === consumer.unserved);
     const ordered = unserved > 0 ? [...wanted.slice(unserved), ...wanted.slice(0, unserved)] : wanted;
-    const budget = new ResponseBudget(this.memory, limits.minBytes, limits.maxBytes);
-    const parts = { clock, timers, budget, memory: this.memory, cursors: consumer.cursors, ending: call.peer.ending };
+    const response = new ResponseBuffer(this.memory, limits.minBytes, limits.maxBytes);
+    const parts = { clock, timers, response, memory: this.memory, cursors: consumer.cursors, ending: call.peer.ending };
     const poll = new LongPoll(ordered, parts);
     try {
       await poll.run(limits.maxWaitMs);
@@ -58,7 +58,7 @@ export class Fetcher {
       return new Map(poll.partitions.map((partition) => [partition.wanted.key, partition.outcome()]));
     } finally {
       for (const partition of poll.partitions) partition.close();
-      call.whenSent(() => budget.release());
+      call.whenSent(() => response.release());
     }
   }
 

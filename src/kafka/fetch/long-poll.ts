@@ -56,20 +56,20 @@ export class LongPoll {
   }
 
   async #gather(deadline: number): Promise<void> {
-    const { clock, ending, budget } = this.#parts;
+    const { clock, ending, response } = this.#parts;
     this.#beginRound();
     for (;;) {
       const now = clock.monotonic();
       const blockedUntil = this.#advance(now);
-      const isDue = budget.hasEnough || this.#hasFailure || now >= deadline || ending.aborted;
+      const isDue = response.hasEnough || this.#hasFailure || now >= deadline || ending.aborted;
       if (blockedUntil !== undefined) {
-        const roundMax = budget.bytes > 0 || ending.aborted ? SLOW_AFTER : STALLED_AFTER;
+        const roundMax = response.bytes > 0 || ending.aborted ? SLOW_AFTER : STALLED_AFTER;
         if (isDue && now >= this.#roundBegunAt + roundMax) return;
         await this.#sleep(blockedUntil);
         continue;
       }
       // With nothing else to say, slow reads are worth waiting for.
-      const patientUntil = budget.bytes > 0 || this.#hasFailure || ending.aborted ? now : this.#stalledAt(now);
+      const patientUntil = response.bytes > 0 || this.#hasFailure || ending.aborted ? now : this.#stalledAt(now);
       if (isDue && now >= patientUntil) return;
       if (!this.#beginRound()) await this.#sleep(isDue ? patientUntil : deadline);
     }

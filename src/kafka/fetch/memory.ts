@@ -1,24 +1,48 @@
 /** Divides `maxBufferedFetchBytes` in halves: encoded responses, and cursors. Nobody ever waits for memory. */
+import type { Timers } from '../../base/timers.ts';
 import { KIB } from '../../limits/limits.ts';
 
 /** What a response may take even beyond the bound, so that clients who do not read theirs stop nobody else. */
 export const RESPONSE_BYTES_MIN: number = 32 * KIB;
 /** Of the cursors' half. The rest is left to the fetches that are running. */
 const KEPT_SHARE = 0.75;
+const PAGE_BYTES: number = 64 * KIB;
+/** Milliseconds after which spare pages are given up. */
+const PAGE_LIFETIME = 10_000;
 
 export class FetchMemory {
   /** Of responses that are being gathered, or wait for the socket. */
   responseBytes: number = 0;
   cursorBytes: number = 0;
   readonly #half: number;
+  readonly #timers: Timers;
+  /** Fresh memory for each response costs more in page faults and garbage collections than encoding does. */
+  readonly #sparePages: Uint8Array[] = [];
+  #isExpiring = false;
 
-  constructor(maxBytes: number) {
+  constructor(maxBytes: number, timers: Timers) {
+    this.#timers = timers;
     this.#half = Math.floor(maxBytes / 2);
   }
 
   /** For a response that has `bytes` already. */
   responseRoom(bytes: number): number {
     return Math.max(this.#half - this.responseBytes, RESPONSE_BYTES_MIN - bytes);
+  }
+
+  takePage(): Uint8Array {
+    return this.#sparePages.pop() ?? Buffer.allocUnsafeSlow(PAGE_BYTES);
+  }
+
+  returnPage(page: Uint8Array): void {
+    if (this.responseBytes + (this.#sparePages.length + 1) * PAGE_BYTES > this.#half) return;
+    this.#sparePages.push(page);
+    if (this.#isExpiring) return;
+    this.#isExpiring = true;
+    this.#timers.after(PAGE_LIFETIME, () => {
+      this.#isExpiring = false;
+      this.#sparePages.length = 0;
+    });
   }
 
   get cursorRoom(): number {

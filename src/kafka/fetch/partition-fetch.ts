@@ -10,7 +10,7 @@ import { Cursor, type CursorPlace } from './cursor.ts';
 import type { KeptCursors } from './kept-cursors.ts';
 import type { LedPartition } from './leader.ts';
 import type { FetchMemory } from './memory.ts';
-import type { ResponseBudget } from './response-budget.ts';
+import type { ResponseBuffer } from './response-buffer.ts';
 
 /** Milliseconds after which a fetch goes on without a partition whose storage has not answered. */
 export const SLOW_AFTER = 500;
@@ -33,7 +33,7 @@ export interface FetchParts {
   readonly clock: Clock;
   readonly memory: FetchMemory;
   readonly cursors: KeptCursors;
-  readonly budget: ResponseBudget;
+  readonly response: ResponseBuffer;
   /** A lookup or a read has ended. */
   readonly progressed: () => void;
   /** The partition needs another `look`. */
@@ -100,7 +100,7 @@ export class PartitionFetch {
   /** Encodes records until it has to wait for storage, has reached the end, or has no more room. */
   advance(): void {
     try {
-      while (!this.#isFull && !this.#parts.budget.isFull) {
+      while (!this.#isFull && !this.#parts.response.isFull) {
         const place = this.#unread();
         if (place === undefined) break;
         const cursor = this.#load(place);
@@ -124,9 +124,9 @@ export class PartitionFetch {
     const range = this.#range;
     if (range === undefined) return { logStartOffset: -1, highWatermark: -1, records: [] };
     if (this.#gapEnd > this.#offset && this.#lookingSince === undefined && this.failure === undefined) {
-      const { budget } = this.#parts;
+      const { response } = this.#parts;
       const gap = writeGap(this.#offset, this.#gapEnd);
-      if (budget.bytes === 0 || gap.length <= Math.min(budget.room, this.#room)) this.#add(gap);
+      if (response.bytes === 0 || gap.length <= Math.min(response.room, this.#room)) this.#add(gap);
     }
     const highWatermark = Math.max(range.durableOffset, this.#bytes === 0 ? 0 : this.#offset);
     return { logStartOffset: range.firstOffset, highWatermark, records: this.#batches };
@@ -187,15 +187,15 @@ export class PartitionFetch {
   }
 
   #encode(cursor: Cursor, records: RecordBatch): void {
-    const { budget } = this.#parts;
+    const { response } = this.#parts;
     const written = writeBatch(records, {
-      maxBytes: Math.min(this.#room, budget.room),
-      atLeastOne: budget.bytes === 0,
+      maxBytes: Math.min(this.#room, response.room),
+      atLeastOne: response.bytes === 0,
       logAppendTime: this.#partition?.topic.logAppendTime === true,
     });
     if (written === undefined) {
       this.#isFull = true;
-      budget.refuse(this.#room);
+      response.refuse(this.#room);
     } else {
       this.#add(written.bytes);
       cursor.consume(records, written.count);
@@ -204,9 +204,8 @@ export class PartitionFetch {
   }
 
   #add(batch: Uint8Array): void {
-    this.#batches.push(batch);
+    this.#batches.push(...this.#parts.response.add(batch));
     this.#bytes += batch.length;
-    this.#parts.budget.add(batch.length);
   }
 
   /** A read also ends early because of a truncation. Only another lookup tells that from a compacted gap. */
@@ -227,7 +226,7 @@ export class PartitionFetch {
     if (this.#isClosed) return;
     this.#closeCursor();
     if (this.#partition !== undefined) this.#parts.cursors.drop(this.#partition.stream);
-    this.#parts.budget.add(-this.#bytes);
+    this.#parts.response.discard(this.#bytes);
     this.#batches = [];
     this.#bytes = 0;
     this.#offset = this.wanted.offset;

@@ -1,4 +1,5 @@
 /** Encodes the engine's records as uncompressed Kafka batches, without an object for each record. */
+import { KIB } from '../../limits/limits.ts';
 import type { RecordBatch } from '../../record/record-batch.ts';
 import type { RecordCursor } from '../../record/record-cursor.ts';
 import * as format from './batch-format.ts';
@@ -6,8 +7,15 @@ import { crc32c } from './crc32c.ts';
 
 /** Of offsets and timestamps within a batch. It keeps every varint a 32-bit integer. */
 const DELTA_MAX: number = 2 ** 30 - 1;
-/** Up to here a loop copies faster than a view can be made. */
-const LOOP_BYTES_MAX = 128;
+/** Up to here a loop copies faster than a call. */
+const LOOP_BYTES_MAX = 12;
+/** Of a batch, and of the frames that it is made of, unless its first record is larger. */
+const BATCH_BYTES: number = 128 * KIB;
+/** Small records take up to this many times as much room in frames as in a batch. */
+const FRAME_GROWTH = 4;
+
+/** The batch, and behind it a copy of its frames: only within one array can bytes be copied without making a view. */
+const scratch: Uint8Array = new Uint8Array(2 * BATCH_BYTES);
 
 export interface BatchLimits {
   readonly maxBytes: number;
@@ -26,44 +34,103 @@ interface Extent {
   readonly maxTimestamp: number;
 }
 
-/** As many of the first `records` as one batch takes; `undefined` when none fits. `records` must not be empty. */
-export function writeBatch(records: RecordBatch, limits: BatchLimits): { bytes: Buffer; count: number } | undefined {
-  const extent = measure(records, limits);
-  if (extent.count === 0) return undefined;
-  const bytes = Buffer.allocUnsafe(extent.size);
+/**
+ * As many of the first `records` as one batch takes; `undefined` when none fits. The bytes are valid until the next
+ * call.
+ */
+export function writeBatch(
+  records: RecordBatch,
+  limits: BatchLimits,
+): { bytes: Uint8Array; count: number } | undefined {
   const cursor = records.cursor();
-  const writer = new RecordWriter(cursor.bytes, bytes);
-  for (let left = extent.count; left > 0 && cursor.next(); left -= 1) {
-    writer.record(cursor, (cursor.offset - extent.baseOffset) | 0, (cursor.timestamp - extent.baseTimestamp) | 0);
-  }
-  return { bytes: seal(bytes, extent, limits.logAppendTime ? format.LOG_APPEND_TIME : 0), count: extent.count };
+  if (!cursor.next()) return undefined;
+  const firstBytes = format.BATCH_HEADER_BYTES + fieldBytes(recordBytes(cursor, 0, 0));
+  if (firstBytes > limits.maxBytes && !limits.atLeastOne) return undefined;
+  const room = Math.max(firstBytes, Math.min(limits.maxBytes, BATCH_BYTES)) | 0;
+  const framesEnd = Math.max(endOf(cursor), cursor.keyAt + Math.min(FRAME_GROWTH * room, BATCH_BYTES)) | 0;
+  const frames = cursor.bytes.subarray(cursor.keyAt, framesEnd);
+  const memory = room + frames.length <= scratch.length ? scratch : new Uint8Array(room + frames.length);
+  memory.set(frames, room);
+  const extent = writeRecords(memory, cursor, room, framesEnd, limits.logAppendTime ? 0 : DELTA_MAX);
+  const bytes = seal(memory.subarray(0, extent.size), extent, limits.logAppendTime ? format.LOG_APPEND_TIME : 0);
+  return { bytes, count: extent.count };
 }
 
 /** A batch without records, which moves a consumer at `from` on to `to`. */
-export function writeGap(from: number, to: number): Buffer {
+export function writeGap(from: number, to: number): Uint8Array {
   const size = format.BATCH_HEADER_BYTES;
   const offsets = { baseOffset: Math.max(from, to - DELTA_MAX), lastOffset: to - 1 };
   return seal(Buffer.allocUnsafe(size), { count: 0, size, ...offsets, baseTimestamp: -1, maxTimestamp: -1 }, 0);
 }
 
-function measure(records: RecordBatch, { maxBytes, atLeastOne, logAppendTime }: BatchLimits): Extent {
-  const baseOffset = records.offset(0);
-  const baseTimestamp = records.timestamp(0);
-  const timeDeltaMax = logAppendTime ? 0 : DELTA_MAX;
-  let size = format.BATCH_HEADER_BYTES;
+/** From the cursor's record on, whose key lies at `room` in `memory`. */
+function writeRecords(
+  memory: Uint8Array,
+  cursor: RecordCursor,
+  room: number,
+  framesEnd: number,
+  timeDeltaMax: number,
+): Extent {
+  const { offset: baseOffset, timestamp: baseTimestamp } = cursor;
+  const shift = (room - cursor.keyAt) | 0;
+  let at = format.BATCH_HEADER_BYTES;
   let count = 0;
+  let last = 0;
   let latest = 0;
-  for (const cursor = records.cursor(); cursor.next(); count += 1) {
-    const offsetDelta = cursor.offset - baseOffset;
-    const timeDelta = cursor.timestamp - baseTimestamp;
-    if (offsetDelta > DELTA_MAX || Math.abs(timeDelta) > timeDeltaMax) break;
-    const grown = size + fieldBytes(recordBytes(cursor, offsetDelta | 0, timeDelta | 0));
-    if (grown > maxBytes && (count > 0 || !atLeastOne)) break;
-    size = grown;
+  do {
+    if (cursor.offset - baseOffset > DELTA_MAX || Math.abs(cursor.timestamp - baseTimestamp) > timeDeltaMax) break;
+    const offsetDelta = (cursor.offset - baseOffset) | 0;
+    const timeDelta = (cursor.timestamp - baseTimestamp) | 0;
+    const size = recordBytes(cursor, offsetDelta, timeDelta);
+    if (at + fieldBytes(size) > room || endOf(cursor) > framesEnd) break;
+    at = writeVarint(memory, at, size);
+    // Records have no attributes.
+    memory[at] = 0;
+    at = writeVarint(memory, writeVarint(memory, at + 1, timeDelta), offsetDelta);
+    at = writeContent(memory, at, cursor, shift);
+    count += 1;
+    last = offsetDelta;
     if (timeDelta > latest) latest = timeDelta;
+  } while (cursor.next());
+  return {
+    count,
+    size: at,
+    baseOffset,
+    lastOffset: baseOffset + last,
+    baseTimestamp,
+    maxTimestamp: baseTimestamp + latest,
+  };
+}
+
+function writeContent(memory: Uint8Array, start: number, cursor: RecordCursor, shift: number): number {
+  let at = writeField(memory, start, cursor.keyAt + shift, cursor.keyBytes);
+  at = writeField(memory, at, cursor.valueAt + shift, cursor.valueBytes);
+  at = writeVarint(memory, at, cursor.headerCount);
+  while (cursor.headerCount > 0 && cursor.nextHeader()) {
+    at = writeField(memory, at, cursor.headerNameAt + shift, cursor.headerNameBytes);
+    at = writeField(memory, at, cursor.headerValueAt + shift, cursor.headerValueBytes);
   }
-  const lastOffset = records.offset(Math.max(0, count - 1));
-  return { count, size, baseOffset, lastOffset, baseTimestamp, maxTimestamp: baseTimestamp + latest };
+  return at;
+}
+
+function writeField(memory: Uint8Array, start: number, from: number, length: number): number {
+  const at = writeVarint(memory, start, length);
+  if (length <= 0) return at;
+  if (length > LOOP_BYTES_MAX) memory.copyWithin(at, from, from + length);
+  else for (let index = 0; index < length; index += 1) memory[at + index] = memory[from + index] as number;
+  return at + length;
+}
+
+function writeVarint(memory: Uint8Array, start: number, value: number): number {
+  let at = start;
+  let rest = zigzag(value);
+  for (; rest >= 0x80; rest >>= 7) memory[at++] = rest | 0x80;
+  memory[at] = rest;
+  return at + 1;
+}
+
+function endOf(cursor: RecordCursor): number {
+  return cursor.valueAt + Math.max(0, cursor.valueBytes);
 }
 
 /** Without the length in front. */
@@ -81,15 +148,17 @@ function fieldBytes(length: number): number {
 }
 
 function varintBytes(value: number): number {
-  return ((38 - Math.clz32(zigzag(value) | 1)) / 7) | 0;
+  const bits = zigzag(value);
+  if (bits < 0x4000) return bits < 0x80 ? 1 : 2;
+  return Math.ceil((32 - Math.clz32(bits)) / 7);
 }
 
 function zigzag(value: number): number {
   return (value << 1) ^ (value >> 31);
 }
 
-function seal(bytes: Buffer, extent: Extent, attributes: number): Buffer {
-  const view = viewOf(bytes);
+function seal(bytes: Uint8Array, extent: Extent, attributes: number): Uint8Array {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   view.setBigInt64(format.BASE_OFFSET_AT, BigInt(extent.baseOffset));
   view.setInt32(format.LENGTH_AT, extent.size - format.LOG_OVERHEAD_BYTES);
   view.setInt32(format.LEADER_EPOCH_AT, 0);
@@ -104,62 +173,4 @@ function seal(bytes: Buffer, extent: Extent, attributes: number): Buffer {
   view.setInt32(format.RECORD_COUNT_AT, extent.count);
   view.setUint32(format.CRC_AT, crc32c(bytes.subarray(format.ATTRIBUTES_AT)));
   return bytes;
-}
-
-function viewOf(bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-}
-
-class RecordWriter {
-  readonly #source: DataView;
-  readonly #memory: ArrayBufferLike;
-  readonly #start: number;
-  readonly #bytes: Uint8Array;
-  readonly #target: DataView;
-  #at: number = format.BATCH_HEADER_BYTES;
-
-  constructor(source: Uint8Array, target: Uint8Array) {
-    this.#source = viewOf(source);
-    this.#memory = source.buffer;
-    this.#start = source.byteOffset;
-    this.#bytes = target;
-    this.#target = viewOf(target);
-  }
-
-  record(cursor: RecordCursor, offsetDelta: number, timeDelta: number): void {
-    this.#varint(recordBytes(cursor, offsetDelta, timeDelta));
-    // Records have no attributes.
-    this.#bytes[this.#at++] = 0;
-    this.#varint(timeDelta);
-    this.#varint(offsetDelta);
-    this.#field(cursor.keyAt, cursor.keyBytes);
-    this.#field(cursor.valueAt, cursor.valueBytes);
-    this.#varint(cursor.headerCount);
-    while (cursor.nextHeader()) {
-      this.#field(cursor.headerNameAt, cursor.headerNameBytes);
-      this.#field(cursor.headerValueAt, cursor.headerValueBytes);
-    }
-  }
-
-  #varint(value: number): void {
-    let rest = zigzag(value);
-    for (; rest >= 0x80; rest >>= 7) this.#bytes[this.#at++] = rest | 0x80;
-    this.#bytes[this.#at++] = rest;
-  }
-
-  #field(from: number, length: number): void {
-    this.#varint(length);
-    if (length <= 0) return;
-    const to = this.#at;
-    this.#at += length;
-    if (length > LOOP_BYTES_MAX) {
-      this.#bytes.set(new Uint8Array(this.#memory, this.#start + from, length), to);
-      return;
-    }
-    const source = this.#source;
-    const target = this.#target;
-    let done = 0;
-    for (; done + 4 <= length; done += 4) target.setInt32(to + done, source.getInt32(from + done, true), true);
-    for (; done < length; done += 1) target.setUint8(to + done, source.getUint8(from + done));
-  }
 }

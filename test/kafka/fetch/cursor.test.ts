@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -7,7 +8,10 @@ import { CODES } from '../../../src/kafka/errors.ts';
 import { CURSOR_LIFETIME } from '../../../src/kafka/fetch/kept-cursors.ts';
 import { RESPONSE_BYTES_MIN } from '../../../src/kafka/fetch/memory.ts';
 import { SLOW_AFTER, STALLED_AFTER } from '../../../src/kafka/fetch/partition-fetch.ts';
+import { until } from '../../support/child-processes.ts';
+import { startKafka } from '../../support/kafka.ts';
 import { coded, numbered } from '../../support/test-store.ts';
+import { recordsIn } from './decode.ts';
 import { Client, isWaiting, LONG, openWorld } from './world.ts';
 
 const ONE = { partitionMaxBytes: 1 };
@@ -67,6 +71,26 @@ test('unread responses use up the memory, and everybody still makes progress', a
   assert.deepEqual((await world.client.fetch({ large: 0 })).large.offsets, [0]);
   for (const sent of unsent) sent();
   assert.equal(memory.responseBytes, 0);
+});
+
+test('a response that waits for its socket is not overwritten by later ones', async (t) => {
+  const { store, connect } = await startKafka(t);
+  const sizes = [0, 9, 60_000, 70_000, 131_000, 131_072, 300, ...Array<number>(8).fill(900_000)];
+  const values = sizes.map((size) => randomBytes(size));
+  await (await store.stream('a')).appendMany(values);
+  const from = (fetchOffset: number): object => ({
+    minBytes: 7_000_000,
+    maxWaitMs: 2 ** 30,
+    topics: [{ topic: 'a', partitions: [{ fetchOffset, partitionMaxBytes: 2 ** 24 }] }],
+  });
+  const [slow, fast] = [await connect(), await connect()];
+  slow.send('Fetch', 11, from(0));
+  await until('the response has begun', async () => slow.socket.bytesRead > 0);
+  const { responses } = await fast.call('Fetch', 11, from(3));
+  const records = await recordsIn(responses[0].partitions[0].records);
+  assert.ok(values.slice(3).every((value, index) => value.equals(records[index].value)));
+  const frame = await slow.frame();
+  assert.ok(values.every((value) => frame.includes(value)));
 });
 
 test('a corrupt segment fails its partition alone, after the intact records', async (t) => {

@@ -89,9 +89,12 @@ export class Client {
       type.write(writer, value);
       return type.read(Object.assign(new WireReader(Buffer.concat(writer.frame()).subarray(4)), form));
     };
-    const whenSent = (action: () => void): unknown => this.unsent?.push(action) ?? action();
+    const actions: (() => void)[] = [];
+    const whenSent = (action: () => void): unknown => (this.unsent ?? actions).push(action);
     const call = { version, clientId: '', peer: this.#peer, admitNext: () => undefined, whenSent };
-    return overWire(api.response, await api.handle(overWire(api.request, fields), call, this.#world));
+    const response = overWire(api.response, await api.handle(overWire(api.request, fields), call, this.#world));
+    for (const action of actions) action();
+    return response;
   }
 
   /** Partition 0 of each topic. `fields` go into the request and into each of its partitions. */
