@@ -102,6 +102,17 @@ const proving = {
   },
 };
 
+/** These tests assert on responses that a schema has decoded, which have no types there. */
+const wireTests = {
+  files: ['test/kafka/**/*.ts'],
+  rules: Object.fromEntries(
+    ['argument', 'assignment', 'call', 'member-access', 'return'].map((use) => [
+      `@typescript-eslint/no-unsafe-${use}`,
+      'off',
+    ]),
+  ),
+};
+
 /** Modules that run in a browser as they are. */
 const page = {
   files: ['src/server/dashboard/*.js'],
@@ -138,6 +149,7 @@ export default defineConfig(
   library,
   commandLine,
   proving,
+  wireTests,
   scripts,
   page,
 );

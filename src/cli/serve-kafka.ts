@@ -1,8 +1,10 @@
 /** `millrace serve --kafka`. The listener is loaded only with that flag. */
 import { readFile } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { LRUCache } from 'lru-cache';
 import { isError, messageOf } from '../base/any-error.ts';
+import { Turns } from '../base/turns.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { KafkaBroker, KafkaOptions } from '../kafka/index.ts';
 import type { ServeOptions } from '../server/options.ts';
@@ -10,6 +12,7 @@ import type { Store } from '../store/store.ts';
 import { parseBytes, parseLimit, parsePort } from './arguments.ts';
 import { asUsage, usageError } from './failure.ts';
 import { note } from './output.ts';
+import type { StoreOptions } from './store-command.ts';
 
 export interface KafkaFlags {
   readonly kafka?: number;
@@ -24,6 +27,7 @@ export interface KafkaFlags {
 
 /** Clients retry many times a second, so the same message is printed once in this time. */
 const REPEAT_INTERVAL = 60_000;
+const FLUSH_PAUSE = 1_000;
 
 export function withKafkaFlags(command: Command): Command {
   return command
@@ -59,7 +63,8 @@ export async function kafkaOptionsOf(
   return options;
 }
 
-export async function listenForKafka(store: Store, options: KafkaOptions, json: boolean): Promise<KafkaBroker> {
+export async function listenForKafka(store: Store, options: KafkaOptions, flags: StoreOptions): Promise<KafkaBroker> {
+  const json = flags.json === true;
   const { serveKafka } = await import('../kafka/index.ts');
   const printed = new LRUCache<string, true>({ max: 1_000, ttl: REPEAT_INTERVAL });
   const onError = (error: unknown): void => {
@@ -72,10 +77,28 @@ export async function listenForKafka(store: Store, options: KafkaOptions, json: 
   const onActive = (active: boolean): void => {
     if (hasStarted) note(`the Kafka listener ${active ? 'has taken over' : 'waits for'} the store's lease`, json);
   };
-  const broker = await asUsage(() => serveKafka(store, { ...options, onError, onActive }));
+  // In a bucket, each flush costs a request.
+  const onProducerLeft = flags.objects === undefined ? throttledFlush(store) : () => undefined;
+  const broker = await asUsage(() => serveKafka(store, { ...options, onError, onActive, onProducerLeft }));
   hasStarted = true;
   if (!broker.active) onActive(false);
   return broker;
+}
+
+/** Other processes read only what is flushed, and `millrace read` is often the next command after a producer. */
+function throttledFlush(store: Store): () => void {
+  const turns = new Turns();
+  let isDue = false;
+  return () => {
+    if (isDue) return;
+    isDue = true;
+    void turns.take(async () => {
+      isDue = false;
+      // The store reports its own failures.
+      await store.flush().catch(() => undefined);
+      await sleep(FLUSH_PAUSE, undefined, { ref: false });
+    });
+  };
 }
 
 async function tlsOf({ kafkaTlsCert, kafkaTlsKey }: KafkaFlags): Promise<KafkaOptions['tls']> {

@@ -93,7 +93,7 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
     const server = await asUsage(() => serve(store, serveOptions));
     let broker: KafkaBroker | undefined;
     try {
-      broker = kafka && (await listenForKafka(store, kafka, json));
+      broker = kafka && (await listenForKafka(store, kafka, options));
       const served = { url: server.url, dir: dir ?? null, readOnly: options.readOnly === true };
       const also = broker === undefined ? '' : ` and to Kafka clients at ${broker.address}`;
       if (json) await printJson({ ...served, kafka: broker?.address });

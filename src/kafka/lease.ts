@@ -6,6 +6,7 @@
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { Batch } from '../stream/batch.ts';
 import type { Stream } from '../stream/stream.ts';
+import { rangeOf } from '../stream/stream-range.ts';
 import type { BrokerContext } from './api.ts';
 
 const LEASE_STREAM = '@kafka-lease';
@@ -49,7 +50,7 @@ export class Lease {
     // The handle's settings are cached.
     const [description] = await store.streams({ prefix: LEASE_STREAM, limit: 1 });
     const renewal = (description?.config.metadata ?? {}) as Renewal;
-    const { durableOffset: term } = await stream.info();
+    const { durableOffset: term } = await rangeOf(stream);
     const state = JSON.stringify([term, renewal]);
     if (state !== this.#seen.state) this.#seen = { state, since: clock.monotonic() };
     const duration =
@@ -123,7 +124,7 @@ class LeasedTerm implements Term {
   }
 
   async #isLatest(): Promise<boolean> {
-    return (await this.#stream.info()).durableOffset === this.#term;
+    return (await rangeOf(this.#stream)).durableOffset === this.#term;
   }
 
   #lose(reason: string): void {

@@ -38,8 +38,9 @@ export async function serveKafka(store: Store, options: KafkaOptions = {}): Prom
   }
   const settings = kafkaSettings(options);
   const shared = await store.isShared();
-  // An empty batch writes nothing, and is refused by a store that cannot be written.
-  await store.batch().commit();
+  if (store.stats().ring === undefined) {
+    throw new MillraceError('ERR_MILLRACE_READ_ONLY', 'a Kafka listener needs a store that is open for writing');
+  }
   return new Listener({
     store,
     settings,

@@ -11,12 +11,14 @@ import { Turns } from '../../src/base/turns.ts';
 import type { Store } from '../../src/index.ts';
 import type { BrokerContext } from '../../src/kafka/api.ts';
 import { type KafkaBroker, type KafkaOptions, serveKafka } from '../../src/kafka/index.ts';
+import { Listener } from '../../src/kafka/listener.ts';
 import { APIS } from '../../src/kafka/network/messages.ts';
 import { SocketInput } from '../../src/kafka/network/socket-input.ts';
 import { kafkaSettings } from '../../src/kafka/options.ts';
 import { WireReader } from '../../src/kafka/wire/reader.ts';
 import { int16, int32, string } from '../../src/kafka/wire/schema.ts';
 import { WireWriter } from '../../src/kafka/wire/writer.ts';
+import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { atEnd } from './at-end.ts';
 import { openStore } from './test-store.ts';
 
@@ -38,6 +40,21 @@ export async function startKafka(t: TestContext, options: KafkaOptions = {}, giv
   const broker = await serveKafka(store, { port: 0, onError: (error) => errors.push(error), ...options });
   atEnd(t, () => broker.close());
   return { store, broker, kafka: kafkaFor([broker.address]), errors, connect: () => rawClient(t, broker.address) };
+}
+
+/** A listener whose time stands still until the test moves it. The store's does not. */
+export async function simulatedKafka(
+  t: TestContext,
+  store: Store,
+  options: KafkaOptions = {},
+  time = new SimulatedTime(),
+) {
+  const errors: unknown[] = [];
+  const overrides = { clock: time, timers: time, shared: await store.isShared() };
+  const context = brokerContext(store, { port: 0, onError: (error) => errors.push(error), ...options }, overrides);
+  const broker = await new Listener(context).start();
+  atEnd(t, () => broker.close());
+  return { broker, errors, time, connect: () => rawClient(t, broker.address) };
 }
 
 export function kafkaFor(brokers: string[], config: Partial<kafkajs.KafkaConfig> = {}): Kafka {

@@ -40,6 +40,7 @@ export class Connection {
   /** Requests that were started, until their responses are written. */
   readonly #pipeline = { key: -1, requests: 0, bytes: 0 };
   #isWaitingForMemory = false;
+  #hasProduced = false;
 
   constructor(socket: Socket, broker: Broker, memory: RequestMemory) {
     const { token, advertised, idleTimeout } = broker.context.settings;
@@ -88,6 +89,7 @@ export class Connection {
     this.stop();
     await this.#responses.settled();
     cancelLogin();
+    if (this.#hasProduced) context.settings.onProducerLeft();
     this.#socket.end();
     const cancelLinger = context.timers.after(LINGER, () => this.destroy());
     await closed;
@@ -148,6 +150,7 @@ export class Connection {
   /** Resolves when the next request may start. */
   #start(request: Request, size: number, charged: number): Promise<void> {
     const pipeline = this.#pipeline;
+    this.#hasProduced ||= request.api.name === 'Produce';
     pipeline.key = request.api.key;
     pipeline.requests += 1;
     pipeline.bytes += size;
