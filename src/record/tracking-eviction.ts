@@ -30,6 +30,10 @@ export function isEvictionMarker(reference: string): boolean {
   return reference.startsWith(MARKER_PREFIX);
 }
 
+export function isTransientPublisher(reference: string): boolean {
+  return reference.startsWith(TRANSIENT_PUBLISHER_PREFIX);
+}
+
 export function isDateMarker(reference: string): boolean {
   return reference.startsWith(DATE_MARKER_PREFIX);
 }

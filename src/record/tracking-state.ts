@@ -3,6 +3,7 @@
  * in the flush and in a reader that loads a snapshot and the deltas behind it.
  */
 import { PUBLISHERS_MAX } from '../limits/limits.ts';
+import { isTransientPublisher } from './tracking-eviction.ts';
 import { TRACKING_ENTRY, trackingBytes, type TrackingEntry } from './tracking-format.ts';
 
 export interface PublisherMark {
@@ -17,6 +18,8 @@ export class TrackingState {
   readonly #publishers = new Map<string, PublisherMark>();
   /** Who published last, and so needs no move to the end. */
   #latest: string = '';
+  /** False saves the search for a transient publisher. */
+  #mayHaveTransient: boolean = false;
 
   /** By consumer. */
   get offsets(): ReadonlyMap<string, number> {
@@ -51,16 +54,29 @@ export class TrackingState {
 
   /**
    * A publisher's record is in the log. With one publisher too many, the one that published least recently goes, and is
-   * returned.
+   * returned. Transient ones go before all others.
    */
   published(reference: string, publishingId: number, offset: number): string | undefined {
-    if (reference !== this.#latest) this.#publishers.delete(reference);
+    if (reference !== this.#latest) {
+      this.#publishers.delete(reference);
+      this.#mayHaveTransient ||= isTransientPublisher(this.#latest);
+    }
     this.#latest = reference;
     this.#publishers.set(reference, { publishingId, offset });
     if (this.#publishers.size <= PUBLISHERS_MAX) return undefined;
-    const [least] = this.#publishers.keys();
-    this.#publishers.delete(least as string);
+    const least = this.#oldestTransient() ?? (this.#publishers.keys().next().value as string);
+    this.#publishers.delete(least);
     return least;
+  }
+
+  /** Never the one that published last. */
+  #oldestTransient(): string | undefined {
+    if (!this.#mayHaveTransient) return undefined;
+    for (const reference of this.#publishers.keys()) {
+      if (isTransientPublisher(reference) && reference !== this.#latest) return reference;
+    }
+    this.#mayHaveTransient = false;
+    return undefined;
   }
 
   /**

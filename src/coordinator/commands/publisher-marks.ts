@@ -1,6 +1,7 @@
 /** The publishers of one stream while the runs of a commit are placed: each claim is compared, and set with its run. */
 import { invalid } from '../../errors/argument-checks.ts';
 import { PUBLISHERS_MAX } from '../../limits/limits.ts';
+import { isTransientPublisher } from '../../record/tracking-eviction.ts';
 import type { PublisherClaim, PublisherMark } from '../runs.ts';
 import type { StateEvent } from '../state/event.ts';
 import type { StreamRow } from '../state/rows.ts';
@@ -48,16 +49,17 @@ export class PublisherMarks {
     return [{ type: 'publishersMarked', streamId, marks, forgotten: this.#leastRecent() }];
   }
 
-  /** Those that make room: the ones whose latest records lie lowest. */
+  /** Those that make room: the ones whose latest records lie lowest, transient ones first. */
   #leastRecent(): string[] {
     const { publishers, publisherCount } = this.#stream;
     const fresh = [...this.#moved.keys()].filter((reference) => !publishers.has(reference)).length;
     const excess = publisherCount + fresh - PUBLISHERS_MAX;
     if (excess <= 0) return [];
-    return [...publishers]
+    const oldest = [...publishers]
       .filter(([reference]) => !this.#moved.has(reference))
       .sort(([, left], [, right]) => left.offset - right.offset)
-      .slice(0, excess)
       .map(([reference]) => reference);
+    const lasting = oldest.filter((reference) => !isTransientPublisher(reference));
+    return [...oldest.filter(isTransientPublisher), ...lasting].slice(0, excess);
   }
 }

@@ -1,6 +1,7 @@
 /** Fills an excerpt from the tables, taking the locks on the way. */
 import { assert } from '../../base/assert.ts';
 import { PUBLISHERS_MAX } from '../../limits/limits.ts';
+import { TRANSIENT_PUBLISHER_PREFIX } from '../../record/tracking-eviction.ts';
 import type { StreamRange } from '../job.ts';
 import type { JobRow } from '../state/rows.ts';
 import { Excerpt } from './excerpt.ts';
@@ -147,9 +148,10 @@ export class Loader {
     const oldest = `SELECT CASE WHEN excess > 0 THEN excess + cardinality(names) ELSE 0 END FROM (
       SELECT publishers + cardinality(names) - ${PUBLISHERS_MAX} FROM ${this.tables.streams} WHERE stream_id = id
     ) AS stream (excess)`;
+    const isLasting = `reference NOT LIKE '${TRANSIENT_PUBLISHER_PREFIX}%'`;
     const text = `SELECT mark.* FROM json_to_recordset($1::json) AS wanted (id bigint, names text[]),
       LATERAL ((${marks} AND reference = ANY (names))
-        UNION ALL (${marks} ORDER BY marked_offset LIMIT (${oldest}))) AS mark`;
+        UNION ALL (${marks} ORDER BY ${isLasting}, marked_offset LIMIT (${oldest}))) AS mark`;
     await this.#load<PublisherRecord>(text, [JSON.stringify(wanted)], (mark) => {
       if (!lockedStreams.has(mark.stream_id)) return;
       const publishers = state.stream(mark.stream_id).writablePublishers();
