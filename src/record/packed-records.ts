@@ -23,20 +23,23 @@ export class PackedRecords {
   #fields: Int32Array;
   #end: number = 0;
   /** By record: where its numbers begin. */
-  #starts: number[] = [];
+  #starts: number[];
   /** By record; `NaN` for the time of the append. */
-  #timestamps: number[] = [];
+  #timestamps: number[];
+  #length: number = 0;
 
   /** `expected`: how many records to make room for. */
   constructor(bytes: Uint8Array, expected: number = 0) {
     if (bytes.length >= 2 ** 31) throw invalid('packed records must lie in less than 2 GiB');
     this.#bytes = bytes;
     this.#fields = new Int32Array(Math.max(16, expected * FIELD.end));
+    this.#starts = new Array<number>(expected);
+    this.#timestamps = new Array<number>(expected);
     this.#view = viewOf(bytes);
   }
 
   get length(): number {
-    return this.#starts.length;
+    return this.#length;
   }
 
   /** Size of the buffer, which `kept` copies whole. */
@@ -49,8 +52,9 @@ export class PackedRecords {
     this.#checkRange(valueAt, valueBytes);
     checkKeyBytes(keyBytes);
     if (timestamp !== undefined) checkTimestamp(timestamp);
-    this.#starts.push(this.#end);
-    this.#timestamps.push(timestamp ?? NaN);
+    this.#starts[this.#length] = this.#end;
+    this.#timestamps[this.#length] = timestamp ?? NaN;
+    this.#length += 1;
     this.#push(keyAt, keyBytes);
     this.#push(valueAt, valueBytes);
     this.#push(0, 0);
@@ -82,6 +86,7 @@ export class PackedRecords {
     kept.#end = this.#end;
     kept.#starts = this.#starts.slice(from);
     kept.#timestamps = this.#timestamps.slice(from);
+    kept.#length = this.#length - from;
     return kept;
   }
 
@@ -127,7 +132,8 @@ export class PackedRecords {
 
   /** Copies the range whose position and length are at `field`, and returns its end in `memory`. */
   #copy(field: number, memory: FrameMemory, at: number): number {
-    const bytes = Math.max(0, this.#fields[field + 1] as number);
+    const bytes = this.#fields[field + 1] as number;
+    if (bytes <= 0) return at;
     memory.copy(this.#view, this.#fields[field] as number, bytes, at);
     return at + bytes;
   }
