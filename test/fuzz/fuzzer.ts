@@ -4,6 +4,7 @@ import { loadChecksum } from '../../src/codec/checksum.ts';
 import { applyEdits, type Edit, randomEdits, textOf } from './edits.ts';
 import { dumpTargets } from './dump-targets.ts';
 import { httpTarget } from './http-target.ts';
+import { kafkaBatchTarget } from './kafka-batch-target.ts';
 import { logTargets } from './log-targets.ts';
 import { manifestTargets } from './manifest-targets.ts';
 import { nameTarget } from './name-targets.ts';
@@ -23,7 +24,7 @@ export async function everyTarget(): Promise<Target[]> {
   await loadChecksum();
   const [chunks, segments] = segmentTargets();
   const files = [segments, ...(await logTargets()), ...(await manifestTargets())];
-  return [...RECORD_TARGETS, chunks, ...files, ...dumpTargets(files), nameTarget, httpTarget()];
+  return [...RECORD_TARGETS, chunks, ...files, ...dumpTargets(files), nameTarget, httpTarget(), kafkaBatchTarget];
 }
 
 interface Case {

@@ -1,12 +1,12 @@
 /** Takes the batch of one partition from the wire into its stream. Nothing is appended unless all of it is valid. */
 import type { GroupSplit } from '../../append/durability.ts';
 import { LoopShare } from '../../base/loop-share.ts';
-import { KIB, MIB } from '../../limits/limits.ts';
+import { KIB, MIB, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import type { PackedRecords } from '../../record/packed-records.ts';
 import type { Stream } from '../../stream/stream.ts';
 import type { BrokerContext } from '../api.ts';
 import { CODEC } from '../records/batch-format.ts';
-import { readBatch } from '../records/batch-reader.ts';
+import { readBatch, stampOf } from '../records/batch-reader.ts';
 import { readRecords } from '../records/record-reader.ts';
 import type { Topic } from '../topics/topic.ts';
 import { AppendBudget } from './append-budget.ts';
@@ -19,6 +19,7 @@ export const BATCH_COST: number = 4 * KIB;
 
 export interface SentBatch {
   readonly topic: Topic;
+  readonly index: number;
   readonly stream: Stream;
   readonly bytes: Buffer;
   /** Of the request. */
@@ -40,7 +41,7 @@ export class BatchAppender {
   }
 
   /** Waits while too many bytes are not durable yet. */
-  async queue({ topic, stream, bytes, version, signal }: SentBatch): Promise<Queued> {
+  async queue({ topic, index, stream, bytes, version, signal }: SentBatch): Promise<Queued> {
     const batch = readBatch(bytes, version, topic.maxMessageBytes);
     const { maxDecompressedBytes } = this.#context.settings;
     const reserved = batch.codec === CODEC.none ? bytes.length : maxDecompressedBytes;
@@ -55,15 +56,22 @@ export class BatchAppender {
       };
       const { records, memoryBytes } = await readRecords(batch, rules, this.loopShare);
       const logAppendTime = topic.logAppendTime ? rules.now : -1;
+      const partition = `${topic.name} ${index}`;
       const queued =
         batch.producer === undefined
           ? appendPlain(stream, records, logAppendTime)
-          : await this.#producers.append(stream, { stamp: batch.producer, records, logAppendTime });
+          : await this.#producers.append(stream, { partition, stamp: batch.producer, records, logAppendTime });
       this.charge(BATCH_COST + memoryBytes, queued.durable);
       return queued;
     } finally {
       this.#budget.adjust(-reserved);
     }
+  }
+
+  /** The batch was not queued, and got an error that clients retry. */
+  expectRetry(topicName: string, index: number, bytes: Buffer): void {
+    const stamp = topicName.length > STREAM_NAME_BYTES_MAX ? undefined : stampOf(bytes);
+    if (stamp !== undefined) this.#producers.expectRetry(`${topicName} ${index}`, stamp);
   }
 
   /** Counts memory against the bound until the promise settles. */

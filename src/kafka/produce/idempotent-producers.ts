@@ -18,6 +18,8 @@ const BATCHES_KEPT = 5;
 const HISTORIES_MAX = 16_384;
 
 export interface StampedBatch {
+  /** Names the topic and the index. */
+  readonly partition: string;
   readonly stamp: ProducerStamp;
   readonly records: PackedRecords;
   readonly logAppendTime: number;
@@ -38,12 +40,8 @@ export class IdempotentProducers {
 
   async append(stream: Stream, batch: StampedBatch): Promise<Queued> {
     const publisher = stream.publisher(`${TRANSIENT_PUBLISHER_PREFIX}${batch.stamp.id}`);
-    const key = `${stream.streamId} ${batch.stamp.id}`;
-    const append = (last: number | undefined): Queued => {
-      const history = this.#histories.get(key) ?? new History();
-      this.#histories.set(key, history);
-      return history.append(publisher, batch, last);
-    };
+    const append = (last: number | undefined): Queued =>
+      this.#historyOf(batch.partition, batch.stamp).append(publisher, batch, last);
     try {
       return await publisher.withLastId(append);
     } catch (error) {
@@ -53,13 +51,25 @@ export class IdempotentProducers {
       return publisher.withLastId(append);
     }
   }
+
+  /** A batch failed before it reached its publisher. If it is the producer's first, the next must not pass it. */
+  expectRetry(partition: string, stamp: ProducerStamp): void {
+    if (stamp.sequence === 0) this.#historyOf(partition, stamp).openingId = firstIdOf(stamp, 1, undefined);
+  }
+
+  #historyOf(partition: string, { id }: ProducerStamp): History {
+    const key = `${partition} ${id}`;
+    const history = this.#histories.get(key) ?? new History();
+    this.#histories.set(key, history);
+    return history;
+  }
 }
 
 /** Of one producer on one partition. */
 class History {
   #recent: RecentBatch[] = [];
-  /** The id that an unknown producer began with, until a batch is stored: if that fails, later ones must not pass it. */
-  #openingId: number | undefined;
+  /** The id that an unknown producer began with, until a batch is stored. Later ones must not pass it. */
+  openingId: number | undefined;
 
   append(publisher: Publisher, batch: StampedBatch, last: number | undefined): Queued {
     const { stamp, records } = batch;
@@ -80,9 +90,9 @@ class History {
   }
 
   #open(stamp: ProducerStamp, firstId: number): void {
-    const openingId = this.#openingId ?? firstId;
+    const openingId = this.openingId ?? firstId;
     if (firstId > openingId && epochOf(openingId) === stamp.epoch) throw outOfOrder(stamp, openingId);
-    this.#openingId = firstId;
+    this.openingId = firstId;
     this.#recent = [];
   }
 
@@ -96,7 +106,7 @@ class History {
   #publish(publisher: Publisher, firstId: number, { records, logAppendTime }: StampedBatch): Promise<Appended> {
     return publisher.appendPacked(firstId, records).then(
       ({ duplicates, firstOffset, splits }) => {
-        this.#openingId = undefined;
+        this.openingId = undefined;
         return storedAt(duplicates === 0 ? baseOffsetOf(firstOffset, splits) : undefined, logAppendTime);
       },
       (error: unknown) => {

@@ -44,6 +44,12 @@ interface Parts {
 const ACKS = { none: 0, leader: 1, all: -1 } as const;
 /** The first version whose clients know `KAFKA_STORAGE_ERROR`. */
 const STORAGE_ERROR_FROM = 4;
+const RETRIED: ReadonlySet<number | undefined> = new Set([
+  CODES.CORRUPT_MESSAGE,
+  CODES.UNKNOWN_TOPIC_OR_PARTITION,
+  CODES.NOT_LEADER_OR_FOLLOWER,
+  CODES.KAFKA_STORAGE_ERROR,
+]);
 const TIMED_OUT: Outcome = {
   errorCode: CODES.REQUEST_TIMED_OUT,
   errorMessage: 'the batch did not become durable in time, and may still be stored',
@@ -112,10 +118,14 @@ class RequestAppends {
       }
       // A client that wants no answer may leave as soon as it has sent.
       const signal = this.#acks === ACKS.none ? undefined : peer.ending;
-      const queued = await appender.queue({ topic, stream, bytes: records, version, signal });
+      const queued = await appender.queue({ topic, index, stream, bytes: records, version, signal });
       this.#pending.push(this.#settle(position, stream, queued));
     } catch (error) {
-      this.#outcomes[position] = { ...this.#failure(error), logStartOffset: stream && (await logStartOf(stream)) };
+      const failure = this.#failure(error);
+      const isRetried = RETRIED.has(failure.errorCode);
+      if (isRetried) appender.expectRetry(name, index, records);
+      const logStartOffset = stream === undefined || isRetried ? -1 : await logStartOf(stream);
+      this.#outcomes[position] = { ...failure, logStartOffset };
     }
   }
 

@@ -5,7 +5,7 @@
  * epoch (15 bits) · midway (1) · times that the sequence has wrapped (6) · sequence (31)
  * ```
  *
- * `midway` says that the first batch seen of the epoch did not have sequence 0, so lower ids may never have been stored.
+ * `midway` says that the first batch seen of the epoch did not have sequence 0, so lower ids may be missing.
  */
 import { KafkaError } from '../errors.ts';
 import type { ProducerStamp } from '../records/batch-reader.ts';

@@ -50,8 +50,12 @@ export function readBatch(bytes: Buffer, version: number, maxBytes: number): Pro
   if (count <= 0 || count !== offsets) {
     throw invalidRecord(`a batch must have records, one for each offset, and has ${count} for ${offsets}`);
   }
+  const producer = stampOf(bytes);
+  if (producer !== undefined && (producer.epoch < 0 || producer.sequence < 0)) {
+    throw invalidRecord(`a batch of producer ${producer.id} must have an epoch and a sequence`);
+  }
   const baseTimestamp = Number(bytes.readBigInt64BE(format.BASE_TIMESTAMP_AT));
-  return { codec, count, baseTimestamp, producer: producerOf(bytes), body: bytes.subarray(format.BATCH_HEADER_BYTES) };
+  return { codec, count, baseTimestamp, producer, body: bytes.subarray(format.BATCH_HEADER_BYTES) };
 }
 
 function checkFraming(bytes: Buffer, version: number): void {
@@ -87,11 +91,12 @@ function codecOf(attributes: number, version: number): number {
   return codec;
 }
 
-function producerOf(bytes: Buffer): ProducerStamp | undefined {
+/** Also of a batch that was not checked. */
+export function stampOf(bytes: Buffer): ProducerStamp | undefined {
+  if (bytes.length < format.BATCH_HEADER_BYTES) return undefined;
   const id = bytes.readBigInt64BE(format.PRODUCER_ID_AT);
   if (id < 0n) return undefined;
   const epoch = bytes.readInt16BE(format.PRODUCER_EPOCH_AT);
   const sequence = bytes.readInt32BE(format.BASE_SEQUENCE_AT);
-  if (epoch < 0 || sequence < 0) throw invalidRecord(`a batch of producer ${id} must have an epoch and a sequence`);
   return { id, epoch, sequence };
 }

@@ -13,7 +13,7 @@ const skip = 'missing' in postgres ? postgres.missing : false;
 
 it("forgets Kafka's producers before older publishers of the application", { skip }, async (t) => {
   if ('missing' in postgres) return;
-  const server = await PostgresServer.start(postgres.programs);
+  const server = await PostgresServer.start(postgres.bin);
   atEnd(t, () => server.stop());
   const coordinator = await openOn(server, { schema: newSchema() });
   atEnd(t, () => coordinator.close());

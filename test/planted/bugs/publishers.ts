@@ -10,6 +10,14 @@ const PROGRESS = 'a publisher is not held back for ever';
 
 export const PUBLISHER_BUGS: readonly PlantedBug[] = [
   {
+    name: 'Kafka batch that an unknown producer skipped counts as stored',
+    file: 'src/kafka/produce/idempotent-producers.ts',
+    source: `if (lastId < last && beganMidway(last)) return false;`,
+    replacement: ``,
+    breaks: NO_FALSE_DUPLICATE,
+    caughtBy: test('kafka/produce/idempotence', 'never calls what it skipped stored'),
+  },
+  {
     name: 'refused id passed by the end of a batch',
     file: REFUSED,
     source: `missing > (ids.at(-1) ?? last)) return undefined;`,

@@ -1,0 +1,97 @@
+import assert from 'node:assert/strict';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { it } from 'node:test';
+import { LoopShare } from '../../../src/base/loop-share.ts';
+import { SeededRandom } from '../../../src/base/random.ts';
+import { CODES, KafkaError } from '../../../src/kafka/errors.ts';
+import { CODEC } from '../../../src/kafka/records/batch-format.ts';
+import { decompress } from '../../../src/kafka/records/decompress.ts';
+import { MIB } from '../../../src/limits/limits.ts';
+import { COMPRESSED_SAMPLES, rawSnappy, SAMPLE_BODY } from './compressed-samples.ts';
+
+const MALFORMED = { code: CODES.INVALID_RECORD };
+const TOO_LARGE = { code: CODES.MESSAGE_TOO_LARGE };
+const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex');
+const decode = (codec: number, bytes: Buffer, max = MIB): Promise<Buffer> =>
+  decompress(codec, bytes, max, new LoopShare());
+
+/** Skewed noise, with repeats of many distances and lengths. */
+function compressible(length: number): Buffer {
+  const random = new SeededRandom(length);
+  const bytes = Buffer.alloc(length);
+  const alphabet = 2 << random.below(8);
+  for (let at = 0; at < length;) {
+    bytes[at++] = random.below(1 + random.below(alphabet));
+    const distance = 1 + random.below(Math.min(at, 1 << random.below(18)));
+    const end = Math.min(length, at + (random.below(8) === 0 ? random.below(1 << random.below(10)) : 0));
+    for (; at < end; at += 1) bytes[at] = bytes[at - distance] as number;
+  }
+  return bytes;
+}
+const INPUTS = [0, 30, 700, 9_000, 300_000].map(compressible);
+
+for (const { name, codec, bytes } of COMPRESSED_SAMPLES) {
+  it(`decodes ${name} up to exactly the limit, and only whole`, async () => {
+    assert.deepEqual(await decode(codec, bytes, SAMPLE_BODY.length), SAMPLE_BODY);
+    await assert.rejects(decode(codec, bytes, SAMPLE_BODY.length - 1), TOO_LARGE);
+    await assert.rejects(decode(codec, bytes.subarray(0, -1)), MALFORMED);
+  });
+
+  it(`decodes or refuses damaged ${name}`, async () => {
+    const random = new SeededRandom(1);
+    for (let round = 0; round < 200; round += 1) {
+      const damaged = Buffer.from(bytes);
+      damaged[random.below(1 + random.below(bytes.length))] = random.below(256);
+      await decode(codec, damaged).catch((error: unknown) => assert.ok(error instanceof KafkaError, String(error)));
+    }
+  });
+}
+
+const TOOL_FLAGS = { lz4: ['-B4', '-B4 -BD -BX', '-9'], zstd: ['--fast=3', '-3 --long=27', '-16'] };
+for (const tool of ['lz4', 'zstd'] as const) {
+  const skip = spawnSync(tool, ['--version']).status !== 0 && `${tool} is not installed`;
+  it(`decodes the frames of the ${tool} program, and checks their checksums`, { skip }, async () => {
+    for (const flags of TOOL_FLAGS[tool]) {
+      const frames = INPUTS.map((input) => execFileSync(tool, ['-qc', ...flags.split(' ')], { input }));
+      const all = Buffer.concat([hex('532a4d18 02000000 ffff'), ...frames]);
+      assert.ok((await decode(CODEC[tool], all)).equals(Buffer.concat(INPUTS)), flags);
+      await assert.rejects(decode(CODEC[tool], all.fill(0, all.length - 4)), /checksum/);
+    }
+  });
+}
+
+it('decodes what another implementation of Snappy writes', async () => {
+  for (const input of INPUTS) assert.ok((await decode(CODEC.snappy, rawSnappy(input))).equals(input));
+});
+
+it('believes no declared size', async () => {
+  await assert.rejects(decode(CODEC.snappy, hex('ffffffff0f 0061')), TOO_LARGE);
+  await assert.rejects(decode(CODEC.snappy, hex('05 0061')), MALFORMED);
+  await assert.rejects(decode(CODEC.snappy, hex('05 fc faffffff 00')), MALFORMED);
+  await assert.rejects(decode(CODEC.zstd, hex('28b52ffd a0 ffffff7f 090000 61')), TOO_LARGE);
+  await assert.rejects(decode(CODEC.zstd, hex('28b52ffd 20 02 090000 61')), MALFORMED);
+  assert.equal(String(await decode(CODEC.zstd, hex('28b52ffd 00 ff 090000 61'))), 'a', 'a window of terabytes');
+});
+
+it('refuses a match in front of the output', async () => {
+  await assert.rejects(decode(CODEC.snappy, hex('05 0061 0102')), /outside the window/);
+});
+
+it('refuses a zstd block whose few bytes describe gigabytes of matches', async () => {
+  const frame = hex('28b52ffd 00 58 400000 6161616161616161 4d0000 00 ffffff 54 000034 01');
+  await assert.rejects(decode(CODEC.zstd, frame), /more than 128 KiB/);
+});
+
+it('lets the event loop turn for each mebibyte of a bomb', async () => {
+  let turns = 0;
+  let next = setImmediate(function count() {
+    turns += 1;
+    next = setImmediate(count);
+  });
+  const decoding = decode(CODEC.zstd, hex(`28b52ffd 00 58 ${'020010 61'.repeat(10_000)}`), 16 * MIB);
+  await assert.rejects(
+    decoding.finally(() => clearImmediate(next)),
+    TOO_LARGE,
+  );
+  assert.ok(turns >= 15, `${turns} turns`);
+});
