@@ -6,9 +6,10 @@ import { lru } from '../../base/lru.ts';
 import { Turns } from '../../base/turns.ts';
 import type { ErrorCode } from '../../errors/codes.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import type { StreamDescription } from '../../record/stream-config.ts';
+import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import { streamPages } from '../../store/stream-listing.ts';
 import type { Stream } from '../../stream/stream.ts';
+import { rangeOf } from '../../stream/stream-range.ts';
 import type { BrokerContext } from '../api.ts';
 import { failureOf, KafkaError } from '../errors.ts';
 import { ConfigTable } from './config-table.ts';
@@ -22,6 +23,9 @@ import type { Topic, TopicLookup } from './topic.ts';
 const HANDLE_LIFETIME = 5_000;
 const HANDLES_MAX = 50_000;
 const MARK_REFUSALS: readonly ErrorCode[] = ['ERR_MILLRACE_INVALID_ARGUMENT', 'ERR_MILLRACE_UNSUPPORTED'];
+
+/** Saves parsing the metadata of every partition in every request. */
+const markedHeads = new WeakMap<StreamConfig, number>();
 
 export class Topics implements TopicLookup {
   readonly configTable: ConfigTable;
@@ -71,17 +75,28 @@ export class Topics implements TopicLookup {
 
   async partition(topic: Topic, index: number): Promise<Stream> {
     if (!(index >= 0 && index < topic.partitionCount)) throw noPartition(topic, index);
-    const { store, shared, clock } = this.#context;
+    const { store, shared } = this.#context;
     const name = partitionName(topic.name, index);
     const open = store.catalogue.opened(name);
-    if (open !== undefined && belongs(open, topic)) {
-      if (!shared || clock.monotonic() - (this.#seenAt.get(open.streamId) ?? -Infinity) < HANDLE_LIFETIME) return open;
-    }
+    if (open !== undefined && belongs(open, topic) && (!shared || (await this.#stillExists(open)))) return open;
     const found = await store.findStream(name);
     const stream = found !== undefined && belongs(found, topic) ? found : await this.#replace(topic, index);
     if (stream === undefined) throw noPartition(topic, index);
-    if (shared) this.#seenAt.set(stream.streamId, clock.monotonic());
     return stream;
+  }
+
+  /** Asks for the range, because concurrent calls for it share one query. */
+  async #stillExists(stream: Stream): Promise<boolean> {
+    const now = this.#context.clock.monotonic();
+    if (now - (this.#seenAt.get(stream.streamId) ?? -Infinity) < HANDLE_LIFETIME) return true;
+    try {
+      await rangeOf(stream);
+    } catch (error) {
+      if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) return false;
+      throw error;
+    }
+    this.#seenAt.set(stream.streamId, now);
+    return true;
   }
 
   /** `configs` are checked ones. Resolves with nothing if it only validates. */
@@ -240,7 +255,9 @@ export class Topics implements TopicLookup {
 
 /** False for a partition of another topic of the same name. One that has lost its mark is known by its name alone. */
 function belongs(stream: Stream, topic: Topic): boolean {
-  const head = stream.name === topic.name ? stream.streamId : markOf(stream)?.head;
+  if (stream.name === topic.name) return stream.streamId === headIdOf(topic.id);
+  const head = markedHeads.get(stream.config) ?? markOf(stream)?.head;
+  if (head !== undefined) markedHeads.set(stream.config, head);
   return head === undefined || head === headIdOf(topic.id);
 }
 

@@ -49,7 +49,7 @@ async function crashAfter(
       left-- > 0 ? real(...args) : Promise.reject(new Error('crash')),
     );
   }
-  await work().catch((error: Error) => assert.equal(error.message, 'crash'));
+  await work().catch((error: unknown) => assert.equal(String(error), 'Error: crash'));
   t.mock.reset();
   return left >= 0;
 }
