@@ -110,6 +110,7 @@ export class OpenStreams {
   /** By name or id, without opening the stream. */
   async describe(key: string | number): Promise<StreamDescription | undefined> {
     const { coordinator } = this.#parts;
+    this.#context.check();
     if (typeof key === 'string') return coordinator.findStream(key);
     return (await selectStreams(coordinator, { streamIds: [key] }))[0];
   }
@@ -117,7 +118,7 @@ export class OpenStreams {
   /** Creates a stream without opening it. `undefined` if the name is taken, whose stream stays as it is. */
   async create(name: string, options: StreamOptions): Promise<StreamDescription | undefined> {
     const { coordinator } = this.#parts;
-    this.#context.writer();
+    this.#context.check();
     checkMetadataSupport(coordinator, options);
     const { stream, created } = await this.#inTurn(name, () => coordinator.createStream(name, configOf(options)));
     return created ? stream : undefined;
@@ -130,7 +131,7 @@ export class OpenStreams {
   ): Promise<StreamDescription> {
     const { coordinator } = this.#parts;
     return this.#inTurn(name, async () => {
-      this.#context.writer();
+      this.#context.check();
       const description = await coordinator.configureStream(streamId, (config) => {
         const options = edit(config);
         checkMetadataSupport(coordinator, options);
@@ -144,7 +145,7 @@ export class OpenStreams {
 
   /** As `delete`, but spares a later stream of the same name. */
   deleteExactly({ name, streamId }: StreamDescription): Promise<boolean> {
-    this.#context.writer();
+    this.#context.check();
     return this.delete(name, streamId);
   }
 

@@ -57,7 +57,10 @@ const VERIFY_OPTIONS: ReadonlySet<string> = new Set(['signal', 'progress']);
  * `ERR_MILLRACE_CLOSED`.
  */
 export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable {
-  readonly #external: ExternalConsumers;
+  /** @internal For the Kafka listener, which manages streams without opening them. */
+  declare readonly catalogue: OpenStreams;
+  /** @internal */
+  declare readonly externalConsumers: ExternalConsumers;
   readonly #parts: StoreParts;
   readonly #directory: string | undefined;
   readonly #gauge: CatalogueGauge;
@@ -107,8 +110,10 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     });
     this.#context = context;
     this.#streams = new OpenStreams(parts, segments, context);
-    this.#external = new ExternalConsumers(context);
-    this.#lags = new LagGauge(lagSource(context, this.#streams, this.#external), parts.clock, parts.timers);
+    const external = new ExternalConsumers(context);
+    // Not enumerable, and not among the methods: programs walk both.
+    Object.defineProperties(this, { catalogue: { value: this.#streams }, externalConsumers: { value: external } });
+    this.#lags = new LagGauge(lagSource(context, this.#streams, external), parts.clock, parts.timers);
     if (parts.wal !== undefined) {
       parts.wal.producers.openStream = async (name, options, take) => {
         this.#check();
@@ -139,11 +144,6 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   /** @internal In hexadecimal digits. */
   get id(): string {
     return Buffer.from(this.#parts.storeId).toString('hex');
-  }
-
-  /** @internal */
-  get externalConsumers(): ExternalConsumers {
-    return this.#external;
   }
 
   /** @internal Where its metadata is; `undefined` where a service keeps that. */
@@ -207,12 +207,6 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     this.#check();
     const streams = await selectStreams(this.#parts.coordinator, streamFilterOf(options));
     return inSlices(sortedByName(streams));
-  }
-
-  /** @internal For the Kafka listener, which manages streams without opening them. */
-  get catalogue(): OpenStreams {
-    this.#check();
-    return this.#streams;
   }
 
   /** @internal Whether other processes write to it too. */

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import kafkajs from 'kafkajs';
 import { atEnd } from '../../support/at-end.ts';
 import { startKafka } from '../../support/kafka.ts';
 
@@ -13,7 +14,7 @@ test('kafkajs administers topics', async (t) => {
   assert.deepEqual(await admin.listTopics(), ['orders', 'plain']);
   assert.equal((await admin.fetchTopicMetadata({ topics: ['orders'] })).topics[0]?.partitions.length, 3);
   await admin.createPartitions({ topicPartitions: [{ topic: 'orders', count: 4 }] });
-  const resource = { type: 2, name: 'orders' };
+  const resource = { type: kafkajs.ConfigResourceTypes.TOPIC, name: 'orders' };
   await admin.alterConfigs({
     validateOnly: false,
     resources: [{ ...resource, configEntries: [{ name: 'retention.ms', value: '5000' }] }],
