@@ -21,6 +21,11 @@ interface Round {
   readonly done: Promise<ReadonlySet<Commit>>;
 }
 
+interface Deletion {
+  readonly groups: Set<string>;
+  readonly done: Promise<void>;
+}
+
 export interface OffsetParts extends CommitParts {
   readonly commits: Commits;
 }
@@ -35,6 +40,8 @@ export class Commits {
   #refusal = new KafkaError('COORDINATOR_LOAD_IN_PROGRESS');
   /** The round that has not begun yet. */
   #gathering: Round | undefined;
+  /** The same for deletions of groups. */
+  #deleting: Deletion | undefined;
   /** Groups that have gained their first member or lost their last since the last round. */
   #changed = new Set<string>();
   #cancelTimer: (() => void) | undefined;
@@ -89,8 +96,11 @@ export class Commits {
     return this.#inTurn((ledger) => ledger.remove([...new Set(keys.flatMap((key) => ledger.table.get(key) ?? []))]));
   }
 
-  deleteGroup(group: string): Promise<void> {
-    return this.#inTurn((ledger) => ledger.remove([...ledger.table.commits(group)]));
+  async deleteGroup(group: string): Promise<void> {
+    this.check();
+    this.#deleting ??= this.#newDeletion();
+    this.#deleting.groups.add(group);
+    return this.#deleting.done;
   }
 
   /** Call it before the members are dismissed, so that their groups stay on record as occupied. */
@@ -120,9 +130,19 @@ export class Commits {
     return { commits, done };
   }
 
+  #newDeletion(): Deletion {
+    const groups = new Set<string>();
+    const done = this.#inTurn((ledger) => {
+      if (this.#deleting?.groups === groups) this.#deleting = undefined;
+      return ledger.remove([...groups].flatMap((group) => [...ledger.table.commits(group)]));
+    });
+    return { groups, done };
+  }
+
   async #inTurn<T>(work: (ledger: Ledger) => Promise<T>): Promise<T> {
     const ledger = this.#loaded();
-    // Later commits must not overtake this work.
+    // Later calls must not overtake this work.
+    this.#deleting = undefined;
     this.#gathering = undefined;
     try {
       return await this.#turns.take(() => work(ledger));

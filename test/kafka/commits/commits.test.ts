@@ -35,7 +35,7 @@ test('a repeated commit is not written, but waits for the first', async (t) => {
   assert.deepEqual(events, [1, 'durable', 'answered']);
 });
 
-test('concurrent commits share a batch, and the last of a partition counts', async (t) => {
+test('concurrent commits or deletions share a batch, and the last of a partition counts', async (t) => {
   const subject = await Subject.open(t);
   await subject.occupy('g');
   await subject.commit('g', 1);
@@ -43,6 +43,9 @@ test('concurrent commits share a batch, and the last of a partition counts', asy
   const others = numbered(50).map((group) => subject.commit(group, 3));
   await Promise.all([...others, subject.commit('g', 2), subject.commit('g', 1)]);
   assert.ok(subject.batches <= 2);
+  subject.batches = 0;
+  await Promise.all(numbered(50).map((group) => subject.parts.commits.deleteGroup(group)));
+  assert.deepEqual([subject.batches, ...subject.parts.commits.groups()], [1, 'g']);
   assert.equal(await subject.fetch('g'), 1);
 });
 
