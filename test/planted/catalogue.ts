@@ -6,6 +6,7 @@ import { COMPRESSION_BUGS } from './bugs/compression.ts';
 import { COORDINATOR_BUGS } from './bugs/coordinator.ts';
 import { FENCING_BUGS } from './bugs/fencing.ts';
 import { FLUSH_BUGS } from './bugs/flush.ts';
+import { KAFKA_COMMIT_BUGS } from './bugs/kafka-commits.ts';
 import { OBJECT_BUGS } from './bugs/objects.ts';
 import { OWNERSHIP_BUGS } from './bugs/ownership.ts';
 import { POSTGRES_BUGS } from './bugs/postgres.ts';
@@ -34,6 +35,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...FENCING_BUGS,
   ...RESERVE_BUGS,
   ...BATCH_BUGS,
+  ...KAFKA_COMMIT_BUGS,
   ...PUBLISHER_BUGS,
   ...POSTGRES_BUGS,
 ];

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { CODES } from '../../../src/kafka/errors.ts';
-import { type Fields, type RawClient, type StartedKafka, startKafka } from '../../support/kafka.ts';
+import { type RawClient, type StartedKafka, startKafka } from '../../support/kafka.ts';
+import type { Answer } from './subject.ts';
 
 async function start(t: TestContext): Promise<StartedKafka & { client: RawClient }> {
   const started = await startKafka(t);
@@ -13,8 +14,8 @@ function topic(name: string, fields: object = {}): object {
   return { name, partitions: [{ partitionIndex: 0, committedOffset: 2n, ...fields }] };
 }
 
-function codesOf({ topics }: Fields): number[] {
-  return topics.map(({ partitions }: Fields) => partitions[0].errorCode);
+function codesOf({ topics }: Answer): number[] {
+  return topics.map(({ partitions }) => partitions[0].errorCode);
 }
 
 test('every version returns what was committed, exactly', async (t) => {
@@ -34,7 +35,7 @@ test('every version returns what was committed, exactly', async (t) => {
     const topics = [topic('a', { committedOffset, committedMetadata, committedLeaderEpoch: 3 })];
     assert.deepEqual(codesOf(await client.call('OffsetCommit', version, { groupId: '', topics })), [0]);
     const wanted = { groupId: '', topics: [{ name: 'a', partitionIndexes: [0, 1, 0] }] };
-    const response = await client.call('OffsetFetch', version, { ...wanted, groups: [wanted] });
+    const response = await client.call<Answer>('OffsetFetch', version, { ...wanted, groups: [wanted] });
     const committedLeaderEpoch = version >= 6 ? 3 : -1;
     assert.deepEqual((response.groups[0] ?? response).topics[0].partitions, [
       { partitionIndex: 0, committedOffset, committedLeaderEpoch, metadata: committedMetadata ?? '', errorCode: 0 },
@@ -54,9 +55,11 @@ test('partitions fail alone, and batched groups get all their topics', async (t)
   const stale = { groupId: 'h', generationIdOrMemberEpoch: 4, topics };
   assert.deepEqual(codesOf(await client.call('OffsetCommit', 8, stale)), [22, 3, 3, 22]);
   assert.deepEqual(codesOf(await client.call('OffsetCommit', 8, { groupId: 'g', topics })), [0, 3, 3, 12]);
-  const { groups } = await client.call('OffsetFetch', 8, { groups: ['g', 'h', 'g'].map((groupId) => ({ groupId })) });
+  const { groups } = await client.call<Answer>('OffsetFetch', 8, {
+    groups: ['g', 'h', 'g'].map((groupId) => ({ groupId })),
+  });
   assert.deepEqual(
-    groups.map((group: Fields) => group.topics.map(({ name }: Fields) => name)),
+    groups.map((group) => group.topics.map(({ name }) => name)),
     [['a'], []],
   );
 });
@@ -64,7 +67,7 @@ test('partitions fail alone, and batched groups get all their topics', async (t)
 test('OffsetDelete spares the topics that members subscribe to', async (t) => {
   const { client, store } = await start(t);
   const topics = [topic('a'), topic('b'), topic('none')];
-  const remove = (groupId: string): Promise<Fields> => client.call('OffsetDelete', 0, { groupId, topics });
+  const remove = (groupId: string): Promise<Answer> => client.call('OffsetDelete', 0, { groupId, topics });
   const subscriptionToA = Buffer.from('000000000001000161ffffffff', 'hex');
   for (const groupId of ['consumer', 'connect', 'simple']) {
     await client.call('OffsetCommit', 8, { groupId, topics });

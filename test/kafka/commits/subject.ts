@@ -9,10 +9,17 @@ import type { Membership } from '../../../src/kafka/groups/membership.ts';
 import { Topics } from '../../../src/kafka/topics/topics.ts';
 import type { Batch } from '../../../src/stream/batch.ts';
 import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
-import { brokerContext, type Fields } from '../../support/kafka.ts';
+import { brokerContext } from '../../support/kafka.ts';
 import { numbered, StoreFolder } from '../../support/test-store.ts';
 
 export const DAY = 86_400_000;
+
+/** What the tests read of a response. */
+export interface Answer {
+  readonly errorCode: number;
+  readonly topics: [{ name: string; partitions: [{ errorCode: number; committedOffset: bigint }] }];
+  readonly groups: Answer[];
+}
 
 export class Subject {
   readonly time: SimulatedTime = new SimulatedTime();
@@ -86,8 +93,12 @@ export class Subject {
     return errorCode === 0 ? Number(topics[0].partitions[0].committedOffset) : `error ${errorCode}`;
   }
 
-  async #call(api: Api<OffsetParts>, request: object): Promise<Fields> {
-    return api.handle(request, { version: 4, admitNext: () => undefined } as unknown as Call, this.parts);
+  async #call(api: Api<OffsetParts>, request: object): Promise<Answer> {
+    return api.handle(
+      request,
+      { version: 4, admitNext: () => undefined } as unknown as Call,
+      this.parts,
+    ) as Promise<Answer>;
   }
 
   #batch(): Batch {
