@@ -32,6 +32,7 @@ export const SUITES = {
     'docs/snippets.',
     'examples/',
     'faults/',
+    'kafka/clients/',
     'kill/',
     'object/s3/certificates.',
     'object/s3/connections.',

@@ -1,6 +1,7 @@
 /** Tests skip when their service is missing. These fail instead, so the system suite cannot pass without one. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { whyNoKafkaClients } from '../kafka/clients/programs.ts';
 import { whyNoCeph } from './ceph-server.ts';
 import { hasProgram } from './child-processes.ts';
 import { startChromium } from './chromium.ts';
@@ -17,6 +18,8 @@ test('the S3 server is installed', () => assert.equal(whyNoCeph(), undefined, wh
 test('a C compiler for the fault shim is installed', () => assert.equal(whyNoShim(), undefined, whyNoShim()));
 
 test('promtool is installed', () => assert.ok(hasProgram('promtool'), 'run scripts/install-services'));
+
+test('the Kafka clients are installed', () => assert.equal(whyNoKafkaClients(), undefined, whyNoKafkaClients()));
 
 test('Chromium starts', async () => {
   const chromium = await startChromium();
