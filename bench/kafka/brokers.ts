@@ -1,0 +1,47 @@
+/** Each measurement has a new broker process: the listener on an empty store, or librdkafka's mock. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { Client, TOPIC } from './client.ts';
+
+export type BrokerKind = 'listener' | 'mock';
+
+export interface Broker {
+  readonly client: Client;
+  /** Listener only: appends records in process, flushes, and returns the CPU nanoseconds of all threads so far. */
+  readonly cpuAfter: (count?: number, bytes?: number) => Promise<number>;
+}
+
+/** `dir` holds the tools, and meanwhile the store. */
+export async function withBroker<T>(
+  kind: BrokerKind,
+  dir: string,
+  partitions: number,
+  use: (broker: Broker) => Promise<T>,
+): Promise<T> {
+  const [program, ...args] =
+    kind === 'mock'
+      ? [join(dir, 'mock-broker'), TOPIC]
+      : [process.execPath, join(import.meta.dirname, 'store-child.js'), join(dir, 'store')];
+  const child = spawn(program, [...args, String(partitions)], { stdio: ['pipe', 'pipe', 'inherit'] });
+  const ended = once(child, 'exit');
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  const answer = async (): Promise<string> => {
+    const line = await lines.next();
+    if (line.done) throw new Error(`the ${kind} ended early`);
+    return line.value;
+  };
+  try {
+    return await use({
+      client: new Client(dir, await answer()),
+      cpuAfter: async (count = 0, bytes = 0) => {
+        child.stdin.write(`${count} ${bytes}\n`);
+        return Number(await answer());
+      },
+    });
+  } finally {
+    child.stdin.end();
+    await ended;
+  }
+}

@@ -1,0 +1,126 @@
+/** `npm run bench:kafka`: the Kafka listener against librdkafka's mock broker, and against `appendMany`. */
+import { existsSync } from 'node:fs';
+import { parseArgs } from 'node:util';
+import { parseCount, workingDirectory } from '../options.ts';
+import { makeScratch } from '../scratch.ts';
+import { spreadOf } from '../statistics.ts';
+import { type BrokerKind, withBroker } from './brokers.ts';
+import { buildTools, CLIENT_SOURCE } from './client.ts';
+
+const HELP = `usage: npm run bench:kafka -- [options]
+
+Runs rdkafka_performance against the listener and against librdkafka's mock broker, which stores nothing durably.
+Each broker is a process of its own, and is warmed up first. All records have the same, compressible value.
+
+Producing: one partition, idempotent, acks=all, linger.ms=5, timed from the first acknowledgement.
+Consuming: the mock keeps 5 MiB of a partition, so both brokers are filled with 48 partitions of 4 MB. One consumer
+reads them all, timed from the first record. The store is flushed first, and its files are in the page cache.
+CPU: all threads of the store's process, with the flush. appendMany gets ready-made batches of 1 MB, five at a time.
+
+  --runs <n>    runs of each measurement, of which the median counts (default 3)
+  --quick       one small run, which only shows that the benchmark works
+  --dir <path>  working directory, on a real disk (default .data in the current directory)
+`;
+
+const SIZES = [
+  { name: '100 B', bytes: 100, count: 3_000_000 },
+  { name: '1 KiB', bytes: 1024, count: 900_000 },
+];
+const PARTITIONS = 48;
+const PARTITION_BYTES = 4_000_000;
+const WARM_UP_COUNT = 300_000;
+const RATE_TARGET = 0.6;
+const CPU_TARGET = 1.5;
+
+const { values } = parseArgs({
+  options: {
+    runs: { type: 'string', default: '3' },
+    quick: { type: 'boolean', default: false },
+    dir: { type: 'string' },
+    help: { type: 'boolean', default: false },
+  },
+});
+const runs = values.quick ? 1 : parseCount('runs', values.runs);
+const divisor = values.quick ? 4 : 1;
+if (values.help) process.stdout.write(HELP);
+else if (!existsSync(CLIENT_SOURCE))
+  process.stdout.write(`skipped: ${CLIENT_SOURCE} is missing (scripts/install-services)\n`);
+else await measure(makeScratch(workingDirectory(values.dir), 'kafka-'));
+
+async function measure(dir: string): Promise<void> {
+  await buildTools(dir);
+  print('', 'listener', 'baseline', 'ratio', 'range', 'target', '');
+  for (const { name, bytes, count } of SIZES) {
+    const rounds = await repeat(() => produce(dir, count / divisor, bytes));
+    const column = (key: keyof Round): number[] => rounds.map((round) => round[key]);
+    compare(`produce ${name}, records/s, against the mock`, column('rate'), column('mockRate'), '>=', RATE_TARGET);
+    compare(`produce ${name}, CPU ns/record, against appendMany`, column('cpu'), column('appendCpu'), '<=', CPU_TARGET);
+    const rates = await consume('listener', dir, bytes);
+    compare(
+      `consume ${name}, records/s, against the mock`,
+      rates,
+      await consume('mock', dir, bytes),
+      '>=',
+      RATE_TARGET,
+    );
+  }
+}
+
+type Round = Record<'rate' | 'mockRate' | 'cpu' | 'appendCpu', number>;
+
+async function produce(dir: string, count: number, bytes: number): Promise<Round> {
+  const listener = await withBroker('listener', dir, 1, async ({ client, cpuAfter }) => {
+    await client.produce(WARM_UP_COUNT, bytes);
+    const before = await cpuAfter();
+    const rate = await client.produce(count, bytes);
+    return { rate, cpu: ((await cpuAfter()) - before) / count };
+  });
+  const mockRate = await withBroker('mock', dir, 1, async ({ client }) => {
+    await client.produce(WARM_UP_COUNT, bytes);
+    return client.produce(count, bytes);
+  });
+  const appendCpu = await withBroker('listener', dir, 1, async ({ cpuAfter }) => {
+    const before = await cpuAfter(WARM_UP_COUNT, bytes);
+    return ((await cpuAfter(count, bytes)) - before) / count;
+  });
+  return { ...listener, mockRate, appendCpu };
+}
+
+function consume(kind: BrokerKind, dir: string, bytes: number): Promise<number[]> {
+  const partitions = PARTITIONS / divisor;
+  const each = Math.floor(PARTITION_BYTES / bytes);
+  return withBroker(kind, dir, partitions, async ({ client, cpuAfter }) => {
+    for (let first = 0; first < partitions; first += 6) {
+      await Promise.all(Array.from({ length: 6 }, (_, index) => client.fill(first + index, each, bytes)));
+    }
+    if (kind === 'listener') await cpuAfter();
+    await client.consume(partitions, partitions * each);
+    return repeat(() => client.consume(partitions, partitions * each));
+  });
+}
+
+async function repeat<T>(run: () => Promise<T>): Promise<T[]> {
+  const results: T[] = [];
+  while (results.length < runs) results.push(await run());
+  return results;
+}
+
+function compare(name: string, own: number[], baseline: number[], relation: '>=' | '<=', target: number): void {
+  const medians = [spreadOf(own).median, spreadOf(baseline).median] as const;
+  const ratio = medians[0] / medians[1];
+  const { min, max } = spreadOf(own.map((value, index) => value / baseline[index]!));
+  const isMet = relation === '>=' ? ratio >= target : ratio <= target;
+  const figures = medians.map((value) => Math.round(value).toLocaleString('en-US'));
+  print(
+    name,
+    ...figures,
+    ratio.toFixed(2),
+    `${min.toFixed(2)}-${max.toFixed(2)}`,
+    `${relation} ${target}`,
+    isMet ? 'met' : 'MISSED',
+  );
+}
+
+function print(name: string, ...cells: string[]): void {
+  process.stdout.write(`${name.padEnd(50)}${cells.map((cell) => cell.padStart(11)).join('')}\n`);
+}
