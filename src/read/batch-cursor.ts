@@ -7,6 +7,7 @@ import { onAbort } from '../base/abort-listeners.ts';
 import { assert } from '../base/assert.ts';
 import { type LoopShare, READ_COST } from '../base/loop-share.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
+import type { FoundRuns } from '../coordinator/coordinator.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { FRAME_BYTES_TARGET, MIB } from '../limits/limits.ts';
@@ -81,6 +82,8 @@ export interface CursorStart {
   readonly firstOffset: number;
   /** Passes over the records in front of the first one with this timestamp or a later one. */
   readonly timestamp?: number;
+  /** The runs from `offset` on, if the reader has just looked them up. Only for a store without a WAL. */
+  readonly found?: FoundRuns | undefined;
 }
 
 /** Yields every record from `start` on, in batches that are never empty. */
@@ -96,7 +99,8 @@ export async function* readBatchesFrom(
   const forget = follow === true && signal !== undefined ? onAbort(signal, () => follower.wake()) : undefined;
   const leave = options.follow === true ? source.follow(target.streamId, follower) : undefined;
   const watch = options.follow === true ? source.watcher?.watch(target.streamId, follower) : undefined;
-  const locator = watch ?? new DirectLocator(source.coordinator, source.removals, target.streamId, follower);
+  const locator =
+    watch ?? new DirectLocator(source.coordinator, source.removals, target.streamId, follower, start.found);
   try {
     yield* cursor(source, target, start, options, halt, locator);
   } finally {

@@ -28,8 +28,11 @@ export class DirectLocator implements Locator {
   #steppedAt: number;
   #lookedAt = 0;
   #epoch = 0;
+  #known: FoundRuns | undefined;
 
-  constructor(coordinator: Coordinator, removals: Removals, streamId: number, follower: Follower) {
+  /** `known` answers the first `find`. */
+  constructor(coordinator: Coordinator, removals: Removals, streamId: number, follower: Follower, known?: FoundRuns) {
+    this.#known = known;
     this.#coordinator = coordinator;
     this.#removals = removals;
     this.#streamId = streamId;
@@ -39,7 +42,8 @@ export class DirectLocator implements Locator {
 
   async find(offset: number): Promise<FoundRuns> {
     this.#steppedAt = this.#lookedAt = this.#removals.count;
-    const found = await this.#coordinator.findRuns(this.#streamId, offset, FIND_LIMITS);
+    const found = this.#known ?? (await this.#coordinator.findRuns(this.#streamId, offset, FIND_LIMITS));
+    this.#known = undefined;
     this.#epoch = found.epoch;
     return found;
   }

@@ -51,10 +51,13 @@ export class Cursor {
     const { readBytes, prefetchBytes } = isFrugal ? { readBytes: FRAME_BYTES_TARGET, prefetchBytes: 0 } : sizes(place);
     this.#bufferBytes = 2 * readBytes + prefetchBytes;
     const target = { streamId: stream.streamId, name: stream.name, readBytes };
-    const start = { offset, epoch: range.epoch, firstOffset: range.firstOffset, exact: true };
+    const { context } = stream.readParts();
+    // A consumer that keeps up then needs no query for each partition.
+    const found = context.shared && range.stored.runs[0]?.endOffset === range.durableOffset ? range.stored : undefined;
+    const start = { offset, epoch: range.epoch, firstOffset: range.firstOffset, exact: true, found };
     // At this level, the limit only bounds what is prefetched.
     const options = { reuse: true, limit: prefetchBytes === 0 ? 0 : Infinity };
-    this.#batches = readBatchesFrom(stream.readParts().context, target, start, options, this.#halt);
+    this.#batches = readBatchesFrom(context, target, start, options, this.#halt);
     this.#charge(FRAME_BYTES_TARGET);
   }
 

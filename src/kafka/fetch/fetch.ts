@@ -2,6 +2,7 @@
 import { required } from '../../base/assert.ts';
 import { type Api, defineApi } from '../api.ts';
 import { CODES } from '../errors.ts';
+import { BATCH_HEADER_BYTES } from '../records/batch-format.ts';
 import type { TopicLookup } from '../topics/topic.ts';
 import {
   array,
@@ -18,12 +19,15 @@ import {
   uuid,
   type ValueOf,
 } from '../wire/schema.ts';
+import { totalBytes } from '../wire/writer.ts';
 import type { Fetcher } from './fetcher.ts';
 import { NO_EPOCH, partitionsOf } from './leader.ts';
 import type { WantedPartition } from './partition-fetch.ts';
 
 const TOPIC_IDS_FROM = 13;
 const STORAGE_ERROR_FROM = 6;
+/** kafka-python 2.0, which fetches with version 4, crashes when a partition has batches but no record. */
+const LONE_GAP_FROM = 5;
 const READ_COMMITTED = 1;
 
 const TOPIC = { topic: between(0, TOPIC_IDS_FROM - 1, string), topicId: since(TOPIC_IDS_FROM, uuid) };
@@ -89,7 +93,9 @@ export const FETCH: Api<{ readonly topics: TopicLookup; readonly fetcher: Fetche
     const answer = ([partitionIndex, { key }]: [number, WantedPartition]): Draft<ValueOf<typeof FETCHED>> => {
       const outcome = required(outcomes.get(key), 'every partition has an outcome');
       if ('records' in outcome) {
-        const { highWatermark, logStartOffset, records } = outcome;
+        const { highWatermark, logStartOffset } = outcome;
+        const isWithheld = call.version < LONE_GAP_FROM && totalBytes(outcome.records) === BATCH_HEADER_BYTES;
+        const records = isWithheld ? [] : outcome.records;
         return {
           partitionIndex,
           highWatermark,

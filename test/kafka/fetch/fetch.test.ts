@@ -87,8 +87,9 @@ test('compacted gaps are crossed, and one at the end is answered like an empty p
   assert.deepEqual((await client.fetch({ a: 1 })).a.offsets, [2]);
   for (const a of [0, 3, 4]) {
     const last = (await batchesIn((await client.fetch({ a })).a.records)).at(-1);
-    assert.equal(Number(last.firstOffset) + last.lastOffsetDelta, 4);
+    assert.equal(Number(last.firstOffset) + Number(last.lastOffsetDelta), 4);
   }
+  assert.equal((await client.fetch({ a: 3 }, {}, 4)).a.bytes, 0);
   const delayed = client.fetch({ a: 3 }, LONG);
   await isWaiting(delayed);
   await until('the read has ended', async () => fetcher.memory.cursorBytes === 0);

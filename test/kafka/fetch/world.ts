@@ -82,7 +82,11 @@ export class Client {
     this.#world = world;
   }
 
-  async call(api: Api<World>, version: number, fields: unknown): Promise<Fields> {
+  async call(
+    api: Api<Pick<World, 'context' | 'topics' | 'fetcher'>>,
+    version: number,
+    fields: unknown,
+  ): Promise<Fields> {
     const form = { version, flexible: version >= api.flexibleFrom };
     const overWire = (type: Type<unknown>, value: unknown): unknown => {
       const writer = Object.assign(new WireWriter(), form);

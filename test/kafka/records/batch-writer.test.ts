@@ -65,6 +65,6 @@ test('offsets too far apart for one batch start another', async (t) => {
 test('an empty batch reaches the end of a gap of any size', async () => {
   for (const end of [6, 1_000, 2 ** 40]) {
     const [batch] = await batchesIn([writeGap(5, end)]);
-    assert.deepEqual([Number(batch.firstOffset) + batch.lastOffsetDelta + 1, batch.records], [end, []]);
+    assert.deepEqual([Number(batch.firstOffset) + Number(batch.lastOffsetDelta) + 1, batch.records], [end, []]);
   }
 });
