@@ -79,7 +79,7 @@ describe('kcat', { skip: whyNoKafkaClients(), concurrency: 3 }, () => {
   test('reaches the end of a topic whose last records were compacted away', async (t) => {
     const { store, broker } = await startKafka(t);
     const stream = await store.stream('table', { cleanup: 'compact' });
-    await stream.appendMany([...'abbc'].map((key) => ({ key, value: key, timestamp: 1 })));
+    await stream.appendMany(['a', 'b', 'b', 'c'].map((key) => ({ key, value: key, timestamp: 1 })));
     await stream.append(null, { key: 'c', timestamp: 1 });
     await store.flush();
     await store.compact({ force: true });
