@@ -31,7 +31,7 @@ function section(title: string, prefix: string, names: string): Case[] {
 
 /** The slowest come first. */
 export const CASES: readonly Case[] = [
-  // Its six variations take two minutes each, so they run side by side.
+  // Its six variations take a minute each, so they run side by side.
   ...section('cooperative rebalancing', '0113/', 'u_multiple_subscription_changes').flatMap((whole) =>
     [0, 1, 2, 3, 4, 5].map((index) => ({
       ...whole,
