@@ -5,6 +5,7 @@ import { applyEdits, type Edit, randomEdits, textOf } from './edits.ts';
 import { dumpTargets } from './dump-targets.ts';
 import { httpTarget } from './http-target.ts';
 import { kafkaBatchTarget } from './kafka-batch-target.ts';
+import { kafkaRequestTarget } from './kafka-request-target.ts';
 import { logTargets } from './log-targets.ts';
 import { manifestTargets } from './manifest-targets.ts';
 import { nameTarget } from './name-targets.ts';
@@ -24,7 +25,16 @@ export async function everyTarget(): Promise<Target[]> {
   await loadChecksum();
   const [chunks, segments] = segmentTargets();
   const files = [segments, ...(await logTargets()), ...(await manifestTargets())];
-  return [...RECORD_TARGETS, chunks, ...files, ...dumpTargets(files), nameTarget, httpTarget(), kafkaBatchTarget];
+  return [
+    ...RECORD_TARGETS,
+    chunks,
+    ...files,
+    ...dumpTargets(files),
+    nameTarget,
+    httpTarget(),
+    kafkaBatchTarget,
+    kafkaRequestTarget,
+  ];
 }
 
 interface Case {

@@ -1,5 +1,5 @@
 /**
- * Writes the commit log, and applies to the table what has become durable. Calls must not overlap. The log is kept short
+ * Writes the commit log, and applies what is durable to the table. Calls must not overlap. The log is kept short
  * by snapshots, because key compaction may be late, paused or switched off.
  */
 import { required } from '../../base/assert.ts';

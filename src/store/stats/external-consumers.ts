@@ -1,4 +1,4 @@
-/** Consumers whose positions are kept outside their streams, as those of Kafka groups are. Only lag reports see them. */
+/** Consumers whose positions are kept outside their streams, such as Kafka groups. Only lag reports see them. */
 import { lagToNewestRecord } from '../../stream/consumer-lag.ts';
 import type { StreamContext } from '../../stream/context.ts';
 import type { Stream } from '../../stream/stream.ts';
