@@ -56,10 +56,12 @@ export class FrameMemory {
     const { view } = this;
     let done = 0;
     for (; done + 16 <= bytes; done += 16) {
-      view.setInt32(at + done, source.getInt32(from + done, true), true);
-      view.setInt32(at + done + 4, source.getInt32(from + done + 4, true), true);
-      view.setInt32(at + done + 8, source.getInt32(from + done + 8, true), true);
-      view.setInt32(at + done + 12, source.getInt32(from + done + 12, true), true);
+      const first = source.getFloat64(from + done, true);
+      const second = source.getFloat64(from + done + 8, true);
+      // Every float keeps its bits, except a NaN.
+      if (Number.isNaN(first + second)) break;
+      view.setFloat64(at + done, first, true);
+      view.setFloat64(at + done + 8, second, true);
     }
     for (; done + 4 <= bytes; done += 4) view.setInt32(at + done, source.getInt32(from + done, true), true);
     for (; done < bytes; done += 1) view.setUint8(at + done, source.getUint8(from + done));

@@ -6,7 +6,7 @@ import { flag } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { AppendKey } from '../record/text-key.ts';
-import type { PackedRecords } from '../record/packed-records.ts';
+import { PackedRecords } from '../record/packed-records.ts';
 import {
   type AppendOptions,
   checkAppendOptions,
@@ -340,7 +340,8 @@ export class Publisher {
     const lane = this.#host.lane();
     if (lane.failure !== undefined) throw lane.failure;
     const last = this.#lastId() ?? -1;
-    const isFresh = ids.map(risingAbove(last));
+    const isAllFresh = call.records instanceof PackedRecords && (ids[0] ?? -1) > last;
+    const isFresh = isAllFresh ? new Array<boolean>(ids.length).fill(true) : ids.map(risingAbove(last));
     const fresh = freshOf(call, isFresh);
     const freshIds = fresh.ids;
     const refusals = this.#refusals;

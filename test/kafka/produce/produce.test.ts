@@ -12,6 +12,8 @@ import { batchOf } from '../records/batches.ts';
 import { COMPRESSED_SAMPLES, SAMPLE_VALUES } from '../records/compressed-samples.ts';
 import { produce, produceRequest } from './requests.ts';
 
+/** Short fields are copied as floats: -0, a subnormal, and NaNs with payloads. */
+const ODD_FLOATS = Buffer.from('00000000000000800100000000000000010000000000f07ffffff7fffffff7ff', 'hex');
 const withByte = (at: number, byte: number): Buffer => batchOf(['a']).fill(byte, at, at + 1);
 const withHeader = (name: string | Buffer | null, value = ''): Buffer => batchOf(['a', { headers: [[name, value]] }]);
 const tooMany = { attributes: 1, count: ENTRIES_MAX + 1, body: () => gzipSync(Buffer.alloc(7 * ENTRIES_MAX + 7)) };
@@ -69,7 +71,7 @@ it('keeps nulls, empty fields, repeated headers and timestamps, in every version
   const sent = [
     { key: null, value: null, headers: [], timestampDelta: 0 },
     { key: Buffer.of(), value: Buffer.of(), headers, timestampDelta: -5_000 },
-    { key: Buffer.of(1), value: null, headers: [], timestampDelta: 2 ** 52 + 1 },
+    { key: ODD_FLOATS, value: null, headers: [], timestampDelta: 2 ** 52 + 1 },
     { key: null, value: Buffer.alloc(9_000, 'abc'), headers, timestampDelta: 64 },
   ];
   for (let version = 0; version <= 11; version += 1) {
