@@ -64,8 +64,9 @@ export class TrackingState {
     this.#latest = reference;
     this.#publishers.set(reference, { publishingId, offset });
     if (this.#publishers.size <= PUBLISHERS_MAX) return undefined;
-    const least = this.#oldestTransient() ?? (this.#publishers.keys().next().value as string);
-    this.#publishers.delete(least);
+    const [first] = this.#publishers.keys();
+    const least = this.#oldestTransient() ?? first;
+    this.#publishers.delete(least as string);
     return least;
   }
 

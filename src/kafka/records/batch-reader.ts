@@ -9,7 +9,7 @@ const ZSTD_FROM = 7;
 /** Of a message in the oldest format. */
 const LENGTH_MIN = 14;
 
-export const NO_TRANSACTIONS = 'millrace does not support transactions: remove transactional.id';
+const NO_TRANSACTIONS = 'millrace does not support transactions: remove transactional.id';
 
 /** Where a batch stands among those of an idempotent producer. */
 export interface ProducerStamp {

@@ -1,7 +1,5 @@
 /** CRC-32C (Castagnoli), the checksum of a record batch. */
-import { CRC_INPUT_BYTES, startCrcKernel } from '../../../wasm/kernel.ts';
-
-type Checksum = (bytes: Uint8Array) => number;
+import { type Checksum, crcByKernel, crcByTable } from '../../codec/foreign-checksums.ts';
 
 let checksum: Checksum | undefined;
 
@@ -13,34 +11,4 @@ export function crc32c(bytes: Uint8Array): number {
     checksum = crcByTable();
   }
   return checksum(bytes);
-}
-
-export function crcByKernel(): Checksum {
-  const kernel = startCrcKernel();
-  const input = new Uint8Array(kernel.memory.buffer, kernel.start(), CRC_INPUT_BYTES);
-  return (bytes) => {
-    let crc = -1;
-    for (let at = 0; at < bytes.length; at += CRC_INPUT_BYTES) {
-      const piece = bytes.length <= CRC_INPUT_BYTES ? bytes : bytes.subarray(at, at + CRC_INPUT_BYTES);
-      input.set(piece);
-      crc = kernel.update(crc, piece.length);
-    }
-    return ~crc >>> 0;
-  };
-}
-
-/** For where the kernel cannot run. */
-export function crcByTable(): Checksum {
-  const table = Int32Array.from({ length: 256 }, (_, byte) => {
-    let crc = byte;
-    for (let bit = 0; bit < 8; bit += 1) crc = (crc >>> 1) ^ (crc & 1 ? 0x82f63b78 : 0);
-    return crc;
-  });
-  return (bytes) => {
-    let crc = -1;
-    for (let at = 0; at < bytes.length; at += 1) {
-      crc = (crc >>> 8) ^ (table[(crc ^ (bytes[at] as number)) & 0xff] as number);
-    }
-    return ~crc >>> 0;
-  };
 }

@@ -1,7 +1,7 @@
 /** Decompresses the records of a batch, within a bound and without holding up the event loop. */
 import { promisify } from 'node:util';
 import { gunzip, gunzipSync } from 'node:zlib';
-import { loadXxhash, type Xxhash } from '../../../wasm/xxhash.ts';
+import { loadXxhash, type Xxhash } from '../../codec/foreign-checksums.ts';
 import { messageOf } from '../../base/any-error.ts';
 import type { LoopShare } from '../../base/loop-share.ts';
 import { MIB } from '../../limits/limits.ts';

@@ -1,5 +1,5 @@
 /** What the frame formats of LZ4 and zstd share. */
-import type { XxhashStream } from '../../../../wasm/xxhash.ts';
+import type { XxhashStream } from '../../../codec/foreign-checksums.ts';
 import { type Input, malformed, STEP_BYTES, type Steps } from './buffers.ts';
 
 /** What a frame or a block costs however small it is, in bytes that are decoded in the same time. */

@@ -1,5 +1,5 @@
 /** The LZ4 frame format. The engine's kernel decodes only blocks that stand alone and whose size is known. */
-import type { Xxhash } from '../../../../wasm/xxhash.ts';
+import type { Xxhash } from '../../../codec/foreign-checksums.ts';
 import { type Input, malformed, type Output, type Steps } from './buffers.ts';
 import { BLOCK_COST, eachFrame, verify } from './frames.ts';
 

@@ -1,5 +1,5 @@
 /** zstd frames, without dictionaries (RFC 8878). The output is the window, so a declared window costs no memory. */
-import type { Xxhash } from '../../../../wasm/xxhash.ts';
+import type { Xxhash } from '../../../codec/foreign-checksums.ts';
 import { type Input, malformed, type Output, type Steps } from './buffers.ts';
 import { BLOCK_COST, eachFrame, verify } from './frames.ts';
 import { BLOCK_BYTES_MAX, ZstdBlocks } from './zstd-blocks.ts';
