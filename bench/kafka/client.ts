@@ -34,11 +34,9 @@ export class Client {
     this.#address = address;
   }
 
-  /** Records per second, from the first acknowledgement on: before it, the client idles on a timer for its id. */
+  /** Records per second, from the first acknowledgement on: before it, the client waits for metadata and its id. */
   async produce(count: number, bytes: number): Promise<number> {
-    const output = await this.#run(
-      `-P -p 0 -c ${count} -s ${bytes} -i 20 -a all -X enable.idempotence=true -X linger.ms=5`,
-    );
+    const output = await this.#run(`-P -c ${count} -s ${bytes} -i 20 -a all -X enable.idempotence=true -X linger.ms=5`);
     const reports = [...output.matchAll(/ ([1-9]\d*) delivered .* in (\d+)ms/g)].map((match) => ({
       records: Number(match[1]),
       time: Number(match[2]),
@@ -65,7 +63,8 @@ export class Client {
   }
 
   async #run(args: string): Promise<string> {
-    const all = ['-b', this.#address, '-t', TOPIC, '-m', PATTERN, ...args.split(' ')];
+    // Without statistics (-T 0): the client takes one that is still queued at the end for an undelivered record.
+    const all = ['-T', '0', '-b', this.#address, '-t', TOPIC, '-m', PATTERN, ...args.split(' ')];
     return (await run(this.#program, all, { timeout: TIMEOUT, maxBuffer: 2 ** 26 })).stdout;
   }
 }

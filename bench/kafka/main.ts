@@ -12,14 +12,15 @@ const HELP = `usage: npm run bench:kafka -- [options]
 Runs rdkafka_performance against the listener and against librdkafka's mock broker, which stores nothing durably.
 Each broker is a process of its own, and is warmed up first. All records have the same, compressible value.
 
-Producing: one partition, idempotent, acks=all, linger.ms=5, timed from the first acknowledgement.
+Producing: idempotent, acks=all, linger.ms=5, timed from the first acknowledgement.
 Consuming: the mock keeps 5 MiB of a partition, so both brokers are filled with 48 partitions of 4 MB. One consumer
 reads them all, timed from the first record. The store is flushed first, and its files are in the page cache.
 CPU: all threads of the store's process, with the flush. appendMany gets ready-made batches of 1 MB, five at a time.
 
-  --runs <n>    runs of each measurement, of which the median counts (default 3)
-  --quick       one small run, which only shows that the benchmark works
-  --dir <path>  working directory, on a real disk (default .data in the current directory)
+  --partitions <n>  partitions to produce to (default 1); the client keeps about one batch of each in flight
+  --runs <n>        runs of each measurement, of which the median counts (default 3)
+  --quick           one small run, which only shows that the benchmark works
+  --dir <path>      working directory, on a real disk (default .data in the current directory)
 `;
 
 const SIZES = [
@@ -35,12 +36,14 @@ const CPU_TARGET = 1.5;
 const { values } = parseArgs({
   options: {
     runs: { type: 'string', default: '3' },
+    partitions: { type: 'string', default: '1' },
     quick: { type: 'boolean', default: false },
     dir: { type: 'string' },
     help: { type: 'boolean', default: false },
   },
 });
 const runs = values.quick ? 1 : parseCount('runs', values.runs);
+const producedPartitions = parseCount('partitions', values.partitions);
 const divisor = values.quick ? 4 : 1;
 if (values.help) process.stdout.write(HELP);
 else if (!existsSync(CLIENT_SOURCE))
@@ -69,17 +72,17 @@ async function measure(dir: string): Promise<void> {
 type Round = Record<'rate' | 'mockRate' | 'cpu' | 'appendCpu', number>;
 
 async function produce(dir: string, count: number, bytes: number): Promise<Round> {
-  const listener = await withBroker('listener', dir, 1, async ({ client, cpuAfter }) => {
+  const listener = await withBroker('listener', dir, producedPartitions, async ({ client, cpuAfter }) => {
     await client.produce(WARM_UP_COUNT, bytes);
     const before = await cpuAfter();
     const rate = await client.produce(count, bytes);
     return { rate, cpu: ((await cpuAfter()) - before) / count };
   });
-  const mockRate = await withBroker('mock', dir, 1, async ({ client }) => {
+  const mockRate = await withBroker('mock', dir, producedPartitions, async ({ client }) => {
     await client.produce(WARM_UP_COUNT, bytes);
     return client.produce(count, bytes);
   });
-  const appendCpu = await withBroker('listener', dir, 1, async ({ cpuAfter }) => {
+  const appendCpu = await withBroker('listener', dir, producedPartitions, async ({ cpuAfter }) => {
     const before = await cpuAfter(WARM_UP_COUNT, bytes);
     return ((await cpuAfter(count, bytes)) - before) / count;
   });
