@@ -3,6 +3,7 @@ import { messageOf } from '../../base/any-error.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { Turns } from '../../base/turns.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { Store } from '../../store/store.ts';
 import { KafkaError } from '../errors.ts';
 import type { Commit, CommitKey } from './format.ts';
 import { COMMIT_BYTES_MAX, type CommitParts, Ledger } from './ledger.ts';
@@ -15,9 +16,14 @@ const SWEEP_INTERVAL_MAX = 60_000;
 const RELOAD_DELAY = 5_000;
 /** How long the listener's start and end wait for the commits. */
 const PATIENCE = 5_000;
+/** Kafka's `offsets.commit.timeout.ms`. A member's heartbeats queue behind its commit. */
+const COMMIT_TIMEOUT = 5_000;
+
+/** What a closed listener still writes. Only a shared store has a lease to refuse it. */
+const lastWrites = new WeakMap<Store, Promise<void>>();
 
 interface Round {
-  readonly commits: (readonly Commit[])[];
+  readonly commits: Set<readonly Commit[]>;
   readonly done: Promise<ReadonlySet<Commit>>;
 }
 
@@ -35,6 +41,8 @@ export class Commits {
   readonly #parts: CommitParts;
   readonly #maxBytes: number;
   readonly #turns = new Turns();
+  /** Each group's latest commit, until it is answered. */
+  readonly #unanswered = new Map<string, Promise<unknown>>();
   #ledger: Ledger | undefined;
   /** Why there is no ledger. */
   #refusal = new KafkaError('COORDINATOR_LOAD_IN_PROGRESS');
@@ -84,12 +92,27 @@ export class Commits {
     return this.#ledger?.table.state(group)?.protocolType;
   }
 
-  /** Resolves when they are durable, with a set that has those for which there was no room. */
+  /** Of one group. Resolves when they are durable, with a set that has those for which there was no room. */
   async commit(commits: readonly Commit[]): Promise<ReadonlySet<Commit>> {
     this.check();
-    this.#gathering ??= this.#newRound();
-    this.#gathering.commits.push(commits);
-    return this.#gathering.done;
+    const round = (this.#gathering ??= this.#newRound());
+    const group = commits[0]?.group;
+    if (group === undefined) return round.done;
+    round.commits.add(commits);
+    const inTime = finishesWithin(round.done, COMMIT_TIMEOUT, this.#parts.context.timers);
+    this.#unanswered.set(group, inTime);
+    try {
+      if (await inTime) return await round.done;
+      round.commits.delete(commits);
+      throw new KafkaError('COORDINATOR_NOT_AVAILABLE');
+    } finally {
+      if (this.#unanswered.get(group) === inTime) this.#unanswered.delete(group);
+    }
+  }
+
+  /** Resolves when the group's commits so far have their answers. Never rejects. */
+  async answered(group: string): Promise<void> {
+    await this.#unanswered.get(group)?.catch(() => undefined);
   }
 
   deleteOffsets(keys: readonly CommitKey[]): Promise<void> {
@@ -105,8 +128,9 @@ export class Commits {
 
   /** Call it before the members are dismissed, so that their groups stay on record as occupied. */
   async close(): Promise<void> {
-    const { store, timers } = this.#parts.context;
+    const { store, timers, shared } = this.#parts.context;
     const last = this.#inTurn((ledger) => ledger.repair()).catch(() => undefined);
+    if (this.#ledger !== undefined && !shared) lastWrites.set(store, last);
     this.#isClosed = true;
     this.#cancelTimer?.();
     await finishesWithin(last, PATIENCE, timers);
@@ -120,12 +144,12 @@ export class Commits {
   }
 
   #newRound(): Round {
-    const commits: Round['commits'] = [];
+    const commits: Round['commits'] = new Set();
     const done = this.#inTurn((ledger) => {
       if (this.#gathering?.commits === commits) this.#gathering = undefined;
       const changed = this.#changed;
       this.#changed = new Set();
-      return ledger.commit(commits.flat(), changed);
+      return ledger.commit([...commits].flat(), changed);
     });
     return { commits, done };
   }
@@ -164,6 +188,7 @@ export class Commits {
 
   async #load(): Promise<void> {
     const { context } = this.#parts;
+    await lastWrites.get(context.store);
     try {
       const log = new CommitLog(context, await recoverCommits(context));
       if (this.#isClosed) return;

@@ -45,14 +45,12 @@ export class Ledger {
     await this.#log.prepare();
     const { admitted, refused } = await this.#admit(commits);
     const news = admitted.filter((commit) => !this.#isRedundant(commit));
-    const replaced = news.flatMap((commit) => this.table.get(commit) ?? []);
     const writes = await this.#each(news, (topics, commit) => withMirror(topics, commit, this.table.get(commit)));
+    await this.#removeMirrors(
+      writes.flatMap((write) => ('offset' in write && write.mirror === null ? (this.table.get(write) ?? []) : [])),
+    );
     for (const { group } of admitted) groups.add(group);
     await this.#log.write([...writes, ...[...groups].flatMap((group) => this.#newState(group, changed.has(group)))]);
-    await this.#each(
-      replaced.filter((commit) => this.table.get(commit)?.mirror === null),
-      removeMirror,
-    );
     return refused;
   }
 
@@ -90,14 +88,17 @@ export class Ledger {
     function* deletions(): Generator<Entry> {
       for (const commit of commits) if (isDue(commit)) yield { ...commit, type: 'delete' };
     }
-    try {
-      await this.#log.write(deletions());
-    } finally {
-      await this.#each(
-        commits.filter((commit) => this.table.get(commit) === undefined),
-        removeMirror,
-      );
-    }
+    await this.#removeMirrors(commits.filter(isDue));
+    await this.#log.write(deletions());
+  }
+
+  /** Comes before the log forgets them, or nothing would remove them after a crash. */
+  async #removeMirrors(commits: readonly Commit[]): Promise<void> {
+    const { context } = this.#parts;
+    if (commits.every(({ mirror }) => mirror === null)) return;
+    // A batch cannot delete an offset, so the lease is checked separately.
+    if (context.shared) await context.fencedBatch().commit();
+    await this.#each(commits, removeMirror);
   }
 
   /** Of several commits for one partition, the last counts. One that takes no more memory is always admitted. */

@@ -81,3 +81,24 @@ test('a group commits on a stream that a producer thread holds', async (t) => {
   await subject.parts.commits.deleteGroup('g');
   assert.deepEqual(lagsIn(await subject.store.freshMetrics()), {});
 });
+
+const REMOVALS: Record<string, (subject: Subject) => Promise<unknown>> = {
+  deletion: (subject) => subject.parts.commits.deleteGroup('g'),
+  'commit of 0': (subject) => subject.commit('g', 0),
+  expiry: (subject) => subject.pass(7 * DAY),
+};
+
+for (const [name, remove] of Object.entries(REMOVALS)) {
+  test(`a crash as soon as the ${name} is durable leaves no mirror`, async (t) => {
+    const subject = await Subject.open(t);
+    const stream = await subject.store.stream('t');
+    await subject.commit('g', 4);
+    let left: unknown;
+    subject.around = async (commit) => {
+      left = await stream.offsets();
+      return commit();
+    };
+    await remove(subject);
+    assert.deepEqual(left, []);
+  });
+}

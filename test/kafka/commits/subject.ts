@@ -51,7 +51,8 @@ export class Subject {
     this.#occupied.clear();
     this.time.passAtOnce(downtime);
     this.#timers = this.time.process();
-    const overrides = { clock: this.time, timers: this.#timers, fencedBatch: () => this.#batch() };
+    const shared = await this.store.isShared();
+    const overrides = { shared, clock: this.time, timers: this.#timers, fencedBatch: () => this.#batch() };
     const context = brokerContext(this.store, { onError: (error) => this.errors.push(error) }, overrides);
     const groups: Membership = {
       onOccupancy: () => undefined,
