@@ -135,7 +135,9 @@ export class OpenStreams {
       const description = await coordinator.configureStream(streamId, (config) => {
         const options = edit(config);
         checkMetadataSupport(coordinator, options);
-        return configOf(options, config);
+        // The base has no metadata, so that the listener can remove its mark.
+        const { metadata = null, ...settings } = config;
+        return configOf({ metadata, ...options }, settings);
       });
       this.#context.configured(description);
       this.#streams.find(streamId)?.handle.reconfigured(description);

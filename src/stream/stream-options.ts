@@ -19,10 +19,14 @@ export type StreamOptions = Partial<Omit<StreamConfig, 'deletionDeadline' | 'met
   readonly deletionDeadline?: number | null;
   /**
    * A JSON object to keep with the stream, which `info()` returns. It is copied, and replaces the previous one whole;
-   * `null` or `{}` clears it. `ERR_MILLRACE_UNSUPPORTED` with a coordinator that lacks `storesMetadata`.
+   * `null` or `{}` clears it. Only the Kafka listener's key `@kafka` stays, unless it is given.
+   * `ERR_MILLRACE_UNSUPPORTED` with a coordinator that lacks `storesMetadata`.
    */
   readonly metadata?: object | null;
 };
+
+/** Where the Kafka listener describes a topic in the metadata of its streams. */
+export const TOPIC_MARK_KEY = '@kafka';
 
 const NAMES = new Set(['compression', 'retention', 'cleanup', 'deletionDeadline', 'metadata']);
 const RETENTION_NAMES = new Set(['maxBytes', 'maxAge']);
@@ -39,8 +43,17 @@ export function configOf(options: StreamOptions, base: StreamConfig = STREAM_CON
   const deletionDeadline = limit('deletionDeadline', wanted ?? undefined);
   return withMetadata(
     { compression, cleanup, retention, ...(deletionDeadline === undefined ? {} : { deletionDeadline }) },
-    options.metadata === undefined ? metadataTextOf(base) : metadataText(options.metadata),
+    options.metadata === undefined ? metadataTextOf(base) : replacing(base, options.metadata),
   );
+}
+
+/** The text of the new metadata. A topic's partition count and configs stay, unless it names their key. */
+function replacing(base: StreamConfig, metadata: object | null): string | undefined {
+  const text = metadataText(metadata);
+  const mark = base.metadata?.[TOPIC_MARK_KEY];
+  const isMark = ['topic', 'partitions', 'configs'].every((name) => name in Object(mark));
+  if (!isMark || TOPIC_MARK_KEY in (metadata ?? {})) return text;
+  return metadataText({ ...metadata, [TOPIC_MARK_KEY]: mark });
 }
 
 /** The options as they are now, checked, for work that comes later or in another thread. */

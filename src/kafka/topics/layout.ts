@@ -1,15 +1,15 @@
 /** How a topic is kept in streams: their names, and the mark in their metadata. */
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
+import { TOPIC_MARK_KEY } from '../../stream/stream-options.ts';
 import { KafkaError } from '../errors.ts';
 import { type Configs, SETTINGS, type Setting } from './stream-settings.ts';
 
 /** Of one topic, and of all that one request creates. */
 export const PARTITIONS_MAX = 10_000;
 
-const MARK_KEY = '@kafka';
 const LEGAL_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
 
-/** Partition 0's mark decides. The other partitions have copies, because users replace metadata as a whole. */
+/** Partition 0's mark decides. The other partitions have copies, because older processes replace metadata whole. */
 export interface Mark {
   /** The topic's name, so that metadata copied to another stream means nothing there. */
   readonly topic: string;
@@ -44,7 +44,7 @@ export function partitionIndexOf(name: string): number {
 
 /** `undefined` also for anything under the mark's key that the listener cannot have written. */
 export function markOf({ name, config }: Pick<StreamDescription, 'name' | 'config'>): Mark | undefined {
-  const mark = config.metadata?.[MARK_KEY] as Partial<Mark> | null | undefined;
+  const mark = config.metadata?.[TOPIC_MARK_KEY] as Partial<Mark> | null | undefined;
   if (mark?.topic !== name.replace(/@[1-9]\d*$/, '')) return undefined;
   const { partitions = 0, configs, unsettled = [], head } = mark;
   if (!Number.isInteger(partitions) || partitions < 1 || partitions > PARTITIONS_MAX) return undefined;
@@ -56,8 +56,8 @@ export function markOf({ name, config }: Pick<StreamDescription, 'name' | 'confi
 
 /** The stream's metadata with this mark. A topic that an ordinary stream can stand for needs none. */
 export function marked({ metadata }: Pick<StreamConfig, 'metadata'>, mark: Mark): object | null {
-  const entries = Object.entries(metadata ?? {}).filter(([key]) => key !== MARK_KEY);
+  const entries = Object.entries(metadata ?? {}).filter(([key]) => key !== TOPIC_MARK_KEY);
   const isPlain = mark.head === undefined && mark.partitions === 1 && Object.keys(mark.configs).length === 0;
-  if (!isPlain) entries.push([MARK_KEY, mark]);
+  if (!isPlain) entries.push([TOPIC_MARK_KEY, mark]);
   return entries.length === 0 ? null : Object.fromEntries(entries);
 }

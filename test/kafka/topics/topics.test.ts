@@ -78,11 +78,26 @@ for (const [name, change] of Object.entries(CHANGES)) {
   });
 }
 
-test("a topic survives the replacement of its metadata, and keeps the user's keys", async (t) => {
+test('replacing the metadata of all partitions leaves the topics as they are', async (t) => {
+  const { store, topics } = await withOrders(t);
+  await topics.create('single', 1, { 'message.timestamp.type': 'LogAppendTime' });
+  const before = await topics.list();
+  for (const metadata of [{ owner: 'ann' }, null]) {
+    for (const name of await names(store)) await store.stream(name, { metadata });
+    assert.deepEqual(await topics.list(), before);
+  }
+  await topics.configure('single', () => ({}), []);
+  await store.stream('own', { metadata: { '@kafka': { topic: 'own' } } });
+  for (const stream of [await store.stream('single'), await store.stream('own', { metadata: null })]) {
+    assert.equal(stream.config.metadata, undefined);
+  }
+});
+
+test("a topic survives the loss of a mark, and keeps the user's keys", async (t) => {
   const { store, topics } = await withOrders(t);
   const before = await topics.list();
-  const head = await store.stream('orders', { metadata: { owner: 'ann' } });
-  const last = await store.stream('orders@2', { metadata: { owner: 'bob' } });
+  const head = await store.stream('orders', { metadata: { owner: 'ann', '@kafka': null } });
+  const last = await store.stream('orders@2', { metadata: { owner: 'bob', '@kafka': null } });
   assert.deepEqual(await (await started(store)).list(), before);
   assert.equal(await topics.partition(await topics.require('orders'), 2), last);
   await topics.grow('orders', 4);
