@@ -1,4 +1,5 @@
 /** Kafka's topic configs: their types, their defaults here, and the values that the engine cannot honour. */
+import type { CompactionSettings } from '../../compaction/settings.ts';
 import type { BrokerContext } from '../api.ts';
 import { KafkaError } from '../errors.ts';
 import { type Configs, listOf, settingsOf } from './stream-settings.ts';
@@ -59,6 +60,13 @@ const OFF = matching('boolean', 'false', /^(true|false)$/i, 'true or false');
 const REPLICAS = matching('list', '', /^(\d+:\d+|\*)$/, 'a list of partition:broker, or *');
 const TIMESTAMP_BOUNDS = ['difference', 'before', 'after'].map((kind) => `message.timestamp.${kind}.max.ms`);
 
+/** What an option of the store decides for a compacted topic, and whether a higher value is honoured too. */
+const SCHEDULE = [
+  ['delete.retention.ms', 'tombstoneRetention', false],
+  ['min.cleanable.dirty.ratio', 'dirtyRatio', false],
+  ['segment.ms', 'maxFirstGenerationAge', true],
+] as const;
+
 /** These tune files, replication and tiers that do not exist here, or ask for less than the engine does anyway. */
 const WITHOUT_EFFECT: Record<string, ConfigDefinition> = {
   'compression.gzip.level': matching('int', '-1', /^(-1|[1-9])$/, '-1, or from 1 to 9'),
@@ -79,15 +87,16 @@ const WITHOUT_EFFECT: Record<string, ConfigDefinition> = {
   'segment.bytes': int(2 ** 30, 14),
   'segment.index.bytes': int(10 * 2 ** 20, 4),
   'segment.jitter.ms': long(0, 0),
-  'segment.ms': long(604_800_000, 1),
   'unclean.leader.election.enable': OFF,
 };
 
 export class ConfigTable {
   readonly #definitions: ReadonlyMap<string, ConfigDefinition>;
+  readonly #compaction: CompactionSettings;
 
   constructor({ store, settings }: Pick<BrokerContext, 'store' | 'settings'>) {
-    const { tombstoneRetention, dirtyRatio } = store.catalogue.compaction;
+    this.#compaction = store.catalogue.compaction;
+    const { tombstoneRetention, dirtyRatio, maxFirstGenerationAge } = this.#compaction;
     const definitions: Record<string, ConfigDefinition> = {
       'cleanup.policy': matching('list', 'delete', /^(compact|delete)$/, 'compact, delete or both'),
       'compression.type': oneOf('producer', 'uncompressed', 'lz4', 'gzip', 'snappy', 'zstd'),
@@ -98,6 +107,7 @@ export class ConfigTable {
       'delete.retention.ms': long(tombstoneRetention, 0),
       'max.compaction.lag.ms': long(LONG_MAX, 1),
       'min.compaction.lag.ms': long(0, 0),
+      'segment.ms': long(Math.max(604_800_000, maxFirstGenerationAge), 1),
       'min.cleanable.dirty.ratio': {
         type: 'double',
         fallback: String(dirtyRatio),
@@ -133,9 +143,14 @@ export class ConfigTable {
 
   /** Key compaction has one schedule for the whole store, so a topic can be promised no more than that keeps. */
   #checkCompaction(configs: Configs): void {
-    const kept = this.definition('delete.retention.ms').fallback;
-    if (Number(configs['delete.retention.ms']) > Number(kept)) {
-      throw invalidConfig(`delete.retention.ms must be at most ${kept}, the store's compaction.tombstoneRetention`);
+    for (const [name, option, isLeast] of SCHEDULE) {
+      const [given, inForce] = [Number(configs[name]), this.#compaction[option]];
+      if (given < inForce || (given > inForce && !isLeast)) {
+        const expected = `${isLeast ? 'at least ' : ''}${inForce}`;
+        throw invalidConfig(
+          `${name} must be ${expected} in a compacted topic: the store's compaction.${option} decides`,
+        );
+      }
     }
     if (Number(configs['min.compaction.lag.ms']) > 0) {
       throw invalidConfig('min.compaction.lag.ms must be 0 in a compacted topic: records of any age may be compacted');

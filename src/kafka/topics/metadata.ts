@@ -68,10 +68,16 @@ export const METADATA: Api<TopicParts> = defineApi({
     brokers: [{ nodeId: NODE_ID, ...peer.advertised }],
     clusterId: clusterIdOf(parts.context),
     controllerId: NODE_ID,
-    topics: await topicsOf(asked, version, parts),
+    topics: (await topicsOf(asked, version, parts)).map(retriableInOutage),
     clusterAuthorizedOperations: authorizedOperations('cluster', asked.includeClusterAuthorizedOperations),
   }),
 });
+
+/** With these codes on a topic, librdkafka 2.0 fails every record that it has queued. */
+function retriableInOutage(answer: TopicAnswer): TopicAnswer {
+  const isOutage = answer.errorCode === CODES.KAFKA_STORAGE_ERROR || answer.errorCode === CODES.NOT_LEADER_OR_FOLLOWER;
+  return isOutage ? { ...answer, errorCode: CODES.LEADER_NOT_AVAILABLE } : answer;
+}
 
 async function topicsOf(asked: ValueOf<typeof request>, version: number, parts: TopicParts): Promise<TopicAnswer[]> {
   const { context, topics } = parts;

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
+import { MillraceError } from '../../../src/index.ts';
 import { type CodeName, CODES } from '../../../src/kafka/errors.ts';
 import type { KafkaOptions } from '../../../src/kafka/index.ts';
 import { type Fields, startKafka } from '../../support/kafka.ts';
@@ -93,6 +94,16 @@ test('Metadata leaves topics beyond the limit of a request to the next one', asy
   assert.match(String(errors), /x@1/);
 });
 
+test('Metadata reports an outage with the code that clients retry', async (t) => {
+  const { metadata, store } = await start(t);
+  await store.stream('x');
+  const [{ topicId }] = await metadata(12, [{ name: 'x' }]);
+  for (const code of ['ERR_MILLRACE_UNAVAILABLE', 'ERR_MILLRACE_CLOSED'] as const) {
+    t.mock.method(store.catalogue, 'describe', () => Promise.reject(new MillraceError(code, 'down')));
+    for (const topic of [{ name: 'x' }, { topicId }]) expectCodes(await metadata(12, [topic]), 'LEADER_NOT_AVAILABLE');
+  }
+});
+
 test('configs that cannot be honoured are refused by name, and the defaults are accepted', async (t) => {
   const { create } = await start(t);
   const compact = entries({ 'cleanup.policy': 'compact' });
@@ -100,9 +111,12 @@ test('configs that cannot be honoured are refused by name, and the defaults are 
     'delete.retention.ms': '86400001',
     'min.compaction.lag.ms': '1',
     'max.compaction.lag.ms': '1',
+    'min.cleanable.dirty.ratio': '0.01',
+    'segment.ms': '100',
   });
   const others = entries({
     constructor: '1',
+    'delete.retention.ms': '100',
     'retention.ms': '1e3',
     'retention.bytes': null,
     'min.insync.replicas': '2',
