@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { suite, test, type TestContext } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { Lease } from '../../src/kafka/lease.ts';
+import { Service } from '../../src/kafka/service.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { until } from '../support/child-processes.ts';
 import { brokerContext, type RawClient, simulatedKafka } from '../support/kafka.ts';
@@ -15,11 +17,18 @@ async function twoStores(t: TestContext) {
   return { one: await folder.open(options), other: await folder.open(options), service };
 }
 
-function takesOver({ broker, time }: Awaited<ReturnType<typeof simulatedKafka>>): Promise<void> {
+/** Time stands still during each attempt, or a slow one would outlast its own term. */
+function takesOver(t: TestContext, { broker, time }: Awaited<ReturnType<typeof simulatedKafka>>): Promise<void> {
+  const steps = [t.mock.method(Lease.prototype, 'tryAcquire'), t.mock.method(Service, 'open')];
   return until('it serves', async () => {
-    if (!broker.active) time.advance(2_000);
+    time.advance(2_000);
+    await setImmediate();
+    for (const { mock } of steps) {
+      await mock.calls.at(-1)?.result?.catch(() => undefined);
+      await setImmediate();
+    }
     return broker.active;
-  });
+  }).finally(() => t.mock.reset());
 }
 
 async function commit(client: RawClient, committedOffset: bigint): Promise<number> {
@@ -73,7 +82,7 @@ suite('the lease of a shared store', () => {
     const old = await first.connect();
     assert.equal(await commit(old, 1n), 0);
 
-    await takesOver(second);
+    await takesOver(t, second);
     const client = await second.connect();
     assert.equal(await committed(client), 1n);
     assert.equal(await commit(client, 3n), 0);
@@ -84,7 +93,7 @@ suite('the lease of a shared store', () => {
     coded('ERR_MILLRACE_LEASE_LOST', 'another listener')(first.errors.at(-1));
 
     await second.broker.close();
-    await takesOver(first);
+    await takesOver(t, first);
     assert.equal(await committed(await first.connect()), 3n);
   });
 
@@ -99,6 +108,6 @@ suite('the lease of a shared store', () => {
     await client.closed;
     service.setRates({});
     coded('ERR_MILLRACE_LEASE_LOST', 'renewed in time')(listener.errors[0]);
-    await takesOver(listener);
+    await takesOver(t, listener);
   });
 });
