@@ -19,7 +19,7 @@ export type StreamOptions = Partial<Omit<StreamConfig, 'deletionDeadline' | 'met
   readonly deletionDeadline?: number | null;
   /**
    * A JSON object to keep with the stream, which `info()` returns. It is copied, and replaces the previous one whole;
-   * `null` or `{}` clears it. Only the Kafka listener's key `@kafka` stays, unless it is given.
+   * `null` or `{}` clears it. Only what the Kafka listener has put under `@kafka` stays, unless that key is given.
    * `ERR_MILLRACE_UNSUPPORTED` with a coordinator that lacks `storesMetadata`.
    */
   readonly metadata?: object | null;
@@ -27,6 +27,8 @@ export type StreamOptions = Partial<Omit<StreamConfig, 'deletionDeadline' | 'met
 
 /** Where the Kafka listener describes a topic in the metadata of its streams. */
 export const TOPIC_MARK_KEY = '@kafka';
+/** Tells the listener's mark from an application's own value under that key. */
+export const TOPIC_MARK_FORMAT = 'millrace-kafka-topic-1';
 
 const NAMES = new Set(['compression', 'retention', 'cleanup', 'deletionDeadline', 'metadata']);
 const RETENTION_NAMES = new Set(['maxBytes', 'maxAge']);
@@ -50,9 +52,8 @@ export function configOf(options: StreamOptions, base: StreamConfig = STREAM_CON
 /** The text of the new metadata. A topic's partition count and configs stay, unless it names their key. */
 function replacing(base: StreamConfig, metadata: object | null): string | undefined {
   const text = metadataText(metadata);
-  const mark = base.metadata?.[TOPIC_MARK_KEY];
-  const isMark = ['topic', 'partitions', 'configs'].every((name) => name in Object(mark));
-  if (!isMark || TOPIC_MARK_KEY in (metadata ?? {})) return text;
+  const mark = base.metadata?.[TOPIC_MARK_KEY] as { readonly format?: unknown } | null | undefined;
+  if (mark?.format !== TOPIC_MARK_FORMAT || TOPIC_MARK_KEY in (metadata ?? {})) return text;
   return metadataText({ ...metadata, [TOPIC_MARK_KEY]: mark });
 }
 

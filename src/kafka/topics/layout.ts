@@ -1,6 +1,6 @@
 /** How a topic is kept in streams: their names, and the mark in their metadata. */
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
-import { TOPIC_MARK_KEY } from '../../stream/stream-options.ts';
+import { TOPIC_MARK_FORMAT, TOPIC_MARK_KEY } from '../../stream/stream-options.ts';
 import { KafkaError } from '../errors.ts';
 import { type Configs, SETTINGS, type Setting } from './stream-settings.ts';
 
@@ -58,6 +58,6 @@ export function markOf({ name, config }: Pick<StreamDescription, 'name' | 'confi
 export function marked({ metadata }: Pick<StreamConfig, 'metadata'>, mark: Mark): object | null {
   const entries = Object.entries(metadata ?? {}).filter(([key]) => key !== TOPIC_MARK_KEY);
   const isPlain = mark.head === undefined && mark.partitions === 1 && Object.keys(mark.configs).length === 0;
-  if (!isPlain) entries.push([TOPIC_MARK_KEY, mark]);
+  if (!isPlain) entries.push([TOPIC_MARK_KEY, { format: TOPIC_MARK_FORMAT, ...mark }]);
   return entries.length === 0 ? null : Object.fromEntries(entries);
 }

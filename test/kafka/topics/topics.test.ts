@@ -87,7 +87,7 @@ test('replacing the metadata of all partitions leaves the topics as they are', a
     assert.deepEqual(await topics.list(), before);
   }
   await topics.configure('single', () => ({}), []);
-  await store.stream('own', { metadata: { '@kafka': { topic: 'own' } } });
+  await store.stream('own', { metadata: { '@kafka': { topic: 'own', partitions: 1, configs: {} } } });
   for (const stream of [await store.stream('single'), await store.stream('own', { metadata: null })]) {
     assert.equal(stream.config.metadata, undefined);
   }
