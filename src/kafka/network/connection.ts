@@ -87,7 +87,10 @@ export class Connection {
       this.#report(error);
     }
     this.stop();
+    // A client that has given up must not count against `maxConnections` for the rest of an outage.
+    const cancelWait = context.timers.after(BODY_TIMEOUT, () => this.#socket.readableEnded && this.destroy());
     await this.#responses.settled();
+    cancelWait();
     cancelLogin();
     if (this.#hasProduced) context.settings.onProducerLeft();
     this.#socket.end();

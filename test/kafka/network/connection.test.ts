@@ -110,6 +110,21 @@ suite('a Kafka connection', () => {
     await refused;
   });
 
+  test('is released when its client has left an append that waits', async (t) => {
+    const { store, fill, recover, queuedBytes } = await storeBehindOutages(t);
+    await store.stream('orders');
+    const { connect, time, broker } = await simulatedKafka(t, store);
+    const client = await connect();
+    fill();
+    const before = queuedBytes();
+    client.send('Produce', 7, produce(['x']));
+    client.socket.end();
+    await until('it waits', async () => queuedBytes() > before);
+    await until('it is closed', async () => (time.advance(60_000), client.socket.closed));
+    assert.equal(broker.active, true);
+    recover();
+  });
+
   test('is closed when it is idle, or leaves a request unfinished', async (t) => {
     await (
       await (await startKafka(t, { idleTimeout: 20 })).connect()
