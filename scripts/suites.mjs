@@ -33,6 +33,8 @@ export const SUITES = {
     'examples/',
     'faults/',
     'kafka/clients/',
+    'kafka/commits/log.',
+    'kafka/commits/mirrors.',
     'kill/',
     'object/s3/certificates.',
     'object/s3/connections.',
