@@ -16,6 +16,7 @@ import { beganMidway, epochOf, firstIdOf, outOfOrder } from './publishing-ids.ts
 const BATCHES_KEPT = 5;
 /** Pairs of a producer and a partition. */
 const HISTORIES_MAX = 16_384;
+const STORED_BEFORE: Appended = { baseOffset: undefined, logAppendTime: -1 };
 
 export interface StampedBatch {
   /** Names the topic and the index. */
@@ -80,7 +81,9 @@ class History {
       const original = this.#recent.find((recent) => recent.firstId === firstId && recent.lastId === lastId);
       if (original !== undefined) return original;
       if (!this.#mayBeRetry(firstId, lastId, last)) throw outOfOrder(stamp, last + 1);
-      if (lastId <= last) return { durable: confirm(publisher, firstId, records) };
+      if (lastId <= last) return { durable: confirm(publisher, firstId, records, lastId === last) };
+      // It cannot have been stored in part, so its first sequences belong to other records.
+      if (publisher.isAtomic(records)) throw outOfOrder(stamp, last + 1);
     }
     const queued = { firstId, lastId, durable: this.#publish(publisher, firstId, batch) };
     // They must be consecutive, which they are not after a truncation or the term of another listener.
@@ -107,7 +110,7 @@ class History {
     return publisher.appendPacked(firstId, records).then(
       ({ duplicates, firstOffset, splits }) => {
         this.openingId = undefined;
-        return storedAt(duplicates === 0 ? baseOffsetOf(firstOffset, splits) : undefined, logAppendTime);
+        return duplicates === 0 ? { baseOffset: baseOffsetOf(firstOffset, splits), logAppendTime } : STORED_BEFORE;
       },
       (error: unknown) => {
         this.#recent = [];
@@ -120,15 +123,16 @@ class History {
 }
 
 /** Waits until the original is durable. Its last offset gives its first only if it cannot have been stored in parts. */
-async function confirm(publisher: Publisher, firstId: number, records: PackedRecords): Promise<Appended> {
+async function confirm(
+  publisher: Publisher,
+  firstId: number,
+  records: PackedRecords,
+  isLatest: boolean,
+): Promise<Appended> {
   const isWhole = publisher.isAtomic(records);
   const { lastOffset = NaN } = await publisher.appendPacked(firstId, records);
   const baseOffset = lastOffset - records.length + 1;
-  return storedAt(isWhole && baseOffset >= 0 ? baseOffset : undefined, -1);
-}
-
-function storedAt(baseOffset: number | undefined, logAppendTime: number): Appended {
-  if (baseOffset !== undefined) return { baseOffset, logAppendTime };
-  // Clients take this error as a success without offsets.
+  if (isLatest) return isWhole && baseOffset >= 0 ? { ...STORED_BEFORE, baseOffset } : STORED_BEFORE;
+  // A success for clients with several batches in flight. kafkajs, for which it is a failure, retries only its latest.
   throw new KafkaError('DUPLICATE_SEQUENCE_NUMBER', 'the batch is stored, and its offsets are not known');
 }

@@ -5,8 +5,10 @@ import type { Store } from '../../../src/index.ts';
 import { CODES, failureOf } from '../../../src/kafka/errors.ts';
 import { baseOffsetOf } from '../../../src/kafka/produce/appended.ts';
 import { BatchAppender } from '../../../src/kafka/produce/batch-appender.ts';
+import { INIT_PRODUCER_ID } from '../../../src/kafka/produce/init-producer-id.ts';
 import { firstIdOf } from '../../../src/kafka/produce/publishing-ids.ts';
-import { brokerContext } from '../../support/kafka.ts';
+import { atEnd } from '../../support/at-end.ts';
+import { brokerContext, startKafka } from '../../support/kafka.ts';
 import { sharedStores } from '../../support/shared-stores.ts';
 import { numbered, openStore, StoreFolder, texts } from '../../support/test-store.ts';
 import { batchOf } from '../records/batches.ts';
@@ -15,7 +17,7 @@ const TOPIC = { name: 't', id: '', partitionCount: 1, maxMessageBytes: 2 ** 20, 
 const GAP = 'OUT_OF_ORDER_SEQUENCE_NUMBER';
 const STORED = 'DUPLICATE_SEQUENCE_NUMBER';
 
-/** A listener that has just started. `send` gives the base offset, or the name of the error. */
+/** A listener that has just started. `send` gives the base offset if it is known, or the name of the error. */
 async function listener(store: Store, shared = false) {
   const context = brokerContext(store, {}, { shared });
   const [appender, stream] = [new BatchAppender(context), await store.stream('t')];
@@ -87,12 +89,36 @@ it('completes a batch of which a crash kept a prefix, and reports no offset for 
   await (await listener(store)).send(0, 100);
   const { stream, send } = await listener(store);
   await stream.append('between');
-  assert.deepEqual([await send(0, 5_000), await (await listener(store)).send(0, 5_000)], [STORED, STORED]);
+  assert.deepEqual([await send(0, 5_000), await (await listener(store)).send(0, 5_000)], [undefined, undefined]);
   assert.deepEqual(await texts(stream.read()), [...numbered(100, ''), 'between', ...numbered(4_900, '', 100)]);
   assert.deepEqual(
     [12, 13].map((offset) => baseOffsetOf(10, [{ index: 2, offset }])),
     [10, undefined],
   );
+});
+
+it('drops no records of a different batch that reuses a sequence after a restart', async (t) => {
+  const store = await openStore(t);
+  await (await listener(store)).send(0, 2);
+  const { stream, send } = await listener(store);
+  assert.deepEqual([await send(0, 3), await send(0, 2), await send(2, 3)], [GAP, 0, 2]);
+  assert.deepEqual(await texts(stream.read()), numbered(5, ''));
+});
+
+it('lets kafkajs go on after a batch whose offsets are not known', async (t) => {
+  const { store, kafka } = await startKafka(t, {}, await openStore(t));
+  const stream = await store.stream('t');
+  const producer = kafka.producer({ idempotent: true });
+  atEnd(t, () => producer.disconnect());
+  const initialised = t.mock.method(INIT_PRODUCER_ID, 'handle', () => ({ producerId: 7, producerEpoch: 0 }));
+  await producer.connect();
+  assert.equal(initialised.mock.callCount(), 1);
+  // What a crash kept of the first batch.
+  await (await listener(store)).send(0, 100);
+  const send = async (values: string[]): Promise<unknown> =>
+    (await producer.send({ topic: 't', messages: values.map((value) => ({ value })) }))[0]?.baseOffset;
+  assert.deepEqual([await send(numbered(5_000, '')), await send(['5000'])], ['-1', '5000']);
+  assert.deepEqual(await texts(stream.read()), numbered(5_001, ''));
 });
 
 it('sees no gap where another listener has stored the batches between', async (t) => {
@@ -113,7 +139,7 @@ it('stores once and in order while two listeners race and the coordinator fails'
     if (random.below(3) === 0) continue;
     for (const answer of await answers) {
       if (answer === 'KAFKA_STORAGE_ERROR') break;
-      assert.ok(answer === next || answer === STORED, `${answer} for sequence ${next}`);
+      assert.ok((answer ?? next) === next || answer === STORED, `${answer} for sequence ${next}`);
       next += 2;
     }
   }
