@@ -1,4 +1,4 @@
-/** Divides `maxBufferedFetchBytes` in halves: encoded responses, and cursors. Nobody ever waits for memory. */
+/** Divides `maxBufferedFetchBytes` in halves: encoded responses, and cursors. */
 import type { Timers } from '../../base/timers.ts';
 import { KIB } from '../../limits/limits.ts';
 
@@ -28,6 +28,11 @@ export class FetchMemory {
   /** For a response that has `bytes` already. */
   responseRoom(bytes: number): number {
     return Math.max(this.#half - this.responseBytes, RESPONSE_BYTES_MIN - bytes);
+  }
+
+  /** A response's first record may exceed its room, until responses alone take both halves. */
+  admits(batchBytes: number): boolean {
+    return batchBytes <= RESPONSE_BYTES_MIN || this.responseBytes <= 2 * this.#half;
   }
 
   takePage(): Uint8Array {

@@ -187,7 +187,7 @@ export class PartitionFetch {
   }
 
   #encode(cursor: Cursor, records: RecordBatch): void {
-    const { response } = this.#parts;
+    const { response, memory } = this.#parts;
     const written = writeBatch(records, {
       maxBytes: Math.min(this.#room, response.room),
       atLeastOne: response.bytes === 0,
@@ -196,6 +196,8 @@ export class PartitionFetch {
     if (written === undefined) {
       this.#isFull = true;
       response.refuse(this.#room);
+    } else if (!memory.admits(written.bytes.length)) {
+      this.#isFull = true;
     } else {
       this.#add(written.bytes);
       cursor.consume(records, written.count);

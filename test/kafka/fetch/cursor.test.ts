@@ -73,6 +73,22 @@ test('unread responses use up the memory, and everybody still makes progress', a
   assert.equal(memory.responseBytes, 0);
 });
 
+test('large records are held back while unread responses take all the memory, and small ones pass', async (t) => {
+  const world = await openWorld(t, { maxBufferedFetchBytes: 2 ** 20 });
+  await world.filled('large', 1, 400_000);
+  await world.filled('a', 1);
+  const unsent: (() => void)[] = [];
+  for (let count = 0; count < 5; count += 1) await Object.assign(new Client(world), { unsent }).fetch({ large: 0 });
+  assert.equal(Math.floor(world.fetcher.memory.responseBytes / 400_000), 3);
+  assert.deepEqual((await world.client.fetch({ large: 0, a: 0 }, ONE)).a.offsets, [0]);
+  const held = world.client.fetch({ large: 0 }, LONG);
+  assert.ok(await isWaiting(held));
+  world.time.advance(LONG.maxWaitMs);
+  assert.equal((await held).large.errorCode, 0);
+  unsent[0]!();
+  assert.deepEqual((await world.client.fetch({ large: 0 })).large.offsets, [0]);
+});
+
 test('a response that waits for its socket is not overwritten by later ones', async (t) => {
   const { store, connect } = await startKafka(t);
   const sizes = [0, 9, 60_000, 70_000, 131_000, 131_072, 300, ...Array<number>(8).fill(900_000)];
