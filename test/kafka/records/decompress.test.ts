@@ -73,6 +73,33 @@ it('believes no declared size', async () => {
   assert.equal(String(await decode(CODEC.zstd, hex('28b52ffd 00 ff 090000 61'))), 'a', 'a window of terabytes');
 });
 
+it('decodes the rare forms that other compressors may choose', async () => {
+  assert.equal(String(await decode(CODEC.snappy, hex('05 0061 0f01000000'))), 'aaaaa', 'a distance of four bytes');
+  const repeatedLiteral = hex('28b52ffd 60 2c00 250000 c512 61 00');
+  assert.equal(String(await decode(CODEC.zstd, repeatedLiteral)), 'a'.repeat(300));
+  const farMatch = hex(`28b52ffd 00 80 180000 78797a ${'020010 61'.repeat(257)} 550000 00 01 54 001900 06000202`);
+  assert.equal(String((await decode(CODEC.zstd, farMatch, 33 * MIB)).subarray(-4)), 'axyz');
+});
+
+it('names what is wrong with a frame', async () => {
+  const cases: [number, string, RegExp][] = [
+    [CODEC.snappy, '8080808080 00', /longer than five bytes/],
+    [CODEC.lz4, `04224d18 604082 01000180 ${'00'.repeat(65_537)}`, /larger than its frame allows/],
+    [CODEC.lz4, `04224d18 604082 07010000 1f61 0100 ${'ff'.repeat(257)} 00 00`, /more than its frame allows/],
+    [CODEC.lz4, '04224d18 5c40 4516020000000000 73 00000000', /declared size/],
+    [CODEC.zstd, '28b52ffd 01 58 07', /needs a dictionary/],
+    [CODEC.zstd, '28b52ffd 00 58 070000', /reserved type/],
+    [CODEC.zstd, '28b52ffd 00 58 1d0000 00 00 00', /bytes after its end/],
+    [CODEC.zstd, '28b52ffd 00 58 1d0000 03 0000', /repeats a Huffman tree/],
+    [CODEC.zstd, '28b52ffd 00 58 1d0000 00 01 01', /reserved bits/],
+    [CODEC.zstd, '28b52ffd 00 58 1d0000 00 01 00', /no end mark/],
+    [CODEC.zstd, '28b52ffd 00 58 250000 00 01 40 24', /does not exist/],
+    [CODEC.zstd, '28b52ffd 00 58 250000 00 01 80 04', /too many symbols/],
+  ];
+  for (const [codec, frame, message] of cases)
+    await assert.rejects(decode(codec, hex(frame)), { ...MALFORMED, message });
+});
+
 it('refuses a match in front of the output', async () => {
   await assert.rejects(decode(CODEC.snappy, hex('05 0061 0102')), /outside the window/);
 });
