@@ -51,10 +51,16 @@ export async function readRecords(batch: ProducedBatch, rules: RecordRules, shar
     while (!reader.step()) await share.pause(MIB);
   } catch (error) {
     if (!isMillraceError(error)) throw error;
-    const isTooLarge = error.code === 'ERR_MILLRACE_RECORD_TOO_LARGE';
-    throw new KafkaError(isTooLarge ? 'MESSAGE_TOO_LARGE' : 'INVALID_RECORD', error.message);
+    throw error.code === 'ERR_MILLRACE_RECORD_TOO_LARGE'
+      ? tooLarge(batch, error.message)
+      : invalidRecord(error.message);
   }
   return reader.finish();
+}
+
+/** On `MESSAGE_TOO_LARGE`, the Java client splits a batch by size and retries, which may never isolate the record. */
+function tooLarge({ count }: ProducedBatch, message: string): KafkaError {
+  return new KafkaError(count === 1 ? 'MESSAGE_TOO_LARGE' : 'INVALID_RECORD', message);
 }
 
 class RecordReader {
@@ -107,10 +113,7 @@ class RecordReader {
     const { needsKeys, maxRecordBytes } = this.#rules;
     if (needsKeys && keyBytes < 0 && this.#keyless.length < RECORD_ERRORS_MAX) this.#keyless.push(index);
     if (length > maxRecordBytes && this.#records.userBytes(index) > maxRecordBytes) {
-      throw new KafkaError(
-        'MESSAGE_TOO_LARGE',
-        `record ${index} exceeds the store's maxRecordBytes (${maxRecordBytes})`,
-      );
+      throw tooLarge(this.#batch, `record ${index} exceeds the store's maxRecordBytes (${maxRecordBytes})`);
     }
   }
 

@@ -75,7 +75,7 @@ export const CASES: readonly Case[] = [
 
 export const KNOWN_FAILURES: Readonly<Record<string, KnownFailure>> = {
   '0003': {
-    symptom: /error for message #6: Broker: Message size too large/,
+    symptom: /error for message #\d+: Broker: (Message size too large|Broker failed to validate record)/,
     reason: 'it sends a key of 99,000 bytes, and the limit for a key is 64 KiB',
   },
   '0137/do_test_consume_batch_control_msgs': {
