@@ -130,6 +130,17 @@ export class PackedRecords {
     return padRecord(memory.bytes, at, this.#copy(start + FIELD.valueAt, memory, end));
   }
 
+  /** Whether the record has this key and value. */
+  matches(index: number, key: Buffer | null, value: Buffer | null): boolean {
+    const start = this.#starts[index] as number;
+    return this.#equals(start + FIELD.keyAt, key) && this.#equals(start + FIELD.valueAt, value);
+  }
+
+  #equals(field: number, other: Buffer | null): boolean {
+    const [at, bytes] = [this.#fields[field] as number, this.#fields[field + 1] as number];
+    return other === null ? bytes < 0 : bytes >= 0 && other.equals(this.#bytes.subarray(at, at + bytes));
+  }
+
   /** Copies the range whose position and length are at `field`, and returns its end in `memory`. */
   #copy(field: number, memory: FrameMemory, at: number): number {
     const bytes = this.#fields[field + 1] as number;

@@ -3,6 +3,7 @@ import { bufferOver } from '../base/buffer-over.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { ABSENT, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND, paddedRecord } from './frame-format.ts';
+import { publishedPosition } from './published-position.ts';
 import { RecordCursor } from './record-cursor.ts';
 import { type BatchMemory, type RecordIndex, takeRows } from './record-index.ts';
 import { type FrameHeader, recordHeaderBytes, walkFrames } from './frame-reader.ts';
@@ -175,6 +176,15 @@ export class RecordBatch implements Iterable<StreamRecord> {
   /** @internal Walks the records in the batch's order, as positions in its bytes. */
   cursor(): RecordCursor {
     return new RecordCursor(this.#index, this.#start, this.length, this.#step);
+  }
+
+  /** @internal For a publisher whose ids are consecutive. `undefined` also if the frame has lost records. */
+  publishedOffset(reference: string, publishingId: number): number | undefined {
+    const position = publishedPosition(this.#index.view, reference, publishingId);
+    for (let index = 0; position !== undefined && index < this.length; index += 1) {
+      if (this.#index.fields.positions[this.#at(index)] === position) return this.offset(index);
+    }
+    return undefined;
   }
 
   /** @internal The same records over bytes of their own. */

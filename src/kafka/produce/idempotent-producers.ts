@@ -11,6 +11,7 @@ import { KafkaError } from '../errors.ts';
 import type { ProducerStamp } from '../records/batch-reader.ts';
 import { type Appended, baseOffsetOf, type Queued } from './appended.ts';
 import { beganMidway, epochOf, firstIdOf, outOfOrder } from './publishing-ids.ts';
+import { checkOriginal, type Retry } from './stored-original.ts';
 
 /** As many as a client may have in flight. */
 const BATCHES_KEPT = 5;
@@ -42,7 +43,7 @@ export class IdempotentProducers {
   async append(stream: Stream, batch: StampedBatch): Promise<Queued> {
     const publisher = stream.publisher(`${TRANSIENT_PUBLISHER_PREFIX}${batch.stamp.id}`);
     const append = (last: number | undefined): Queued =>
-      this.#historyOf(batch.partition, batch.stamp).append(publisher, batch, last);
+      this.#historyOf(batch.partition, batch.stamp).append(stream, publisher, batch, last);
     try {
       return await publisher.withLastId(append);
     } catch (error) {
@@ -72,16 +73,17 @@ class History {
   /** The id that an unknown producer began with, until a batch is stored. Later ones must not pass it. */
   openingId: number | undefined;
 
-  append(publisher: Publisher, batch: StampedBatch, last: number | undefined): Queued {
+  append(stream: Stream, publisher: Publisher, batch: StampedBatch, last: number | undefined): Queued {
     const { stamp, records } = batch;
     const firstId = firstIdOf(stamp, records.length, last);
     const lastId = firstId + records.length - 1;
+    const retry = { stream, reference: publisher.reference, firstId, records };
     if (last === undefined) this.#open(stamp, firstId);
     else if (firstId <= last) {
       const original = this.#recent.find((recent) => recent.firstId === firstId && recent.lastId === lastId);
-      if (original !== undefined) return original;
+      if (original !== undefined) return { durable: checked(retry, original.durable) };
       if (!this.#mayBeRetry(firstId, lastId, last)) throw outOfOrder(stamp, last + 1);
-      if (lastId <= last) return { durable: confirm(publisher, firstId, records, lastId === last) };
+      if (lastId <= last) return { durable: confirm(publisher, retry, lastId === last) };
       // It cannot have been stored in part, so its first sequences belong to other records.
       if (publisher.isAtomic(records)) throw outOfOrder(stamp, last + 1);
     }
@@ -89,7 +91,7 @@ class History {
     // They must be consecutive, which they are not after a truncation or the term of another listener.
     if (this.#recent.at(-1)?.lastId !== firstId - 1) this.#recent = [];
     if (this.#recent.push(queued) > BATCHES_KEPT) this.#recent.shift();
-    return queued;
+    return firstId <= (last ?? -1) ? { durable: checked(retry, queued.durable) } : queued;
   }
 
   #open(stamp: ProducerStamp, firstId: number): void {
@@ -123,16 +125,18 @@ class History {
 }
 
 /** Waits until the original is durable. Its last offset gives its first only if it cannot have been stored in parts. */
-async function confirm(
-  publisher: Publisher,
-  firstId: number,
-  records: PackedRecords,
-  isLatest: boolean,
-): Promise<Appended> {
+async function confirm(publisher: Publisher, retry: Retry, isLatest: boolean): Promise<Appended> {
+  const { firstId, records } = retry;
   const isWhole = publisher.isAtomic(records);
   const { lastOffset = NaN } = await publisher.appendPacked(firstId, records);
-  const baseOffset = lastOffset - records.length + 1;
-  if (isLatest) return isWhole && baseOffset >= 0 ? { ...STORED_BEFORE, baseOffset } : STORED_BEFORE;
+  const first = lastOffset - records.length + 1;
+  const baseOffset = await checkOriginal(retry, isLatest && isWhole && first >= 0 ? first : undefined);
+  if (isLatest || baseOffset !== undefined) return { ...STORED_BEFORE, baseOffset };
   // A success for clients with several batches in flight. kafkajs, for which it is a failure, retries only its latest.
   throw new KafkaError('DUPLICATE_SEQUENCE_NUMBER', 'the batch is stored, and its offsets are not known');
+}
+
+async function checked(retry: Retry, durable: Promise<Appended>): Promise<Appended> {
+  const appended = await durable;
+  return { ...appended, baseOffset: await checkOriginal(retry, appended.baseOffset) };
 }

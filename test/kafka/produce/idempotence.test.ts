@@ -7,6 +7,8 @@ import { baseOffsetOf } from '../../../src/kafka/produce/appended.ts';
 import { BatchAppender } from '../../../src/kafka/produce/batch-appender.ts';
 import { INIT_PRODUCER_ID } from '../../../src/kafka/produce/init-producer-id.ts';
 import { firstIdOf } from '../../../src/kafka/produce/publishing-ids.ts';
+import { checkOriginal } from '../../../src/kafka/produce/stored-original.ts';
+import { PackedRecords } from '../../../src/record/packed-records.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { brokerContext, startKafka } from '../../support/kafka.ts';
 import { sharedStores } from '../../support/shared-stores.ts';
@@ -21,8 +23,8 @@ const STORED = 'DUPLICATE_SEQUENCE_NUMBER';
 async function listener(store: Store, shared = false) {
   const context = brokerContext(store, {}, { shared });
   const [appender, stream] = [new BatchAppender(context), await store.stream('t')];
-  const send = async (sequence: number, count = 1, epoch = 0): Promise<number | string | undefined> => {
-    const bytes = batchOf(numbered(count, '', sequence), { producer: 7, epoch, sequence });
+  const send = async (sequence: number, count = 1, epoch = 0, text = ''): Promise<number | string | undefined> => {
+    const bytes = batchOf(numbered(count, text, sequence), { producer: 7, epoch, sequence });
     try {
       return (await (await appender.queue({ topic: TOPIC, index: 0, stream, bytes, version: 9 })).durable).baseOffset;
     } catch (error) {
@@ -75,12 +77,12 @@ it('remembers a producer through a trim, and forgets what a truncation removed',
   assert.equal(offset, 3);
 });
 
-it('knows after a kill which batches are stored, and the offset of the last', async (t) => {
+it('knows after a kill which batches are stored, and their offsets', async (t) => {
   const folder = new StoreFolder(t);
   const before = await listener(await folder.open());
   await Promise.all([before.send(0, 2), before.send(2, 3)]);
   const { stream, send } = await listener(await folder.openKilled());
-  assert.deepEqual([await send(0, 2), await send(2, 3), await send(6), await send(5)], [STORED, 2, GAP, 5]);
+  assert.deepEqual([await send(0, 2), await send(2, 3), await send(6), await send(5)], [0, 2, GAP, 5]);
   assert.deepEqual(await texts(stream.read()), numbered(6, ''));
 });
 
@@ -105,7 +107,7 @@ it('drops no records of a different batch that reuses a sequence after a restart
   assert.deepEqual(await texts(stream.read()), numbered(5, ''));
 });
 
-it('lets kafkajs go on after a batch whose offsets are not known', async (t) => {
+it('lets kafkajs go on after a batch of which a crash kept a prefix', async (t) => {
   const { store, kafka } = await startKafka(t, {}, await openStore(t));
   const stream = await store.stream('t');
   const producer = kafka.producer({ idempotent: true });
@@ -117,7 +119,7 @@ it('lets kafkajs go on after a batch whose offsets are not known', async (t) => 
   await (await listener(store)).send(0, 100);
   const send = async (values: string[]): Promise<unknown> =>
     (await producer.send({ topic: 't', messages: values.map((value) => ({ value })) }))[0]?.baseOffset;
-  assert.deepEqual([await send(numbered(5_000, '')), await send(['5000'])], ['-1', '5000']);
+  assert.deepEqual([await send(numbered(5_000, '')), await send(['5000'])], ['0', '5000']);
   assert.deepEqual(await texts(stream.read()), numbered(5_001, ''));
 });
 
@@ -146,4 +148,30 @@ it('stores once and in order while two listeners race and the coordinator fails'
   await Promise.all(late);
   service.setRates({});
   assert.deepEqual(await texts(one.stream.read()), numbered(200, ''));
+});
+
+it('finds the offsets of older retries among other records, unless they are gone or too far back', async (t) => {
+  const { one, other } = await twoListeners(t);
+  await one.stream.append('before');
+  await Promise.all([one.send(0, 2), one.send(2, 3), one.send(5, 2)]);
+  await one.stream.publisher('another').append(3, 'between');
+  await one.send(7);
+  await one.stream.trim(3);
+  assert.deepEqual([await other.send(0, 2), await other.send(2, 3), await other.send(5, 2)], [STORED, 3, 6]);
+  const records = new PackedRecords(Buffer.from('2'));
+  records.add(0, -1, 0, 1, undefined);
+  const retry = { stream: other.stream, reference: '@kafka-producer:7', firstId: 2, records };
+  assert.deepEqual([await checkOriginal(retry, undefined), await checkOriginal(retry, undefined, 1)], [3, undefined]);
+});
+
+it('never acknowledges other records under sequences that are stored', async (t) => {
+  const store = await openStore(t);
+  const before = await listener(store);
+  await Promise.all([before.send(0, 2), before.send(2, 2)]);
+  for (const { send } of [before, await listener(store)]) {
+    assert.deepEqual(
+      [await send(0, 2, 0, 'x'), await send(2, 2, 0, 'x'), await send(2, 5_000, 0, 'x')],
+      [GAP, GAP, GAP],
+    );
+  }
 });
