@@ -50,7 +50,7 @@ export class Commits {
   #gathering: Round | undefined;
   /** The same for deletions of groups. */
   #deleting: Deletion | undefined;
-  /** Groups that have gained their first member or lost their last since the last round. */
+  /** Groups that have gained or lost members since the last round. */
   #changed = new Set<string>();
   #cancelTimer: (() => void) | undefined;
   #isClosed = false;
@@ -192,6 +192,10 @@ export class Commits {
     try {
       const log = new CommitLog(context, await recoverCommits(context));
       if (this.#isClosed) return;
+      for (const group of log.table.groups()) {
+        const { members = 0, sessionTimeout = 0 } = log.table.state(group) ?? {};
+        this.#parts.groups.expect(group, { members, sessionTimeout });
+      }
       this.#ledger = new Ledger(this.#parts, log, this.#maxBytes);
       context.store.externalConsumers.source = log.table;
     } catch (cause) {

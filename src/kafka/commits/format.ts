@@ -1,4 +1,5 @@
 /** The records of the commit log and of its checkpoints: JSON objects whose first member is the format version. */
+import type { Census } from '../groups/membership.ts';
 
 const VERSION = 1;
 const MAGIC = '{"kafkaCommits":';
@@ -32,7 +33,7 @@ export interface Commit extends CommitKey, Mirror {
   readonly retention: number | null;
 }
 
-export interface GroupState {
+export interface GroupState extends Census {
   readonly type: 'group';
   readonly group: string;
   readonly protocolType: string;
@@ -72,7 +73,7 @@ const FIELDS: Record<Stored['type'], Record<string, Check>> = {
     shared: (value) => typeof value === 'boolean',
   },
   delete: KEY,
-  group: { group: text, protocolType: text, emptySince: numberOrNull },
+  group: { group: text, protocolType: text, emptySince: numberOrNull, members: number, sessionTimeout: number },
   checkpoint: { streamId: number, epoch: number, from: number },
 };
 

@@ -135,8 +135,9 @@ export class Ledger {
     const protocolType = groups.protocolType(group) ?? stored?.protocolType ?? '';
     const since = (hasChanged ? null : stored?.emptySince) ?? context.clock.now();
     const emptySince = groups.hasMembers(group) ? null : since;
-    if (stored?.protocolType === protocolType && stored.emptySince === emptySince) return [];
-    const state: GroupState = { type: 'group', group, protocolType, emptySince };
+    const state: GroupState = { type: 'group', group, protocolType, emptySince, ...groups.census(group) };
+    const fields = ['protocolType', 'emptySince', 'members', 'sessionTimeout'] as const;
+    if (fields.every((name) => stored?.[name] === state[name])) return [];
     // A protocol type that is too long for a record must not fail the commits that share its batch.
     return [this.#log.fits(state) ? state : { ...state, protocolType: '' }];
   }

@@ -76,7 +76,7 @@ export class CommitTable implements PositionSource {
   /** Until its state follows, a group counts as occupied, so a crash in between cannot make it expire early. */
   #create(name: string): Group {
     const group: Group = {
-      state: { type: 'group', group: name, protocolType: '', emptySince: null },
+      state: { type: 'group', group: name, protocolType: '', emptySince: null, members: 0, sessionTimeout: 0 },
       commits: new Map(),
     };
     this.#groups.set(name, group);

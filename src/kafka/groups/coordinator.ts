@@ -3,7 +3,7 @@ import { type CodeName, CODES, KafkaError } from '../errors.ts';
 import { Budget } from './budget.ts';
 import { Deadlines } from './deadlines.ts';
 import { Group, type GroupContext } from './group.ts';
-import type { Membership } from './membership.ts';
+import type { Census, Membership } from './membership.ts';
 import type {
   GroupDescription,
   GroupOverview,
@@ -27,13 +27,16 @@ export class GroupCoordinator implements Membership {
   readonly #budget: Budget;
   readonly #groups = new Map<string, Group>();
   /** As `onOccupancy` was last told. */
-  readonly #occupied = new Set<string>();
+  readonly #occupied = new Map<string, number>();
+  readonly #expected = new Map<string, Census>();
+  readonly #returns: Deadlines<string>;
   readonly #vacant: Deadlines<string>;
   #closed = false;
 
   constructor(context: GroupContext, budget: Budget = new Budget(context.settings.maxMembers)) {
     this.#context = context;
     this.#budget = budget;
+    this.#returns = new Deadlines(context.timers);
     this.#vacant = new Deadlines(context.timers);
   }
 
@@ -50,6 +53,7 @@ export class GroupCoordinator implements Membership {
       return;
     }
     const group = known ?? new Group(groupId, this.#context, this.#budget, (changed) => this.#review(changed));
+    if (known === undefined) group.awaitMembers(this.#expected.get(groupId)?.members ?? 0);
     group.join(join, reply);
     if (group.isVacant) return;
     this.#groups.set(groupId, group);
@@ -86,6 +90,16 @@ export class GroupCoordinator implements Membership {
     return this.#occupied.has(groupId);
   }
 
+  census(groupId: string): Census {
+    return this.#expected.get(groupId) ?? this.#groups.get(groupId)?.census() ?? { members: 0, sessionTimeout: 0 };
+  }
+
+  expect(groupId: string, census: Census): void {
+    if (census.members < 2 || this.#groups.has(groupId)) return;
+    this.#expected.set(groupId, census);
+    this.#returns.set(groupId, census.sessionTimeout, () => this.#stopExpecting(groupId));
+  }
+
   protocolType(groupId: string): string | undefined {
     const type = this.#groups.get(groupId)?.overview().protocolType;
     return type === '' ? undefined : type;
@@ -114,6 +128,13 @@ export class GroupCoordinator implements Membership {
   close(): void {
     this.#closed = true;
     for (const groupId of this.#groups.keys()) this.forget(groupId);
+    for (const groupId of this.#expected.keys()) this.#stopExpecting(groupId);
+  }
+
+  #stopExpecting(groupId: string): void {
+    this.#returns.cancel(groupId);
+    this.#expected.delete(groupId);
+    this.#groups.get(groupId)?.awaitMembers(0);
   }
 
   #checkId(groupId: string): CodeName | undefined {
@@ -131,13 +152,14 @@ export class GroupCoordinator implements Membership {
   }
 
   /** Follows everything that may add or remove members. */
-  #review({ id, isVacant, hasMembers }: Group): void {
+  #review({ id, isVacant, hasMembers, size }: Group): void {
+    if (size >= (this.#expected.get(id)?.members ?? Infinity)) this.#stopExpecting(id);
     if (isVacant) this.#vacant.set(id, VACANT_RETENTION, () => this.forget(id));
     else this.#vacant.cancel(id);
     const [oldest] = this.#vacant.keys();
     if (oldest !== undefined && this.#vacant.size > VACANT_GROUPS_MAX) this.forget(oldest);
-    if (hasMembers === this.#occupied.has(id)) return;
-    if (hasMembers) this.#occupied.add(id);
+    if (size === (this.#occupied.get(id) ?? 0)) return;
+    if (hasMembers) this.#occupied.set(id, size);
     else this.#occupied.delete(id);
     this.onOccupancy(id, hasMembers);
   }

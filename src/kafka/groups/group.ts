@@ -7,6 +7,7 @@ import { type CodeName, CODES } from '../errors.ts';
 import type { Budget } from './budget.ts';
 import { Deadlines } from './deadlines.ts';
 import { haveSameProtocols, type Member, memberOf, newMemberId } from './member.ts';
+import type { Census } from './membership.ts';
 import type {
   GroupDescription,
   GroupOverview,
@@ -44,6 +45,7 @@ export class Group {
   readonly #newcomers = new Set<string>();
   #state: GroupState = 'Empty';
   #inInitialDelay = false;
+  #awaited = 0;
   #generationId = 0;
   #protocolType = '';
   #protocolName = '';
@@ -62,9 +64,27 @@ export class Group {
     return this.#roster.members.size > 0;
   }
 
+  get size(): number {
+    return this.#roster.members.size;
+  }
+
   /** Without even a pending member. */
   get isVacant(): boolean {
     return !this.hasMembers && this.#roster.pending.size === 0;
+  }
+
+  census(): Census {
+    const members = [...this.#roster.members.values()];
+    return {
+      members: this.size,
+      sessionTimeout: members.reduce((most, each) => Math.max(most, each.sessionTimeout), 0),
+    };
+  }
+
+  /** With fewer members than `count`, a rebalance collects joins until its timeout. */
+  awaitMembers(count: number): void {
+    this.#awaited = count;
+    if (this.#state === 'PreparingRebalance') this.#rebalance();
   }
 
   join(join: Join, reply: Reply<Joined>): void {
@@ -216,7 +236,7 @@ export class Group {
   #rebalance(): void {
     const before = this.#state;
     this.#state = 'PreparingRebalance';
-    if (before === 'Empty') {
+    if (before === 'Empty' && this.#awaited === 0) {
       this.#delayJoins(this.#context.settings.initialRebalanceDelay, this.#roster.rebalanceTimeout());
       return;
     }
@@ -227,7 +247,7 @@ export class Group {
       this.#after(PHASE, this.#roster.rebalanceTimeout(), () => this.#completeJoins());
     }
     const allJoined = this.#joins.size === this.#roster.members.size && this.#roster.pending.size === 0;
-    if (!this.hasMembers || (allJoined && !this.#inInitialDelay)) this.#completeJoins();
+    if (!this.hasMembers || (allJoined && !this.#inInitialDelay && this.size >= this.#awaited)) this.#completeJoins();
   }
 
   /** A new group waits again and again while members keep arriving, for `allowance` in all. */

@@ -15,8 +15,9 @@ const GOLDEN: [Parameters<typeof encode>[0], string][] = [
   ],
   [{ ...KEY, type: 'delete' }, '{"kafkaCommits":1,"type":"delete","group":"g\\"é","head":1,"partition":2}'],
   [
-    { type: 'group', group: '', protocolType: 'consumer', emptySince: 7 },
-    '{"kafkaCommits":1,"type":"group","group":"","protocolType":"consumer","emptySince":7}',
+    { type: 'group', group: '', protocolType: 'consumer', emptySince: 7, members: 2, sessionTimeout: 9 },
+    '{"kafkaCommits":1,"type":"group","group":"","protocolType":"consumer",' +
+      '"emptySince":7,"members":2,"sessionTimeout":9}',
   ],
   [
     { type: 'checkpoint', streamId: 4, epoch: 0, from: 8 },

@@ -56,6 +56,8 @@ export class Subject {
     const context = brokerContext(this.store, { onError: (error) => this.errors.push(error) }, overrides);
     const groups: Membership = {
       onOccupancy: () => undefined,
+      census: () => ({ members: 0, sessionTimeout: 0 }),
+      expect: () => undefined,
       checkCommit: () => undefined,
       hasMembers: (group) => this.#occupied.has(group),
       protocolType: (group) => (this.#occupied.has(group) ? 'consumer' : undefined),

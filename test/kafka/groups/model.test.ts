@@ -40,7 +40,7 @@ class History {
     this.#group = new SimulatedGroup({ initialRebalanceDelay }, this.#budget);
     this.#clients = NAMES.map((name) => this.#group.client(name));
     this.#group.coordinator.onOccupancy = (_groupId, hasMembers) => {
-      assert.notEqual(hasMembers, this.#occupied);
+      assert.ok(hasMembers || this.#occupied);
       this.#occupied = hasMembers;
     };
   }

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CODES } from '../../../src/kafka/errors.ts';
 import { until } from '../../support/child-processes.ts';
-import { type Fields, type RawClient, startKafka } from '../../support/kafka.ts';
+import { type Fields, type RawClient, simulatedKafka, startKafka } from '../../support/kafka.ts';
+import { openStore } from '../../support/test-store.ts';
 
 const metadata = Buffer.from('metadata');
 const assignment = Buffer.from('assignment');
@@ -158,4 +159,40 @@ test('while the commits cannot be read, no group is reported as missing', async 
     (await client.call('DeleteGroups', 2, { groupsNames: ['g'] })).results[0],
   ];
   for (const { errorCode } of answers) assert.equal(errorCode, CODES.COORDINATOR_NOT_AVAILABLE);
+});
+
+test('after a restart, nothing is assigned until the former members are back or have timed out', async (t) => {
+  const store = await openStore(t);
+  await store.stream('t');
+  let listener = await simulatedKafka(t, store, { initialRebalanceDelay: 1_000 });
+  const restart = async () => {
+    await listener.broker.close();
+    listener = await simulatedKafka(t, store);
+  };
+  const call = async (name: string, fields: Fields) => (await listener.connect()).call(name, 3, fields);
+  const join = () => call('JoinGroup', { ...JOIN, sessionTimeoutMs: 45_000 });
+  const described = async () => (await call('DescribeGroups', { groups: ['g'] })).groups[0];
+  const reaches = (count: number) => until('they join', async () => (await described()).members.length === count);
+  const topics = [{ name: 't', partitions: [{}] }];
+  await call('OffsetCommit', { groupId: 'g', generationIdOrMemberEpoch: -1, retentionTimeMs: -1, topics });
+  const both = Promise.all([join(), join()]);
+  await reaches(2);
+  listener.time.advance(2_000);
+  await both;
+
+  await restart();
+  await restart();
+  const first = join();
+  await reaches(1);
+  assert.equal((await described()).groupState, 'PreparingRebalance');
+  await join();
+  assert.equal((await first).members.length, 2);
+
+  await restart();
+  const alone = join();
+  await reaches(1);
+  listener.time.advance(44_999);
+  assert.equal((await described()).groupState, 'PreparingRebalance');
+  listener.time.advance(1);
+  assert.equal((await alone).members.length, 1);
 });
