@@ -25,6 +25,12 @@ export interface KafkaFlags {
   readonly readOnly?: true;
 }
 
+const FLAGS: Readonly<Record<string, string>> = {
+  advertisedAddress: '--kafka-advertise',
+  defaultPartitions: '--kafka-partitions',
+  maxMessageBytes: '--kafka-max-message',
+};
+
 /** Clients retry many times a second, so the same message is printed once in this time. */
 const REPEAT_INTERVAL = 60_000;
 const FLUSH_PAUSE = 1_000;
@@ -59,7 +65,11 @@ export async function kafkaOptionsOf(
   if (flags.readOnly === true) throw usageError('--kafka cannot be used with --read-only: consumers commit offsets');
   const options = defined({ ...own, port: flags.kafka, host, token });
   const { kafkaSettings } = await import('../kafka/options.ts');
-  await asUsage(() => kafkaSettings(options));
+  try {
+    kafkaSettings(options);
+  } catch (error) {
+    throw usageError(messageOf(error).replace(/^option (\w+)/, (text, name: string) => FLAGS[name] ?? text));
+  }
   return options;
 }
 

@@ -95,7 +95,7 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
     try {
       broker = kafka && (await listenForKafka(store, kafka, options));
       const served = { url: server.url, dir: dir ?? null, readOnly: options.readOnly === true };
-      const also = broker === undefined ? '' : ` and to Kafka clients at ${broker.address}`;
+      const also = broker === undefined ? '' : ` with a Kafka listener at ${broker.address}`;
       if (json) await printJson({ ...served, kafka: broker?.address });
       else await print(`${dir ?? 'the shared store'} is served at ${server.url}${also} until Ctrl-C\n`);
       await untilAborted(signal);

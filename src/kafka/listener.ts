@@ -134,13 +134,14 @@ export class Listener implements KafkaBroker {
     const { onActive, onError } = this.#context.settings;
     const { lost } = service.term;
     lost.addEventListener('abort', () => this.#changed.notify());
-    if (this.active) {
+    const hasServed = this.active;
+    if (hasServed) {
       const ended = this.#changed.wait();
       onActive(true);
       await ended;
-      if (lost.aborted) onActive(false);
     }
     if (lost.aborted) onError(lost.reason);
+    if (lost.aborted && hasServed) onActive(false);
     await service.close();
   }
 }

@@ -4,6 +4,7 @@ import { checkFunction, flag, invalid, shown, whole } from '../errors/argument-c
 import { checkOptionNames } from '../errors/option-names.ts';
 import { GIB, KIB, MIB } from '../limits/limits.ts';
 import { checkHost, checkToken } from '../server/options.ts';
+import { checkTls } from './network/tls-check.ts';
 
 /** How a store is served over the Kafka protocol. Times are in milliseconds. */
 export interface KafkaOptions {
@@ -94,7 +95,7 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
   const { host = '127.0.0.1', token, tls, autoCreateTopics = true } = options;
   checkHost(host);
   checkToken(token);
-  if (tls !== undefined && !hasIdentity(tls)) throw invalid('option tls must have a key and a cert, or a pfx');
+  if (tls !== undefined) checkTls(tls);
   const numbers = (Object.keys(NUMBERS) as NumberName[]).map((name) => [
     name,
     whole(name, options[name], ...NUMBERS[name]),
@@ -112,15 +113,11 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
   };
 }
 
-function hasIdentity(tls: TlsOptions | null): boolean {
-  return Boolean(tls?.pfx ?? tls?.SNICallback ?? (tls?.key && tls.cert));
-}
-
 function advertisedOf(address: string | undefined): KafkaSettings['advertised'] {
   if (address === undefined) return {};
   const [, bracketed, plain, port] = (typeof address === 'string' && ADDRESS.exec(address)) || [];
   const host = bracketed ?? plain;
-  if (host === undefined || host === '0.0.0.0' || host === '::' || Number(port) < 1 || Number(port) > PORT_MAX) {
+  if (host === undefined || /^(?:0\.0\.0\.0|::|\d+)$/.test(host) || Number(port) < 1 || Number(port) > PORT_MAX) {
     throw invalid(`option advertisedAddress must be a host or host:port that clients can reach, got ${shown(address)}`);
   }
   return port === undefined ? { host } : { host, port: Number(port) };

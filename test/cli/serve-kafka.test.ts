@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
+import { generateKeyPairSync } from 'node:crypto';
+import { existsSync, writeFileSync } from 'node:fs';
 import { suite, test } from 'node:test';
 import { atEnd } from '../support/at-end.ts';
+import { makeCertificate } from '../support/certificates.ts';
 import { until } from '../support/child-processes.ts';
 import { kafkaFor } from '../support/kafka.ts';
 import { StoreFolder } from '../support/test-store.ts';
@@ -26,11 +28,14 @@ suite('serve --kafka', () => {
   });
 
   test('refuses wrong flags before it creates a store', async (t) => {
-    const { dir } = new StoreFolder(t);
+    const { dir, parent } = new StoreFolder(t);
+    const { certFile, keyFile } = await makeCertificate(parent, 'server');
+    writeFileSync(keyFile, generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' }));
     const cases = [
       ['--no-kafka-auto-create', /need --kafka/],
       ['--kafka 0 --read-only', /--read-only/],
-      ['--kafka 0 --kafka-partitions 0', /from 1 to/],
+      ['--kafka 0 --kafka-partitions 0', /--kafka-partitions .* from 1 to/],
+      [`--kafka 0 --kafka-tls-cert ${certFile} --kafka-tls-key ${keyFile}`, /does not belong/],
       ['--kafka 0 --kafka-tls-key a', /together/],
       ['--kafka 0 --kafka-tls-key a --kafka-tls-cert missing.pem', /cannot read missing.pem/],
     ] as const;

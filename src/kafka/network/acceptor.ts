@@ -55,6 +55,6 @@ function tlsServer({ tls, onError }: KafkaSettings, accept: (socket: Socket) => 
       socket.destroy();
     });
   } catch (error) {
-    throw invalid(`the TLS key or certificate is not usable: ${messageOf(error)}`);
+    throw invalid(`option tls is not valid: ${messageOf(error)}`);
   }
 }
