@@ -2,6 +2,7 @@
 import { type CodeName, CODES, KafkaError } from '../errors.ts';
 import { Budget } from './budget.ts';
 import { Deadlines } from './deadlines.ts';
+import { FormerMembers } from './former-members.ts';
 import { Group, type GroupContext } from './group.ts';
 import type { Census, Membership } from './membership.ts';
 import type {
@@ -28,15 +29,14 @@ export class GroupCoordinator implements Membership {
   readonly #groups = new Map<string, Group>();
   /** As `onOccupancy` was last told. */
   readonly #occupied = new Map<string, number>();
-  readonly #expected = new Map<string, Census>();
-  readonly #returns: Deadlines<string>;
+  readonly #former: FormerMembers;
   readonly #vacant: Deadlines<string>;
   #closed = false;
 
   constructor(context: GroupContext, budget: Budget = new Budget(context.settings.maxMembers)) {
     this.#context = context;
     this.#budget = budget;
-    this.#returns = new Deadlines(context.timers);
+    this.#former = new FormerMembers(context.timers, (groupId) => this.#groups.get(groupId)?.hold(false));
     this.#vacant = new Deadlines(context.timers);
   }
 
@@ -47,13 +47,14 @@ export class GroupCoordinator implements Membership {
       reply({ errorCode: CODES[refusal], memberId });
       return;
     }
+    this.#hear(groupId, join);
     const known = this.#groups.get(groupId);
     if (known === undefined && memberId !== '') {
       reply({ errorCode: CODES.UNKNOWN_MEMBER_ID, memberId });
       return;
     }
     const group = known ?? new Group(groupId, this.#context, this.#budget, (changed) => this.#review(changed));
-    if (known === undefined) group.awaitMembers(this.#expected.get(groupId)?.members ?? 0);
+    if (known === undefined) group.hold(this.#former.of(groupId) !== undefined);
     group.join(join, reply);
     if (group.isVacant) return;
     this.#groups.set(groupId, group);
@@ -61,16 +62,19 @@ export class GroupCoordinator implements Membership {
   }
 
   sync(sync: Sync, reply: Reply<Synced>): void {
+    this.#hear(sync.groupId, sync);
     const group = this.#groups.get(sync.groupId);
     if (group === undefined) reply({ errorCode: CODES[this.#absence(sync.groupId)] });
     else group.sync(sync, reply);
   }
 
   heartbeat(heartbeat: Heartbeat): CodeName {
+    this.#hear(heartbeat.groupId, heartbeat);
     return this.#groups.get(heartbeat.groupId)?.heartbeat(heartbeat) ?? this.#absence(heartbeat.groupId);
   }
 
   leave(groupId: string, identity: Identity): CodeName {
+    this.#hear(groupId, identity);
     const group = this.#groups.get(groupId);
     if (group === undefined) return this.#absence(groupId);
     const outcome = group.leave(identity);
@@ -80,6 +84,7 @@ export class GroupCoordinator implements Membership {
 
   checkCommit(groupId: string, generationId: number, memberId: string, groupInstanceId: string | null): void {
     if (this.#closed) throw new KafkaError('NOT_COORDINATOR');
+    this.#hear(groupId, { memberId, groupInstanceId });
     const outcome =
       this.#groups.get(groupId)?.checkCommit({ groupId, generationId, memberId, groupInstanceId }) ??
       (generationId < 0 ? 'NONE' : 'ILLEGAL_GENERATION');
@@ -91,13 +96,11 @@ export class GroupCoordinator implements Membership {
   }
 
   census(groupId: string): Census {
-    return this.#expected.get(groupId) ?? this.#groups.get(groupId)?.census() ?? { members: 0, sessionTimeout: 0 };
+    return this.#former.of(groupId) ?? this.#groups.get(groupId)?.census() ?? { members: 0, sessionTimeout: 0 };
   }
 
   expect(groupId: string, census: Census): void {
-    if (census.members < 2 || this.#groups.has(groupId)) return;
-    this.#expected.set(groupId, census);
-    this.#returns.set(groupId, census.sessionTimeout, () => this.#stopExpecting(groupId));
+    if (census.members > 0 && !this.#groups.has(groupId)) this.#former.expect(groupId, census);
   }
 
   protocolType(groupId: string): string | undefined {
@@ -128,13 +131,13 @@ export class GroupCoordinator implements Membership {
   close(): void {
     this.#closed = true;
     for (const groupId of this.#groups.keys()) this.forget(groupId);
-    for (const groupId of this.#expected.keys()) this.#stopExpecting(groupId);
+    this.#former.close();
   }
 
-  #stopExpecting(groupId: string): void {
-    this.#returns.cancel(groupId);
-    this.#expected.delete(groupId);
-    this.#groups.get(groupId)?.awaitMembers(0);
+  /** A member id that is unknown here is a former member's. A static member takes the place of its former self. */
+  #hear(groupId: string, { memberId, groupInstanceId }: Identity): void {
+    const name = groupInstanceId ?? memberId;
+    if (name !== '' && this.#groups.get(groupId)?.knows(memberId) !== true) this.#former.told(groupId, name);
   }
 
   #checkId(groupId: string): CodeName | undefined {
@@ -153,7 +156,6 @@ export class GroupCoordinator implements Membership {
 
   /** Follows everything that may add or remove members. */
   #review({ id, isVacant, hasMembers, size }: Group): void {
-    if (size >= (this.#expected.get(id)?.members ?? Infinity)) this.#stopExpecting(id);
     if (isVacant) this.#vacant.set(id, VACANT_RETENTION, () => this.forget(id));
     else this.#vacant.cancel(id);
     const [oldest] = this.#vacant.keys();

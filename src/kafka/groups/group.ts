@@ -45,7 +45,7 @@ export class Group {
   readonly #newcomers = new Set<string>();
   #state: GroupState = 'Empty';
   #inInitialDelay = false;
-  #awaited = 0;
+  #isHeld = false;
   #generationId = 0;
   #protocolType = '';
   #protocolName = '';
@@ -81,9 +81,13 @@ export class Group {
     };
   }
 
-  /** With fewer members than `count`, a rebalance collects joins until its timeout. */
-  awaitMembers(count: number): void {
-    this.#awaited = count;
+  knows(memberId: string): boolean {
+    return this.#roster.members.has(memberId) || this.#roster.pending.has(memberId);
+  }
+
+  /** While the group is held, a rebalance collects joins until its timeout. */
+  hold(isHeld: boolean): void {
+    this.#isHeld = isHeld;
     if (this.#state === 'PreparingRebalance') this.#rebalance();
   }
 
@@ -236,7 +240,7 @@ export class Group {
   #rebalance(): void {
     const before = this.#state;
     this.#state = 'PreparingRebalance';
-    if (before === 'Empty' && this.#awaited === 0) {
+    if (before === 'Empty' && !this.#isHeld) {
       this.#delayJoins(this.#context.settings.initialRebalanceDelay, this.#roster.rebalanceTimeout());
       return;
     }
@@ -247,7 +251,7 @@ export class Group {
       this.#after(PHASE, this.#roster.rebalanceTimeout(), () => this.#completeJoins());
     }
     const allJoined = this.#joins.size === this.#roster.members.size && this.#roster.pending.size === 0;
-    if (!this.hasMembers || (allJoined && !this.#inInitialDelay && this.size >= this.#awaited)) this.#completeJoins();
+    if (!this.hasMembers || (allJoined && !this.#inInitialDelay && !this.#isHeld)) this.#completeJoins();
   }
 
   /** A new group waits again and again while members keep arriving, for `allowance` in all. */

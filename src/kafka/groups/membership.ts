@@ -12,7 +12,7 @@ export interface Membership {
   checkCommit(groupId: string, generationId: number, memberId: string, groupInstanceId: string | null): void;
   hasMembers(groupId: string): boolean;
   census(groupId: string): Census;
-  /** The last listener's members still read their partitions. None is assigned until they are back or time out. */
+  /** Holds the group's first rebalance while the last listener's members may still be reading. */
   expect(groupId: string, census: Census): void;
   /** Of the current or the last members; `undefined` if none are remembered. */
   protocolType(groupId: string): string | undefined;

@@ -161,7 +161,7 @@ test('while the commits cannot be read, no group is reported as missing', async 
   for (const { errorCode } of answers) assert.equal(errorCode, CODES.COORDINATOR_NOT_AVAILABLE);
 });
 
-test('after a restart, nothing is assigned until the former members are back or have timed out', async (t) => {
+test('after a restart, nothing is assigned until the former members know of it or miss a heartbeat', async (t) => {
   const store = await openStore(t);
   await store.stream('t');
   let listener = await simulatedKafka(t, store, { initialRebalanceDelay: 1_000 });
@@ -178,20 +178,22 @@ test('after a restart, nothing is assigned until the former members are back or 
   const both = Promise.all([join(), join()]);
   await reaches(2);
   listener.time.advance(2_000);
-  await both;
+  const former = await both;
 
   await restart();
   await restart();
-  const first = join();
-  await reaches(1);
-  assert.equal((await described()).groupState, 'PreparingRebalance');
-  await join();
-  assert.equal((await first).members.length, 2);
+  const newcomers = Promise.all([join(), join()]);
+  await reaches(2);
+  for (const { memberId } of [former[0], ...former]) {
+    assert.equal((await described()).groupState, 'PreparingRebalance');
+    assert.equal((await call('Heartbeat', { groupId: 'g', memberId })).errorCode, CODES.UNKNOWN_MEMBER_ID);
+  }
+  await newcomers;
 
   await restart();
   const alone = join();
   await reaches(1);
-  listener.time.advance(44_999);
+  listener.time.advance(14_999);
   assert.equal((await described()).groupState, 'PreparingRebalance');
   listener.time.advance(1);
   assert.equal((await alone).members.length, 1);

@@ -143,7 +143,7 @@ suite('the memory of requests', () => {
     const leaving = new AbortController();
     const log: string[] = [];
     const take = (bytes: number, { signal } = new AbortController()) =>
-      void memory.take(bytes, signal).then((isTaken) => log.push(`${bytes} ${isTaken}`));
+      memory.take(bytes, signal).then((isTaken) => log.push(`${bytes} ${isTaken}`));
     const after = async (step: () => void) => (step(), await setImmediate(), log.splice(0).sort());
     assert.deepEqual(await after(() => [take(6), take(5, leaving), take(1), take(99), take(2)]), ['6 true']);
     assert.deepEqual(await after(() => leaving.abort()), ['1 true', '5 false']);
