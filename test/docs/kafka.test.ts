@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { APIS } from '../../src/kafka/network/messages.ts';
-import { fileNameOf, pageAt, ROOT } from './snippets.ts';
+import { pageAt, ROOT } from './snippets.ts';
 
 suite('the Kafka docs', () => {
   test('list every request with its versions', () => {
@@ -17,7 +17,7 @@ suite('the Kafka docs', () => {
   });
 
   test('have a recipe that passes, and lets its process end', () => {
-    const input = pageAt('README.md').snippets.find(({ code }) => fileNameOf(code) === 'orders.test.mjs')?.code;
+    const input = pageAt('README.md').snippets.find(({ code }) => code.includes('serveKafka'))?.code;
     const options = {
       cwd: ROOT,
       input,
