@@ -1,4 +1,5 @@
-/** Shows a commit as the consumer offset of the group's name. A commit never fails because of its mirror. */
+/** Shows a commit as the consumer offset of the group's name. One that cannot be stored fails no commit. */
+import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { Stream } from '../../stream/stream.ts';
 import { rangeOf } from '../../stream/stream-range.ts';
 import { KafkaError } from '../errors.ts';
@@ -23,14 +24,15 @@ export async function withMirror(topics: TopicLookup, given: Commit, previous: M
   }
 }
 
-/** Leaves an offset that the application uses too. */
+/** Leaves an offset that the application uses too. Rejects in an outage, so that the removal is tried again. */
 export async function removeMirror(topics: TopicLookup, commit: Commit): Promise<void> {
   if (commit.mirror === null) return;
   try {
     const stream = await partitionOf(topics, commit);
     if (!(await isApplications(stream, commit))) await stream.deleteOffset(commit.group, { durable: true });
-  } catch {
-    // The partition is gone or damaged, which those who use it are told.
+  } catch (error) {
+    // Otherwise the partition is gone or damaged, which those who use it are told.
+    if (isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')) throw error;
   }
 }
 

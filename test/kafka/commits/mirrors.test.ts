@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { attachProducer, type ConsumerOffset } from '../../../src/index.ts';
 import { serve } from '../../../src/server/server.ts';
+import { MillraceError } from '../../../src/errors/millrace-error.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { sharedStores } from '../../support/shared-stores.ts';
 import { numbered } from '../../support/test-store.ts';
@@ -100,5 +101,18 @@ for (const [name, remove] of Object.entries(REMOVALS)) {
     };
     await remove(subject);
     assert.deepEqual(left, []);
+  });
+
+  test(`the ${name} is put off while an outage keeps its mirror`, async (t) => {
+    const subject = await Subject.open(t);
+    const stream = await subject.store.stream('t');
+    await subject.commit('g', 4);
+    const outage = new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'an outage');
+    const { mock } = t.mock.method(stream, 'deleteOffset', () => Promise.reject(outage));
+    await remove(subject).catch(() => undefined);
+    assert.deepEqual([await subject.fetch('g'), subject.errors], [4, [outage]]);
+    mock.restore();
+    await remove(subject);
+    assert.deepEqual(await stream.offsets(), []);
   });
 }
