@@ -8,6 +8,7 @@ import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { bundle, BUNDLE, PROGRAMS } from './bundle.mjs';
+import { ignoreUnreachedDeclarations } from './declarations.mjs';
 import { filesBelow, ROOT, SOURCE_FOLDERS } from './paths.mjs';
 import { runNode } from './run-command.mjs';
 
@@ -26,6 +27,7 @@ const CONFIGURATION = [
   'scripts/build.mjs',
   'scripts/bundle.mjs',
   'scripts/bundle-layers.mjs',
+  'scripts/declarations.mjs',
 ];
 /** Loaded at run time from beside the compiled module. */
 const COPIED_FOLDERS = ['src', 'workers', 'wasm'];
@@ -66,7 +68,7 @@ async function build(fingerprint) {
   }
   copyAssets();
   if (code !== 0) throw new Error('the build failed: see the errors above');
-  await bundle();
+  await Promise.all([bundle(), ignoreUnreachedDeclarations()]);
   if (removed > 0) console.error(`millrace: removed ${removed} stale files from dist`);
   writeFileSync(join(ROOT, STAMP), fingerprint);
 }
