@@ -33,7 +33,7 @@ export type { Batch } from './stream/batch.ts';
 export type { AppendCondition } from './append/expected-offset.ts';
 export type { AppendControl } from './stream/append-control.ts';
 export type { JsonInput, JsonRecord, JsonStream } from './stream/json-stream.ts';
-export type { BatchReadOptions, ReadFrom, ReadOptions } from './read/read-options.ts';
+export type { BatchReadOptions, ReadFrom, ReadOptions, ReadTo } from './read/read-options.ts';
 export type { RecordHeader } from './record/header-format.ts';
 export type { AppendOptions, HeaderInput, RecordInput, RecordValue } from './record/record-input.ts';
 export type { RecordBatch, StreamRecord } from './record/record-batch.ts';

@@ -9,7 +9,7 @@ import type { Compression } from '../record/stream-config.ts';
 import { metadataText, type StreamMetadata } from '../record/stream-metadata.ts';
 import { checkStreamName } from '../stream/name.ts';
 import { checkReference } from '../tracking/reference.ts';
-import { type Place, readPlace } from '../units/place.ts';
+import { type End, type Place, readEnd, readPlace } from '../units/place.ts';
 import { DURATION_UNITS, readDuration, readSize } from '../units/quantities.ts';
 import { usageError } from './failure.ts';
 
@@ -122,7 +122,15 @@ export function parseBytes(text: string): number {
 
 /** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. */
 export function parseFrom(text: string): Place {
-  const place = checked(() => readPlace(text));
+  return undoubted(checked(() => readPlace(text)));
+}
+
+/** An offset, or `@` and a time. */
+export function parseTo(text: string): End {
+  return undoubted(checked(() => readEnd(text)));
+}
+
+function undoubted<T extends Place | End>(place: T): T {
   if (place.doubt !== undefined) throw new InvalidArgumentError(`It would be ${place.doubt}.`);
   return place;
 }

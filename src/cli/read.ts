@@ -1,8 +1,9 @@
 /** `millrace read`: records on standard output. */
 import { type Command, Option } from 'commander';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import type { Place } from '../units/place.ts';
-import { parseFrom, parseLimit, parseStreamName } from './arguments.ts';
+import type { StreamInfo } from '../read/stream-info.ts';
+import type { End, Place } from '../units/place.ts';
+import { parseFrom, parseLimit, parseStreamName, parseTo } from './arguments.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, warn } from './output.ts';
@@ -14,6 +15,7 @@ import { noteOn } from './unflushed-note.ts';
 
 interface ReadCommandOptions extends StoreOptions {
   readonly from?: Place;
+  readonly to?: End;
   readonly reverse?: true;
   readonly limit?: number;
   readonly follow?: true;
@@ -29,6 +31,7 @@ export function readCommand(): Command {
     )
     .argument('<stream>', 'name of the stream', parseStreamName)
     .option('--from <place>', 'first (default), last, next, an offset, or @time: milliseconds or a date', parseFrom)
+    .option('--to <place>', 'an offset or @time: stop before the record at which --from would start', parseTo)
     .addOption(
       new Option(
         '--reverse',
@@ -54,6 +57,7 @@ export function readCommand(): Command {
         'millrace read ./data access --limit 10',
         'millrace read ./data access --reverse --limit 20',
         'millrace read ./data events --from @2026-01-31T12:00:00Z --json',
+        'millrace read ./data events --from @2026-01-31 --to @2026-02-01',
         'millrace read http://127.0.0.1:6455 events --from next --follow',
       ),
     )
@@ -64,16 +68,22 @@ export function readCommand(): Command {
     );
 }
 
+/** Whether the records that can be seen get as far as the end of the range. */
+function reaches({ durableOffset, lastTimestamp }: StreamInfo, { to }: End): boolean {
+  return typeof to === 'number' ? durableOffset >= to : (lastTimestamp ?? -Infinity) >= to.timestamp;
+}
+
 async function read(
   location: StoreLocation,
   name: string,
   options: ReadCommandOptions,
   until?: AbortSignal,
 ): Promise<void> {
-  const { reverse = false, limit } = options;
+  const { reverse = false, limit, to: end } = options;
   const { from, reading }: Place = options.from ?? { from: reverse ? 'last' : 'first' };
   const json = options.json === true;
   if (reading !== undefined) warn(`--from is read as ${reading}`, json);
+  if (end?.reading !== undefined) warn(`--to is read as ${end.reading}`, json);
   const store = await accessStore(location, 'read', options);
   const noteUnflushed = async (): Promise<void> => {
     const text = noteOn(location, name, (await store.unflushed()).get(name) ?? 0);
@@ -87,6 +97,7 @@ async function read(
       from,
       reverse,
       json,
+      ...(end && { to: end.to }),
       ...(limit !== undefined && { limit }),
       ...(until && { followUntil: until }),
     };
@@ -96,7 +107,8 @@ async function read(
       printed += records;
     }
     const wantsNewest = reverse ? from !== 'first' && typeof from !== 'number' : printed < (limit ?? Infinity);
-    if (wantsNewest) await noteUnflushed();
+    const hasEnded = !reverse && end !== undefined && (until !== undefined || reaches(await stream.info(), end));
+    if (wantsNewest && !hasEnded) await noteUnflushed();
   } catch (error) {
     // Ctrl-C is how following ends.
     if (until?.aborted !== true || !isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;

@@ -2,7 +2,7 @@
 import type { Committed } from '../lines/batch-body.ts';
 import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import type { ReadFrom } from '../read/read-options.ts';
+import type { ReadFrom, ReadTo } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
 import type { RecordSpool } from '../record/record-spool.ts';
 import type { ListStreamsOptions } from '../store/stream-listing.ts';
@@ -38,6 +38,7 @@ export interface StreamAccess extends AppendTarget, Pick<Stream, 'config' | 'inf
 
 export interface LinesRequest {
   readonly from: ReadFrom;
+  readonly to?: ReadTo;
   readonly reverse?: boolean;
   readonly limit?: number;
   readonly json: boolean;

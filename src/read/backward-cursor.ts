@@ -40,6 +40,8 @@ class BackwardCursor {
   readonly #options: BatchReadOptions;
   /** The log start when the reading began. */
   readonly #firstOffset: number;
+  /** No record below it is wanted. */
+  readonly #lowest: number;
   readonly #halt: Halt;
   readonly #memory: BatchMemory | undefined;
   readonly #scan: BackwardScan;
@@ -60,6 +62,7 @@ class BackwardCursor {
     this.#target = target;
     this.#options = options;
     this.#firstOffset = start.firstOffset;
+    this.#lowest = (start.endOffset ?? -1) + 1;
     this.#halt = halt;
     this.#memory = options.reuse === true ? new BatchMemory() : undefined;
     this.#scan = new BackwardScan(source.segments, this.#memory);
@@ -75,14 +78,16 @@ class BackwardCursor {
     const { coordinator, loopShare } = this.#source;
     const lostObjects = new LostObjects(coordinator);
     await loopShare.pause(READ_COST);
-    for (this.#check(); this.#end > 0; this.#check()) {
+    for (this.#check(); this.#end > this.#lowest; this.#check()) {
       try {
         for await (const batch of this.#step()) {
           // A truncation while the batch was on its way may have voided it.
           if (this.#check()) break;
           lostObjects.found();
           this.#end = batch.firstOffset;
-          yield this.#deliver(batch.reversed());
+          const asked = batch.rest(batch.countBefore(this.#lowest));
+          if (asked.length > 0) yield this.#deliver(asked.reversed());
+          if (this.#lowest > 0 && this.#end <= this.#lowest) return;
           await loopShare.pause(batch.frameBytes);
           if (this.#check()) break;
         }
@@ -142,8 +147,10 @@ class BackwardCursor {
     checkReadable(this.#source, this.#options.signal, this.#halt);
     let { firstOffset } = found;
     if (found.runs.length === 0) this.#finish(firstOffset, firstOffset);
-    const prefetch = segments.prefetch(found.runs, { from: firstOffset, to: this.#end, limit: this.#left });
+    const from = Math.max(firstOffset, this.#lowest);
+    const prefetch = segments.prefetch(found.runs, { from, to: this.#end, limit: this.#left });
     for (const run of found.runs) {
+      if (this.#end <= this.#lowest) return;
       const end = Math.min(this.#end, run.endOffset);
       for await (const batch of this.#scan.batches(run, found.firstOffset, end, prefetch)) {
         if (removals.count !== lookedAt) {
@@ -166,7 +173,7 @@ class BackwardCursor {
 
   /** Everything from `reached` on was read, and the log starts at `firstOffset` now. */
   #finish(reached: number, firstOffset: number): void {
-    const [from, to] = [this.#firstOffset, Math.min(this.#end, reached)];
+    const [from, to] = [Math.max(this.#firstOffset, this.#lowest), Math.min(this.#end, reached)];
     this.#end = 0;
     if (to <= from) return;
     if (this.#options.onTrimmed === 'error') throw overtaken(this.#target.name, from, to, firstOffset);

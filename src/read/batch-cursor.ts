@@ -82,6 +82,10 @@ export interface CursorStart {
   readonly firstOffset: number;
   /** Passes over the records in front of the first one with this timestamp or a later one. */
   readonly timestamp?: number;
+  /** The reading ends before this offset, in its direction. */
+  readonly endOffset?: number;
+  /** A forward reading ends before the first record with this timestamp or a later one. */
+  readonly endTimestamp?: number;
   /** The runs from `offset` on, if the reader has just looked them up. Only for a store without a WAL. */
   readonly found?: FoundRuns | undefined;
 }
@@ -118,7 +122,7 @@ async function* cursor(
   halt: Halt,
   locator: Locator,
 ): AsyncGenerator<RecordBatch> {
-  let { offset, exact, timestamp } = start;
+  let { offset, exact, timestamp, endOffset = Infinity } = start;
   let left = options.limit ?? Infinity;
   const lostObjects = new LostObjects(source.coordinator);
   const patience = new Patience(source.outages, options.follow, halt);
@@ -133,12 +137,13 @@ async function* cursor(
     if (lowest < offset) throw truncated(target, offset);
     passed = count;
   };
-  for (;;) {
+  while (offset < endOffset) {
     const before = offset;
     try {
       check();
       halt.follower.look();
-      for await (const batch of step(source, target, { offset, exact, left }, options, locator, cutWatch, memory)) {
+      const wanted = { offset, exact, left, endOffset };
+      for await (const batch of step(source, target, wanted, options, locator, cutWatch, memory)) {
         offset = batch.nextOffset;
         lostObjects.found();
         patience.succeeded();
@@ -147,12 +152,17 @@ async function* cursor(
           // Who has received a record wants the next one; who has not still begins wherever the stream does by then.
           exact = true;
           timestamp = undefined;
-          const asked = batch.rest(index);
+          const rest = batch.rest(index);
+          const later = start.endTimestamp === undefined ? -1 : rest.indexOfTimestamp(start.endTimestamp);
+          if (later >= 0) endOffset = rest.offset(later);
+          const asked = offset > endOffset ? rest.first(rest.countBefore(endOffset)) : rest;
+          if (asked.length === 0) return;
           left -= asked.length;
           cutWatch.delivered(asked);
           target.reached?.(offset);
           yield asked;
         }
+        if (offset >= endOffset) return;
         if (batch.length > 0) await source.loopShare.pause(batch.frameBytes);
         check();
       }
@@ -180,7 +190,12 @@ export function readAborted(signal: AbortSignal | undefined): MillraceError {
 async function* step(
   source: BatchSource,
   target: CursorTarget,
-  { offset, exact, left }: Pick<CursorStart, 'offset' | 'exact'> & { readonly left: number },
+  {
+    offset,
+    exact,
+    left,
+    endOffset,
+  }: Required<Pick<CursorStart, 'offset' | 'exact' | 'endOffset'>> & { readonly left: number },
   options: BatchReadOptions,
   locator: Locator,
   cutWatch: CutWatch,
@@ -188,7 +203,8 @@ async function* step(
 ): AsyncGenerator<RecordBatch> {
   const { streamId, name } = target;
   const { limit = Infinity } = options;
-  const readBytes = target.readBytes ?? (limit <= FEW_RECORDS_MAX ? READ_BYTES_FEW : READ_BYTES);
+  const readBytes =
+    target.readBytes ?? (Math.min(limit, endOffset - offset) <= FEW_RECORDS_MAX ? READ_BYTES_FEW : READ_BYTES);
   const unflushed = source.tail.unflushed.firstOffset(streamId);
   if (unflushed !== undefined && offset >= unflushed) {
     const frames = source.tail.unflushed.read(streamId, offset, readBytes);
@@ -204,11 +220,13 @@ async function* step(
   if (options.signal?.aborted === true) throw readAborted(options.signal);
   let next = offset;
   if (offset < found.firstOffset) {
-    next = exact ? skipTrimmed(target, offset, found.firstOffset, options) : found.firstOffset;
+    next = found.firstOffset;
+    if (exact && options.onTrimmed !== 'skip') throw trimmed(target, offset, next);
+    if (exact) options.skipped?.(offset, Math.min(next, endOffset));
     // The reader is there now, also where the next record is in no segment yet: it is looked for in memory then.
     yield emptyBatch(next);
   }
-  const prefetch = source.segments.prefetch(found.runs, { from: next, to: Infinity, limit: left });
+  const prefetch = source.segments.prefetch(found.runs, { from: next, to: endOffset, limit: left });
   for (const held of found.runs) {
     const run = { ...held, endOffset: Math.min(held.endOffset, source.tail.unflushed.voidFrom(streamId, found.epoch)) };
     if (run.endOffset <= next) return;
@@ -240,16 +258,12 @@ export function truncated(target: CursorTarget, offset: number): MillraceError {
   );
 }
 
-function skipTrimmed(target: CursorTarget, offset: number, firstOffset: number, options: BatchReadOptions): number {
-  if (options.onTrimmed !== 'skip') {
-    throw new MillraceError(
-      'ERR_MILLRACE_OFFSET_OUT_OF_RANGE',
-      `${target.name}: offset ${offset} was removed, the stream starts at ${firstOffset}: ` + ADVICE.offsetRemoved,
-      { details: { stream: target.name, offset, firstOffset } },
-    );
-  }
-  options.skipped?.(offset, firstOffset);
-  return firstOffset;
+function trimmed(target: CursorTarget, offset: number, firstOffset: number): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_OFFSET_OUT_OF_RANGE',
+    `${target.name}: offset ${offset} was removed, the stream starts at ${firstOffset}: ` + ADVICE.offsetRemoved,
+    { details: { stream: target.name, offset, firstOffset } },
+  );
 }
 
 function emptyBatch(nextOffset: number): RecordBatch {

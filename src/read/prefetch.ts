@@ -55,7 +55,7 @@ export class Prefetch {
     this.#fetches = fetches;
     let records = 0;
     for (const run of runs) {
-      if (records >= limit) break;
+      if (records >= limit || run.firstOffset >= to || run.endOffset <= from) break;
       this.#runs.push(run);
       records += Math.min(run.records, Math.min(to, run.endOffset) - Math.max(from, run.firstOffset));
     }

@@ -2,6 +2,7 @@
 import { isDate } from 'node:util/types';
 import { checkFunction, checkSignal, flag, invalid, shown } from '../errors/argument-checks.ts';
 import { warnIgnored } from '../errors/ignored-options.ts';
+import { checkOffset } from '../errors/offset-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 
 /** Where reading starts. */
@@ -25,10 +26,26 @@ export type ReadFrom =
       readonly reference: string;
     };
 
+/** Where reading ends. */
+export type ReadTo =
+  /** Before this offset, which the stream need not have reached. */
+  | number
+  /** Before the first record that the reading meets with this timestamp or a later one. */
+  | {
+      /** Milliseconds since the epoch, or a date. */
+      readonly timestamp: number | Date;
+    };
+
 /** How a stream is read. */
 export interface ReadOptions {
   /** Default `first`, and `last` with `reverse`. */
   readonly from?: ReadFrom;
+  /**
+   * Ends before the record at which the same value as `from` would start, also with `reverse`, so adjacent ranges
+   * return each record once. A time is a place and no filter: a record that was appended after a later one belongs to
+   * the range of that one. With `follow`, the reading waits until the stream gets there. Default no end.
+   */
+  readonly to?: ReadTo;
   /**
    * Read backwards, newest first, also inside a batch. Default false. `from` names the first record returned:
    * - `last` and `next`: the newest durable one. `first`: the oldest, and so the only one.
@@ -73,8 +90,18 @@ export interface BatchReadOptions extends ReadOptions {
   readonly reuse?: boolean;
 }
 
-const NAMES: ReadonlySet<string> = new Set(['from', 'reverse', 'limit', 'follow', 'signal', 'onTrimmed', 'skipped']);
+const NAMES: ReadonlySet<string> = new Set([
+  'from',
+  'to',
+  'reverse',
+  'limit',
+  'follow',
+  'signal',
+  'onTrimmed',
+  'skipped',
+]);
 const BATCH_NAMES: ReadonlySet<string> = new Set([...NAMES, 'reuse']);
+const TO_NAMES: ReadonlySet<string> = new Set(['timestamp']);
 const PLACES: ReadonlySet<unknown> = new Set(['first', 'last', 'next']);
 
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option; offsets and references are judged by the stream. */
@@ -103,7 +130,21 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
   checkSignal(signal);
   checkFunction('skipped', options.skipped);
   if (flag('reverse', options.reverse)) checkReverse(from, options.follow);
+  if (options.to !== undefined) checkTo(options.to, options.reverse);
   warnOfIdle(options, from);
+}
+
+function checkTo(to: unknown, reverse: boolean | undefined): void {
+  if (typeof to === 'number') {
+    if (to !== -1 || reverse !== true) checkOffset(to);
+    return;
+  }
+  if (typeof to !== 'object' || to === null || !('timestamp' in to)) {
+    const given = shown(to) === 'an object' ? 'an object without that field' : shown(to);
+    throw invalid(`to must be an offset or { timestamp }, not ${given}`);
+  }
+  checkOptionNames(to, TO_NAMES, 'to');
+  timestampOf(to.timestamp);
 }
 
 function warnOfIdle({ skipped, onTrimmed, reverse }: ReadOptions, from: ReadFrom): void {

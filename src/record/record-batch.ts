@@ -137,6 +137,12 @@ export class RecordBatch implements Iterable<StreamRecord> {
 
   /** The record with this offset; `undefined` when the batch holds none. */
   find(offset: number): StreamRecord | undefined {
+    const index = this.countBefore(offset);
+    return index < this.length && this.offset(index) === offset ? this.record(index) : undefined;
+  }
+
+  /** @internal How many records come before this offset, in the batch's order. */
+  countBefore(offset: number): number {
     let low = 0;
     let high = this.length;
     while (low < high) {
@@ -144,7 +150,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
       if ((offset - this.offset(middle)) * this.#step > 0) low = middle + 1;
       else high = middle;
     }
-    return low < this.length && this.offset(low) === offset ? this.record(low) : undefined;
+    return low;
   }
 
   /** Index of the first record with this timestamp or a later one, with `reverse` an earlier one; -1 without one. */

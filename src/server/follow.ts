@@ -11,8 +11,9 @@ import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { FollowPosition } from './follow-position.ts';
 import { checkedHistory, NO_HISTORY, tokenOf } from './history.ts';
+import { partsOf } from './page.ts';
 import { HttpError, problemOf } from './problem.ts';
-import { partsOf, readOptionsOf } from './read.ts';
+import { readOptionsOf } from './read.ts';
 
 const EVENTS_MEDIA_TYPE = 'text/event-stream';
 const HEARTBEAT = ': heartbeat\n\n';

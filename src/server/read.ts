@@ -8,10 +8,11 @@ import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { ReadFrom, ReadOptions } from '../read/read-options.ts';
 import { DATE_LENGTH_MAX } from '../units/dates.ts';
-import { type Place, readPlace } from '../units/place.ts';
+import { type End, type Place, readEnd, readPlace } from '../units/place.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkedHistory, tokenOf } from './history.ts';
+import { Page } from './page.ts';
 import { passes } from './preconditions.ts';
 import { previewLinesOf } from './preview-lines.ts';
 import { badRequest, HttpError } from './problem.ts';
@@ -21,8 +22,6 @@ const LINES_MEDIA_TYPE = 'application/x-ndjson';
 const LIMIT_DEFAULT = 1_000;
 /** The most that is shown of a key or value whose beginning alone was asked for. */
 const PREVIEW_BYTES_MAX: number = 64 * KIB;
-/** Records that are turned into text at once. */
-const RECORDS_AT_ONCE = 1_024;
 
 /** Clients refuse headers that are much longer: such a key is told of by its length. */
 const HEADER_KEY_BYTES_MAX = 2_048;
@@ -38,26 +37,23 @@ const LOST_OFFSET_SIGN = /(:\d\d.*?|gmt|utc) (?=[01]?\d(?::?\d\d)?(?: \d{4}| utc
 export async function readRange(exchange: Exchange): Promise<void> {
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
   const limit = exchange.queryNumber('limit', LIMIT_DEFAULT, 0, Number.MAX_SAFE_INTEGER);
-  // Lines are text of their own: nothing of a batch outlives it.
-  const options = { limit, ...rangeOptionsOf(exchange), signal: exchange.gone, reuse: true };
+  const options = { limit, ...rangeOptionsOf(exchange), signal: exchange.gone };
   let gap: readonly [from: number, to: number] | undefined;
   const skipped = (from: number, to: number): void => {
-    gap = [gap?.[0] ?? from, to];
+    if (!page.hasRecords) gap = [gap?.[0] ?? from, to];
   };
   const token = tokenOf(exchange);
   const history = token === undefined ? undefined : await checkedHistory(exchange, stream, token, boundaryOf(options));
-  const batches = stream.readWatched({ ...options, skipped }, { started: (start) => history?.checkStart(start) });
   const preview = exchange.queryNumber('preview', 0, 0, PREVIEW_BYTES_MAX);
   const linesOf = preview === 0 ? jsonLinesOf : (batch: RecordBatch) => previewLinesOf(batch, preview);
-  let next = await batches.next();
+  const page = new Page(stream, { ...options, skipped }, { started: (start) => history?.checkStart(start) }, linesOf);
   try {
-    if (!exchange.begin(LINES_MEDIA_TYPE, gap && { 'millrace-skipped': `from=${gap[0]}, to=${gap[1]}` })) return;
-    while (next.done !== true) {
-      for (const part of partsOf(next.value)) await exchange.write(linesOf(part));
-      next = await batches.next();
-    }
+    const more = String(await page.readAhead());
+    const headers = { 'millrace-more': more, ...(gap && { 'millrace-skipped': `from=${gap[0]}, to=${gap[1]}` }) };
+    if (!exchange.begin(LINES_MEDIA_TYPE, headers)) return;
+    await page.writeTo((text) => exchange.write(text));
   } finally {
-    await batches.return(undefined);
+    await page.close();
   }
   exchange.response.end();
 }
@@ -82,12 +78,7 @@ function rangeOptionsOf(exchange: Exchange): ReadOptions {
   return { ...options, from: before - 1 };
 }
 
-/** Batches that are not too large to be turned into text at once. */
-export function* partsOf(batch: RecordBatch): Generator<RecordBatch> {
-  for (let rest = batch; rest.length > 0; rest = rest.rest(RECORDS_AT_ONCE)) yield rest.first(RECORDS_AT_ONCE);
-}
-
-/** What the query says of where to begin: `from`, or `consumer` for behind the offset that it has stored. */
+/** What the query says of the range: `from`, or `consumer` for behind the offset that it has stored, and `to`. */
 export function readOptionsOf(exchange: Exchange, fallback: ReadFrom): ReadOptions {
   const from = exchange.query('from');
   const consumer = exchange.query('consumer');
@@ -95,25 +86,29 @@ export function readOptionsOf(exchange: Exchange, fallback: ReadFrom): ReadOptio
     throw badRequest(400, 'query parameters from and consumer must not be used together');
   }
   const onTrimmed = exchange.queryChoice('onTrimmed', 'error', ['error', 'skip']);
-  if (consumer !== undefined) return { from: { reference: consumer }, onTrimmed };
-  return { from: from === undefined ? fallback : placeOf(exchange, from), onTrimmed };
+  const start = consumer === undefined ? placeOf(exchange, 'from', readPlace)?.from : { reference: consumer };
+  const end = placeOf(exchange, 'to', readEnd);
+  return { from: start ?? fallback, ...(end && { to: end.to }), onTrimmed };
 }
 
 /** A time that looks like seconds is answered all the same, since programs may mean it. */
-function placeOf(exchange: Exchange, text: string): ReadFrom {
-  const { from, doubt, reading } = placeInQuery(text);
-  if (doubt !== undefined) exchange.warn(`from looks like seconds, but means ${doubt}`);
-  if (reading !== undefined) exchange.warn(`from is read as ${reading}`);
-  return from;
-}
-
-function placeInQuery(text: string): Place {
+function placeOf<T extends Place | End>(
+  exchange: Exchange,
+  name: string,
+  read: (text: string, mended: string) => T,
+): T | undefined {
+  const text = exchange.query(name);
+  if (text === undefined) return undefined;
+  let place: T;
   try {
-    return readPlace(text, withPlusSigns(text));
+    place = read(text, withPlusSigns(text));
   } catch (error) {
     const plus = text.includes(' ') ? '; a + in a query must be written as %2B' : '';
-    throw badRequest(400, `from cannot be ${quote(text)}: ${messageOf(error)}${plus}`);
+    throw badRequest(400, `${name} cannot be ${quote(text)}: ${messageOf(error)}${plus}`);
   }
+  if (place.doubt !== undefined) exchange.warn(`${name} looks like seconds, but means ${place.doubt}`);
+  if (place.reading !== undefined) exchange.warn(`${name} is read as ${place.reading}`);
+  return place;
 }
 
 function withPlusSigns(text: string): string {

@@ -13,7 +13,7 @@ import { deleteStream, getStream, listStreams, patchStream, putStream, trimStrea
 
 const STREAM = '/v1/streams/{stream}';
 const CONSUMER = `${STREAM}/consumers/{consumer}`;
-const PLACE = ['from', 'consumer', 'onTrimmed', 'limit'];
+const PLACE = ['from', 'to', 'consumer', 'onTrimmed', 'limit'];
 const RANGE = [...PLACE, 'reverse', 'before', 'preview'];
 const HISTORY = [HISTORY_HEADER];
 const APPEND = ['create', 'format', 'keyField', 'raw', 'crlf', 'key', 'timestamp', 'headers', 'expectedOffset'];

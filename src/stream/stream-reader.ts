@@ -8,7 +8,7 @@ import type { Halt } from '../read/halt.ts';
 import { Patience } from '../read/outages.ts';
 import type { StreamContext } from './context.ts';
 import type { BatchReadOptions } from '../read/read-options.ts';
-import { backwardPlaceOf, placeOf, type ReadStream } from './stream-start.ts';
+import { backwardPlaceOf, placeOf, type ReadStream, withEnd } from './stream-start.ts';
 
 /** Yields the records that `options` ask for, in batches that are never empty. */
 export async function* readStream(
@@ -63,8 +63,10 @@ async function startOf(
     try {
       stream.check();
       if (options.signal?.aborted === true) throw readAborted(options.signal);
-      if (options.reverse === true) return await backwardPlaceOf(context, stream, options, halt);
-      return await placeOf(context, stream, options, halt, { begunAt, hasFailed });
+      const start = await (options.reverse === true
+        ? backwardPlaceOf(context, stream, options, halt)
+        : placeOf(context, stream, options, halt, { begunAt, hasFailed }));
+      return options.to === undefined ? start : await withEnd(context, stream, start, options, halt);
     } catch (error) {
       if (isMillraceError(error, 'ERR_MILLRACE_STREAM_TRUNCATED')) return undefined;
       await patience.waitOut(error);

@@ -126,6 +126,22 @@ export async function backwardPlaceOf(
   return end;
 }
 
+/** Adds where the option `to` ends the reading. */
+export async function withEnd(
+  context: StreamContext,
+  stream: ReadStream,
+  start: CursorStart,
+  options: ReadOptions,
+  halt: Halt,
+): Promise<CursorStart> {
+  const { to, reverse } = options;
+  if (to === undefined) return start;
+  if (typeof to === 'number') return { ...start, endOffset: to };
+  if (reverse !== true) return { ...start, endTimestamp: timestampOf(to.timestamp) };
+  const { offset } = await backwardPlaceOf(context, stream, { ...options, from: to }, halt);
+  return { ...start, endOffset: offset - 1 };
+}
+
 /**
  * The first record that is stamped from `timestamp` to now; `Infinity` without one. Writers may be back from an outage
  * before a reader that began in it, and only timestamps tell where the stream ended then.

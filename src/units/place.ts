@@ -1,4 +1,4 @@
-/** Where a read begins, as `--from` and `from=` give it. Errors are as in `quantities.ts`. */
+/** Where a read begins and ends, as options and queries give it. Errors are as in `quantities.ts`. */
 import { invalid } from '../errors/argument-checks.ts';
 import { readDate } from './dates.ts';
 
@@ -10,6 +10,11 @@ export interface Place {
   readonly reading?: string | undefined;
 }
 
+export interface End extends Omit<Place, 'from'> {
+  readonly to: Exclude<Place['from'], string>;
+}
+
+const END_HELP = 'use an offset such as 42, or @ and a time such as @2026-01-31T12:00:00Z';
 const HELP = 'use first, last, next, an offset such as 42, or @ and a time such as @2026-01-31T12:00:00Z';
 const WHOLE = /^\d+$/;
 /** Fewer milliseconds are of 1973 or earlier: somebody has a number of seconds in hand, or a year. */
@@ -18,24 +23,30 @@ const SECONDS_BELOW = 1e11;
 /** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. `mended`: see `readDate`. */
 export function readPlace(text: string, mended: string = text): Place {
   if (text === 'first' || text === 'last' || text === 'next') return { from: text };
-  if (!text.startsWith('@')) return { from: wholeNumber(text) };
+  const { to: from, ...remarks } = readEnd(text, mended, HELP);
+  return { from, ...remarks };
+}
+
+/** As `readPlace`, but only an offset or a time. */
+export function readEnd(text: string, mended: string = text, help: string = END_HELP): End {
+  if (!text.startsWith('@')) return { to: wholeNumber(text, help) };
   const time = text.slice(1);
   if (!WHOLE.test(time)) return datePlace(time, mended.slice(1));
   // Up to 16 digits need not be exact: such a time only has to be later than every record.
-  const timestamp = time.length > 16 ? wholeNumber(time) : Number(time);
-  if (timestamp === 0 || timestamp >= SECONDS_BELOW) return { from: { timestamp } };
+  const timestamp = time.length > 16 ? wholeNumber(time, help) : Number(time);
+  if (timestamp === 0 || timestamp >= SECONDS_BELOW) return { to: { timestamp } };
   const means = `${new Date(timestamp).toISOString()}: use milliseconds, or a date such as @2026-01-31`;
-  return { from: { timestamp }, doubt: means };
+  return { to: { timestamp }, doubt: means };
 }
 
-function datePlace(text: string, mended: string): Place {
+function datePlace(text: string, mended: string): End {
   let reading: string | undefined;
   const timestamp = readDate(text, (assumed) => (reading = assumed), mended);
-  return { from: { timestamp }, reading };
+  return { to: { timestamp }, reading };
 }
 
-function wholeNumber(text: string): number {
+function wholeNumber(text: string, help: string): number {
   const value = Number(text);
-  if (!WHOLE.test(text) || !Number.isSafeInteger(value)) throw invalid(HELP);
+  if (!WHOLE.test(text) || !Number.isSafeInteger(value)) throw invalid(help);
   return value;
 }

@@ -102,6 +102,30 @@ for (const [name, openWorld] of Object.entries(WORLDS)) {
     await fc.assert(property, { numRuns: 12 });
   });
 
+  test(`${name}: in both directions, to ends a read where the same from starts one`, async (t) => {
+    const world = await openWorld(t);
+    const property = fc.asyncProperty(fc.array(change, { maxLength: 12 }), fc.nat(), async (changes, pick) => {
+      const [, stream] = await streamAfter(world, changes);
+      const { nextOffset } = await stream.info();
+      const read = async (options: ReadOptions): Promise<string[]> =>
+        (await collect(stream.read({ ...options, onTrimmed: 'skip' }))).map(described);
+      const offsets = [0, pick % (nextOffset + 1), nextOffset];
+      const times = [0, pick % 45, 45.5, new Date(51)].map((timestamp) => ({ timestamp }));
+      for (const reverse of [false, true]) {
+        for (const places of [offsets, times]) {
+          const found: string[] = [];
+          let from: ReadFrom = reverse ? 'last' : 'first';
+          for (const to of reverse ? places.toReversed() : places) {
+            found.push(...(await read({ from, to, reverse })));
+            from = to;
+          }
+          assert.deepEqual([...found, ...(await read({ from, reverse }))], await read({ reverse }));
+        }
+      }
+    });
+    await fc.assert(property, { numRuns: 12 });
+  });
+
   test(`${name}: whatever happens between its batches, it misses only records that were removed`, async (t) => {
     const world = await openWorld(t);
     const changes = fc.array(change, { minLength: 4, maxLength: 10 });

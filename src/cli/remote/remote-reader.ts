@@ -95,7 +95,7 @@ export class RemoteReader {
         for await (const lines of this.#client.lines({ ...call, signal }, 'text/event-stream')) {
           hasConnected = true;
           yield* this.#take(events.recordsIn(lines));
-          if (this.#isDone) return;
+          if (this.#isDone || events.hasEnded) return;
           if (events.problem !== undefined) throw problemFailure(this.#client.url, objectIn(events.problem));
           failures = 0;
         }
@@ -125,7 +125,8 @@ export class RemoteReader {
   #call(route: string, limit: number): Call {
     const place = this.#before === undefined ? { from: textOf(this.#from) } : { before: this.#before };
     const direction = this.#request.reverse === true && { reverse: 'true' };
-    return { path: `${this.#path}/${route}`, query: { ...direction, ...place, limit }, history: this.#history };
+    const to = this.#request.to === undefined ? undefined : textOf(this.#request.to);
+    return { path: `${this.#path}/${route}`, query: { ...direction, ...place, to, limit }, history: this.#history };
   }
 
   /** Yields the records of the lines, if there are any, and moves on behind them. */
@@ -149,6 +150,8 @@ export class RemoteReader {
 class RecordEvents {
   /** The data of the event that ends the answer with an error. */
   problem: string | undefined;
+  /** Whether the server has sent all that was asked for. */
+  hasEnded = false;
   readonly #history: HistoryToken;
   #event = '';
   /** Of the event that is arriving: it counts only together with its record. */
@@ -166,6 +169,7 @@ class RecordEvents {
       if (line === '' || line.startsWith('event: ')) this.#event = line;
       else if (!line.startsWith(DATA)) continue;
       else if (this.#event === '') records.push(line.slice(DATA.length));
+      else if (this.#event === 'event: end') this.hasEnded = true;
       else if (this.#event === 'event: problem') this.problem = line.slice(DATA.length);
     }
     return records;

@@ -113,6 +113,21 @@ test('read', async () => {
   );
 });
 
+test('read --to', async () => {
+  const offsets = async (args: string): Promise<number[]> => {
+    const { code, stdout, stderr } = await both(['read', ...args.split(' '), '--json']);
+    assert.deepEqual([code, stderr], [0, '']);
+    return Array.from(stdout.matchAll(/^\{"offset":(\d+)/gm), ([, offset]) => Number(offset));
+  };
+  assert.deepEqual(await offsets('mixed --from 1 --to 3'), [1, 2]);
+  assert.deepEqual(await offsets('mixed --to @1969-12-31T23:59:59Z'), [0]);
+  assert.deepEqual(await offsets('mixed --to @1700000001000 --follow'), [0, 1, 2]);
+  assert.deepEqual(await offsets('mixed --from 3 --to 5 --follow'), [3, 4]);
+  assert.deepEqual(await offsets('mixed --to @1700000000000 --reverse'), [4, 3]);
+  assert.equal((await offsets('long --to 29000')).length, 29_000);
+  for (const to of ['last', '@1700000000', '1.5']) assert.equal((await both(['read', 'mixed', '--to', to])).code, 2);
+});
+
 test('read --reverse', async () => {
   const offsets = async (...args: readonly string[]): Promise<number[]> => {
     const { code, stdout, stderr } = await both(['read', ...args, '--reverse', '--json']);
