@@ -77,10 +77,14 @@ export class AtomicBatch {
   /** Writes all of it, or refuses it. Returns false, with nothing done, when the ring is full. */
   place(appender: FrameAppender, now: number): boolean {
     const producer = this.#producer;
-    this.#refusal = this.#judge.refusal();
+    // Counted only now, because a feed may have been declared while the batch waited.
+    let { bytes } = this;
+    for (const { stream, group } of this.#appends) if (group.length > 0) bytes += appender.feedRoom(stream);
+    const maxBatchBytes = blockPayloadMax(producer.geometry, BLOCK_HEADER_BYTES);
+    this.#refusal = bytes > maxBatchBytes ? batchTooLarge(bytes, maxBatchBytes) : this.#judge.refusal();
     if (this.#refusal !== undefined) return true;
     appender.finish();
-    if (this.bytes > 0 && producer.reserve(this.bytes) < 0) return false;
+    if (bytes > 0 && producer.reserve(bytes) < 0) return false;
     const block = producer.blockSequence;
     for (const { stream, group } of this.#appends) {
       this.#firstOffsets.push(stream.nextOffset);

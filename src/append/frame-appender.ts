@@ -5,6 +5,8 @@
 import { assert } from '../base/assert.ts';
 import { FRAME_BYTES_TARGET } from '../limits/limits.ts';
 import type { Memtable } from '../memtable/memtable.ts';
+import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
+import { blockPayloadMax } from '../ring/geometry.ts';
 import type { RingProducer } from '../ring/producer.ts';
 import { alignUp } from '../base/bytes.ts';
 import {
@@ -23,6 +25,7 @@ import { exactValueRoom, type RecordInput, type RecordValue } from '../record/re
 import type { TextKey } from '../record/text-key.ts';
 import { textRoom, TextRun } from '../record/text-run.ts';
 import { publisherExtensionBytes, writePublisherExtension } from '../record/tracking-format.ts';
+import type { FeedTap } from './feed-tap.ts';
 import type { RefusalOwner } from './refused-ids.ts';
 import type { StagingCursor } from './staging-arena.ts';
 
@@ -90,6 +93,7 @@ export class FrameAppender {
   readonly #producer: RingProducer;
   readonly #memory: FrameMemory;
   readonly #memtable: Memtable;
+  readonly #feeds: FeedTap | undefined;
   readonly #facts = new RecordFrameFacts();
   /** The open frame; `NO_STREAM` when there is none. */
   #stream: WritableStreamState = NO_STREAM;
@@ -106,7 +110,8 @@ export class FrameAppender {
   readonly #run = new TextRun();
   #unjoinedFrames = 0;
 
-  constructor(ring: SharedArrayBuffer, producer: RingProducer, memtable: Memtable) {
+  constructor(ring: SharedArrayBuffer, producer: RingProducer, memtable: Memtable, feeds?: FeedTap) {
+    this.#feeds = feeds;
     this.#producer = producer;
     this.#memory = new FrameMemory(ring);
     this.#memtable = memtable;
@@ -334,7 +339,9 @@ export class FrameAppender {
     if (start < 0) return false;
     this.#memory.bytes.set(content, start + FRAME_HEADER_BYTES);
     const { streamId } = stream;
-    const facts = { ...NO_RECORDS, streamId, firstOffset, epoch, kind };
+    // The index of a feed grows when `reserve` closes a block.
+    const offset = kind === FRAME_KIND.tracking ? stream.nextOffset : firstOffset;
+    const facts = { ...NO_RECORDS, streamId, firstOffset: offset, epoch, kind };
     const end = finishFrame(this.#memory, start, start + bytes, facts);
     this.#producer.advance(end);
     if (kind === FRAME_KIND.tracking) stream.trackingBytes += end - start;
@@ -342,6 +349,17 @@ export class FrameAppender {
       this.#memtable.truncate(streamId, firstOffset, this.#producer.logPositionOf(start));
     }
     return true;
+  }
+
+  /** What consecutive records of the stream take in their block besides their frames. */
+  feedRoom(stream: WritableStreamState): number {
+    return this.#feeds?.roomFor(stream) ?? 0;
+  }
+
+  /** Opens a block that takes `bytes` of the stream's frames, as far as any can; false when the ring is full. */
+  makeRoom(stream: WritableStreamState, bytes: number): boolean {
+    const most = blockPayloadMax(this.#producer.geometry, BLOCK_HEADER_BYTES);
+    return this.#producer.reserve(Math.min(alignUp(bytes, FRAME_ALIGNMENT) + this.feedRoom(stream), most)) >= 0;
   }
 
   /** Completes the open frame's header. The producer calls for it before a block closes. */
@@ -367,6 +385,8 @@ export class FrameAppender {
     facts.extensionBytes = reference === undefined ? 0 : publisherExtensionBytes(reference.length);
     const next = finishFrame(this.#memory, this.#start, this.#end, facts);
     this.#producer.advance(next);
+    if (this.#feeds?.isIdle === false)
+      this.#feeds.finished(facts.streamId, this.#firstOffset, this.#count, facts.epoch);
     this.records += this.#count;
     this.userBytes += this.#userBytes;
     this.#stream = NO_STREAM;
@@ -401,7 +421,8 @@ export class FrameAppender {
     this.finish();
     const producer = this.#producer;
     const extensionBytes = publisher === undefined ? 0 : publisherExtensionBytes(publisher.reference.length);
-    const start = producer.reserve(FRAME_HEADER_BYTES + extensionBytes + needed);
+    const bytes = FRAME_HEADER_BYTES + extensionBytes + needed;
+    const start = this.#feeds?.isIdle === false ? this.#feeds.reserve(stream, bytes) : producer.reserve(bytes);
     if (start < 0) return false;
     assert(start % 8 === 0, 'frames are aligned');
     producer.advance(start + FRAME_HEADER_BYTES + extensionBytes);

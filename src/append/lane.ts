@@ -3,7 +3,6 @@
  * tick at the latest, settles acknowledgements when the WAL worker publishes durability, and lets appends wait while
  * the ring is full.
  */
-import { alignUp } from '../base/bytes.ts';
 import { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import { nextTick, queueMicrotask, setImmediate } from '../base/event-loop.ts';
@@ -14,7 +13,7 @@ import { isCrowded } from './crowded-filling.ts';
 import type { LatencyHistogram } from '../metrics/latency-histogram.ts';
 import { Memtable } from '../memtable/memtable.ts';
 import { RingProducer, type SealedSlot } from '../ring/producer.ts';
-import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, RECORD_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
+import { FRAME_HEADER_BYTES, RECORD_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import { type KeyField, keyRoom } from '../record/header-format.ts';
 import { checkRecord, checkTimestamp, type RecordValue, valueRoom } from '../record/record-input.ts';
 import { plainRecord } from '../record/record-snapshot.ts';
@@ -23,6 +22,7 @@ import { AppendLatency } from './append-latency.ts';
 import { AtomicBatch, type BatchAppend, type BatchJudge } from './atomic-batch.ts';
 import { placeTracking, placeTruncation, type TrackingSource } from './control-frames.ts';
 import { type Durability, type GroupSplit, WalDurability } from './durability.ts';
+import { FeedTap } from './feed-tap.ts';
 import { FrameAppender, type WritableStreamState } from './frame-appender.ts';
 import { HeldFlushes } from './held-flushes.ts';
 import { type Settle, type Turn, TurnQueue, type Waiting, WaitingTurn } from './turn-queue.ts';
@@ -41,6 +41,7 @@ export class Lane {
   readonly memtable: Memtable;
   readonly producer: RingProducer;
   readonly holds: UnflushedHolds;
+  readonly feeds: FeedTap;
   readonly clock: Clock;
   readonly maxRecordBytes: number;
   readonly #options: LaneOptions;
@@ -78,6 +79,7 @@ export class Lane {
       {
         closing: () => {
           this.#appender.finish();
+          this.feeds.closing();
           this.#latency.measure();
         },
         closed: (nextBlock, logEnd) => {
@@ -99,7 +101,8 @@ export class Lane {
     this.producer.words.reset(options.start.blockSequence);
     this.memtable = options.index?.memtable ?? new Memtable(options.ring, this.producer.positions, options.followed);
     this.holds = new UnflushedHolds(this.producer);
-    this.#appender = new FrameAppender(options.ring, this.producer, this.memtable);
+    this.feeds = new FeedTap(options.ring, this.producer, this.memtable, options.clock);
+    this.#appender = new FrameAppender(options.ring, this.producer, this.memtable, this.feeds);
     this.#closedEnd = this.producer.logEnd;
     const durabilityObserver = {
       durable: (): void => {
@@ -234,7 +237,7 @@ export class Lane {
     const room = groupRoom(group, published, this.#options, this.#now);
     const firstOffset = stream.nextOffset;
     if (group.length === 0) return Promise.resolve(firstOffset - (stream.unconfirmedRecords ?? 0));
-    if (this.#queue.length > 0 || !this.#makeRoom(room)) {
+    if (this.#queue.length > 0 || (room.isAtomic && !this.#appender.makeRoom(stream, room.bytes))) {
       if (published?.bounded === true) refuseFull(this.#options, this.#queue.bytes, room.bytes);
       return this.#enqueue(stream, group, room, 0, firstOffset, splits, signal);
     }
@@ -274,9 +277,8 @@ export class Lane {
    * Writes tracking frames; resolves when they are durable. They wait for their turn, and are never refused for a full
    * queue: they are small, and written at a bounded rate.
    */
-  async appendTracking(stream: WritableStreamState, source: TrackingSource): Promise<void> {
-    const place = (): boolean => placeTracking(this.#appender, stream, source);
-    await this.#takeTurn({ place, placed: this.#settleDurable });
+  appendTracking(stream: WritableStreamState, source: TrackingSource): Promise<void> {
+    return this.appendFrames(() => placeTracking(this.#appender, stream, source));
   }
 
   /**
@@ -284,14 +286,18 @@ export class Lane {
    * turn: what was appended earlier keeps its offsets. `placed` is called as it enters the log. Rejects when the stream
    * ends below `nextOffset` by then.
    */
-  async truncate(stream: WritableStreamState, nextOffset: number, placed: (epoch: number) => void): Promise<void> {
-    const place = (): boolean => placeTruncation(this.#appender, stream, nextOffset, placed);
+  truncate(stream: WritableStreamState, nextOffset: number, placed: (epoch: number) => void): Promise<void> {
+    return this.appendFrames(() => placeTruncation(this.#appender, stream, nextOffset, placed));
+  }
+
+  /** Calls `place` in its turn, and whenever there is room again until it returns true. Resolves when durable. */
+  async appendFrames(place: () => boolean): Promise<void> {
     await this.#takeTurn({ place, placed: this.#settleDurable });
   }
 
   /** Resolves when everything appended so far is durable. */
-  async barrier(): Promise<void> {
-    await this.#takeTurn({ place: () => true, placed: this.#settleDurable });
+  barrier(): Promise<void> {
+    return this.appendFrames(() => true);
   }
 
   /** Closes the open block now instead of at the end of the tick. */
@@ -346,11 +352,6 @@ export class Lane {
     for (const { reject } of queued) reject(error);
   }
 
-  /** Opens a block that takes all of an atomic group; false when the ring is full. */
-  #makeRoom({ bytes, isAtomic }: GroupRoom): boolean {
-    return !isAtomic || this.producer.reserve(alignUp(bytes, FRAME_ALIGNMENT)) >= 0;
-  }
-
   /** Writes records from `index` on; returns the index of the first that found the ring full. */
   #place(stream: WritableStreamState, group: PlaceableGroup, index: number): number {
     if (this.#slice <= 0) return index;
@@ -380,7 +381,8 @@ export class Lane {
     // The shared arena frees its chunks in order, so it would keep what is withdrawn.
     const waiting = group.held(signal === undefined ? this.#arena : new StagingArena(room.bytes), index);
     const place = (): boolean => {
-      if (this.#slice <= 0 || (next === 0 && !this.#makeRoom(room))) return false;
+      if (this.#slice <= 0 || (next === 0 && room.isAtomic && !this.#appender.makeRoom(stream, room.bytes)))
+        return false;
       if (next === 0) first = stream.nextOffset;
       const slice = this.#slice;
       // A slice may end between groups, never inside one that shares a block.

@@ -71,6 +71,8 @@ export class RingProducer {
   #position = 0;
   /** End of the space the open block may grow into. */
   #blockLimit = 0;
+  /** Room behind that, for what is written as the block closes. */
+  #withheld = 0;
   /** Where the open block is offered next. */
   #offerAt = Infinity;
   #hasHeaders = false;
@@ -159,6 +161,13 @@ export class RingProducer {
     this.#position = end;
   }
 
+  /** Sets aside `bytes` of the open block's room until it is closing. */
+  withhold(bytes: number): void {
+    assert(this.fits(bytes), 'space was not reserved');
+    this.#blockLimit -= bytes;
+    this.#withheld += bytes;
+  }
+
   /** The open block holds a record with headers, and gets the version that says so. */
   markHeaders(): void {
     this.#hasHeaders = true;
@@ -188,6 +197,8 @@ export class RingProducer {
   /** Publishes the open block to the WAL worker. Returns whether there was one. */
   closeBlock(): boolean {
     if (this.#blockStart === NO_BLOCK) return false;
+    this.#blockLimit += this.#withheld;
+    this.#withheld = 0;
     this.#observer.closing();
     const start = this.#blockStart;
     const payloadBytes = this.#position - start - BLOCK_HEADER_BYTES;

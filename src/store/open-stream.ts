@@ -2,6 +2,7 @@
  * A stream while it is open. It and its handle refer to each other, and whatever can still change the stream refers to
  * one of them: readers, publishers, queued appends, a producer that holds it, tracking that is in no segment yet.
  */
+import type { Membership } from '../append/feed-tap.ts';
 import type { RefusedIds } from '../append/refused-ids.ts';
 import type { StoredRange } from '../read/stream-info.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
@@ -23,6 +24,7 @@ export class OpenStream implements StreamState {
   joinsText = false;
   committedEnd = 0;
   tracker: StreamState['tracker'];
+  membership: Membership | undefined;
   handle: Stream;
   readonly #refusals: Refusals;
 

@@ -3,12 +3,14 @@ import { finishesWithin } from '../base/bounded-wait.ts';
 import type { CompactionSettings } from '../compaction/settings.ts';
 import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
+import { unlessGone } from '../coordinator/unless-gone.ts';
 import { assert } from '../base/assert.ts';
 import { READ_COST } from '../base/loop-share.ts';
 import { Turns } from '../base/turns.ts';
 import { ADVICE } from '../errors/advice.ts';
-import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
 import { oldSpaceBytes } from '../limits/heap.ts';
+import { isIndexName } from '../record/feed-definition.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import { checkStreamName } from '../stream/name.ts';
@@ -71,6 +73,7 @@ export class OpenStreams {
     const options = copyOptions(given);
     if (this.#parts.writer !== undefined) checkMetadataSupport(this.#parts.coordinator, options);
     const config = configOf(options);
+    checkStreamName(name);
     const { handle } = await this.#inTurn(name, () => this.#open(name, config));
     if (this.#parts.writer === undefined) warnOfUnapplied(options, handle.config, 'in a read-only store');
     else if (Object.keys(options).length > 0) await handle.takeOver(options);
@@ -84,17 +87,21 @@ export class OpenStreams {
     checkStreamName(name);
     const found: Promise<Stream | undefined> = this.#inTurn(name, async () => {
       if (this.#finds.get(name) === found) this.#finds.delete(name);
-      if ((await this.#parts.coordinator.findStream(name)) === undefined) return undefined;
-      try {
-        return (await this.#open(name, undefined)).handle;
-      } catch (error) {
-        // Another process has just deleted it.
-        if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) return undefined;
-        throw error;
-      }
+      return (await this.#openExisting(name))?.handle;
     });
     this.#finds.set(name, found);
     return found;
+  }
+
+  /** As `find`, for any name that the coordinator may have: also that of a feed's index. */
+  findIndex(name: string): Promise<OpenStream | undefined> {
+    return this.#inTurn(name, () => this.#openExisting(name));
+  }
+
+  async #openExisting(name: string): Promise<OpenStream | undefined> {
+    if ((await this.#parts.coordinator.findStream(name)) === undefined) return undefined;
+    // Another process may delete it meanwhile.
+    return unlessGone(this.#open(name, undefined), undefined);
   }
 
   /** The schedule that all streams share. */
@@ -105,6 +112,11 @@ export class OpenStreams {
   /** The stream if it is open here. Another process may have deleted it. */
   opened(name: string): Stream | undefined {
     return this.#streams.use(name)?.handle;
+  }
+
+  /** The same by id. */
+  stateOf(streamId: number): OpenStream | undefined {
+    return this.#streams.find(streamId);
   }
 
   /** By name or id, without opening the stream. */
@@ -120,6 +132,7 @@ export class OpenStreams {
     const { coordinator } = this.#parts;
     this.#context.check();
     checkMetadataSupport(coordinator, options);
+    checkStreamName(name);
     const { stream, created } = await this.#inTurn(name, () => coordinator.createStream(name, configOf(options)));
     return created ? stream : undefined;
   }
@@ -159,7 +172,7 @@ export class OpenStreams {
   /** `undefined` where the segments or the coordinator hold all of the stream's tracking. */
   async trackerOf({ streamId, name }: StreamDescription): Promise<OpenStream['tracker']> {
     const isInLog = (this.#parts.recovered.get(streamId)?.tracking.length ?? 0) > 0;
-    if (isInLog) await this.find(name);
+    if (isInLog) await this.findIndex(name);
     return this.#streams.find(streamId)?.tracker;
   }
 
@@ -171,7 +184,7 @@ export class OpenStreams {
 
   /** Returns false when there is none of that name. */
   delete(name: string, onlyId?: number): Promise<boolean> {
-    checkStreamName(name);
+    if (onlyId === undefined) checkStreamName(name);
     const open = this.#streams.use(name);
     if (open === undefined) return this.#inTurn(name, () => this.#delete(name, onlyId));
     // It takes its place among the calls on the handle, and among the openings of the name, at once.
@@ -210,7 +223,7 @@ export class OpenStreams {
   async #reopen(streamId: number): Promise<void> {
     this.#context.check();
     const [description] = await selectStreams(this.#parts.coordinator, { streamIds: [streamId] });
-    if (description !== undefined) await this.find(description.name);
+    if (description !== undefined) await this.findIndex(description.name);
   }
 
   #released(streamId: number): void {
@@ -224,7 +237,6 @@ export class OpenStreams {
 
   /** Openings and deletions of one name happen one after the other: a handle must not outlive its stream unnoticed. */
   async #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
-    checkStreamName(name);
     this.#finds.delete(name);
     const turns = this.#turns.get(name) ?? new Turns();
     this.#turns.set(name, turns);
@@ -286,6 +298,7 @@ export class OpenStreams {
     const open = new OpenStream(description, range, this.#context, this.#refusals);
     const startTracking = await writer?.trackers.load(open, this.#segments, found?.tracking ?? []);
     this.#streams.add(open);
+    if (isIndexName(open.name)) writer?.lane.feeds.adopt(open);
     startTracking?.();
     // What recovery found is out of date once the stream moves on: it must not be opened from that twice.
     if (found !== undefined) writer?.lane.holds.keep(open);

@@ -11,14 +11,16 @@ import type { ObjectDescription, ObjectFilter } from '../coordinator/coordinator
 import { selectStreams, sortedByName } from '../coordinator/select-streams.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { checkProgress, invalid } from '../errors/argument-checks.ts';
-import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
+import type { FeedDescription } from '../record/feed-definition.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import { exposition } from '../metrics/exposition.ts';
 import { Removals } from '../read/removals.ts';
 import { Batch } from '../stream/batch.ts';
 import type { StreamContext } from '../stream/context.ts';
+import type { Feed } from '../stream/feed/feed.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
 import { backUp } from './backup/backup.ts';
@@ -27,7 +29,9 @@ import { CatalogueGauge } from './stats/catalogue-gauge.ts';
 import { ExternalConsumers } from './stats/external-consumers.ts';
 import { LagGauge } from './stats/lag-gauge.ts';
 import { lagSource } from './lag-source.ts';
-import { closeAll } from './closing.ts';
+import { closeParts } from './close-parts.ts';
+import type { FeedOptions } from './feed-rules.ts';
+import { OpenFeeds } from './open-feeds.ts';
 import { type DescribedObject, describeObject } from './maintenance/describe-object.ts';
 import { ExitFlush } from '../tracking/exit-flush.ts';
 import { Janitor } from './maintenance/janitor.ts';
@@ -40,10 +44,11 @@ import { overdueBytes } from './maintenance/overdue.ts';
 import { Refreshing } from './maintenance/refreshing.ts';
 import { statsOf } from './collect-stats.ts';
 import type { StoreStats } from './stats/stats.ts';
-import { emitLater, emitMessages, type StoreEvents, tellTrim } from './store-events.ts';
+import { emitLater, emitMessages, type StoreEvents } from './store-events.ts';
+import { trimmingOf } from './store-trimming.ts';
 import { streamContext } from './stream-context.ts';
-import { type ListStreamsOptions, streamFilterOf } from './stream-listing.ts';
-import { Trimming } from './maintenance/trimming.ts';
+import { type ListStreamsOptions, streamFilterOf, userStreams } from './stream-listing.ts';
+import type { Trimming } from './maintenance/trimming.ts';
 import { Upkeep } from './maintenance/upkeep.ts';
 import { type VerifyOptions, verifyStore, type VerifyReport } from './maintenance/verify.ts';
 import type { ProducerHandle, ProducerOptions } from './producers/handle.ts';
@@ -66,6 +71,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   readonly #gauge: CatalogueGauge;
   readonly #lags: LagGauge;
   readonly #streams: OpenStreams;
+  readonly #feeds: OpenFeeds;
   readonly #context: StreamContext;
   readonly #exitFlush: ExitFlush;
   /** Absent in a read-only store, like the janitor. */
@@ -82,6 +88,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   static {
     takeNoOptions('store', this.prototype, ['findStream', 'batch', 'deleteStream', 'describeObject', 'stats', 'close']);
+    takeNoOptions('store', this.prototype, ['feeds', 'deleteFeed']);
   }
 
   /** @internal */
@@ -110,16 +117,12 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     });
     this.#context = context;
     this.#streams = new OpenStreams(parts, segments, context);
+    this.#feeds = new OpenFeeds(context, this.#streams, parts.wal);
     const external = new ExternalConsumers(context);
     // Not enumerable, and not among the methods: programs walk both.
     Object.defineProperties(this, { catalogue: { value: this.#streams }, externalConsumers: { value: external } });
     this.#lags = new LagGauge(lagSource(context, this.#streams, external), parts.clock, parts.timers);
-    if (parts.wal !== undefined) {
-      parts.wal.producers.openStream = async (name, options, take) => {
-        this.#check();
-        return this.#streams.hand(name, options, take);
-      };
-    }
+    if (parts.wal !== undefined) parts.wal.producers.openStream = (...request) => this.#feeds.hand(...request);
     if (context.watcher !== undefined) {
       const takeOverConfigs = (): Promise<void> => this.#streams.takeOverConfigs();
       this.#refreshing = new Refreshing(parts.coordinator, parts.followers, removals, takeOverConfigs, context.watcher);
@@ -205,7 +208,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    */
   async streams(options: ListStreamsOptions = {}): Promise<StreamDescription[]> {
     this.#check();
-    const streams = await selectStreams(this.#parts.coordinator, streamFilterOf(options));
+    const streams = await userStreams(this.#parts.coordinator, streamFilterOf(options));
     return inSlices(sortedByName(streams));
   }
 
@@ -233,6 +236,29 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     this.#check();
     this.#writer();
     return this.#streams.delete(name);
+  }
+
+  /**
+   * The feed of that name: the records of all streams with a prefix, in commit order. With `prefix` it is declared,
+   * durably, unless it exists. `ERR_MILLRACE_STREAM_NOT_FOUND`: there is none, and no prefix was given.
+   * `ERR_MILLRACE_INVALID_ARGUMENT`: it has another prefix. Releases without feeds refuse a store that has one.
+   */
+  async feed(name: string, options: FeedOptions = {}): Promise<Feed> {
+    this.#check();
+    return this.#feeds.open(name, options);
+  }
+
+  /** All feeds, in the order of their names. */
+  async feeds(): Promise<FeedDescription[]> {
+    this.#check();
+    return this.#feeds.list();
+  }
+
+  /** Deletes a feed and its consumers' positions, but no records. Returns false when there is none of that name. */
+  async deleteFeed(name: string): Promise<boolean> {
+    this.#check();
+    this.#writer();
+    return this.#feeds.delete(name);
   }
 
   /** Resolves when everything acknowledged so far is in segments. `signal` ends the waiting, not the flush. */
@@ -390,6 +416,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   /** @internal Resolves when the store can answer everything at once. */
   async ready(): Promise<this> {
+    await this.#feeds.start();
     await this.#gauge.refresh();
     return this;
   }
@@ -412,35 +439,12 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   }
 
   async #close(): Promise<void> {
-    const { writer, coordinator, objects, lock, closePool } = this.#parts;
     this.#refreshing?.stop();
     this.#gauge.stop();
     this.#exitFlush.stop();
     this.#ending.abort(closed());
-    // A disk that has failed is left alone; one that is only full needs what is deleted.
-    const failure = writer?.lane.failure;
-    const isSound = failure === undefined || isMillraceError(failure, 'ERR_MILLRACE_DISK_FULL');
-    const closing = closeAll([
-      // First: the others may be waiting for the flush.
-      async () => writer && this.#closeWriter(writer),
-      async () => this.#upkeep?.stopCompaction(writer?.lane.failure),
-      async () => this.#janitor?.stop(isSound),
-      closePool,
-      () => coordinator.close(),
-      () => objects.close(),
-      async () => lock?.release(),
-    ]);
+    const closing = closeParts(this.#parts, this.#context.order, this.#upkeep, this.#janitor);
     await closing.finally(() => emitLater(this, 'close'));
-  }
-
-  async #closeWriter(writer: StoreWriter): Promise<void> {
-    const { order } = this.#context;
-    if (!order.isIdle) {
-      // They may wait for room in the ring, and with a WAL closing does not wait for an outage to end.
-      this.#parts.wal?.flush.hurry();
-      await order.settled();
-    }
-    await writer.close();
   }
 
   #exposition(): string {
@@ -468,27 +472,4 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
 function closed(): MillraceError {
   return new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed');
-}
-
-/** Every commit may have brought more than retention keeps. */
-function trimmingOf(parts: StoreParts, writer: StoreWriter, removals: Removals): Trimming {
-  const { announcer, coordinator, clock, shared } = parts;
-  const trimming = new Trimming({
-    coordinator,
-    clock,
-    hasTruncations: (streamId) => writer.lane.memtable.hasTruncations(streamId),
-    trimmed: async (streamId, firstOffset, moved) => {
-      if (moved) removals.happened();
-      if (moved && !shared) parts.compaction?.nudge().catch(() => undefined);
-      await writer.trackers.trimmed(streamId, firstOffset);
-      if (moved && announcer.isHeard('trim')) await tellTrim(announcer, coordinator, streamId, firstOffset);
-    },
-  });
-  // Looking after all streams at each commit of each process is too much: there the janitors do.
-  if (shared) return trimming;
-  writer.onCommitted = () => {
-    // What fails now is tried again by the janitor.
-    trimming.enforce().catch(() => undefined);
-  };
-  return trimming;
 }

@@ -1,7 +1,11 @@
 /** Listing streams by name: the options of `store.streams`, and a walk that holds one page at a time. */
 import { setImmediate } from '../base/event-loop.ts';
+import { inSlices, visit } from '../base/slices.ts';
+import type { Coordinator, StreamFilter } from '../coordinator/coordinator.ts';
+import { selectStreams } from '../coordinator/select-streams.ts';
 import { invalid, optional, shown } from '../errors/argument-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
+import { isIndexName } from '../record/feed-definition.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 
 /** Which streams `store.streams` lists. Names compare as JavaScript strings do, by UTF-16 code units. */
@@ -33,6 +37,16 @@ export function streamFilterOf(options: ListStreamsOptions): { prefix?: string; 
 function optionalText(name: string, value: unknown = ''): string {
   if (typeof value !== 'string') throw invalid(`option ${name} must be a string, not ${shown(value)}`);
   return value;
+}
+
+/** As `selectStreams`, without the indexes of feeds. */
+export async function userStreams(coordinator: Coordinator, filter: StreamFilter): Promise<StreamDescription[]> {
+  const found = await selectStreams(coordinator, filter);
+  const streams: StreamDescription[] = [];
+  await inSlices(visit(found, 0.1, (stream) => isIndexName(stream.name) || streams.push(stream)));
+  if (streams.length === found.length || found.length !== filter.limit) return streams;
+  const rest = { ...filter, after: found.at(-1)?.name, limit: found.length - streams.length };
+  return streams.concat(await userStreams(coordinator, rest));
 }
 
 /** What `store.streams(options)` lists, in pages that are not empty. The event loop turns between two pages. */

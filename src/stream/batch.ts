@@ -12,6 +12,7 @@ import { checkReference } from '../tracking/reference.ts';
 import type { TrackedStream } from '../tracking/trackers.ts';
 import type { AppendControl } from './append-control.ts';
 import type { StreamContext } from './context.ts';
+import { Feed } from './feed/feed.ts';
 import { type JsonInput, jsonInputs, JsonStream } from './json-stream.ts';
 import { Stream } from './stream.ts';
 
@@ -60,12 +61,15 @@ export class Batch {
     return this.#add(() => this.#appends.push({ stream: this.#join(stream), records, expectedOffset }));
   }
 
-  /** Adds a consumer's offset, as `Stream.storeOffset` takes it. It may be that of a record in the batch. */
-  storeOffset(stream: Stream | JsonStream<unknown>, reference: string, offset: number): this {
+  /**
+   * Adds a consumer's offset, as `Stream.storeOffset` takes it. It may be that of a record in the batch. For a feed, it
+   * is the position of a record that was committed before.
+   */
+  storeOffset(stream: Stream | JsonStream<unknown> | Feed, reference: string, offset: number): this {
     return this.#add(() => {
       checkReference(reference);
       checkOffset(offset);
-      const state = this.#join(stream);
+      const state = this.#join(stream instanceof Feed ? stream.target : stream);
       this.#offsets.set(state, (this.#offsets.get(state) ?? new Map<string, number>()).set(reference, offset));
     });
   }

@@ -9,17 +9,22 @@ const CONTROL = /\p{Cc}/u;
  * characters.
  */
 export function checkStreamName(name: unknown): asserts name is string {
-  if (typeof name !== 'string') throw invalid(`stream name must be a string, not ${typeof name}`);
-  if (name === '') throw invalid('stream name must not be empty');
+  checkName(name, 'stream name', STREAM_NAME_BYTES_MAX);
+}
+
+/** The same rules for another `subject`. */
+export function checkName(name: unknown, subject: string, maxBytes: number): asserts name is string {
+  if (typeof name !== 'string') throw invalid(`${subject} must be a string, not ${typeof name}`);
+  if (name === '') throw invalid(`${subject} must not be empty`);
   // A UTF-16 unit is at least one byte: a cheap bound before counting what may be megabytes.
-  if (name.length > STREAM_NAME_BYTES_MAX || Buffer.byteLength(name) > STREAM_NAME_BYTES_MAX) {
-    throw invalid(`stream name must be at most ${STREAM_NAME_BYTES_MAX} bytes, not ${Buffer.byteLength(name)}`);
+  if (name.length > maxBytes || Buffer.byteLength(name) > maxBytes) {
+    throw invalid(`${subject} must be at most ${maxBytes} bytes, not ${Buffer.byteLength(name)}`);
   }
   if (name.includes('/') || name.includes('\\'))
-    throw invalid(`stream name must not contain a slash: ${JSON.stringify(name)}`);
-  if (name === '.' || name === '..') throw invalid(`stream name must not be "${name}"`);
-  if (CONTROL.test(name)) throw invalid(`stream name must not contain control characters: ${JSON.stringify(name)}`);
-  if (Buffer.from(name).toString() !== name) throw invalid('stream name must be well-formed Unicode');
+    throw invalid(`${subject} must not contain a slash: ${JSON.stringify(name)}`);
+  if (name === '.' || name === '..') throw invalid(`${subject} must not be "${name}"`);
+  if (CONTROL.test(name)) throw invalid(`${subject} must not contain control characters: ${JSON.stringify(name)}`);
+  if (Buffer.from(name).toString() !== name) throw invalid(`${subject} must be well-formed Unicode`);
 }
 
 function invalid(message: string): MillraceError {

@@ -2,6 +2,7 @@
 import { checkOffset } from '../errors/offset-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
+import { isIndexName } from '../record/feed-definition.ts';
 import type { StreamConfig } from '../record/stream-config.ts';
 import type { PublisherHandles } from '../tracking/publisher-handles.ts';
 import type { AffectsOffset } from './call-order.ts';
@@ -47,6 +48,6 @@ export function truncateInTurn(
 
 /** For a call on the handle of a deleted stream. */
 export function wasDeleted(name: string): MillraceError {
-  const message = `${name} was deleted: call store.stream() for a new handle`;
+  const message = `${name} was deleted: call store.${isIndexName(name) ? 'feed' : 'stream'}() for a new handle`;
   return new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', message, { details: { stream: name } });
 }

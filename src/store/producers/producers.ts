@@ -97,6 +97,11 @@ export class Producers {
     if (holder !== undefined) throw held(holder.name);
   }
 
+  /** As `refuseHeld`, for all streams whose names match. */
+  refuseHeldNames(matches: (name: string) => boolean): void {
+    for (const { name } of this.#holders.values()) if (matches(name)) throw held(name);
+  }
+
   /** Whether a producer has the stream, and the store's own lane nothing of it any more. */
   holds(streamId: number): boolean {
     const holder = this.#holders.get(streamId);

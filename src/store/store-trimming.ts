@@ -1,0 +1,29 @@
+/** Connects the trimming of a writable store to its readers, trackers, compaction and events. */
+import type { Removals } from '../read/removals.ts';
+import { Trimming } from './maintenance/trimming.ts';
+import type { StoreParts } from './parts.ts';
+import { tellTrim } from './store-events.ts';
+import type { StoreWriter } from './writer/store-writer.ts';
+
+/** Every commit may have brought more than retention keeps. */
+export function trimmingOf(parts: StoreParts, writer: StoreWriter, removals: Removals): Trimming {
+  const { announcer, coordinator, clock, shared } = parts;
+  const trimming = new Trimming({
+    coordinator,
+    clock,
+    hasTruncations: (streamId) => writer.lane.memtable.hasTruncations(streamId),
+    trimmed: async (streamId, firstOffset, moved) => {
+      if (moved) removals.happened();
+      if (moved && !shared) parts.compaction?.nudge().catch(() => undefined);
+      await writer.trackers.trimmed(streamId, firstOffset);
+      if (moved && announcer.isHeard('trim')) await tellTrim(announcer, coordinator, streamId, firstOffset);
+    },
+  });
+  // Looking after all streams at each commit of each process is too much: there the janitors do.
+  if (shared) return trimming;
+  writer.onCommitted = () => {
+    // What fails now is tried again by the janitor.
+    trimming.enforce().catch(() => undefined);
+  };
+  return trimming;
+}

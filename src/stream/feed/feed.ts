@@ -1,0 +1,125 @@
+/** A feed as users hold it. */
+import { inspect } from 'node:util';
+import { takeNoOptions } from '../../errors/ignored-options.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { FeedDescription } from '../../record/feed-definition.ts';
+import type { ConsumerOffset } from '../../tracking/consumers.ts';
+import { consumerOffsets } from '../../tracking/consumers.ts';
+import type { StreamContext } from '../context.ts';
+import type { Stream } from '../stream.ts';
+import type { FeedIndex } from './feed-index.ts';
+import { readFeed } from './feed-reader.ts';
+import { checkFeedReadOptions, type FeedReadOptions, type FeedRecord } from './read-options.ts';
+
+/** A feed and where it ends. */
+export interface FeedInfo extends FeedDescription {
+  /** One past the position of the newest durable record, even if that was removed. */
+  readonly nextPosition: number;
+  /** Bytes that the feed's index takes in segments. */
+  readonly storedBytes: number;
+}
+
+/**
+ * The records of all streams whose names start with a prefix, in commit order; by `store.feed(name)`. Its methods
+ * reject with `ERR_MILLRACE_CLOSED` once the store is closed, and with `ERR_MILLRACE_STREAM_NOT_FOUND` once the feed is
+ * deleted.
+ */
+export class Feed {
+  /** Unique among the store's feeds. */
+  readonly name: string;
+  /** The feed has the records of the streams whose names start with this text. */
+  readonly prefix: string;
+  readonly #target: Stream;
+  readonly #index: FeedIndex;
+  readonly #context: StreamContext;
+
+  static {
+    takeNoOptions('feed', this.prototype, ['queryOffset', 'offsets', 'info']);
+  }
+
+  /** @internal */
+  constructor({ name, prefix }: FeedDescription, target: Stream, index: FeedIndex, context: StreamContext) {
+    this.name = name;
+    this.prefix = prefix;
+    this.#target = target;
+    this.#index = index;
+    this.#context = context;
+  }
+
+  /** @internal The stream of its index, which also tracks its consumers. */
+  get target(): Stream {
+    return this.#target;
+  }
+
+  /** @internal For `console.log`. */
+  [inspect.custom](): string {
+    return `Feed { name: ${inspect(this.name)}, prefix: ${inspect(this.prefix)} }`;
+  }
+
+  /** Reads record by record, and leaves out those that were removed from their streams. Errors end the iteration. */
+  read(options: FeedReadOptions = {}): AsyncIterableIterator<FeedRecord> {
+    checkFeedReadOptions(options);
+    const feed = {
+      name: this.name,
+      index: this.#index,
+      check: (): void => void this.#target.readParts(),
+      storedPosition: (reference: string) => this.queryOffset(reference),
+      // Storing the position of a record that was read then takes no lookup.
+      reached: (nextPosition: number): void => {
+        const { state } = this.#target.readParts();
+        state.committedEnd = Math.max(state.committedEnd, nextPosition);
+      },
+    };
+    return readFeed(this.#context, feed, options);
+  }
+
+  /** Stores the position of the last record that a consumer is done with. It becomes durable as a stream's offsets do. */
+  storeOffset(reference: string, position: number, options: { readonly durable?: boolean } = {}): Promise<void> {
+    return this.#target.storeOffset(reference, position, options);
+  }
+
+  /** The position stored for a consumer; `undefined` when there is none. It outlasts the removal of any records. */
+  queryOffset(reference: string): Promise<number | undefined> {
+    return this.#target.queryOffset(reference);
+  }
+
+  /** Forgets a consumer. Returns false when there is none of that name. */
+  deleteOffset(reference: string, options: { readonly durable?: boolean } = {}): Promise<boolean> {
+    return this.#target.deleteOffset(reference, options);
+  }
+
+  /**
+   * All consumers by reference, each with its position as `offset`. `lag` counts the positions from the consumer's next
+   * record to the end of the feed, and is 0 when it has nothing left to read.
+   */
+  async offsets(): Promise<ConsumerOffset[]> {
+    const { context, state } = this.#target.readParts();
+    const consumers = await consumerOffsets(context, state.streamId, context.trackers?.of(state));
+    const end = await this.#index.end();
+    const lags = new Map<number, number>();
+    let next = -1;
+    for (const position of Float64Array.from(consumers, ({ offset }) => offset).sort()) {
+      if (next <= position) next = await this.#firstRecord(position + 1, end);
+      lags.set(position, end - next);
+    }
+    return consumers.map(({ reference, offset }) => ({ reference, offset, lag: lags.get(offset) as number }));
+  }
+
+  /** Its definition, its end and the size of its index. */
+  async info(): Promise<FeedInfo> {
+    const nextPosition = await this.#index.end();
+    const { storedBytes } = await this.#context.coordinator.streamTotals(this.#target.streamId);
+    return { name: this.name, prefix: this.prefix, nextPosition, storedBytes };
+  }
+
+  /** The first position from `from` on that has a record, or else `to`. A record that cannot be read counts as one. */
+  async #firstRecord(from: number, to: number): Promise<number> {
+    try {
+      if (from < to) for await (const { position } of this.read({ from, to, limit: 1 })) return position;
+      return to;
+    } catch (error) {
+      if (isMillraceError(error)) return from;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,60 @@
+/** How a feed is read, and what a reader gets. */
+import { checkSignal, flag, invalid, optional, shown } from '../../errors/argument-checks.ts';
+import { checkOptionNames } from '../../errors/option-names.ts';
+import type { StreamRecord } from '../../record/record-batch.ts';
+
+/** A record as it is read from a feed. */
+export interface FeedRecord extends StreamRecord {
+  /** Its place in the feed. Positions ascend from 0 and never change; removed records leave gaps. */
+  readonly position: number;
+  /** The name of its stream. */
+  readonly stream: string;
+}
+
+/** Where reading a feed starts. */
+export type FeedReadFrom =
+  /** The oldest record. */
+  | 'first'
+  /** Behind the newest record: only what becomes durable once the first record is asked for. */
+  | 'next'
+  /** At this position, or at the next one that still has a record. */
+  | number
+  /** Behind the position stored for this reference; at the oldest record when there is none. */
+  | {
+      /** The name that the position was stored under. */
+      readonly reference: string;
+    };
+
+/** How a feed is read. */
+export interface FeedReadOptions {
+  /** Default `first`. */
+  readonly from?: FeedReadFrom;
+  /** End before this position. Default none. */
+  readonly to?: number;
+  /** Stop after this many records. Default unlimited. */
+  readonly limit?: number;
+  /**
+   * Wait for new records at the end instead of stopping, and for an object store or database that cannot be reached
+   * instead of failing. Default false.
+   */
+  readonly follow?: boolean;
+  /** Ends the reading with `ERR_MILLRACE_ABORTED`. */
+  readonly signal?: AbortSignal;
+}
+
+const NAMES: ReadonlySet<string> = new Set(['from', 'to', 'limit', 'follow', 'signal']);
+
+/** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option; positions and references are judged by the feed. */
+export function checkFeedReadOptions(options: FeedReadOptions): void {
+  checkOptionNames(options, NAMES, 'feed.read');
+  const { from = 'first' } = options as { readonly from?: unknown };
+  const isReference = typeof from === 'object' && from !== null && 'reference' in from;
+  if (!(from === 'first' || from === 'next' || typeof from === 'number' || isReference)) {
+    throw invalid(`from of a feed must be 'first', 'next', a position or { reference }, not ${shown(from)}`);
+  }
+  for (const name of ['to', 'limit'] as const) {
+    if (options[name] !== Infinity) optional(name, options[name], 0, Number.MAX_SAFE_INTEGER);
+  }
+  flag('follow', options.follow);
+  checkSignal(options.signal);
+}
