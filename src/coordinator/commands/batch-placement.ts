@@ -78,9 +78,9 @@ export class BatchPlacement {
     return mapped(this.#runs, placingWork, (_, index) => this.#placed[index] ?? this.#place(index, false));
   }
 
-  /** What changes about publishers and consumers. */
+  /** What changes about feeds, publishers and consumers. */
   *referenceEvents(): Sliced<StateEvent[]> {
-    const events = yield* this.#watermarks.publisherEvents();
+    const events = yield* this.#watermarks.events();
     for (const [streamId, { changes }] of this.#consumers) {
       if (changes.size === 0) continue;
       events.push(...storeOffsets(this.#state, streamId, changes, this.#watermarks.nextOffset(streamId)).events);
@@ -96,7 +96,7 @@ export class BatchPlacement {
     const run = part.run === undefined ? undefined : this.#runs[part.run];
     if (run !== undefined && !this.#watermarks.accepts(run)) return 'publisher';
     if (offsets === undefined || offsets.size === 0) return undefined;
-    const end = nextOffset + (run?.nextOffset ?? 0);
+    const end = this.#state.feeds.endOf({ streamId, nextOffset: nextOffset + (run?.nextOffset ?? 0) });
     for (const offset of offsets.values()) if (offset >= end) return 'outOfRange';
     return this.#staged(streamId).countWith(offsets) > REFERENCES_MAX ? 'tooManyReferences' : undefined;
   }

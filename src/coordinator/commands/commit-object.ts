@@ -8,6 +8,7 @@ import type { StateEvent } from '../state/event.ts';
 import type { State } from '../state/state.ts';
 import { checkContent, checkInteger } from './checks.ts';
 import { conflict, decide, type Decision } from './decision.ts';
+import { CommitJournals } from './journal-writer.ts';
 import { checkLane, checkReserved, checkSameContent, copySlot } from './object-commands.ts';
 import { PublisherMarks } from './publisher-marks.ts';
 import { checkTruncation } from './stream-commands.ts';
@@ -61,7 +62,7 @@ export function* commitObjectSliced(state: State, commit: ObjectCommit): Sliced<
     refused,
     wal: wal === undefined ? undefined : copySlot(wal),
   };
-  return { answer: { runs: answers, replayed: false }, events: [committed, ...(yield* watermarks.publisherEvents())] };
+  return { answer: { runs: answers, replayed: false }, events: [committed, ...(yield* watermarks.events())] };
 }
 
 export function placingWork({ publishers }: CommitRun): number {
@@ -122,8 +123,10 @@ export function placedRun(run: CommitRun, shift: number): CommitRun {
 export class Watermarks {
   readonly #state: State;
   readonly #streams: Map<number, StreamPlace> = new Map();
+  readonly #journals: CommitJournals;
 
   constructor(state: State) {
+    this.#journals = new CommitJournals(state);
     this.#state = state;
   }
 
@@ -180,6 +183,7 @@ export class Watermarks {
     stream.next = placed.nextOffset;
     stream.epoch = run.epoch;
     if (publishers !== undefined) stream.publishers?.move(publishers, shift, placed);
+    if (relative) this.#journals.add(stream.row.name, placed);
     return { run: placed, answer: { streamId, firstOffset: placed.firstOffset } };
   }
 
@@ -188,9 +192,9 @@ export class Watermarks {
     if (this.#streams.get(streamId)?.publishers === undefined) this.#streams.delete(streamId);
   }
 
-  /** What the runs placed so far change about publishers. */
-  *publisherEvents(): Sliced<StateEvent[]> {
-    const events: StateEvent[] = [];
+  /** What the runs placed so far change about feeds and publishers. */
+  *events(): Sliced<StateEvent[]> {
+    const events: StateEvent[] = this.#journals.events();
     yield* visit(this.#streams.values(), 3, ({ publishers }) => events.push(...(publishers?.events() ?? [])));
     return events;
   }

@@ -21,6 +21,7 @@ export function storeOffsets(
   nextOffset?: number,
 ): Decision<void> {
   const stream = findStreamRow(state, streamId);
+  const end = state.feeds.endOf({ streamId, nextOffset: nextOffset ?? stream.nextOffset });
   const [held, dates] = [new Map<string, number>(), new Map<string, number>()];
   const groupOf = (reference: string): Map<string, number> => (isDateMarker(reference) ? dates : held);
   for (const [reference, offset] of stream.consumers) groupOf(reference).set(reference, offset);
@@ -35,7 +36,7 @@ export function storeOffsets(
     checkTrackingReference(reference);
     const offset = given !== undefined && given < 0 ? undefined : given;
     if (offset !== undefined) checkInteger(offset, "a consumer's offset");
-    if (offset !== undefined && offset >= (nextOffset ?? stream.nextOffset)) throw beyondEnd(stream, reference, offset);
+    if (offset !== undefined && offset >= end) throw beyondEnd(streamId, end, reference, offset);
     change(reference, offset);
   }
   // Those below the log start make room when the event is applied.
@@ -62,7 +63,7 @@ export function trackedOffsets({ consumers, firstOffset }: StreamRow, belowStart
   );
 }
 
-function beyondEnd({ streamId, nextOffset }: StreamRow, reference: string, offset: number): MillraceError {
+function beyondEnd(streamId: number, nextOffset: number, reference: string, offset: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_OFFSET_OUT_OF_RANGE',
     `consumer ${reference} cannot be at offset ${offset}: stream ${streamId} holds offsets below ${nextOffset}`,

@@ -78,6 +78,15 @@ export function text(limit: number): Codec<string> {
   };
 }
 
+/** The length, then the bytes. What is read is a copy. */
+export const bytes: Codec<Uint8Array> = {
+  write: (writer, value) => {
+    writer.unsigned(value.length);
+    for (const byte of value) writer.byte(byte);
+  },
+  read: (reader) => new Uint8Array(readCount(reader)).map(() => reader.byte()),
+};
+
 /** One of a few words, as its index from 0. */
 export function choice<Word extends string>(words: readonly Word[]): Codec<Word> {
   return {

@@ -12,6 +12,7 @@ import type {
 import {
   between,
   boolean,
+  bytes,
   checksum,
   choice,
   fields,
@@ -101,6 +102,7 @@ export const stateEvent: VariantCodec<StateEvent> = variants<StateEvent>({
     }),
   },
   batchesJudged: { tag: 21, version: 6, codec: fields({ objectNumber: unsigned, answer: list(answered) }) },
+  feedJournaled: { tag: 23, version: 8, codec: fields({ indexId: unsigned, nextPosition: unsigned, bytes }) },
   objectsAbandoned: { tag: 8, codec: fields({ objectNumbers: list(unsigned) }) },
   objectsGone: { tag: 9, codec: fields({ objectNumbers: list(unsigned) }) },
   laneAdvanced: { tag: 10, codec: fields({ wal: flushedSlot }) },

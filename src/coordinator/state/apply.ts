@@ -30,6 +30,7 @@ const CHANGES: { readonly [Type in SmallType]: (state: State, event: EventOf<Typ
   streamTruncated: truncateStream,
   objectsReserved: reserveObjects,
   batchesJudged: keepBatchAnswers,
+  feedJournaled: (state, event) => state.feeds.append(event.indexId, event),
   offsetsStored: storeOffsets,
   publishersMarked: (state, event) => markPublishers(state.stream(event.streamId), event),
   objectsAbandoned: abandonObjects,
@@ -120,6 +121,7 @@ function* commitObject(state: State, event: EventOf<'objectCommitted'>): Sliced<
     }
     answer.push(run.firstOffset);
     appendRun(state, stream, addRun(state, object, run, run.nextOffset));
+    state.feeds.dropMoved(stream);
   });
   // Only now: the death of its only run so far would make the object deleting.
   yield* visit(state.trimming.size > 0 ? event.runs : [], 1, ({ streamId }) => {

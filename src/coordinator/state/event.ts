@@ -4,6 +4,7 @@
  */
 import type { CommitRun, FlushedSlot, PublisherMark, Truncation } from '../coordinator.ts';
 import type { JobKind, StreamRange } from '../job.ts';
+import type { FeedPage } from '../../record/feed-page.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 
 /** A run by the number of its object and its place in it. */
@@ -68,6 +69,13 @@ export interface BatchesJudged {
   readonly objectNumber: number;
   /** Continues the object's `answer`. */
   readonly answer: readonly number[];
+}
+
+/** A page continues the journal of a feed. */
+export interface FeedJournaled extends FeedPage {
+  readonly type: 'feedJournaled';
+  /** The stream id of the feed's index, whose row does not change. */
+  readonly indexId: number;
 }
 
 export interface ConsumerOffset {
@@ -199,6 +207,7 @@ export type StateEvent =
   | ObjectsReserved
   | ObjectCommitted
   | BatchesJudged
+  | FeedJournaled
   | OffsetsStored
   | PublishersMarked
   | ObjectsAbandoned

@@ -4,12 +4,14 @@
 import { required } from '../../base/assert.ts';
 import { mapped, type Sliced, sorted } from '../../base/slices.ts';
 import { NumberPool } from '../../base/number-pool.ts';
+import { isIndexName } from '../../record/feed-definition.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import type { FlushedSlot, ObjectState } from '../coordinator.ts';
 import { formatObjectKey, parseObjectKey } from '../object-key.ts';
 import { isConfigured } from '../select-streams.ts';
 import { isDateMarker } from '../../record/tracking-eviction.ts';
 import { DeadMetadata } from './dead-metadata.ts';
+import { FeedRows } from './feed-rows.ts';
 import { NameIndex } from './name-index.ts';
 import { type FinishedJob, type JobRow, type ObjectRow, type PendingTrim, StreamRow } from './rows.ts';
 import { RunTable } from './run-table.ts';
@@ -33,6 +35,7 @@ export class State {
   readonly configured: Set<StreamRow> = new Set();
   /** Streams with pending trims. */
   readonly trimming: Set<StreamRow> = new Set();
+  readonly feeds: FeedRows = new FeedRows();
   /** By ascending number: objects are inserted in that order. */
   readonly objects: Map<number, ObjectRow> = new Map();
   /**
@@ -103,6 +106,7 @@ export class State {
     const stream = new StreamRow(streamId, name, this.#configs.share(config), this.#runLists);
     this.streams.add(stream);
     this.#names?.add(name);
+    if (isIndexName(name)) this.feeds.row(streamId);
     if (isConfigured(config)) this.configured.add(stream);
     this.#grow(heapBytesOf(name));
     return stream;
@@ -113,6 +117,7 @@ export class State {
     this.#names?.delete(stream.name);
     this.configured.delete(stream);
     this.trimming.delete(stream);
+    this.feeds.delete(stream.streamId);
     this.catalogueBytes -= heapBytesOf(stream.name) + metadataHeapBytes(stream.metadata);
     for (const reference of stream.consumers.keys()) if (isDateMarker(reference)) this.dateMarkers -= 1;
     this.hasErasedStream ||= stream.config.deletionDeadline !== undefined;
@@ -140,6 +145,7 @@ export class State {
     this.deadMetadata.replaced(stream, this.now);
     const growth = metadataHeapBytes(metadata) - metadataHeapBytes(stream.metadata);
     (stream.extras ??= {}).metadata = metadata;
+    this.feeds.define(stream.streamId, metadata);
     this.#grow(growth);
   }
 
