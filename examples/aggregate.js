@@ -1,5 +1,6 @@
 /**
- * An event-sourced bank account: one stream of events and snapshots, and writers that race without a lock.
+ * Event-sourced bank accounts: a stream of events and snapshots for each, writers that race without a lock, and a
+ * projection over all accounts.
  * Run it with `node examples/aggregate.js [directory]`.
  */
 import { isMillraceError, open } from 'millrace';
@@ -55,6 +56,28 @@ function withdraw(amount) {
   return ({ balance }) => (balance >= amount ? { type: 'Withdrawn', data: { amount } } : undefined);
 }
 
+/** Adds the new events of all accounts to the bank's totals. A crash at any point counts no event twice. */
+async function project(store) {
+  const feed = await store.feed('accounts', { prefix: 'account-' });
+  const view = (await store.stream('totals', { cleanup: 'compact' })).json();
+  let totals = { Deposited: 0, Withdrawn: 0 };
+  for await (const { value } of view.read({ from: 'last' })) totals = value;
+  let last;
+  for await (const { position, headers, value } of feed.read({ from: { reference: 'totals' } })) {
+    const type = String(new Map(headers).get('type'));
+    if (type !== 'Snapshot') totals[type] += JSON.parse(value).amount;
+    last = position;
+  }
+  if (last === undefined) return totals;
+  // The totals and the position that they include are stored together or not at all.
+  await store
+    .batch()
+    .append(view, [{ key: 'bank', value: totals }])
+    .storeOffset(feed, 'totals', last)
+    .commit();
+  return totals;
+}
+
 const store = await open({ dir: process.argv[2] ?? '.data/aggregate', wal: { slotBytes: 1024 * 1024 } });
 try {
   const account = (await store.stream('account-1')).json();
@@ -63,6 +86,9 @@ try {
   const accepted = (await Promise.all(racing)).filter(Boolean).length;
   const { state, replayed } = await load(account);
   console.log(`${accepted} of 20 withdrawals accepted, balance ${state.balance}, ${replayed} events replayed`);
+  await execute((await store.stream('account-2')).json(), 'deposit', deposit(50));
+  const totals = await project(store);
+  console.log(`all accounts: ${totals.Deposited} deposited, ${totals.Withdrawn} withdrawn`);
 } finally {
   await store.close();
 }

@@ -22,8 +22,14 @@ function assertRequests(lines: readonly (string | undefined)[], count: number): 
 test('the aggregate never overdraws its account, and a second run goes on from the snapshot', async (t) => {
   const folder = new StoreFolder(t);
   const program = (): Promise<string> => node('examples/aggregate.js', folder.dir);
-  assert.equal(await program(), '12 of 20 withdrawals accepted, balance 4, 3 events replayed\n');
-  assert.equal(await program(), '13 of 20 withdrawals accepted, balance 0, 7 events replayed\n');
+  assert.equal(
+    await program(),
+    '12 of 20 withdrawals accepted, balance 4, 3 events replayed\nall accounts: 150 deposited, 96 withdrawn\n',
+  );
+  assert.equal(
+    await program(),
+    '13 of 20 withdrawals accepted, balance 0, 7 events replayed\nall accounts: 300 deposited, 200 withdrawn\n',
+  );
   const account = await (await folder.open({ readOnly: true })).stream('account-1');
   const records = await collect(account.json().read());
   const snapshots = records.filter(({ headers }) => new Map(headers).get('type') === 'Snapshot');
@@ -46,7 +52,10 @@ test('the aggregate goes on after a trim up to its snapshot, and reports a histo
   };
   await program();
   await trim(10);
-  assert.equal(await program(), '13 of 20 withdrawals accepted, balance 0, 7 events replayed\n');
+  assert.equal(
+    await program(),
+    '13 of 20 withdrawals accepted, balance 0, 7 events replayed\nall accounts: 300 deposited, 200 withdrawn\n',
+  );
   for (const beforeOffset of [22, 29]) {
     await trim(beforeOffset);
     await assert.rejects(program(), /the balance is unknown/);
