@@ -13,7 +13,7 @@ import { FrameMemory } from '../record/frame-writer.ts';
 import type { RingProducer } from '../ring/producer.ts';
 
 /** The most that a frame adds to its block for each feed of its stream. */
-export const FEED_ROOM: number = PAGE_FRAMING_BYTES + ENTRY_BYTES_MAX;
+const FEED_ROOM: number = PAGE_FRAMING_BYTES + ENTRY_BYTES_MAX;
 
 /** A stream as the tap sees it. */
 export interface TappedStream {

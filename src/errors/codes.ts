@@ -41,7 +41,7 @@ export const ERROR_CODES = {
   ERR_MILLRACE_BAD_REQUEST: { kind: 'invalid', retryable: false },
   /** An HTTP request does not carry the server's token. */
   ERR_MILLRACE_UNAUTHORIZED: { kind: 'invalid', retryable: false },
-  /** The stream does not exist, or was deleted. */
+  /** The stream or feed does not exist, or was deleted. */
   ERR_MILLRACE_STREAM_NOT_FOUND: { kind: 'not-found', retryable: false },
   /** An object that the coordinator lists is missing from the object store. */
   ERR_MILLRACE_OBJECT_NOT_FOUND: { kind: 'not-found', retryable: false },
@@ -62,7 +62,7 @@ export const ERROR_CODES = {
   ERR_MILLRACE_TOO_MANY_REFERENCES: { kind: 'limit', retryable: false },
   /**
    * The heap has no room for more streams or open handles. Delete streams or drop handles, or raise Node's
-   * `--max-old-space-size`.
+   * `--max-old-space-size`. The code also reports too many feeds, in a store or for one stream.
    */
   ERR_MILLRACE_TOO_MANY_STREAMS: { kind: 'limit', retryable: false },
   /** The HTTP server already has `maxFollowers` open follow requests. */

@@ -100,7 +100,7 @@ export class OpenFeeds {
     const { name } = feed;
     throw new MillraceError(
       'ERR_MILLRACE_UNSUPPORTED',
-      `${streamName} is in the feed ${JSON.stringify(name)}, so a producer cannot take it: append in the store's thread`,
+      `${streamName} is in feed ${JSON.stringify(name)}, so a producer cannot take it: append in the store's thread`,
       { details: { stream: streamName, feed: name } },
     );
   }

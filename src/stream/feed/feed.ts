@@ -73,7 +73,7 @@ export class Feed {
     return readFeed(this.#context, feed, options);
   }
 
-  /** Stores the position of the last record that a consumer is done with. It becomes durable as a stream's offsets do. */
+  /** Stores the position of the last record that a consumer is done with, as `Stream.storeOffset` does. */
   storeOffset(reference: string, position: number, options: { readonly durable?: boolean } = {}): Promise<void> {
     return this.#target.storeOffset(reference, position, options);
   }
