@@ -74,6 +74,7 @@ function accessOf(stream: Stream): StreamAccess {
     changeOffsets: (changes) => changeOffsets(stream, changes),
     read: (range) => stream.read(range),
     lines: (request) => lines(stream, request),
+    pages: (range) => stream.readBatches({ ...range, reuse: true }),
   };
 }
 

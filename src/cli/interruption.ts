@@ -46,6 +46,20 @@ export async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>
   }
 }
 
+/** Calls `cleanup` when `work` ends, or the process does. A signal or a closed terminal ends that at once. */
+export async function withCleanup<T>(cleanup: () => void, work: () => Promise<T>): Promise<T> {
+  const names = [...SIGNALS, 'SIGHUP'] as const;
+  process.on('exit', cleanup);
+  for (const name of names) process.on(name, endBy);
+  try {
+    return await work();
+  } finally {
+    cleanup();
+    for (const name of names) process.off(name, endBy);
+    process.off('exit', cleanup);
+  }
+}
+
 /** For work that has its own time limit, and whose outcome is unknown if it is cut off: it never counts as a stall. */
 export async function awaitOutcome<T>(work: Promise<T>): Promise<T> {
   awaited += 1;

@@ -131,7 +131,7 @@ export async function objectsAt(text: string, name: string = '--objects'): Promi
   return asUsage(() => describeS3Store(options));
 }
 
-async function loaded<T>(peer: string, load: () => Promise<T>): Promise<T> {
+export async function loaded<T>(peer: string, load: () => Promise<T>): Promise<T> {
   try {
     return await load();
   } catch (error) {

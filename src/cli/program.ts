@@ -16,13 +16,13 @@ object with --json.
 ingest, batch, configure, trim, recover, compact, gc, take-over, load, serve,
 and offsets with --set or --delete require exclusive access to the store;
 compact --pause and --resume, gc --dry-run and serve --read-only do not. The
-other commands work while another process has the store open. read, ls, info
-and offsets then see only flushed records, while backup and verify also cover
-the write-ahead log. A writer flushes when a slot of that log is full, every
-10 seconds, and when it closes. After a crash, run millrace recover.
+other commands work while another process has the store open. read, export, ls,
+info and offsets then see only flushed records, while backup and verify also
+cover the write-ahead log. A writer flushes when a slot of that log is full,
+every 10 seconds, and when it closes. After a crash, run millrace recover.
 
-ingest, batch, read, ls, info, offsets, configure and trim also take the URL of
-the store's server in place of the directory, with the token in MILLRACE_TOKEN.
+ingest, batch, read, export, ls, info, offsets, configure and trim also take the
+URL of a server in place of the directory, with the token in MILLRACE_TOKEN.
 They then work beside the writer, and see every durable record at once.
 
 Those commands, serve, verify, compact, gc, objects and take-over also work on a
@@ -41,6 +41,7 @@ const COMMANDS: Readonly<Record<string, (program: Command) => Promise<Command>>>
   ingest: async () => (await import('./ingest.ts')).ingestCommand(),
   batch: async () => (await import('./batch.ts')).batchCommand(),
   read: async () => (await import('./read.ts')).readCommand(),
+  export: async () => (await import('./export.ts')).exportCommand(),
   ls: async () => (await import('./ls.ts')).lsCommand(),
   info: async () => (await import('./info.ts')).infoCommand(),
   offsets: async () => (await import('./offsets.ts')).offsetsCommand(),

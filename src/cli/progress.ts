@@ -64,11 +64,11 @@ function duration(seconds: number): string {
 
 function line(label: string, params: Params, totalBytes: number | undefined, text: string): string {
   const seconds = Math.max((Date.now() - params.startTime) / 1_000, 0.001);
-  const figures = `${bytes(params.value)}  ${bytes(params.value / seconds)}/s  ${text}`;
+  const figures = `${bytes(params.value)}  ${bytes(params.value / seconds)}/s  ${text}`.trimEnd();
   if (totalBytes === undefined || totalBytes === 0) return `${label}  ${figures}`;
   const share = Math.min(1, params.value / totalBytes);
   const full = Math.round(share * BAR_COLUMNS);
   const bar = `${'#'.repeat(full)}${'-'.repeat(BAR_COLUMNS - full)}`;
-  const left = share > 0 && share < 1 ? `${duration((seconds * (1 - share)) / share)} left` : '';
+  const left = share > 0 && share < 1 ? `  ${duration((seconds * (1 - share)) / share)} left` : '';
   return `${label}  ${bar}  ${Math.floor(share * 100)} %  ${figures}${left}`;
 }

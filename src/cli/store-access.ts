@@ -4,6 +4,7 @@ import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { ReadFrom, ReadTo } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
+import type { StreamRecord } from '../record/record-batch.ts';
 import type { RecordSpool } from '../record/record-spool.ts';
 import type { ListStreamsOptions } from '../store/stream-listing.ts';
 import type { OffsetChanges } from '../stream/offset-changes.ts';
@@ -34,7 +35,12 @@ export interface StreamAccess extends AppendTarget, Pick<Stream, 'config' | 'inf
   changeOffsets(changes: OffsetChanges): Promise<void>;
   /** Records as `read` prints them. Each piece is to be used before the next is asked for. */
   lines(request: LinesRequest): AsyncIterable<Lines>;
+  /** Each page is to be used before the next is asked for. */
+  pages(range: RecordRange): AsyncIterable<Iterable<AccessedRecord>>;
 }
+
+export type AccessedRecord = Omit<StreamRecord, 'epoch'>;
+export type RecordRange = Pick<LinesRequest, 'from' | 'to'>;
 
 export interface LinesRequest {
   readonly from: ReadFrom;

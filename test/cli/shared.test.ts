@@ -173,6 +173,9 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.equal(await versionOf('everyday'), INLINE_VERSION);
     assert.equal((await database.query('SELECT FROM everyday.inline_objects')).length, 1);
     assert.deepEqual(await nextLines(follower, 1), ['c']);
+    for (const streams of ['s', '--prefix=s']) {
+      assert.match(await succeed(['export', streams, '--from=2', ...place]), /^\{"stream":"s".*"value_text":"c"/);
+    }
     assert.equal((await runCli(['ingest', 's', '--expected-offset', '2', ...place], 'late\n')).code, 3);
     const mistyped = await runCli(['ingest', 's', ...place.with(-1, join(objects.path, 'mistyped'))], 'lost\n');
     assert.match(mistyped.stderr, /OBJECT_NOT_FOUND: --objects must be/);

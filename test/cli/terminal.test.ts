@@ -61,6 +61,28 @@ suite('output', () => {
     assert.doesNotMatch(verified, COLOUR);
   });
 
+  test('on a terminal separates the remaining time from the text before it', { skip: noTerminal }, async () => {
+    const { href } = new URL('../../src/cli/progress.js', import.meta.url);
+    const PROGRAM = `const { startProgress } = await import('${href}');
+      const progress = startProgress('work', 2);
+      progress.update(1, 'words');
+      progress.end();`;
+    const shown = await onTerminal(`'${process.execPath}' --input-type=module -e "$PROGRAM"`, {
+      TERM: 'xterm',
+      PROGRAM,
+    });
+    assert.match(shown, /words {2}\d+:\d\d left/);
+  });
+
+  test('of an export is progress on a terminal, and never Parquet', { skip: noTerminal }, async () => {
+    const command = `${MILLRACE} export ${fixture.store} orders`;
+    assert.match(
+      await onTerminal(`${command} >/dev/null`, { TERM: 'xterm' }),
+      /export {2}#{30} {2}100 %.*40,000 records/,
+    );
+    assert.match(await onTerminal(`${command} --format parquet`, {}), /Parquet is binary/);
+  });
+
   test('on a terminal that cannot move its cursor has no progress', { skip: noTerminal }, async () => {
     const verified = await onTerminal(`${MILLRACE} verify ${fixture.store}`, { TERM: 'dumb' });
     assert.equal(verified.replaceAll('\r', '').split('\n').length, 2);

@@ -146,6 +146,19 @@ suite('installed into an empty project', () => {
     }
   });
 
+  test('without hyparquet-writer an export to Parquet names it', () => {
+    const { status, stderr } = runNode(
+      join(installed(), 'dist/bundle/cli.js'),
+      'export',
+      'data',
+      's',
+      '-o',
+      's.parquet',
+    );
+    assert.equal(status, 1);
+    assert.match(stderr, /^millrace: ERR_MILLRACE_UNSUPPORTED: .*npm install hyparquet-writer\n$/);
+  });
+
   for (const [subpath, peer] of [
     ['s3', '@aws-sdk/client-s3'],
     ['postgres', 'pg'],

@@ -5,6 +5,7 @@ import { whyNoKafkaClients } from '../kafka/clients/programs.ts';
 import { whyNoCeph } from './ceph-server.ts';
 import { hasProgram } from './child-processes.ts';
 import { startChromium } from './chromium.ts';
+import { whyNoDuckDb } from './duckdb.ts';
 import { whyNoShim } from './fault-shim.ts';
 import { findPostgres } from './postgres-server.ts';
 
@@ -16,6 +17,8 @@ test('PostgreSQL is installed', () => {
 test('the S3 server is installed', () => assert.equal(whyNoCeph(), undefined, whyNoCeph()));
 
 test('a C compiler for the fault shim is installed', () => assert.equal(whyNoShim(), undefined, whyNoShim()));
+
+test('DuckDB is installed', () => assert.equal(whyNoDuckDb(), undefined, whyNoDuckDb()));
 
 test('promtool is installed', () => assert.ok(hasProgram('promtool'), 'run scripts/install-services'));
 

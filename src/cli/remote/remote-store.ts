@@ -12,7 +12,7 @@ import type { OffsetChanges } from '../../stream/offset-changes.ts';
 import type { StreamOptions } from '../../stream/stream-options.ts';
 import type { ConsumerOffset } from '../../tracking/consumers.ts';
 import type { ReadRecords } from '../confirm-settings.ts';
-import type { Lines, LinesRequest, StoreAccess, StreamAccess } from '../store-access.ts';
+import type { AccessedRecord, Lines, LinesRequest, RecordRange, StoreAccess, StreamAccess } from '../store-access.ts';
 import { type Call, Client, type HistoryToken } from './client.ts';
 import { readOnlyServer, RequestFailure, UnknownOutcome } from './failures.ts';
 import { RemoteAppender } from './remote-appender.ts';
@@ -128,6 +128,10 @@ class RemoteStream implements StreamAccess {
 
   async *read(range: Parameters<ReadRecords>[0]): ReturnType<ReadRecords> {
     for await (const page of this.#pages({ ...range, json: false })) yield* page.map(decoded);
+  }
+
+  async *pages(range: RecordRange): AsyncGenerator<AccessedRecord[]> {
+    for await (const page of this.#pages({ ...range, json: false })) yield page.map(decoded);
   }
 
   async *#pages(request: LinesRequest): AsyncGenerator<WireRecord[]> {

@@ -11,6 +11,7 @@ export interface WireRecord {
     readonly timestamp: number;
     readonly key: Content;
     readonly value: Content;
+    readonly headers?: readonly (readonly [string, Content])[];
   };
 }
 
@@ -23,9 +24,19 @@ export function linesOf(records: readonly WireRecord[], json: boolean): string |
   return Buffer.concat(lines.flatMap((line) => [bytesOf(line), NEWLINE]));
 }
 
-export function decoded({ fields }: WireRecord): Omit<StreamRecord, 'epoch' | 'headers'> {
-  const { key, value } = fields;
-  return { ...fields, key: key === null ? null : bytesOf(key), value: value === null ? null : bytesOf(value) };
+export function decoded({ fields }: WireRecord): Omit<StreamRecord, 'epoch'> {
+  const { offset, timestamp, key, value, headers = [] } = fields;
+  return {
+    offset,
+    timestamp,
+    key: bytesOrNull(key),
+    value: bytesOrNull(value),
+    headers: headers.map(([name, content]) => [name, bytesOrNull(content)]),
+  };
+}
+
+function bytesOrNull(content: Content): Buffer | null {
+  return content === null ? null : bytesOf(content);
 }
 
 function bytesOf(content: NonNullable<Content>): Buffer {

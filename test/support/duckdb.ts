@@ -1,0 +1,36 @@
+/** Real DuckDB, from where `scripts/install-services` puts it. */
+import { existsSync } from 'node:fs';
+import { createRequire } from 'node:module';
+
+const PACKAGE = '/usr/local/lib/millrace-duckdb/node_modules/@duckdb/node-api';
+/** By default it downloads extensions. Those for JSON and Parquet are built in. */
+const OFFLINE = { autoinstall_known_extensions: 'false', autoload_known_extensions: 'false' };
+
+interface Connection {
+  runAndReadAll(sql: string): Promise<{ getRowsJson(): unknown[][] }>;
+  closeSync(): void;
+}
+
+interface Api {
+  readonly DuckDBInstance: {
+    create(path: string, settings: object): Promise<{ connect(): Promise<Connection>; closeSync(): void }>;
+  };
+}
+
+export function whyNoDuckDb(): string | undefined {
+  return existsSync(PACKAGE) ? undefined : 'DuckDB is not installed: run scripts/install-services';
+}
+
+/** The rows of a query of files in `dir`. 64-bit integers are strings. */
+export async function queryDuckDb(dir: string, sql: string): Promise<unknown[][]> {
+  const { DuckDBInstance } = createRequire(import.meta.url)(PACKAGE) as Api;
+  const instance = await DuckDBInstance.create(':memory:', OFFLINE);
+  const connection = await instance.connect();
+  try {
+    await connection.runAndReadAll(`SET file_search_path = '${dir}'; SET TimeZone = 'UTC'`);
+    return (await connection.runAndReadAll(sql)).getRowsJson();
+  } finally {
+    connection.closeSync();
+    instance.closeSync();
+  }
+}
