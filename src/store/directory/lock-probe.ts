@@ -12,9 +12,9 @@ const PING_LOOKS = 60;
 
 /**
  * Whether a process that Linux lets this one inspect has the file locked. `/proc/locks` will not do: in a container it
- * hides locks whose taker has exited, as the `flock` program has.
+ * hides locks whose taker has exited, as the `flock` program has. `only` limits the search to this process.
  */
-export function isVisiblyFlocked(path: string): boolean {
+export function isVisiblyFlocked(path: string, only?: 'self'): boolean {
   const lock = statSync(path, { bigint: true, throwIfNoEntry: false });
   if (lock === undefined) return false;
   const holds = (pid: string, descriptor: string): boolean => {
@@ -25,7 +25,8 @@ export function isVisiblyFlocked(path: string): boolean {
     if (dev !== lock.dev || ino !== lock.ino) return false;
     return readFileSync(`/proc/${pid}/fdinfo/${descriptor}`, 'utf8').includes('FLOCK');
   };
-  return someNumberIn('/proc', (pid) => someNumberIn(`/proc/${pid}/fd`, (descriptor) => holds(pid, descriptor)));
+  const isHolder = (pid: string): boolean => someNumberIn(`/proc/${pid}/fd`, (descriptor) => holds(pid, descriptor));
+  return only === undefined ? someNumberIn('/proc', isHolder) : isHolder(only);
 }
 
 function someNumberIn(directory: string, matches: (name: string) => boolean): boolean {

@@ -29,7 +29,7 @@ import { type Platform, systemPlatform } from '../../base/platform.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { ADVICE } from '../../errors/advice.ts';
-import { MillraceError } from '../../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { notPlain } from '../../object/object-errors.ts';
 import { isVisiblyFlocked, ping } from './lock-probe.ts';
 import {
@@ -41,6 +41,7 @@ import {
   takeSocket,
   withGuard,
 } from './lock-socket.ts';
+import { isOwnLock, registerLock } from './own-locks.ts';
 
 export const LOCK_FILE = 'LOCK';
 /** Of the socket or marker, in the store's directory, and of the directory that guards it. */
@@ -65,7 +66,18 @@ export interface FencedLock extends StoreLock {
 
 /** Takes the lock or throws `ERR_MILLRACE_LOCKED`. */
 export async function lockStore(directory: string, platform: Platform = systemPlatform): Promise<FencedLock> {
-  return (await lockByFlock(directory, platform)) ?? lockBySocket(directory, platform);
+  try {
+    return (await lockByFlock(directory, platform)) ?? (await lockBySocket(directory, platform));
+  } catch (error) {
+    // Only now, when the refused attempt holds nothing itself.
+    if (!isMillraceError(error, 'ERR_MILLRACE_LOCKED') || !isOwnLock(join(directory, LOCK_FILE))) throw error;
+    throw new MillraceError(
+      'ERR_MILLRACE_LOCKED',
+      `${directory} is open for writing elsewhere in this process: use that store, or close it first; ` +
+        'if modules are reloaded, keep the promise of `open` on globalThis',
+      { details: { directory, sameProcess: true } },
+    );
+  }
 }
 
 function refuse(directory: string): never {
@@ -154,6 +166,7 @@ async function hold(directory: string, descriptor: number, claim: Claim, platfor
   );
   fence.poll();
   releases.push(
+    registerLock(identity),
     () => fence.close(),
     systemTimers.every(FENCE_INTERVAL, () => fence.poll()),
   );

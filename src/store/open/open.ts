@@ -50,7 +50,7 @@ const RETRY_MAX = 500;
 export function open(dir: string, options: Omit<OpenOptions, 'dir'> | undefined): Promise<Store>;
 /**
  * Opens the store in a directory, or makes one there.
- * `ERR_MILLRACE_LOCKED`: another process writes to it. `ERR_MILLRACE_WAL_CORRUPT`, `ERR_MILLRACE_MANIFEST_CORRUPT`:
+ * `ERR_MILLRACE_LOCKED`: it has a writer already. `ERR_MILLRACE_WAL_CORRUPT`, `ERR_MILLRACE_MANIFEST_CORRUPT`:
  * acknowledged data is damaged. `ERR_MILLRACE_DIRECTORY_UNUSABLE`, `ERR_MILLRACE_DISK_FULL`: the directory cannot hold
  * a store. `ERR_MILLRACE_FORMAT_TOO_NEW`: a newer millrace wrote it. `ERR_MILLRACE_UNAVAILABLE`: file descriptors were
  * short for 10 s.
