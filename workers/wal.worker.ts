@@ -4,6 +4,7 @@ import { systemClock } from '../src/base/clock.ts';
 import { NodeFileSystem } from '../src/base/node-file-system.ts';
 import { loadChecksum } from '../src/codec/checksum.ts';
 import { Doorbell } from '../src/ring/doorbell.ts';
+import type { Inbox } from '../src/thread/polling-worker.ts';
 import type { CompressedLane } from '../src/wal/compressor.ts';
 import type { CompressorWorkerData, WalReply, WalRequest, WalWorkerData } from '../src/wal/messages.ts';
 import { runWal } from '../src/wal/wal-loop.ts';
@@ -11,8 +12,9 @@ import { runWal } from '../src/wal/wal-loop.ts';
 const port = parentPort;
 if (port === null) throw new Error('wal.worker runs as a worker thread');
 
+const { inbox } = workerData as Inbox;
 const messages = {
-  receive: (): WalRequest | undefined => receiveMessageOnPort(port)?.message as WalRequest | undefined,
+  receive: (): WalRequest | undefined => receiveMessageOnPort(inbox)?.message as WalRequest | undefined,
   send: (reply: WalReply): void => {
     port.postMessage(reply);
   },
@@ -20,12 +22,14 @@ const messages = {
 const data = workerData as Pick<WalWorkerData, 'doorbell'> | CompressorWorkerData;
 if ('role' in data) {
   const { runCompressor } = await import('../src/wal/compressor-loop.ts');
-  runCompressor(data, () => receiveMessageOnPort(port)?.message as CompressedLane | undefined, systemClock);
+  runCompressor(data, () => receiveMessageOnPort(inbox)?.message as CompressedLane | undefined, systemClock);
 } else {
   await loadChecksum();
-  await runWal(firstMessage(port, new Doorbell(data.doorbell)), messages, new NodeFileSystem(), systemClock);
+  await runWal(firstMessage(inbox, new Doorbell(data.doorbell)), messages, new NodeFileSystem(), systemClock);
 }
-port.close();
+inbox.close();
+// Deno's has no such method.
+(port as Partial<MessagePort>).close?.();
 
 /** The worker loads while the store recovers, and gets its lanes afterwards. */
 function firstMessage(from: MessagePort, doorbell: Doorbell): WalWorkerData {

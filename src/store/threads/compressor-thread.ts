@@ -3,10 +3,10 @@
  * it: where it cannot start, or dies, blocks are written uncompressed.
  */
 import { fileURLToPath } from 'node:url';
-import { Worker } from 'node:worker_threads';
 import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
 import { Doorbell } from '../../ring/doorbell.ts';
 import { HandoverWords } from '../../ring/handover-words.ts';
+import { type PollingWorker, startPollingWorker } from '../../thread/polling-worker.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { workerOptions } from '../../thread/worker-options.ts';
 import type { CompressionState } from '../../wal/compression-state.ts';
@@ -20,7 +20,7 @@ export class CompressorThread {
   readonly #data: CompressorWorkerData;
   readonly #onError: (error: unknown) => void;
   readonly #lanes: CompressedLane[] = [];
-  #worker: Worker | undefined;
+  #worker: PollingWorker | undefined;
   #ended = false;
 
   /** `onError`: it has failed, and is not started again. */
@@ -53,13 +53,13 @@ export class CompressorThread {
     await this.#worker?.terminate();
   }
 
-  #spawn(): Worker {
+  #spawn(): PollingWorker {
     if (!hasDescriptors(LOOP_DESCRIPTORS)) throw shortageError('the WAL compressor cannot start');
     const options = workerOptions();
     options.resourceLimits.maxYoungGenerationSizeMb = YOUNG_MIB;
     // The WAL worker's file serves both, so that a bundled program has no further file to name.
     const file = fileURLToPath(workerFiles.wal);
-    const worker = new Worker(file, { workerData: this.#data, name: 'millrace-compressor', ...options });
+    const worker = startPollingWorker(file, this.#data, { name: 'millrace-compressor', ...options });
     worker.on('error', (error) => {
       this.#fail(error);
     });
@@ -75,7 +75,7 @@ export class CompressorThread {
   #send(lane: CompressedLane): void {
     // Blocks wait for the thread's start only where all of them are to be compressed.
     if (this.#data.state.mode === 'always') new HandoverWords(lane.ring).served = true;
-    this.#worker?.postMessage(lane);
+    this.#worker?.send(lane);
     new Doorbell(this.#data.state.bell).ring();
     new Doorbell(this.#data.doorbell).ring();
   }

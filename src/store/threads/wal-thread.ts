@@ -1,6 +1,5 @@
 /** The WAL worker as the store sees it: started, watched, stopped. */
 import { fileURLToPath } from 'node:url';
-import { Worker } from 'node:worker_threads';
 import { limitedAddressSpace } from '../../base/address-space.ts';
 import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
 import { queueMicrotask } from '../../base/event-loop.ts';
@@ -12,6 +11,7 @@ import type { CompressionState } from '../../wal/compression-state.ts';
 import type { LaneErasure } from '../../wal/eraser.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
 import type { WalReply, WalRequest, WalWorkerData } from '../../wal/messages.ts';
+import { type PollingWorker, startPollingWorker } from '../../thread/polling-worker.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { CompressorThread } from './compressor-thread.ts';
 import { hasThreadDescriptors } from './thread-shortage.ts';
@@ -30,7 +30,7 @@ interface Waiting {
 export class WalThread implements WalRunner {
   readonly bell: SharedArrayBuffer;
   readonly doorbell: Doorbell;
-  #worker: Worker | undefined;
+  #worker: PollingWorker | undefined;
   #compressor: CompressorThread | undefined;
   #observer: WalObserver | undefined;
   #ended = false;
@@ -78,9 +78,9 @@ export class WalThread implements WalRunner {
     }
   }
 
-  #spawn(): Worker {
+  #spawn(): PollingWorker {
     const file = fileURLToPath(workerFiles.wal);
-    const worker = new Worker(file, { workerData: { doorbell: this.bell }, name: 'millrace-wal', ...workerOptions() });
+    const worker = startPollingWorker(file, { doorbell: this.bell }, { name: 'millrace-wal', ...workerOptions() });
     const lost = (error: MillraceError): void => {
       if (this.#observer === undefined) this.#worker = undefined;
       else if (this.#worker === worker) this.#fail(error);
@@ -150,7 +150,7 @@ export class WalThread implements WalRunner {
   }
 
   #send(request: WalWorkerData | WalRequest): void {
-    this.#worker?.postMessage(request);
+    this.#worker?.send(request);
     this.doorbell.ring();
   }
 
