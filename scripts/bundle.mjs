@@ -4,7 +4,7 @@
  * (docs/internals/decisions/packaging.md). What package.json exports is bundled together, so that each class exists
  * once; a worker is a process of its own in that respect, and bundled by itself.
  */
-import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { inLayers } from './bundle-layers.mjs';
 import { filesBelow, ROOT } from './paths.mjs';
@@ -99,7 +99,7 @@ export async function bundle() {
     ...programs.map((entryPoints) => buildGroup(entryPoints, PROGRAMS, '../../bundle')),
   ]);
   const written = new Set(results.flatMap(({ metafile }) => Object.keys(metafile.outputs)));
-  for (const file of copyAssets()) written.add(file);
+  for (const file of [...copyAssets(), listRuntimeFiles(Object.keys(workers))]) written.add(file);
   for (const file of [BUNDLE, PROGRAMS].flatMap((folder) => filesBelow(folder))) {
     if (!written.has(file)) rmSync(join(ROOT, file));
   }
@@ -140,6 +140,22 @@ async function buildGroup(entryPoints, outdir, folder, { plugins = [], ...option
     chunkNames: `${dirname(Object.keys(entryPoints)[0])}/[name]-[hash]`,
     plugins: [filesIn(folder), DECLARATIONS, ...plugins],
   });
+}
+
+/**
+ * Turbopack cannot bundle workers, kernels or piscina, so `turbopackIgnore` comments make them load from the installed
+ * package. That also hides them from the tracer that collects a deployment's files. So a module that never runs names
+ * them, and the entry holds its URL: a bundler only copies such a file, but a tracer reads it.
+ */
+function listRuntimeFiles(workers) {
+  const kernels = filesBelow(`${BUNDLE}/kernel`).map((file) => `kernel/${basename(file)}`);
+  const urlOf = (name) => `new URL('./${name}', import.meta.url);\n`;
+  const modules = ['piscina', 'lz4-wasm-nodejs', ...workers.map((name) => `./${name}.js`)];
+  const lines = [...modules.map((name) => `import '${name}';\n`), ...kernels.map(urlOf)];
+  const file = `${BUNDLE}/runtime-files.js`;
+  writeFileSync(join(ROOT, file), `// Never run. Tells file tracers what millrace loads.\n${lines.join('')}`);
+  appendFileSync(join(ROOT, BUNDLE, 'index.js'), `/* @__PURE__ */ ${urlOf(basename(file))}`);
+  return file;
 }
 
 function copyAssets() {

@@ -110,7 +110,7 @@ export function startRingKernel(memory: object): RingKernel {
 function moduleOf(file: string): object {
   let compiled = modules.get(file);
   if (compiled === undefined) {
-    compiled = new Module(readFileSync(new URL(`kernel/${file}`, import.meta.url)));
+    compiled = new Module(readFileSync(new URL(/* turbopackIgnore: true */ `kernel/${file}`, import.meta.url)));
     modules.set(file, compiled);
   }
   return compiled;

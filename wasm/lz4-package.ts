@@ -42,7 +42,7 @@ let compiled: object | undefined;
 let current: Lz4Instance | undefined;
 
 function start(): Lz4Instance {
-  compiled ??= new Module(readFileSync(createRequire(import.meta.url).resolve(WASM_FILE)));
+  compiled ??= new Module(readFileSync(createRequire(import.meta.url).resolve(/* turbopackIgnore: true */ WASM_FILE)));
   // The compiled module names its only import so. It makes a string of an error message, which is not needed here.
   const imports = { __wbindgen_placeholder__: { __wbindgen_string_new: (): number => 0 } };
   const instance = new Instance(compiled, imports);

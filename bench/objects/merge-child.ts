@@ -24,6 +24,9 @@ import { answer, jobOf } from '../processes.ts';
 import { scanRequests } from '../sim/requests.ts';
 import { copySeconds } from './copy-floor.ts';
 import { type Data, FrameSource, RECORD_BYTES } from './frames.ts';
+import { loadSdk } from '../../src/object/s3/sdk.ts';
+
+await loadSdk();
 
 export interface MergeJob {
   readonly action: 'fill' | 'merge';

@@ -127,7 +127,8 @@ export async function objectsAt(text: string, name: string = '--objects'): Promi
   const options = { bucket: url.hostname, prefix: url.pathname.slice(1), ...s3Parameters(url.searchParams, name) };
   // What the SDK thinks of the version of Node, once in each thread, is no error: those are one line.
   process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
-  const { describeS3Store } = await loaded('@aws-sdk/client-s3', () => import('../object/s3/s3-object-store.ts'));
+  await (await import('../object/s3/sdk.ts')).loadSdk();
+  const { describeS3Store } = await import('../object/s3/s3-object-store.ts');
   return asUsage(() => describeS3Store(options));
 }
 

@@ -17,5 +17,5 @@ export async function openDescriptor({ module, options, shared }: ObjectStoreDes
 
 function moduleOf(name: string): Promise<ObjectStoreModule> {
   if (name === DIRECTORY_MODULE) return Promise.resolve({ openObjectStore });
-  return import(name) as Promise<ObjectStoreModule>;
+  return import(/* turbopackIgnore: true */ name) as Promise<ObjectStoreModule>;
 }

@@ -16,9 +16,9 @@ export interface WorkerFiles {
 }
 
 export const workerFiles: WorkerFiles = {
-  wal: new URL('../../workers/wal.worker.js', import.meta.url),
-  pool: new URL('../../workers/pool.worker.js', import.meta.url),
-  load: new URL('../../workers/load.worker.js', import.meta.url),
+  wal: new URL(/* turbopackIgnore: true */ '../../workers/wal.worker.js', import.meta.url),
+  pool: new URL(/* turbopackIgnore: true */ '../../workers/pool.worker.js', import.meta.url),
+  load: new URL(/* turbopackIgnore: true */ '../../workers/load.worker.js', import.meta.url),
 };
 
 const NAMES = new Set(Object.keys(workerFiles));

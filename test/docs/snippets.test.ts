@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, before, suite, test } from 'node:test';
 import ts from 'typescript';
@@ -41,12 +41,13 @@ function writeTypedModules(folder: string, pages: readonly Page[]): string[] {
   });
   return modules.map(({ page, line, code }) => {
     const file = join(folder, fileNameOf(code) ?? `${basename(page.path, '.md')}.${String(line)}.mts`);
+    mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, `${code}\nexport {};\n`);
     return file;
   });
 }
 
-function typeErrorsOf(files: readonly string[]): string[] {
+function typeErrorsOf(folder: string, files: readonly string[]): string[] {
   const program = ts.createProgram(files, {
     noEmit: true,
     strict: true,
@@ -54,6 +55,8 @@ function typeErrorsOf(files: readonly string[]): string[] {
     target: ts.ScriptTarget.ESNext,
     module: ts.ModuleKind.NodeNext,
     lib: ['lib.esnext.d.ts'],
+    // The alias of a Next.js project.
+    paths: { '@/*': [join(folder, '*.ts')] },
     types: ['node'],
     typeRoots: [join(ROOT, 'node_modules/@types')],
   });
@@ -126,7 +129,7 @@ suite('documentation', { concurrency: true }, () => {
 
   test('fragments, and what is written as TypeScript, pass the type checker', () => {
     const checked = [...pages, ...FRAGMENT_PAGES.map(pageAt)];
-    assert.deepEqual(typeErrorsOf(writeTypedModules(folder, checked)), []);
+    assert.deepEqual(typeErrorsOf(folder, writeTypedModules(folder, checked)), []);
   });
 
   test('pages that do not run hold fragments only', () => {

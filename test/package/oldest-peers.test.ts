@@ -4,6 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { buildSync } from 'esbuild';
 import { ROOT } from '../docs/snippets.ts';
 import { startCeph, whyNoCeph } from '../support/ceph-server.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
@@ -50,7 +51,37 @@ function call(name: string, entries: readonly string[], options?: object): strin
   return stdout;
 }
 
-test('the oldest pg serves a shared store', async (t) => {
+/** The same from a bundle that contains the peers, in a directory where they are not installed. */
+function callBundled(name: string, entry: string, options: object, splitting: boolean): void {
+  const program = `
+    import * as library from 'millrace';
+    import * as peer from '${entry}';
+    library.setWorkerFiles({ wal: new URL('wal.mjs', import.meta.url), pool: new URL('pool.mjs', import.meta.url) });
+    await (await import(${PROGRAM})).${name}(library, peer, ${JSON.stringify(options)});`;
+  writeFileSync(join(project.path, 'bundled.mjs'), program);
+  const out = temporaryDirectory();
+  try {
+    buildSync({
+      absWorkingDir: project.path,
+      entryPoints: { app: 'bundled.mjs', wal: 'millrace/workers/wal', pool: 'millrace/workers/pool' },
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+      splitting,
+      outdir: out.path,
+      outExtension: { '.js': '.mjs' },
+      external: ['piscina', 'file:*'],
+      banner: { js: "const require = process.getBuiltinModule('module').createRequire(import.meta.url);" },
+      logLevel: 'error',
+    });
+    symlinkSync(join(project.path, 'node_modules/millrace/node_modules'), join(out.path, 'node_modules'), 'junction');
+    execFileSync(process.execPath, ['app.mjs'], { cwd: out.path, stdio: 'pipe', timeout: RUN_MS_MAX });
+  } finally {
+    out.remove();
+  }
+}
+
+test('the oldest pg serves a shared store, also from a bundle', async (t) => {
   const postgres = findPostgres();
   if ('missing' in postgres) {
     t.skip(postgres.missing);
@@ -59,13 +90,17 @@ test('the oldest pg serves a shared store', async (t) => {
   const server = await PostgresServer.start(postgres.bin);
   t.after(() => server.stop());
   call('usePostgres', ['millrace', 'millrace/postgres'], server.options);
+  callBundled('usePostgres', 'millrace/postgres', { ...server.options, schema: 'bundled' }, true);
 });
 
-test('the oldest @aws-sdk/client-s3 serves a store', { skip: whyNoCeph() ?? false }, async (t) => {
+test('the oldest @aws-sdk/client-s3 serves a store, also from a bundle', { skip: whyNoCeph() ?? false }, async (t) => {
   const server = await startCeph();
   t.after(() => server.stop());
   await server.createBucket('peers');
-  call('useS3', ['millrace', 'millrace/s3'], { bucket: 'peers', endpoint: server.endpoint, credentials: server.owner });
+  const options = { bucket: 'peers', endpoint: server.endpoint, credentials: server.owner };
+  call('useS3', ['millrace', 'millrace/s3'], options);
+  callBundled('useS3', 'millrace/s3', { ...options, prefix: 'split/' }, true);
+  callBundled('useS3', 'millrace/s3', { ...options, prefix: 'whole/' }, false);
 });
 
 test('the oldest fast-check runs the contract suites', () => {

@@ -1,7 +1,7 @@
 /** The package as it is published: packed, unpacked into an empty project, and used in every way that it can be. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
@@ -91,6 +91,20 @@ suite('installed into an empty project', () => {
     assert.match(help.stdout, /Usage: millrace/);
   });
 
+  test('only declarations that an entry reaches are shipped', () => {
+    const names = ['store/store.d.ts', 'cli/program.d.ts', 'object/s3/client.d.ts'];
+    assert.deepEqual(
+      names.filter((name) => existsSync(join(installed(), 'dist/src', name))),
+      ['store/store.d.ts'],
+    );
+  });
+
+  test('without the AWS SDK, a command that needs it says how to install it', () => {
+    const objects = 's3://bucket?endpoint=http://127.0.0.1:1';
+    const { stderr } = runNode(join(installed(), 'dist/bundle/cli.js'), 'ls', 'data-esm', '--objects', objects);
+    assert.match(stderr, /npm install @aws-sdk\/client-s3/);
+  });
+
   test('its kernels are found: where they are not, they are done without, and that is slow', () => {
     const hook = `
       import fs from 'node:fs';
@@ -173,7 +187,7 @@ suite('installed into an empty project', () => {
 });
 
 suite('bundled by esbuild', () => {
-  const external = ['piscina', 'lz4-wasm-nodejs', '@aws-sdk/client-s3', 'pg', 'commander', 'cli-progress'];
+  const external = ['piscina', 'lz4-wasm-nodejs', 'pg', 'commander', 'cli-progress'];
   const options = { bundle: true, platform: 'node', format: 'esm', splitting: true, logLevel: 'error' } as const;
 
   test('with millrace left outside, nothing is to be said', async () => {
@@ -188,6 +202,14 @@ suite('bundled by esbuild', () => {
       outExtension: { '.js': '.mjs' },
     });
     expectOutput(join(outdir, 'outside.mjs'), 'data-outside');
+  });
+
+  test('local use needs no optional package, and none marked as external', async () => {
+    const entryPoints = ['', '/objects', '/server', '/kafka', '/workers/wal', '/workers/pool'].map(
+      (path) => `millrace${path}`,
+    );
+    const local = { entryPoints, absWorkingDir: project, outdir: 'out', external: Object.keys(manifest.dependencies) };
+    assert.deepEqual((await build({ ...options, ...local, write: false })).warnings, []);
   });
 
   test('what runs by being imported stays, though nothing is taken from it', async () => {

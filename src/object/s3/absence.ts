@@ -3,12 +3,12 @@
  * first and the last unless the whole bucket may be listed. A gateway that has lost its server answers 404 too, so
  * only S3's own word proves an object missing. Needs no permission outside the prefix.
  */
-import { GetObjectCommand, HeadBucketCommand } from '@aws-sdk/client-s3';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { objectNotFound } from '../object-errors.ts';
 import { listObjects } from './listing.ts';
 import type { S3Requests } from './requests.ts';
 import { errorName, statusOf } from './s3-errors.ts';
+import { sdk } from './sdk.ts';
 
 const HTTP_FORBIDDEN = 403;
 const HTTP_NOT_FOUND = 404;
@@ -108,7 +108,8 @@ async function mayHeadBucket(requests: S3Requests): Promise<boolean> {
   try {
     await requests.send({
       operation: 'HeadBucket',
-      send: (client, abortSignal) => client.send(new HeadBucketCommand({ Bucket: requests.bucket }), { abortSignal }),
+      send: (client, abortSignal) =>
+        client.send(new (sdk().HeadBucketCommand)({ Bucket: requests.bucket }), { abortSignal }),
     });
     return true;
   } catch (error) {
@@ -124,7 +125,7 @@ function isAbsentByGet(requests: S3Requests, key: string): Promise<boolean | und
     operation: 'GetObject',
     key,
     send: async (client, abortSignal) => {
-      const command = new GetObjectCommand({
+      const command = new (sdk().GetObjectCommand)({
         Bucket: requests.bucket,
         Key: requests.remoteKey(key),
         Range: 'bytes=0-0',

@@ -1,5 +1,5 @@
 /** Builds the SDK's client so that it does one thing: send one request and report what came of it. */
-import { S3Client, type S3ClientConfig } from '@aws-sdk/client-s3';
+import type { S3Client, S3ClientConfig } from '@aws-sdk/client-s3';
 import { RETRY_DEFAULT, systemRetryEnvironment, type RetryEnvironment } from '../retry.ts';
 import { adjustDigests } from './digests.ts';
 import { ATTEMPTS_DEFAULT, REQUEST_TIMEOUT_DEFAULT, type S3Options } from './options.ts';
@@ -10,6 +10,7 @@ import { SigningClient } from './signing-client.ts';
 import { StoreMemory } from './store-memory.ts';
 import { Transport } from './transport.ts';
 import { rejectWebPages } from './web-pages.ts';
+import { sdk } from './sdk.ts';
 
 const REGION_OF_OTHER_SERVERS = 'us-east-1';
 /** AWS reserves these endings for directory buckets and their access points. */
@@ -64,7 +65,7 @@ function openClient(options: S3Options, transport: Transport, memory: StoreMemor
     ...(endpoint === undefined ? {} : { endpoint }),
     ...(credentials === undefined ? {} : { credentials: { ...credentials } }),
   };
-  const client = new S3Client(config);
+  const client = new (sdk().S3Client)(config);
   adjustDigests(client, memory);
   rejectWebPages(client, memory);
   return client;

@@ -2,13 +2,13 @@
  * Deletes many objects. Deletes come in bursts, when a merge has replaced its inputs, and a burst that is throttled
  * takes the readers of the same bucket with it: so the pace gives way quickly and comes back slowly.
  */
-import { DeleteObjectCommand, DeleteObjectsCommand } from '@aws-sdk/client-s3';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { isObjectKey } from '../object-key.ts';
 import type { DeleteFailed } from '../object-store.ts';
 import { backoffDelay, isRetryable } from '../retry.ts';
 import type { S3Requests } from './requests.ts';
 import { errorName } from './s3-errors.ts';
+import { sdk } from './sdk.ts';
 
 /** S3 takes no more keys in one request. */
 const BATCH_KEYS_MAX = 1000;
@@ -142,7 +142,7 @@ async function deleteSingly(requests: S3Requests, batch: readonly string[]): Pro
       operation: 'DeleteObject',
       key,
       send: async (client, abortSignal) => {
-        const command = new DeleteObjectCommand({ Bucket: requests.bucket, Key: requests.remoteKey(key) });
+        const command = new (sdk().DeleteObjectCommand)({ Bucket: requests.bucket, Key: requests.remoteKey(key) });
         // Google Cloud Storage minds a key that is gone already.
         await client.send(command, { abortSignal }).catch((error: unknown) => {
           if (errorName(error) !== 'NoSuchKey') throw error;
@@ -163,7 +163,7 @@ async function deleteBatch(requests: S3Requests, batch: readonly string[]): Prom
     operation: 'DeleteObjects',
     send: (client, abortSignal) => {
       const Objects = batch.map((key) => ({ Key: requests.remoteKey(key) }));
-      const command = new DeleteObjectsCommand({ Bucket: requests.bucket, Delete: { Objects, Quiet: false } });
+      const command = new (sdk().DeleteObjectsCommand)({ Bucket: requests.bucket, Delete: { Objects, Quiet: false } });
       return client.send(command, { abortSignal });
     },
   });

@@ -1,10 +1,10 @@
 /** Lists the objects and the unfinished uploads of a bucket. A page can be asked for again at any time. */
-import { ListMultipartUploadsCommand, ListObjectsV2Command } from '@aws-sdk/client-s3';
 import type { MultipartUpload } from '@aws-sdk/client-s3';
 import { isObjectKey } from '../object-key.ts';
 import type { ObjectEntry } from '../object-store.ts';
 import { joinPages, type Page, type PageStart, stuck } from './pages.ts';
 import type { S3Requests } from './requests.ts';
+import { sdk } from './sdk.ts';
 
 export async function* listObjects(
   requests: S3Requests,
@@ -30,7 +30,7 @@ async function listPage(
     operation: 'ListObjectsV2',
     signal,
     send: (client, abortSignal) => {
-      const command = new ListObjectsV2Command({
+      const command = new (sdk().ListObjectsV2Command)({
         Bucket: requests.bucket,
         Prefix: requests.remoteKey(prefix),
         ContinuationToken: token,
@@ -69,7 +69,7 @@ export async function* listUnfinishedUploads(requests: S3Requests): AsyncGenerat
     const page = await requests.send({
       operation: 'ListMultipartUploads',
       send: (client, abortSignal) => {
-        const command = new ListMultipartUploadsCommand({
+        const command = new (sdk().ListMultipartUploadsCommand)({
           Bucket: requests.bucket,
           Prefix: requests.remoteKey(''),
           ...(keyMarker === undefined ? {} : { KeyMarker: keyMarker }),

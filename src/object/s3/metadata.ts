@@ -1,9 +1,9 @@
 /** What millrace stores beside each object in S3, and how it asks for it. */
-import { HeadObjectCommand } from '@aws-sdk/client-s3';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { isAbsent, isForbidden, isListed, misrouted } from './absence.ts';
 import type { S3Requests } from './requests.ts';
 import { isFromS3, notFromS3 } from './s3-errors.ts';
+import { sdk } from './sdk.ts';
 
 /** A random word of the writer: tells our own object from another one under the same key. */
 export const WRITER_FIELD = 'millrace-writer';
@@ -35,7 +35,7 @@ async function askHead(requests: S3Requests, key: string, repeats: number = 0): 
       key,
       send: async (client, abortSignal) => {
         const { ContentLength, Metadata } = await client
-          .send(new HeadObjectCommand(command), { abortSignal })
+          .send(new (sdk().HeadObjectCommand)(command), { abortSignal })
           .catch((error: unknown) => {
             answer = error;
             throw error;

@@ -2,18 +2,13 @@
  * The parts of one object on their way to S3. A few are sent at once; who adds more waits. Parts that were sent and not
  * completed cost storage although no listing of objects shows them, so every way out but completion aborts the upload.
  */
-import {
-  AbortMultipartUploadCommand,
-  CompleteMultipartUploadCommand,
-  CreateMultipartUploadCommand,
-  UploadPartCommand,
-} from '@aws-sdk/client-s3';
 import { assert } from '../../base/assert.ts';
 import type { PageArena } from '../../base/page-arena.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { md5Base64 } from './digests.ts';
 import { PARTS_MAX } from './options.ts';
 import type { S3Requests } from './requests.ts';
+import { sdk } from './sdk.ts';
 
 export interface MultipartUploadOptions {
   readonly requests: S3Requests;
@@ -49,7 +44,7 @@ export class MultipartUpload {
       key,
       send: async (client, abortSignal) => {
         const place = { Bucket: requests.bucket, Key: requests.remoteKey(key) };
-        const command = new CreateMultipartUploadCommand({ ...place, Metadata: metadata });
+        const command = new (sdk().CreateMultipartUploadCommand)({ ...place, Metadata: metadata });
         const { UploadId } = await client.send(command, { abortSignal });
         if (UploadId === undefined) throw answerIncomplete('CreateMultipartUpload', requests.place);
         return UploadId;
@@ -100,7 +95,7 @@ export class MultipartUpload {
       isLengthy: true,
       send: (client, abortSignal, attempt) =>
         resolve(attempt, async () => {
-          const command = new CompleteMultipartUploadCommand({
+          const command = new (sdk().CompleteMultipartUploadCommand)({
             ...this.#place(),
             MultipartUpload: { Parts },
             ...(conditionalWrites ? { IfNoneMatch: '*' } : {}),
@@ -129,7 +124,9 @@ export class MultipartUpload {
       signal: this.#stop.signal,
       send: async (client, abortSignal) => {
         const part = { PartNumber: partNumber, Body: body, ContentLength: length, ContentMD5: digest };
-        const { ETag } = await client.send(new UploadPartCommand({ ...this.#place(), ...part }), { abortSignal });
+        const { ETag } = await client.send(new (sdk().UploadPartCommand)({ ...this.#place(), ...part }), {
+          abortSignal,
+        });
         if (ETag === undefined) throw answerIncomplete('UploadPart', requests.place);
         return ETag;
       },
@@ -155,7 +152,7 @@ export async function abortUpload(requests: S3Requests, key: string, uploadId: s
     key,
     send: async (client, abortSignal) => {
       const place = { Bucket: requests.bucket, Key: requests.remoteKey(key) };
-      const command = new AbortMultipartUploadCommand({ ...place, UploadId: uploadId });
+      const command = new (sdk().AbortMultipartUploadCommand)({ ...place, UploadId: uploadId });
       await client.send(command, { abortSignal }).catch((error: unknown) => {
         if ((error as { name?: unknown }).name !== 'NoSuchUpload') throw error;
       });

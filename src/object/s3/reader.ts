@@ -3,7 +3,7 @@
  * are what was asked for; the chunks inside carry checksums of their own.
  */
 import { createHash } from 'node:crypto';
-import { GetObjectCommand, type GetObjectCommandOutput, type S3Client } from '@aws-sdk/client-s3';
+import type { GetObjectCommand, GetObjectCommandOutput, S3Client } from '@aws-sdk/client-s3';
 import { releaseMemory } from '../../base/release-memory.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { objectEndsEarly, objectNotFound } from '../object-errors.ts';
@@ -12,6 +12,7 @@ import { DIGEST_FIELD, headObject } from './metadata.ts';
 import type { S3Requests } from './requests.ts';
 import { statusOf } from './s3-errors.ts';
 import type { Watch } from './watch.ts';
+import { sdk } from './sdk.ts';
 
 /** The range a caller asked for. */
 interface Range {
@@ -131,7 +132,7 @@ class OpenBody {
 }
 
 function commandFor(requests: S3Requests, { key, position, length }: Range): GetObjectCommand {
-  return new GetObjectCommand({
+  return new (sdk().GetObjectCommand)({
     Bucket: requests.bucket,
     Key: requests.remoteKey(key),
     Range: `bytes=${position}-${position + length - 1}`,

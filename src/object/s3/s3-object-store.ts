@@ -27,6 +27,7 @@ import { checkS3Options, planParts, type S3Options, writerMemoryOf } from './opt
 import { environmentProxies, type ProxyRules } from './proxy-rules.ts';
 import { readRange, streamRange } from './reader.ts';
 import type { S3Requests } from './requests.ts';
+import { loadSdk } from './sdk.ts';
 import { allocateStoreMemory } from './store-memory.ts';
 import { S3Writer } from './writer.ts';
 
@@ -138,6 +139,7 @@ export class S3ObjectStore implements ObjectStore {
 
 /** Builds the store that a descriptor of this module describes. */
 export async function openObjectStore(described: unknown, shared?: SharedArrayBuffer): Promise<S3ObjectStore> {
+  await loadSdk();
   const { proxies, ...options } = { ...(described as { readonly proxies?: ProxyRules }) };
   // A descriptor that went through JSON has lost its memory.
   return new S3ObjectStore(

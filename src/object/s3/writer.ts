@@ -6,7 +6,6 @@
  * ourselves: a random word stored with the object tells whose it is.
  */
 import { createHash } from 'node:crypto';
-import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { assert } from '../../base/assert.ts';
 import type { PageArena } from '../../base/page-arena.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
@@ -19,6 +18,7 @@ import { MultipartUpload } from './multipart-upload.ts';
 import type { PartPlan } from './options.ts';
 import type { S3Requests } from './requests.ts';
 import { errorName, statusOf } from './s3-errors.ts';
+import { sdk } from './sdk.ts';
 
 export interface S3WriterOptions {
   readonly memory: PageArena;
@@ -144,7 +144,7 @@ export class S3Writer implements ObjectWriter {
       key,
       send: (client, abortSignal, attempt) =>
         this.#orOurs(attempt, async () => {
-          const command = new PutObjectCommand({
+          const command = new (sdk().PutObjectCommand)({
             Bucket: requests.bucket,
             Key: requests.remoteKey(key),
             Body: body,

@@ -51,9 +51,9 @@ export function jobFailure(error: unknown): unknown {
 /** Descriptors can run out during the import too. Unlike `import`, `require` tries again. */
 export async function loadPiscina(): Promise<{ Piscina: typeof Piscina }> {
   try {
-    return await import('piscina');
+    return await import(/* turbopackIgnore: true */ 'piscina');
   } catch {
-    return createRequire(import.meta.url)('piscina') as { Piscina: typeof Piscina };
+    return createRequire(import.meta.url)(/* turbopackIgnore: true */ 'piscina') as { Piscina: typeof Piscina };
   }
 }
 

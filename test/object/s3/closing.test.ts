@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Sleep } from '../../../src/object/retry.ts';
-import { S3ObjectStore } from '../../../src/object/s3/s3-object-store.ts';
+import { S3ObjectStore } from './loaded-store.ts';
 import { coded, collect } from '../../support/test-store.ts';
 import { openGateway } from './gateway-fixture.ts';
 import { impatient } from './s3-fixture.ts';

@@ -1,6 +1,6 @@
 /** A proxy in front of the real server that fails single requests, and stores on both sides of it. */
 import type { S3Options } from '../../../src/object/s3/options.ts';
-import { S3ObjectStore } from '../../../src/object/s3/s3-object-store.ts';
+import { S3ObjectStore } from './loaded-store.ts';
 import type { S3Server } from '../../support/ceph-server.ts';
 import type { FaultPlan, FaultProxy, ProxyFault } from '../../support/fault-proxy.ts';
 import { freshOptions, impatient } from './s3-fixture.ts';

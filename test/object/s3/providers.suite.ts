@@ -6,7 +6,7 @@ import { describe, test, type TestContext } from 'node:test';
 import { PutBucketPolicyCommand } from '@aws-sdk/client-s3';
 import { backups, type OrphanReport, restore, verifyBackup } from '../../../src/index.ts';
 import { PART_BYTES_MIN, type S3Options } from '../../../src/object/s3/options.ts';
-import { S3ObjectStore } from '../../../src/object/s3/s3-object-store.ts';
+import { S3ObjectStore } from './loaded-store.ts';
 import { s3 } from '../../../src/s3/index.ts';
 import { putObject } from '../../../src/testing/object-store-contract.ts';
 import { CliHost } from '../../cli/cli-process.ts';

@@ -1,7 +1,7 @@
 /** An S3 store in front of a server that answers as a test says. */
 import type { TestContext } from 'node:test';
 import { ManualClock } from '../../../src/base/clock.ts';
-import { S3ObjectStore } from '../../../src/object/s3/s3-object-store.ts';
+import { S3ObjectStore } from './loaded-store.ts';
 import { type Script, type ScriptedAnswer, ScriptedServer } from '../../support/scripted-server.ts';
 import { impatient } from './s3-fixture.ts';
 

@@ -7,7 +7,7 @@ import { describe, test, type TestContext } from 'node:test';
 import { ManualClock } from '../../../src/base/clock.ts';
 import { KIB, MIB } from '../../../src/limits/limits.ts';
 import { PART_BYTES_MIN, type S3Options } from '../../../src/object/s3/options.ts';
-import { S3ObjectStore } from '../../../src/object/s3/s3-object-store.ts';
+import { S3ObjectStore } from './loaded-store.ts';
 import { SOCKETS_MAX } from '../../../src/object/s3/transport.ts';
 import { s3 } from '../../../src/s3/index.ts';
 import { putObject } from '../../../src/testing/object-store-contract.ts';

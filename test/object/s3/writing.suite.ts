@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { PART_BYTES_MIN } from '../../../src/object/s3/options.ts';
-import { describeS3Store, S3ObjectStore } from '../../../src/object/s3/s3-object-store.ts';
+import { describeS3Store, S3ObjectStore } from './loaded-store.ts';
 import { patternBytes, putObject, withCode } from '../../../src/testing/object-store-contract.ts';
 import type { S3Server } from '../../support/ceph-server.ts';
 import { until } from '../../support/child-processes.ts';
