@@ -6,6 +6,7 @@ import type { End, Place } from '../units/place.ts';
 import { parseFrom, parseLimit, parseStreamName, parseTo } from './arguments.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
+import { lateRecordWarning } from './late-records.ts';
 import { note, print, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingStream } from './store-access.ts';
@@ -106,6 +107,8 @@ async function read(
       await print(text);
       printed += records;
     }
+    const late = reverse || printed === limit ? undefined : await lateRecordWarning(stream, name, request);
+    if (late !== undefined) warn(late, json);
     const wantsNewest = reverse ? from !== 'first' && typeof from !== 'number' : printed < (limit ?? Infinity);
     const hasEnded = !reverse && end !== undefined && (until !== undefined || reaches(await stream.info(), end));
     if (wantsNewest && !hasEnded) await noteUnflushed();
