@@ -69,6 +69,7 @@ const PAGE_FILES: Readonly<Record<string, string>> = {
   'api.js': SCRIPT,
   'app.js': SCRIPT,
   'chart.js': SCRIPT,
+  'consumers.js': SCRIPT,
   'dom.js': SCRIPT,
   'format.js': SCRIPT,
   'icon.svg': 'image/svg+xml',

@@ -1,11 +1,21 @@
 /** Consumers and publishers of a stream over HTTP: how far each has come. */
 import { MillraceError } from '../errors/millrace-error.ts';
+import { LAG_SERIES_MAX } from '../store/stats/lag-gauge.ts';
 import { changeOffsets } from '../stream/offset-changes.ts';
 import { objectOf } from './body.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { conditionally, isConditional, passes } from './preconditions.ts';
 import { HttpError } from './problem.ts';
+
+/** Shares the survey of the lag metric, which opens no stream and rests when it takes long. */
+export async function listAllConsumers(exchange: Exchange): Promise<void> {
+  // A survey never fails: this does, once the store is closed.
+  await exchange.context.store.streamCount();
+  const { lagGauge } = exchange.context.store;
+  await lagGauge.refresh();
+  exchange.json({ consumers: lagGauge.largest(), limit: LAG_SERIES_MAX, surveyedAt: lagGauge.surveyedAt });
+}
 
 export async function listConsumers(exchange: Exchange): Promise<void> {
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));

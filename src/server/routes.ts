@@ -2,7 +2,15 @@
 import { append, PUBLISHER_HEADERS } from './append.ts';
 import { getOpenApi, getPage, getPageFile } from './assets.ts';
 import { commitBatch } from './batch.ts';
-import { deleteConsumer, getConsumer, getPublisher, listConsumers, patchConsumers, putConsumer } from './consumers.ts';
+import {
+  deleteConsumer,
+  getConsumer,
+  getPublisher,
+  listAllConsumers,
+  listConsumers,
+  patchConsumers,
+  putConsumer,
+} from './consumers.ts';
 import { follow } from './follow.ts';
 import { HISTORY_HEADER } from './history.ts';
 import { getOverview } from './overview.ts';
@@ -61,6 +69,7 @@ export const ROUTES: readonly Route[] = [
   taking(HISTORY, guarded('readRecords', 'GET', `${STREAM}/records`, readRange, RANGE)),
   checking(guarded('readRecord', 'GET', `${STREAM}/records/{offset}`, readOne)),
   taking(HISTORY, guarded('followStream', 'GET', `${STREAM}/follow`, follow, [...PLACE, 'history'])),
+  guarded('listAllConsumers', 'GET', '/v1/consumers', listAllConsumers),
   guarded('listConsumers', 'GET', `${STREAM}/consumers`, listConsumers),
   guarded('patchConsumers', 'PATCH', `${STREAM}/consumers`, patchConsumers),
   checking(guarded('getConsumer', 'GET', CONSUMER, getConsumer)),

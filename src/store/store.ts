@@ -66,10 +66,11 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   declare readonly catalogue: OpenStreams;
   /** @internal */
   declare readonly externalConsumers: ExternalConsumers;
+  /** @internal */
+  declare readonly lagGauge: LagGauge;
   readonly #parts: StoreParts;
   readonly #directory: string | undefined;
   readonly #gauge: CatalogueGauge;
-  readonly #lags: LagGauge;
   readonly #streams: OpenStreams;
   readonly #feeds: OpenFeeds;
   readonly #context: StreamContext;
@@ -121,7 +122,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     const external = new ExternalConsumers(context);
     // Not enumerable, and not among the methods: programs walk both.
     Object.defineProperties(this, { catalogue: { value: this.#streams }, externalConsumers: { value: external } });
-    this.#lags = new LagGauge(lagSource(context, this.#streams, external), parts.clock, parts.timers);
+    const lags = new LagGauge(lagSource(context, this.#streams, external), parts.clock, parts.timers);
+    Object.defineProperty(this, 'lagGauge', { value: lags });
     if (parts.wal !== undefined) parts.wal.producers.openStream = (...request) => this.#feeds.hand(...request);
     if (context.watcher !== undefined) {
       const takeOverConfigs = (): Promise<void> => this.#streams.takeOverConfigs();
@@ -403,14 +405,14 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    */
   metrics(): string {
     const text = this.#exposition();
-    void this.#lags.refresh();
+    void this.lagGauge.refresh();
     return text;
   }
 
   /** @internal As `metrics`, after a short wait for the lag. */
   async freshMetrics(): Promise<string> {
     this.#check();
-    await this.#lags.refresh();
+    await this.lagGauge.refresh();
     return this.#exposition();
   }
 
@@ -448,7 +450,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   }
 
   #exposition(): string {
-    return exposition([...metricsOf(this.stats()), ...this.#lags.metrics()]);
+    return exposition([...metricsOf(this.stats()), ...this.lagGauge.metrics()]);
   }
 
   #check(): void {

@@ -39,3 +39,19 @@ test('offsets are set and deleted together, and a request with one fault changes
   assert.deepEqual(changed.json(), { consumers });
   assert.deepEqual(await (await (await client.folder.openKilled()).stream('s')).offsets(), consumers);
 });
+
+test('the consumers of all streams are listed by lag, up to a limit', async (t) => {
+  const client = await served(t);
+  for (const [name, records] of Object.entries({ a: 600, b: 601 })) {
+    const stream = await client.store.stream(name);
+    await stream.appendMany(Array.from({ length: records }, () => ''));
+    await Promise.all(Array.from({ length: records }, (_, offset) => stream.storeOffset(`c${offset}`, offset)));
+  }
+  const response = await fetch(`${client.server.url}/v1/consumers`);
+  const { consumers, limit } = (await response.json()) as { consumers: object[]; limit: number };
+  assert.deepEqual([consumers.length, limit], [1_000, 1_000]);
+  assert.deepEqual(consumers[0], { stream: 'b', reference: 'c0', offset: 0, lag: 600 });
+  assert.deepEqual(consumers.at(-1), { stream: 'a', reference: 'c499', offset: 499, lag: 100 });
+  await client.store.close();
+  assert.equal((await client.get('/v1/consumers')).status, 503);
+});

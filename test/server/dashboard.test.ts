@@ -139,6 +139,61 @@ suite('dashboard: many streams', { skip: reason }, () => {
   });
 });
 
+suite('dashboard: consumers and times', { skip: reason }, () => {
+  test('lists the consumers of all streams by lag, and follows them', async (t) => {
+    const client = await filled(t);
+    const long = await client.store.stream('x'.repeat(200));
+    await long.appendMany(numbered(101));
+    await Promise.all([long.storeOffset(IMAGE, 0), long.storeOffset('billing', 91)]);
+    const { page, errors } = await openPage(t, client.server.url, { viewport: NARROW });
+    await page.getByRole('link', { name: 'Consumers' }).click();
+    await page.waitForSelector('#lags tr');
+    const column = (cell: string): Promise<string[]> => page.locator(`#lags ${cell}`).allTextContents();
+    assert.deepEqual(await column('th'), [IMAGE, 'billing', 'billing']);
+    assert.deepEqual(await column('td:last-child'), ['100', '60', '9']);
+    await long.storeOffset(IMAGE, 100);
+    await page.press('.skip', 'Enter');
+    await expectAccessible(page, 'the consumers');
+    assert.equal(await page.evaluate<number>('document.documentElement.scrollWidth'), NARROW.width);
+    await page.locator('#lags tr:first-child').getByRole('link', { name: 'orders' }).click();
+    await page.waitForSelector('#records tr[data-key="64"]');
+    assert.deepEqual(errors, []);
+  });
+
+  test('says that there is no consumer only after a whole survey', async (t) => {
+    const client = await served(t);
+    const refresh = t.mock.method(client.store.lagGauge, 'refresh', () => Promise.resolve());
+    const { page } = await openPage(t, `${client.server.url}/#/consumers`);
+    await page.getByText('consumers may be missing').waitFor();
+    assert.ok(await page.isHidden('#lags-empty'));
+    refresh.mock.restore();
+    await page.waitForSelector('#lags-empty');
+  });
+
+  test('jumps to a time in UTC, whatever zone the browser is in', async (t) => {
+    const client = await served(t);
+    const hourly = numbered(100).map((value, hour) => ({ value, timestamp: Date.UTC(2026, 0, 1, hour) }));
+    await (await client.store.stream('orders')).appendMany(hourly);
+    const { page } = await openPage(t, `${client.server.url}/#/streams/orders`, { timezoneId: 'Asia/Tokyo' });
+    const jump = async (time: string, expected: string): Promise<void> => {
+      await page.fill('#time', time);
+      await page.press('#time', 'Enter');
+      await page.waitForSelector(expected);
+    };
+    const first = (offset: number): string => `#records tr:first-child[data-key="${offset}"]`;
+    await page.check('#tail');
+    await jump('yesterday', '#time:invalid');
+    await jump('2026-01-02', first(24));
+    assert.equal(await page.isChecked('#tail'), false);
+    await jump('2026-02-30', '#records-notice');
+    await jump('2026-01-01 05:00:00.001', first(6));
+    await jump('2026-01-01T05:00+02:00', first(3));
+    await jump('2027-01-01', 'text=No records at or after this time.');
+    await page.click('#older');
+    await page.waitForSelector(first(75));
+  });
+});
+
 suite('dashboard', { skip: reason }, () => {
   test('shows the store as it is, and follows what is appended', async (t) => {
     const client = await filled(t);

@@ -1,5 +1,6 @@
 /** The page: which view the address names, and asking again as long as somebody looks. */
 import { Problem } from './api.js';
+import { ConsumersView } from './consumers.js';
 import { byId, setText } from './dom.js';
 import { Overview } from './overview.js';
 import { StreamView } from './stream.js';
@@ -8,13 +9,15 @@ import { bindTheme } from './theme.js';
 const INTERVAL_MS = 1_000;
 const RETRY_MS = 3_000;
 
-const views = { overview: new Overview(), stream: new StreamView() };
+/** By the id of their element. */
+const views = { overview: new Overview(), 'all-consumers': new ConsumersView(), stream: new StreamView() };
 let timer;
 /** Answers to questions of a view that was left are dropped. */
 let turn = 0;
 
-/** `#/streams/{name}` names a stream, anything else all of them. */
+/** `#/streams/{name}` names a stream, `#/consumers` all consumers, anything else the overview. */
 function viewOfAddress() {
+  if (location.hash === '#/consumers') return views['all-consumers'];
   const [, name] = /^#\/streams\/([^/]+)$/.exec(location.hash) ?? [];
   if (name === undefined) return views.overview;
   try {
@@ -26,9 +29,11 @@ function viewOfAddress() {
 }
 
 function show(view) {
-  byId('overview').hidden = view !== views.overview;
-  byId('stream').hidden = view !== views.stream;
-  document.title = view === views.stream ? `${views.stream.name} · millrace` : 'millrace';
+  for (const [id, each] of Object.entries(views)) {
+    byId(id).hidden = each !== view;
+    byId(`${id}-link`)?.setAttribute('aria-current', each === view ? 'page' : 'false');
+  }
+  document.title = view === views.overview ? 'millrace' : `${view.name} · millrace`;
 }
 
 function setState(state, text) {
@@ -81,6 +86,11 @@ function navigate() {
 }
 
 bindTheme(byId('theme'));
+// Following this link would change the address, and so the view.
+document.querySelector('.skip').addEventListener('click', (event) => {
+  event.preventDefault();
+  byId('main').focus();
+});
 window.addEventListener('hashchange', () => {
   navigate();
   byId('main').focus({ preventScroll: true });

@@ -8,6 +8,8 @@ import { recordRow } from './records.js';
 const PAGE = 25;
 /** Bytes of a key or value that are asked for: more is told of, not shown. */
 const PREVIEW_BYTES = 4_096;
+/** As the table shows it, or in ISO 8601. The server would read other forms in its own time zone. */
+const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(?:UTC|(Z|[+-]\d\d:\d\d))?)?$/;
 
 export class StreamView {
   name = '';
@@ -23,6 +25,11 @@ export class StreamView {
       event.preventDefault();
       const text = byId('from').value.trim();
       this.#go(text === '' ? undefined : { from: text });
+    });
+    byId('time').addEventListener('input', () => byId('time').setCustomValidity(''));
+    byId('jump').addEventListener('submit', (event) => {
+      event.preventDefault();
+      this.#jump(byId('time'));
     });
     byId('oldest').addEventListener('click', () => this.#go({ from: 'first' }));
     byId('newest').addEventListener('click', () => this.#go(undefined));
@@ -75,8 +82,16 @@ export class StreamView {
     document.dispatchEvent(new Event('refresh'));
   }
 
+  #jump(input) {
+    const [, day, clock = '00:00', zone = 'Z'] = TIME.exec(input.value.trim()) ?? [];
+    if (day === undefined) input.setCustomValidity('Enter a time such as 2026-01-31 or 2026-01-31 12:00:30.');
+    if (input.reportValidity()) this.#go({ from: `@${day}T${clock}${zone}` });
+  }
+
+  /** An empty page lies behind the newest record. */
   #older() {
-    this.#go({ before: byId('records').firstElementChild?.dataset.key ?? 0 });
+    const before = byId('records').firstElementChild?.dataset.key;
+    this.#go(before === undefined ? undefined : { before });
   }
 
   #newer() {
@@ -88,7 +103,7 @@ export class StreamView {
   #drawButtons() {
     const { firstOffset, durableOffset } = this.#info;
     const { firstElementChild: first, lastElementChild: last } = byId('records');
-    byId('older').disabled = Number(first?.dataset.key ?? firstOffset) <= firstOffset;
+    byId('older').disabled = Number(first?.dataset.key ?? durableOffset) <= firstOffset;
     byId('newer').disabled = Number(last?.dataset.key ?? durableOffset) >= durableOffset - 1;
   }
 
@@ -107,6 +122,8 @@ export class StreamView {
       this.#drawn = wanted;
       notice.hidden = true;
       byId('records-empty').hidden = records.length > 0;
+      const isTime = String(place?.from).startsWith('@');
+      setText(byId('records-empty'), isTime ? 'No records at or after this time.' : 'No records here.');
       if (document.activeElement !== byId('from')) byId('from').value = String(records[0]?.offset ?? '');
       const key = ({ offset }) => offset;
       if (byId('records').dataset.view !== view) byId('records').replaceChildren();

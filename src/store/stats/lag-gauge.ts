@@ -26,10 +26,8 @@ export interface LagSource {
   atHand(): Iterable<StreamLags>;
 }
 
-interface Lag {
+interface Lag extends ConsumerOffset {
   readonly stream: string;
-  readonly consumer: string;
-  readonly lag: number;
 }
 
 export class LagGauge {
@@ -56,16 +54,29 @@ export class LagGauge {
     await this.#surveying;
   }
 
-  metrics(): Metric[] {
+  /** When the last complete survey began. */
+  get surveyedAt(): number | undefined {
+    return this.#surveyedAt;
+  }
+
+  /** Largest first. What memory answers for is newer than the survey. */
+  largest(): Lag[] {
     const current = new Map(this.#source.atHand());
     const lags = this.#largest.filter(({ stream }) => !current.has(stream));
     for (const stream of current) add(lags, stream);
+    return keepLargest(lags);
+  }
+
+  metrics(): Metric[] {
     return [
       {
         name: 'millrace_consumer_lag_records',
         type: 'gauge',
         help: `Offsets from a consumer's stored offset to the newest record; the ${LAG_SERIES_MAX} largest.`,
-        samples: keepLargest(lags).map(({ lag, ...labels }) => ({ labels, value: lag })),
+        samples: this.largest().map(({ stream, reference, lag }) => ({
+          labels: { stream, consumer: reference },
+          value: lag,
+        })),
       },
       {
         name: 'millrace_consumer_lag_timestamp_seconds',
@@ -96,15 +107,15 @@ export class LagGauge {
 }
 
 function add(lags: Lag[], [stream, consumers]: StreamLags): void {
-  for (const { reference, lag } of consumers) {
-    if (lags.push({ stream, consumer: reference, lag }) === 2 * LAG_SERIES_MAX) keepLargest(lags);
+  for (const { reference, offset, lag } of consumers) {
+    if (lags.push({ stream, reference, offset, lag }) === 2 * LAG_SERIES_MAX) keepLargest(lags);
   }
 }
 
 /** Equal lags are chosen by name, so that the series stay the same from one scrape to the next. */
 function keepLargest(lags: Lag[]): Lag[] {
   const order = (left: string, right: string): number => Number(left > right) - Number(left < right);
-  lags.sort((a, b) => b.lag - a.lag || order(a.stream, b.stream) || order(a.consumer, b.consumer));
+  lags.sort((a, b) => b.lag - a.lag || order(a.stream, b.stream) || order(a.reference, b.reference));
   lags.splice(LAG_SERIES_MAX);
   return lags;
 }

@@ -1,0 +1,51 @@
+/** The consumers of all streams, those furthest behind first. */
+import { getJson } from './api.js';
+import { byId, element, setBar, setRows, setText } from './dom.js';
+import { count, time } from './format.js';
+import { addressOf } from './streams.js';
+
+/** An answer may take the server a look at every stream. */
+const INTERVAL_MS = 5_000;
+
+export class ConsumersView {
+  name = 'Consumers';
+  #dueAt = 0;
+
+  enter() {
+    this.#dueAt = 0;
+  }
+
+  async refresh(isCurrent) {
+    if (performance.now() < this.#dueAt) return;
+    const { consumers, limit, surveyedAt } = await getJson('/v1/consumers');
+    if (!isCurrent()) return;
+    const isSurveyed = surveyedAt !== undefined;
+    if (isSurveyed) this.#dueAt = performance.now() + INTERVAL_MS;
+    setText(byId('lags-count'), consumers.length < limit ? count(consumers.length) : `the ${count(limit)} largest`);
+    setText(
+      byId('lags-age'),
+      isSurveyed
+        ? `All streams checked at ${time(surveyedAt).slice(0, -4)} UTC`
+        : 'Not all streams are checked yet, so consumers may be missing.',
+    );
+    byId('lags-empty').hidden = consumers.length > 0 || !isSurveyed;
+    const largest = consumers[0]?.lag || 1;
+    const keyOf = ({ stream, reference }) => JSON.stringify([stream, reference]);
+    setRows(byId('lags'), consumers, keyOf, makeRow, (row, { offset, lag }) => {
+      setText(row.children[2], offset < 0 ? 'none' : count(offset));
+      setText(row.children[3].firstElementChild, count(lag));
+      setBar(row.children[3].lastElementChild, [{ share: lag / largest, tone: 'one' }]);
+    });
+  }
+}
+
+function makeRow({ stream, reference }) {
+  return element(
+    'tr',
+    {},
+    element('th', { scope: 'row' }, reference),
+    element('td', {}, element('a', { href: addressOf(stream) }, stream)),
+    element('td', { class: 'number' }),
+    element('td', { class: 'number' }, element('span'), element('div', { class: 'stack', 'aria-hidden': 'true' })),
+  );
+}
