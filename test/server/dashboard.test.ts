@@ -160,6 +160,14 @@ suite('dashboard: consumers and times', { skip: reason }, () => {
     assert.deepEqual(errors, []);
   });
 
+  test('lists the consumer of a feed without a link', async (t) => {
+    const client = await filled(t);
+    await (await client.store.feed('all', { prefix: 'orders' })).storeOffset('totals', 0);
+    const { page } = await openPage(t, `${client.server.url}/#/consumers`);
+    await page.getByRole('cell', { name: 'feed/all' }).waitFor();
+    assert.deepEqual(await page.locator('#lags a').allTextContents(), ['orders']);
+  });
+
   test('says that there is no consumer only after a whole survey', async (t) => {
     const client = await served(t);
     const refresh = t.mock.method(client.store.lagGauge, 'refresh', () => Promise.resolve());

@@ -40,11 +40,13 @@ export class ConsumersView {
 }
 
 function makeRow({ stream, reference }) {
+  // A feed is listed as `feed/` and its name, and has no page.
+  const source = stream.includes('/') ? stream : element('a', { href: addressOf(stream) }, stream);
   return element(
     'tr',
     {},
     element('th', { scope: 'row' }, reference),
-    element('td', {}, element('a', { href: addressOf(stream) }, stream)),
+    element('td', {}, source),
     element('td', { class: 'number' }),
     element('td', { class: 'number' }, element('span'), element('div', { class: 'stack', 'aria-hidden': 'true' })),
   );
