@@ -18,6 +18,9 @@ export interface Followed {
   has(streamId: number): boolean;
 }
 
+/** Is shown a frame, which is valid only during the call. It returns whether it wants more. */
+export type FrameVisitor = (view: DataView, at: number) => boolean;
+
 const NOBODY: Followed = new Set<number>();
 
 /** Frames are indexed in batches: between two appends, copying records evicts the indexes from the CPU's cache. */
@@ -256,6 +259,17 @@ export class Memtable {
       total += header.frameBytes;
     }
     return joined(frames, total);
+  }
+
+  /** Shows the durable frames that may hold offsets in [`from`, `to`), without a copy. */
+  visit(streamId: number, from: number, to: number, durableEnd: number, visitor: FrameVisitor): void {
+    const index = this.#indexOf(streamId);
+    if (index === undefined) return;
+    const end = Math.min(index.countBefore(durableEnd), index.floor(to - 1) + 1);
+    for (let frame = Math.max(0, index.floor(from)); frame < end; frame += 1) {
+      const { view, at } = this.#frame(index, frame);
+      if (!visitor(view, at)) return;
+    }
   }
 
   /** As `read`, of the last durable frames that begin below `end`, in their order. */

@@ -11,6 +11,7 @@ import type { FoundRuns } from '../coordinator/coordinator.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { FRAME_BYTES_TARGET, MIB } from '../limits/limits.ts';
+import type { FrameVisitor } from '../memtable/memtable.ts';
 import { RecordBatch } from '../record/record-batch.ts';
 import { BatchMemory } from '../record/record-index.ts';
 import { CutWatch } from './cut-watch.ts';
@@ -41,6 +42,8 @@ export interface UnflushedRecords {
   truncations(streamId: number, since: number): { readonly count: number; readonly lowest: number };
   /** Durable frames from the one that covers `offset` on; `undefined` when none does. */
   read(streamId: number, offset: number, maxBytes: number): Uint8Array | undefined;
+  /** Shows the durable frames that may hold offsets in [`from`, `to`). */
+  visit(streamId: number, from: number, to: number, visitor: FrameVisitor): void;
   /** The last durable frames that begin below `end`; `undefined` when none does. */
   readBefore(streamId: number, end: number, maxBytes: number): Uint8Array | undefined;
 }
@@ -67,6 +70,8 @@ export interface CursorTarget {
   readonly name: string;
   /** Told that the reader is given the records up to `nextOffset`. */
   readonly reached?: (nextOffset: number) => void;
+  /** Told where a reading that does not follow has found nothing more. */
+  readonly ended?: (nextOffset: number) => void;
   /** Bytes taken at once, a multiple of 8. By default it depends on the limit. */
   readonly readBytes?: number;
 }
@@ -172,7 +177,7 @@ async function* cursor(
     }
     patience.succeeded();
     if (locator.hasMore(before, offset) || countTruncations(source, target) !== passed) continue;
-    if (options.follow !== true) return;
+    if (options.follow !== true) return target.ended?.(offset);
     await locator.sleep();
   }
 }

@@ -4,12 +4,21 @@ import type { RecordBatch } from '../record/record-batch.ts';
 import { readAborted } from './batch-cursor.ts';
 import { Halt } from './halt.ts';
 
-type Result = IteratorResult<RecordBatch, undefined>;
+type Result<Batch> = IteratorResult<Batch, undefined>;
 
-const END: Result = { value: undefined, done: true };
+const END: Result<never> = { value: undefined, done: true };
 
-export class BatchIterator implements AsyncGenerator<RecordBatch, undefined, unknown> {
-  readonly #batches: AsyncGenerator<RecordBatch, unknown>;
+interface Divisible<Batch> {
+  readonly length: number;
+  first(count: number): Batch;
+}
+
+export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> implements AsyncGenerator<
+  Batch,
+  undefined,
+  unknown
+> {
+  readonly #batches: AsyncGenerator<Batch, unknown>;
   readonly #halt = new Halt();
   /** Records that may still be delivered. */
   #left: number;
@@ -20,7 +29,7 @@ export class BatchIterator implements AsyncGenerator<RecordBatch, undefined, unk
   #interruption: { readonly error: unknown } | undefined;
 
   constructor(
-    batches: (halt: Halt) => AsyncGenerator<RecordBatch, unknown>,
+    batches: (halt: Halt) => AsyncGenerator<Batch, unknown>,
     limit: number,
     follows: boolean = false,
     signal?: AbortSignal,
@@ -36,7 +45,7 @@ export class BatchIterator implements AsyncGenerator<RecordBatch, undefined, unk
     return this;
   }
 
-  async next(): Promise<Result> {
+  async next(): Promise<Result<Batch>> {
     if (this.#ended) return END;
     if (this.#left === 0) return this.return();
     try {
@@ -60,7 +69,7 @@ export class BatchIterator implements AsyncGenerator<RecordBatch, undefined, unk
   }
 
   /** Ends the reading; calls of `next` that wait are answered with the end. */
-  async return(_value?: unknown): Promise<Result> {
+  async return(_value?: unknown): Promise<Result<Batch>> {
     this.#ended = true;
     this.#halt.set();
     if (this.#waiting?.size) this.#interrupt(undefined);
@@ -68,7 +77,7 @@ export class BatchIterator implements AsyncGenerator<RecordBatch, undefined, unk
     return END;
   }
 
-  async throw(error: unknown): Promise<Result> {
+  async throw(error: unknown): Promise<Result<Batch>> {
     await this.return();
     throw error;
   }
@@ -77,7 +86,7 @@ export class BatchIterator implements AsyncGenerator<RecordBatch, undefined, unk
     await this.return();
   }
 
-  #nextBatch(): Promise<IteratorResult<RecordBatch, unknown>> {
+  #nextBatch(): Promise<IteratorResult<Batch, unknown>> {
     const waiting = this.#waiting;
     if (waiting === undefined) return this.#batches.next();
     return new Promise((resolve, reject) => {

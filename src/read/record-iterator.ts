@@ -1,26 +1,36 @@
 /** Records one by one out of batches. */
-import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
+import type { StreamRecord } from '../record/record-batch.ts';
 import { readAborted } from './batch-cursor.ts';
-import type { BatchIterator } from './batch-iterator.ts';
 
-type Result = IteratorResult<StreamRecord, undefined>;
+type Result<Item> = IteratorResult<Item, undefined>;
 
-const END: Result = { value: undefined, done: true };
+interface Batch<Item> {
+  /** Read anew before each record. */
+  readonly length: number;
+  record(index: number): Item;
+}
+
+interface Batches<Item> {
+  next(): Promise<Result<Batch<Item>>>;
+  return(): Promise<unknown>;
+}
+
+const END: Result<never> = { value: undefined, done: true };
 
 /**
  * Written by hand: an async generator costs three turns of the microtask queue a record, this one promise. Calls of
  * `next` may overlap: each gets the record behind that of the call before it.
  */
-export class RecordIterator implements AsyncIterableIterator<StreamRecord> {
-  readonly #batches: BatchIterator;
+export class RecordIterator<Item = StreamRecord> implements AsyncIterableIterator<Item> {
+  readonly #batches: Batches<Item>;
   readonly #signal: AbortSignal | undefined;
-  #batch: RecordBatch | undefined;
+  #batch: Batch<Item> | undefined;
   #index = 0;
   #isEnded = false;
   /** The last call that waits for a batch; later ones queue up behind it. */
-  #pending: Promise<Result> | undefined;
+  #pending: Promise<Result<Item>> | undefined;
 
-  constructor(batches: BatchIterator, signal: AbortSignal | undefined) {
+  constructor(batches: Batches<Item>, signal: AbortSignal | undefined) {
     this.#batches = batches;
     this.#signal = signal;
   }
@@ -29,7 +39,7 @@ export class RecordIterator implements AsyncIterableIterator<StreamRecord> {
     return this;
   }
 
-  next(): Promise<Result> {
+  next(): Promise<Result<Item>> {
     const batch = this.#batch;
     if (batch !== undefined && this.#pending === undefined && this.#index < batch.length && !this.#isAborted()) {
       return Promise.resolve({ value: batch.record(this.#index++), done: false });
@@ -48,14 +58,14 @@ export class RecordIterator implements AsyncIterableIterator<StreamRecord> {
   }
 
   /** Ends the reading, also while a call of `next` waits for records: that one is answered with the end. */
-  async return(): Promise<Result> {
+  async return(): Promise<Result<Item>> {
     this.#isEnded = true;
     this.#batch = undefined;
     await this.#batches.return();
     return END;
   }
 
-  async throw(error: unknown): Promise<Result> {
+  async throw(error: unknown): Promise<Result<Item>> {
     await this.return();
     throw error;
   }
@@ -69,7 +79,7 @@ export class RecordIterator implements AsyncIterableIterator<StreamRecord> {
   }
 
   /** An aborted reading ends here too: the batches check the signal. */
-  async #advance(): Promise<Result> {
+  async #advance(): Promise<Result<Item>> {
     while (this.#batch === undefined || this.#index >= this.#batch.length || this.#isAborted()) {
       const dropsRecords = this.#index < (this.#batch?.length ?? 0);
       this.#batch = undefined;

@@ -2,7 +2,13 @@
  * Counts the moments at which records may have gone: a log start moved, a stream was deleted, other processes were
  * looked at. Whoever goes by an answer from before such a moment asks whether what it names is still there.
  */
+import { StreamMarks } from './stream-marks.ts';
+
 export class Removals {
+  /** Trims and deletions by this process. */
+  readonly trims: StreamMarks = new StreamMarks();
+  /** Its truncations, which the counts leave out. */
+  readonly cuts: StreamMarks = new StreamMarks();
   #count = 0;
   #own = 0;
 
@@ -15,8 +21,9 @@ export class Removals {
     return this.#own;
   }
 
-  /** This process has removed records of some stream. */
-  happened(): void {
+  /** This process has removed records of the stream. */
+  happened(streamId: number): void {
+    this.trims.mark(streamId);
     this.#own += 1;
     this.#count += 1;
   }

@@ -19,7 +19,7 @@ import type { SegmentFooter } from '../segment/footer.ts';
 import { type FooterRun, SEGMENT_HEADER_BYTES } from '../segment/format.ts';
 import { parseSegmentHeader } from '../segment/header.ts';
 import { SegmentReader } from '../segment/reader.ts';
-import type { SegmentSource } from '../segment/source.ts';
+import { readRange, type SegmentSource } from '../segment/source.ts';
 import { BatchCache } from './batch-cache.ts';
 import { Prefetch, RunFetches, type WantedRecords, WINDOW_BYTES } from './prefetch.ts';
 import { lru } from '../base/lru.ts';
@@ -147,6 +147,23 @@ export class SegmentAccess {
       throw error;
     }
     return chunks;
+  }
+
+  /** Lends `use` a range of the run's object, which may hold other runs too. */
+  async withBytes(
+    run: FoundRun,
+    position: number,
+    length: number,
+    use: (bytes: Uint8Array) => Promise<void>,
+  ): Promise<void> {
+    const into = length > MIB ? undefined : this.#readMemory.buffer(length);
+    try {
+      await use(await readRange(this.#sourceOf(run, undefined), run.objectKey, position, length, into));
+    } catch (error) {
+      if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) await this.#refuseForeign(run.objectKey);
+      throw error;
+    }
+    if (into !== undefined) this.#readMemory.recycle(into);
   }
 
   async locate(run: FoundRun): Promise<LocatedRun> {
@@ -325,7 +342,7 @@ export function batchOf(chunk: StoredChunk, from: number, to: number, memory?: B
   return RecordBatch.decode(chunkBody(chunk, memory?.body(chunk.header.rawBytes)), originOf(chunk), from, to, memory);
 }
 
-function originOf({ objectKey, position, header }: StoredChunk): BatchOrigin {
+export function originOf({ objectKey, position, header }: StoredChunk): BatchOrigin {
   const endOffset = header.firstOffset + header.offsetSpan;
   return { name: objectKey, position, baseOffset: header.frameBase, endOffset };
 }

@@ -7,7 +7,7 @@ import { alignUp } from '../base/bytes.ts';
 import { SpareMemory } from '../base/spare-memory.ts';
 import { CODEC } from '../codec/compression.ts';
 import { CHUNK_ALIGNMENT, CHUNK_HEADER_BYTES, chunkBytes, type ChunkHeader } from './chunk-format.ts';
-import { checkedChunkHeader, type StoredChunk, verifiedChunk } from './chunk-reader.ts';
+import { checkedChunkHeader, readStoredChunk, type StoredChunk, verifiedChunk } from './chunk-reader.ts';
 import { segmentCorrupt } from './errors.ts';
 import { objectKeyHash } from './format.ts';
 import { readRange, type SegmentSource } from './source.ts';
@@ -65,6 +65,24 @@ export async function* streamChunks(source: SegmentSource, range: ChunkRange): A
       checkEnd(range, chunk, nextOffset, cursor.atEnd);
     }
     yield chunk;
+  }
+}
+
+/** The same for a range that is in memory, until `visit` answers `false`. */
+export function visitChunks(
+  bytes: Uint8Array,
+  range: ChunkRange & Required<Pick<ChunkRange, 'streamId' | 'keyHash' | 'base'>>,
+  visit: (chunk: StoredChunk) => boolean,
+): void {
+  const { objectKey, keyHash, base } = range;
+  for (let at = 0, nextOffset = range.firstOffset; at < bytes.length;) {
+    const chunk = readStoredChunk(bytes, at, { objectKey, keyHash, position: range.position + at, base });
+    const problem = orderProblem(chunk.header, range.streamId, nextOffset);
+    if (problem !== undefined) throw segmentCorrupt(objectKey, chunk.position, problem);
+    nextOffset = chunk.header.firstOffset + chunk.header.offsetSpan;
+    at += chunk.bytes.length;
+    checkEnd(range, chunk, nextOffset, at === bytes.length);
+    if (!visit(chunk)) return;
   }
 }
 

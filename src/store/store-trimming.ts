@@ -13,7 +13,7 @@ export function trimmingOf(parts: StoreParts, writer: StoreWriter, removals: Rem
     clock,
     hasTruncations: (streamId) => writer.lane.memtable.hasTruncations(streamId),
     trimmed: async (streamId, firstOffset, moved) => {
-      if (moved) removals.happened();
+      if (moved) removals.happened(streamId);
       if (moved && !shared) parts.compaction?.nudge().catch(() => undefined);
       await writer.trackers.trimmed(streamId, firstOffset);
       if (moved && announcer.isHeard('trim')) await tellTrim(announcer, coordinator, streamId, firstOffset);

@@ -38,6 +38,7 @@ type Parts = Pick<
   | 'timers'
   | 'announcer'
   | 'shared'
+  | 'compaction'
 >;
 
 export function streamContext(
@@ -48,7 +49,7 @@ export function streamContext(
   guards: StoreGuards,
 ): StreamContext {
   const { coordinator, writer, followers, compression } = parts;
-  const tail = tailOf(parts, () => guards.trimming());
+  const tail = tailOf(parts, removals, () => guards.trimming());
   const order = new CallOrder();
   return {
     order,
@@ -62,6 +63,7 @@ export function streamContext(
     closing: guards.closing,
     shared: parts.shared,
     trackers: writer?.trackers,
+    compactedRecords: () => parts.compaction?.counters.recordsDropped ?? 0,
     loopShare: new LoopShare(),
     tail,
     check: () => {
@@ -72,7 +74,7 @@ export function streamContext(
     judge: (appends, offsets) => guards.writer().trackers.judge(appends, offsets),
     deleted: (stream) => {
       tail.deleted(stream);
-      removals.happened();
+      removals.happened(stream.streamId);
       followers.wake(stream.streamId);
     },
     whileUntrimmed: (work) => guards.trimming().exclusively(work),
@@ -86,9 +88,9 @@ export function streamContext(
 }
 
 /** The one place where a store's streams are given their mode. */
-function tailOf(parts: Parts, trimming: () => Trimming): StreamTail {
+function tailOf(parts: Parts, { cuts }: Removals, trimming: () => Trimming): StreamTail {
   const { coordinator, writer, wal, followers, recovered, timers, room } = parts;
-  if (wal !== undefined) return new WalTail(wal, { followers, recovered, timers, room, trimming });
+  if (wal !== undefined) return new WalTail(wal, { followers, recovered, timers, room, cuts, trimming });
   return committedTail({ coordinator, uncommitted: writer?.lane.memtable, trimming });
 }
 

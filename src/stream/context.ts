@@ -21,6 +21,8 @@ export interface StreamContext extends BatchSource, InfoSource {
   readonly order: CallOrder;
   /** Absent in a read-only store. */
   readonly trackers: Pick<Trackers, 'of'> | undefined;
+  /** How many records the compaction jobs of this process have left out. */
+  compactedRecords(): number;
   /** The writing side; throws a coded error when the store takes no appends. */
   writer(): Lane;
   /** As `writer`, for appends to a stream: throws also when another lane has it. */

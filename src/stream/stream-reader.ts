@@ -39,7 +39,7 @@ export async function* readStream(
 }
 
 /** Interrupts the reading when the store closes or the signal fires, until the returned function is called. */
-function interruptAtEnd(closing: AbortSignal, signal: AbortSignal | undefined, halt: Halt): () => void {
+export function interruptAtEnd(closing: AbortSignal, signal: AbortSignal | undefined, halt: Halt): () => void {
   if (closing.aborted) throw closing.reason;
   if (signal?.aborted === true) throw readAborted(signal);
   const forgetClosing = onAbort(closing, () => halt.interrupt(closing.reason));

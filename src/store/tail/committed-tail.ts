@@ -23,6 +23,7 @@ const NO_RECORDS: UnflushedRecords = {
   voidFrom: () => Infinity,
   truncations: () => ({ count: 0, lowest: Infinity }),
   read: () => undefined,
+  visit: () => undefined,
   readBefore: () => undefined,
 };
 

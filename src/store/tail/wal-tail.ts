@@ -7,6 +7,7 @@ import { outOfRange } from '../../errors/offset-checks.ts';
 import type { UnflushedRecords } from '../../read/batch-cursor.ts';
 import type { Followers } from '../../read/followers.ts';
 import type { StoredEnd, StoredRange, UnflushedTotals } from '../../read/stream-info.ts';
+import type { StreamMarks } from '../../read/stream-marks.ts';
 import { Truncations } from '../../read/truncations.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
 import type { StreamState, StreamTail, Truncation } from '../../stream/tail.ts';
@@ -23,6 +24,7 @@ export interface WalTailParts {
   readonly room: Pick<GarbageWatch, 'canFlush'>;
   readonly followers: Followers;
   readonly recovered: ReadonlyMap<number, RecoveredStream>;
+  readonly cuts: StreamMarks;
   trimming(): Trimming;
 }
 
@@ -123,6 +125,8 @@ export class WalTail implements StreamTail {
   }
 
   released(streamId: number): void {
+    // A feed's reader holds no handle, and may have a lookup under way that predates the flush of these truncations.
+    if (this.#truncations.since(streamId, Infinity).count > 0) this.#parts.cuts.mark(streamId);
     this.#truncations.drop(streamId);
   }
 
@@ -134,6 +138,7 @@ export class WalTail implements StreamTail {
     const placed = queued();
     await writer.laneFor(streamId).truncate(stream, nextOffset, (epoch) => {
       this.#truncations.add(streamId, { nextOffset, epoch });
+      this.#parts.cuts.mark(streamId);
       this.#parts.followers.wake(streamId);
       writer.trackers.of(stream).cut(nextOffset, firstOffset);
       placed();
@@ -185,6 +190,10 @@ function unflushedRecords(writer: WalStoreWriter, truncations: Truncations): Unf
     read: (streamId, offset, maxBytes) => {
       const { memtable, durableEnd } = writer.memoryOf(streamId);
       return memtable.read(streamId, offset, durableEnd, maxBytes);
+    },
+    visit: (streamId, from, to, visitor) => {
+      const { memtable, durableEnd } = writer.memoryOf(streamId);
+      memtable.visit(streamId, from, to, durableEnd, visitor);
     },
     readBefore: (streamId, end, maxBytes) => {
       const { memtable, durableEnd } = writer.memoryOf(streamId);

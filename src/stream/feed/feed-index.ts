@@ -1,5 +1,9 @@
 /** Where the readers of a feed get its pages. */
 import { required } from '../../base/assert.ts';
+import { alignUp } from '../../base/bytes.ts';
+import { KIB, MIB } from '../../limits/limits.ts';
+import { readBatchesFrom } from '../../read/batch-cursor.ts';
+import { Halt } from '../../read/halt.ts';
 import type { FeedPage } from '../../record/feed-page.ts';
 import { rangeOf, RangeWatch } from '../stream-range.ts';
 import type { Stream } from '../stream.ts';
@@ -34,16 +38,24 @@ export function storedIndex(index: Stream): FeedIndex {
     end,
     async pages(from, maxBytes) {
       const pages: FeedPage[] = [];
-      const known = await end();
-      if (from >= known) return { pages, nextPosition: from };
+      let nextPosition = from;
       let bytes = 0;
-      for await (const { offset, value } of index.read({ from, onTrimmed: 'skip' })) {
-        const page = { nextPosition: offset + 1, bytes: required(value ?? undefined, 'a page is no tombstone') };
-        pages.push(page);
-        bytes += page.bytes.length;
-        if (bytes >= maxBytes || page.nextPosition >= known) return { pages, nextPosition: page.nextPosition };
+      // Only the cursor knows how far there is no page: another lookup may be answered by another server.
+      const ended = (offset: number): void => void (nextPosition = offset);
+      const readBytes = Math.min(MIB, alignUp(2 * maxBytes, 16 * KIB));
+      const target = { streamId: index.streamId, name: index.name, readBytes, ended };
+      const start = { offset: from, epoch: 0, exact: false, firstOffset: 0 };
+      const { context } = index.readParts();
+      for await (const batch of readBatchesFrom(context, target, start, { onTrimmed: 'skip' }, new Halt())) {
+        for (let at = 0; at < batch.length; at += 1) {
+          const value = required(batch.value(at) ?? undefined, 'a page is no tombstone');
+          nextPosition = batch.offset(at) + 1;
+          pages.push({ nextPosition, bytes: value });
+          bytes += value.length;
+          if (bytes >= maxBytes) return { pages, nextPosition };
+        }
       }
-      return { pages, nextPosition: known };
+      return { pages, nextPosition };
     },
     watch(changed) {
       const watch = new RangeWatch(index, changed);

@@ -1,12 +1,27 @@
-/** Reads a feed: the records that the entries of its index point at, as far as they still exist. */
-import { selectStreams } from '../../coordinator/select-streams.ts';
-import { readBatchesFrom } from '../../read/batch-cursor.ts';
-import { Halt } from '../../read/halt.ts';
-import { FeedEntries } from '../../record/feed-entries.ts';
-import { readEntries } from '../../record/feed-page.ts';
+/** Reads a feed, window by window: the records that the entries of its index point at, as far as they still exist. */
+import { READ_COST } from '../../base/loop-share.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { checkOffset, outOfRange } from '../../errors/offset-checks.ts';
+import { checkReadable } from '../../read/batch-cursor.ts';
+import { BatchIterator } from '../../read/batch-iterator.ts';
+import type { Halt } from '../../read/halt.ts';
+import { LostObjects } from '../../read/lost-objects.ts';
+import { isOutage, Patience } from '../../read/outages.ts';
+import { RecordIterator } from '../../read/record-iterator.ts';
+import { indexNameOf } from '../../record/feed-definition.ts';
 import type { StreamContext } from '../context.ts';
-import type { FeedIndex } from './feed-index.ts';
+import { interruptAtEnd } from '../stream-reader.ts';
+import type { FeedIndex, IndexWatch } from './feed-index.ts';
+import { FeedWindow } from './feed-window.ts';
+import { HeldRecords } from './held-records.ts';
 import type { FeedReadOptions, FeedRecord } from './read-options.ts';
+import { name } from './strand-lookups.ts';
+import { WindowLoader } from './window-loader.ts';
+import { WindowPlan } from './window-plan.ts';
+import { WindowSize } from './window-size.ts';
+
+/** What handing out a record costs besides its bytes, as `READ_COST`. */
+const RECORD_COST = 128;
 
 export interface ReadFeed {
   readonly name: string;
@@ -18,58 +33,140 @@ export interface ReadFeed {
   reached(nextPosition: number): void;
 }
 
-export async function* readFeed(
+export function readFeed(
   context: StreamContext,
   feed: ReadFeed,
-  { from = 'first', to = Infinity, limit = Infinity, follow, signal }: FeedReadOptions,
-): AsyncGenerator<FeedRecord> {
-  let next = typeof from === 'number' ? from : from === 'next' ? await feed.index.end() : 0;
-  if (typeof from === 'object') next = ((await feed.storedPosition(from.reference)) ?? -1) + 1;
-  const halt = new Halt();
-  const watch = feed.index.watch(() => halt.follower.wake());
-  signal?.addEventListener('abort', () => halt.set());
-  try {
-    for (let left = limit; left > 0 && next < to;) {
-      signal?.throwIfAborted();
-      halt.follower.look();
-      const { pages, nextPosition } = await feed.index.pages(next, 4_096);
-      for (const page of pages) {
-        const entries = new FeedEntries();
-        let first = page.nextPosition - readEntries(page.bytes, entries);
-        for (let index = 0; index < entries.length; first += entries.count(index++)) {
-          for await (const record of recordsOf(context, entries, index, first)) {
-            if (record.position >= to || left === 0) return;
-            if (record.position < next) continue;
-            left -= 1;
-            yield record;
-          }
-        }
-      }
-      if (nextPosition > next) next = nextPosition;
-      else if (follow !== true) return;
-      else if (!(await watch.has(next))) await halt.follower.sleep();
-    }
-  } finally {
-    watch.close();
-  }
+  options: FeedReadOptions,
+): AsyncIterableIterator<FeedRecord> {
+  const { from = 'first', to = Infinity, limit = Infinity, follow = false, signal } = options;
+  const read = (halt: Halt): AsyncGenerator<FeedWindow> =>
+    new FeedCursor(context, feed, { from, to, limit, follow, signal }, halt).batches();
+  // The cursor applies the limit, because a batch may end early.
+  return new RecordIterator<FeedRecord>(new BatchIterator(read, limit === 0 ? 0 : Infinity, follow, signal), signal);
 }
 
-async function* recordsOf(
-  context: StreamContext,
-  entries: FeedEntries,
-  index: number,
-  position: number,
-): AsyncGenerator<FeedRecord> {
-  const [stream] = await selectStreams(context.coordinator, { streamIds: [entries.streamId(index)] });
-  if (stream === undefined) return;
-  const offset = entries.firstOffset(index);
-  const start = { offset, epoch: 0, exact: false, firstOffset: 0 };
-  for await (const batch of readBatchesFrom(context, stream, start, { onTrimmed: 'skip' }, new Halt())) {
-    for (const record of batch) {
-      if (record.offset >= offset + entries.count(index) || record.epoch > entries.epoch(index)) return;
-      const { timestamp, key, value, headers, epoch } = record;
-      const place = { position: position + record.offset - offset, stream: stream.name, offset: record.offset };
-      yield { ...place, timestamp, key, value, headers, epoch };
+type Settings = Required<Omit<FeedReadOptions, 'signal'>> & { readonly signal: AbortSignal | undefined };
+
+class FeedCursor {
+  readonly #context: StreamContext;
+  readonly #feed: ReadFeed;
+  readonly #settings: Settings;
+  readonly #halt: Halt;
+  readonly #size: WindowSize;
+  readonly #names = new Map<number, string>();
+  #position = 0;
+  #left: number;
+  #watch: IndexWatch | undefined;
+
+  constructor(context: StreamContext, feed: ReadFeed, settings: Settings, halt: Halt) {
+    this.#context = context;
+    this.#feed = feed;
+    this.#settings = settings;
+    this.#halt = halt;
+    this.#left = settings.limit;
+    this.#size = new WindowSize(settings.limit);
+  }
+
+  async *batches(): AsyncGenerator<FeedWindow> {
+    const { to, follow, signal } = this.#settings;
+    const forget = follow ? interruptAtEnd(this.#context.closing, signal, this.#halt) : undefined;
+    try {
+      this.#position = await this.#persist(() => this.#start());
+      for (let isAtEnd = false; this.#left > 0 && this.#position < to;) {
+        if (isAtEnd && !follow) return;
+        if (isAtEnd) await this.#persist(() => this.#waitForMore());
+        isAtEnd = yield* this.#serveWindow();
+      }
+    } finally {
+      this.#watch?.close();
+      forget?.();
     }
   }
+
+  /** Returns whether it has reached the end of the feed; for a follower, whether that is likely. */
+  async *#serveWindow(): AsyncGenerator<FeedWindow, boolean> {
+    const { loopShare } = this.#context;
+    const from = this.#position;
+    const window = await this.#load();
+    const { plan, held } = window;
+    let records = 0;
+    await loopShare.pause(READ_COST + 4 * plan.slots);
+    while (window.slot < held.end && (await this.#persist(() => window.prepare(this.#left)))) {
+      this.#feed.reached(plan.nextPosition);
+      yield window;
+      records += window.taken;
+      this.#left -= window.taken;
+      if (this.#left === 0) return false;
+      await loopShare.pause(window.taken * (RECORD_COST + held.bytes / held.end));
+    }
+    this.#size.passed(window, records);
+    this.#position = plan.positionOf(window.slot);
+    return this.#settings.follow ? plan.isShort : plan.nextPosition === from;
+  }
+
+  async #start(): Promise<number> {
+    const { from } = this.#settings;
+    const { index } = this.#feed;
+    if (from === 'first') return 0;
+    if (from === 'next') return index.end();
+    if (typeof from === 'object') return ((await this.#feed.storedPosition(from.reference)) ?? -1) + 1;
+    checkOffset(from);
+    const end = from === 0 ? 0 : await index.end();
+    // Asked for a position that it has yet to replay, a standby reports an outage.
+    if (from <= end || (await index.pages(from, 1)).nextPosition > from) return from;
+    throw outOfRange(indexNameOf(this.#feed.name), from, end);
+  }
+
+  async #load(): Promise<FeedWindow> {
+    const context = this.#context;
+    for (;;) {
+      const limits = this.#size.limits(this.#left);
+      let window: FeedWindow | undefined;
+      try {
+        return await this.#persist(async () => {
+          window = undefined;
+          const plan = new WindowPlan(this.#position, this.#settings.to, limits.slots);
+          await plan.fill(this.#feed.index, this.#check);
+          window = new FeedWindow(context, plan, new HeldRecords(plan.slots, limits));
+          await name(
+            context,
+            await new WindowLoader(context, window.held, this.#check).load(plan.strands),
+            this.#names,
+          );
+          return window;
+        });
+      } catch (error) {
+        if (window === undefined || !isMillraceError(error) || isOutage(error) || !this.#size.narrow(window))
+          throw error;
+      }
+    }
+  }
+
+  async #waitForMore(): Promise<void> {
+    const { follower } = this.#halt;
+    this.#watch ??= this.#feed.index.watch(() => follower.wake());
+    for (follower.look(); !(await this.#watch.has(this.#position)); follower.look()) {
+      await follower.sleep();
+      this.#check();
+    }
+  }
+
+  /** Repeats `step` when an object was replaced and, for a follower, through outages. */
+  async #persist<Result>(step: () => Promise<Result>): Promise<Result> {
+    const lostObjects = new LostObjects(this.#context.coordinator);
+    const patience = new Patience(this.#context.outages, this.#settings.follow, this.#halt);
+    for (;;) {
+      try {
+        this.#check();
+        return await step();
+      } catch (error) {
+        await lostObjects.lookAgain(error).catch((failure: unknown) => patience.waitOut(failure));
+      }
+    }
+  }
+
+  readonly #check = (): void => {
+    checkReadable(this.#context, this.#settings.signal, this.#halt);
+    this.#feed.check();
+  };
 }

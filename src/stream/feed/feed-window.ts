@@ -1,0 +1,104 @@
+/**
+ * Hands out the records of a window in the order of their positions. A reader may take long over them, so each is first
+ * held against what was removed since it was loaded.
+ */
+import type { StreamContext } from '../context.ts';
+import type { HeldRecords } from './held-records.ts';
+import type { FeedRecord } from './read-options.ts';
+import { looksOf, recheck } from './strand-lookups.ts';
+import type { Strand } from './strand.ts';
+import type { WindowPlan } from './window-plan.ts';
+
+const BATCH_RECORDS_MAX = 2_048;
+
+/** As a batch, it has the records that the last `prepare` found. */
+export class FeedWindow {
+  readonly plan: WindowPlan;
+  readonly held: HeldRecords;
+  /** Records handed out of the batch. */
+  taken: number = 0;
+  /** The first slot that is neither handed out nor passed over. */
+  slot: number = 0;
+  readonly #context: StreamContext;
+  readonly #cutsSeen: number;
+  readonly #compactedSeen: number;
+  #batch: number[] = [];
+
+  /** Must be made before its records are loaded. */
+  constructor(context: StreamContext, plan: WindowPlan, held: HeldRecords) {
+    this.#context = context;
+    this.plan = plan;
+    this.held = held;
+    this.#cutsSeen = context.removals.cuts.now();
+    this.#compactedSeen = context.compactedRecords();
+  }
+
+  /** The batch ends in front of a record that has come into doubt. Its first was checked during the reader's call. */
+  get length(): number {
+    const { taken } = this;
+    if (taken === 0 || taken === this.#batch.length) return this.#batch.length;
+    const slot = this.#batch[taken] as number;
+    const strand = this.#strandAt(slot);
+    return this.#mayBeTrimmed(strand) || this.#needsLoading(slot, strand) ? taken : this.#batch.length;
+  }
+
+  /** `prepare` has applied the limit. */
+  first(): this {
+    return this;
+  }
+
+  record(index: number): FeedRecord {
+    const slot = this.#batch[index] as number;
+    this.taken = index + 1;
+    this.slot = slot + 1;
+    return this.held.record(slot, this.plan.positionOf(slot), this.#strandAt(slot).name);
+  }
+
+  /** Makes the next batch. False when the window has no more, or must be loaded again from `slot`. */
+  async prepare(limit: number): Promise<boolean> {
+    // A reader that itself removes records ends every batch early.
+    let count = Math.min(BATCH_RECORDS_MAX, this.taken === 0 ? Infinity : 4 * this.taken);
+    this.taken = 0;
+    for (; ; count = BATCH_RECORDS_MAX) {
+      const doubted = new Set<Strand>();
+      this.#batch = this.#nextSlots(count, doubted);
+      if (doubted.size > 0) {
+        await recheck(this.#context, [...doubted]);
+        // Counted after the answer, which may take longer than the interval between two looks.
+        for (const slot of this.#batch) this.#strandAt(slot).looksSeen = looksOf(this.#context);
+        this.#batch = this.#batch.filter((slot) => this.held.offset(slot) >= this.#strandAt(slot).logStart);
+        if (this.#batch.length === 0) continue;
+      }
+      if (this.#batch.length > limit) this.#batch.length = limit;
+      this.slot = this.#batch[0] ?? this.held.end;
+      return this.#batch.length > 0 && !this.#needsLoading(this.slot, this.#strandAt(this.slot));
+    }
+  }
+
+  #nextSlots(count: number, doubted: Set<Strand>): number[] {
+    const { held } = this;
+    const slots: number[] = [];
+    for (let slot = held.next(this.slot); slot < held.end && slots.length < count; slot = held.next(slot + 1)) {
+      const strand = this.#strandAt(slot);
+      if (held.offset(slot) < strand.logStart) continue;
+      if (this.#mayBeTrimmed(strand)) doubted.add(strand);
+      slots.push(slot);
+    }
+    this.slot = slots[0] ?? held.end;
+    return slots;
+  }
+
+  #strandAt(slot: number): Strand {
+    return this.plan.strands[this.held.strand(slot)] as Strand;
+  }
+
+  #mayBeTrimmed({ streamId, trimsSeen, looksSeen }: Strand): boolean {
+    return looksSeen !== looksOf(this.#context) || this.#context.removals.trims.isMarkedSince(streamId, trimsSeen);
+  }
+
+  /** Only the records themselves tell what a truncation or a key compaction has left. */
+  #needsLoading(slot: number, { streamId, isCut }: Strand): boolean {
+    if (isCut || this.#context.removals.cuts.isMarkedSince(streamId, this.#cutsSeen)) return true;
+    return this.#context.compactedRecords() !== this.#compactedSeen && this.held.hasKeyField(slot);
+  }
+}

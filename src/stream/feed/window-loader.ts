@@ -1,0 +1,139 @@
+/**
+ * Collects the records of a window, stream by stream. Memory comes first: what a flush has taken from there is in the
+ * coordinator's later answer.
+ */
+import { viewOf } from '../../base/bytes.ts';
+import { Slicer } from '../../base/slices.ts';
+import { decompressForNow } from '../../codec/compression.ts';
+import type { FoundRuns } from '../../coordinator/coordinator.ts';
+import { type ChunkTaker, type RunPart, ScatteredChunks } from '../../read/scattered-chunks.ts';
+import { originOf } from '../../read/segment-access.ts';
+import { type FrameHeader, readFrameHeader, walkFrames } from '../../record/frame-reader.ts';
+import { segmentFramesCorrupt } from '../../record/record-batch.ts';
+import { walkRecords } from '../../record/record-walk.ts';
+import { restored, type StoredChunk } from '../../segment/chunk-reader.ts';
+import type { StreamContext } from '../context.ts';
+import type { HeldRecords } from './held-records.ts';
+import { locate, looksOf } from './strand-lookups.ts';
+import type { Strand } from './strand.ts';
+
+/** In the answer to one lookup. */
+const ANSWER_RUNS_MAX = 4_096;
+/** Runs that are gathered before they are read. */
+const PARTS_MAX: number = 2 ** 15;
+
+type Corrupt = ReturnType<typeof segmentFramesCorrupt>;
+const MEMORY_CORRUPT: Corrupt = segmentFramesCorrupt({ name: 'the memtable', baseOffset: 0 });
+
+interface Wanted {
+  readonly strand: Strand;
+  readonly from: number;
+  readonly to: number;
+}
+
+type Part = Wanted & RunPart;
+
+export class WindowLoader implements ChunkTaker<Part> {
+  readonly check: () => void;
+  readonly #context: StreamContext;
+  readonly #held: HeldRecords;
+  readonly #chunks: ScatteredChunks<Part>;
+  readonly #slicer = new Slicer();
+
+  constructor(context: StreamContext, held: HeldRecords, check: () => void) {
+    this.check = check;
+    this.#context = context;
+    this.#held = held;
+    this.#chunks = new ScatteredChunks(context.segments, this);
+  }
+
+  /** Returns the strands that are still in the window. */
+  async load(all: readonly Strand[]): Promise<Strand[]> {
+    const isInside = (strand: Strand): boolean => strand.firstSlot(0, Infinity) < this.#held.end;
+    for (const strand of all) {
+      strand.trimsSeen = this.#context.removals.trims.now();
+      strand.looksSeen = looksOf(this.#context);
+      const pause = this.#slicer.spend(this.#takeUnflushed(strand));
+      if (pause !== undefined) await pause.then(this.check);
+    }
+    // Also those that memory has answered: only the coordinator knows every removal.
+    let pending = all.filter(isInside);
+    for (let maxRuns = 2; pending.length > 0; maxRuns = Math.min(4 * maxRuns, ANSWER_RUNS_MAX)) {
+      const count = ANSWER_RUNS_MAX / maxRuns;
+      for (let at = 0; at < pending.length; at += count) await this.#locate(pending.slice(at, at + count), maxRuns);
+      pending = pending.filter((strand) => strand.firstSlot(strand.from, strand.to) < this.#held.end);
+    }
+    if (this.#chunks.size > 0) await this.#chunks.read();
+    return all.filter(isInside);
+  }
+
+  wants(wanted: Wanted, from: number, to: number): boolean {
+    return wanted.strand.firstSlot(Math.max(from, wanted.from), Math.min(to, wanted.to)) < this.#held.end;
+  }
+
+  take(part: Part, chunk: StoredChunk): void {
+    const view = viewOf(restored(chunk, decompressForNow));
+    const corrupt = segmentFramesCorrupt(originOf(chunk));
+    const { frameBase } = chunk.header;
+    walkFrames(view, 0, view.byteLength, corrupt, (header, at) =>
+      this.#takeFrame(part, view, at, header, frameBase, corrupt),
+    );
+  }
+
+  /** Returns the work done. */
+  #takeUnflushed(strand: Strand): number {
+    const { unflushed } = this.#context.tail;
+    const from = Math.max(strand.from, unflushed.firstOffset(strand.streamId) ?? Infinity);
+    if (from >= strand.to) return 0.25;
+    const wanted = { strand, from, to: strand.to };
+    let work = 1;
+    unflushed.visit(strand.streamId, from, wanted.to, (view, at) => {
+      const header = readFrameHeader(view, at);
+      work += header.frameBytes / 512;
+      return this.#takeFrame(wanted, view, at, header, 0, MEMORY_CORRUPT);
+    });
+    strand.to = from;
+    return work;
+  }
+
+  /** Returns whether later frames may be wanted. */
+  #takeFrame(wanted: Wanted, view: DataView, at: number, header: FrameHeader, base: number, corrupt: Corrupt): boolean {
+    const { strand, from, to } = wanted;
+    const first = base + header.firstOffset;
+    const end = first + header.offsetSpan;
+    if (end <= from || header.recordCount === 0 || header.epoch > strand.epoch) return true;
+    const held = this.#held;
+    walkRecords(view, at, header, corrupt, (place) => {
+      const offset = first + place.delta;
+      if (offset < from || offset >= to) return offset < to;
+      const slot = strand.firstSlot(offset, offset + 1);
+      if (slot < held.end) held.add(slot, strand.index, offset, header.epoch, view, place);
+      return true;
+    });
+    return strand.firstSlot(end, to) < held.end;
+  }
+
+  async #locate(strands: readonly Strand[], maxRuns: number): Promise<void> {
+    this.check();
+    const answers = await locate(this.#context, strands, maxRuns);
+    for (const [at, strand] of strands.entries()) {
+      const answer = answers[at];
+      strand.from = typeof answer === 'object' ? this.#addRuns(strand, answer) : Infinity;
+    }
+    await this.#slicer.spend(strands.length * maxRuns);
+    if (this.#chunks.size >= PARTS_MAX) await this.#chunks.read();
+  }
+
+  /** Returns the offset to ask for next. */
+  #addRuns(strand: Strand, { runs, firstOffset, nextOffset, epoch }: FoundRuns): number {
+    const end = Math.min(strand.to, nextOffset, this.#context.tail.unflushed.voidFrom(strand.streamId, epoch));
+    let from = strand.nextOffset(Math.max(strand.from, firstOffset));
+    for (const run of runs) {
+      const to = Math.min(run.endOffset, end);
+      if (to <= from) continue;
+      if (run.records > 0) this.#chunks.add({ strand, run, from, to });
+      from = strand.nextOffset(to);
+    }
+    return from < end && runs.length > 0 ? from : Infinity;
+  }
+}
