@@ -50,7 +50,8 @@ class TestSchema {
   }
 
   async empty(): Promise<void> {
-    const { counters, clock, store, schema_versions, wall_clock, inline_objects, ...filled } = tablesOf(this.name);
+    const { counters, clock, store, schema_versions, wall_clock, inline_objects, feeds, feed_pages, ...filled } =
+      tablesOf(this.name);
     const emptying = Object.values(filled)
       .reverse()
       .map((table) => `DELETE FROM ${table};`);

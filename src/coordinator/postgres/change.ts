@@ -4,6 +4,7 @@ import { INLINE_FLAG } from '../object-key.ts';
 import { advanceTime, applySliced } from '../state/apply.ts';
 import type { Database, Outcome } from './database.ts';
 import { dropContents } from './inline-rows.ts';
+import { Journals } from './journals.ts';
 import { keepTime } from './keep-time.ts';
 import { Loader } from './loader.ts';
 import type { Session } from './session.ts';
@@ -35,8 +36,13 @@ async function carryOut<Answer>(
   const loader = new Loader(session, tables);
   await load(loader);
   const { excerpt } = loader;
+  const journals = new Journals(loader);
+  await journals.load();
   // Time is read behind the locks: whoever waited for somebody else's change is not earlier than that change.
   advanceTime(excerpt.state, await readTime(session, tables));
+  // That round trip may have been the first to tell of a schema with feeds.
+  await journals.load();
+  await session.flush();
   await session.inSlices(excerpt.link());
   const before = await session.inSlices(snapshotOf(excerpt));
   const { events, answer } = await session.inSlices(judging(excerpt.state, judge));
@@ -53,6 +59,7 @@ async function carryOut<Answer>(
   await writeChanges(session, tables, changes);
   await loader.alsoWrite?.();
   await dropContents(session, tables, objectNumbers);
+  await journals.write(events);
   await keepTime(session, tables, excerpt.state.now);
   if (!loader.defers) await session.flush();
   return { answer, wrote: true };

@@ -42,6 +42,8 @@ const FACTS_REMEMBERED = 10_000;
 
 export class Database {
   readonly history: History;
+  /** As last seen, or 0. It only saves round trips: the schema may be newer by now, or older after a failover. */
+  schemaVersion: number = 0;
   readonly #parts: DatabaseParts;
   readonly #running: Set<Promise<unknown>> = new Set();
   readonly #firstUses: WeakMap<PoolClient, number> = new WeakMap();
@@ -117,8 +119,20 @@ export class Database {
     const transact = async (session: Session): Promise<Answer> => {
       // The version is read first: its lock holds back a migration until this transaction is over.
       await session.beginWrite();
-      await session.queue<VersionRow>(versionQuery(tables), [], ([row]) => checkVersion(row, schema));
-      const { answer, wrote, isTentative = false } = await work(session);
+      session.share(tables.schema_versions);
+      session.schemaVersion = this.schemaVersion;
+      await session.queue<VersionRow>(versionQuery(tables), [], ([row]) => {
+        checkVersion(row, schema);
+        this.schemaVersion = session.schemaVersion = row?.version ?? 0;
+      });
+      const {
+        answer,
+        wrote,
+        isTentative = false,
+      } = await work(session).catch((error: unknown) => {
+        if (session.stage === 'beginning') this.schemaVersion = 0;
+        throw error;
+      });
       await session.begun();
       const confirms = !wrote && (!isTentative || retries.isInDoubt) && session.role?.isSynchronous === true;
       // A commit waits for the standby only if its transaction has written something.

@@ -81,7 +81,7 @@ export class History {
   note(sighting: Sighting): void {
     const server = this.#answering;
     if (server === undefined) return;
-    const id = `${server.number} ${sighting.streamId}`;
+    const id = `${server.number} ${sighting.streamId}${sighting.isFeed === true ? ' feed' : ''}`;
     const known = this.#entries.get(id);
     if (known !== undefined && !isNews(sighting, known)) return;
     if (server.checked === this.#sequence) server.checked += 1;

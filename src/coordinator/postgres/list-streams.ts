@@ -1,9 +1,11 @@
 /** A `StreamFilter` as one statement. */
 import { inSlices } from '../../base/slices.ts';
+import { isIndexName } from '../../record/feed-definition.ts';
 import { STREAM_CONFIG_DEFAULT, type StreamDescription } from '../../record/stream-config.ts';
 import type { StreamFilter } from '../coordinator.ts';
 import { applyFilterSliced, isByName } from '../select-streams.ts';
 import type { Database } from './database.ts';
+import { listIndexes } from './feed-queries.ts';
 import { isStorable } from './records.ts';
 import { storedConfig } from './stored-config.ts';
 import { bounded, descriptionOf, storableId } from './stream-queries.ts';
@@ -27,6 +29,8 @@ function nameKeyOf(name: string): Buffer {
 
 export async function listStreams(database: Database, filter: StreamFilter): Promise<StreamDescription[]> {
   const { prefix = '', after = '', limit = Infinity, streamIds, configured, withOffsets } = filter;
+  if (isIndexName(prefix) && withOffsets !== true)
+    return inSlices(applyFilterSliced(await listIndexes(database), filter));
   const values: unknown[] = [];
   const parameter = (value: unknown): string => `$${values.push(value)}`;
   const conditions = ['true'];

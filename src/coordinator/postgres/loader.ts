@@ -38,6 +38,8 @@ export class Loader {
   defers = false;
   /** Writes what belongs to the change and is no part of the state, if the command changes anything. */
   alsoWrite: (() => Promise<void>) | undefined;
+  /** The command looks at the feeds that these locked streams are in, or are the indexes of. */
+  feedStreams: readonly number[] = [];
   /** How far down the order of locks this transaction is. */
   #rank = 0;
 
@@ -245,11 +247,11 @@ export class Loader {
 }
 
 /** Numbers that a column can hold, each once and ascending: others name nothing. */
-function storable(numbers: Iterable<number>): number[] {
+export function storable(numbers: Iterable<number>): number[] {
   const sorted = [...numbers].filter((number) => Number.isSafeInteger(number)).sort((left, right) => left - right);
   return sorted.filter((number, index) => index === 0 || number !== sorted[index - 1]);
 }
 
-function* partsOf<Item>(items: readonly Item[]): Generator<Item[]> {
+export function* partsOf<Item>(items: readonly Item[]): Generator<Item[]> {
   for (let from = 0; from < items.length; from += PAGE_ROWS) yield items.slice(from, from + PAGE_ROWS);
 }

@@ -1,8 +1,9 @@
 /** Brings a schema up to the version of this code, once, however many processes open it at the same time. */
 import { MillraceError } from '../../errors/millrace-error.ts';
-import { INLINE_MIGRATIONS } from './migrations.ts';
+import { FEEDS_MIGRATIONS } from './migrations.ts';
 import {
   checkVersion,
+  FEEDS_VERSION,
   INLINE_VERSION,
   SCHEMA_VERSION,
   tooNew,
@@ -27,11 +28,15 @@ export async function prepareSchema(
   }
   await session.beginWrite();
   await runMigrations(session, schema, tables, needed).catch((error: unknown) => {
-    if (needed !== INLINE_VERSION || (error as { readonly code?: unknown }).code !== '42501') throw error;
+    if (needed === SCHEMA_VERSION || (error as { readonly code?: unknown }).code !== '42501') throw error;
+    const [purpose, remedy] =
+      needed === INLINE_VERSION
+        ? ['inline objects', 'open the store once with diskless.inline or --inline']
+        : ['feeds', 'declare the first feed'];
     throw new MillraceError(
       'ERR_MILLRACE_REFUSED',
-      `this role may not upgrade schema ${schema} for inline objects (${(error as Error).message}): ` +
-        'the owner of the schema and its tables must open the store once with diskless.inline or --inline',
+      `this role may not upgrade schema ${schema} for ${purpose} (${(error as Error).message}): ` +
+        `the owner of the schema and its tables must ${remedy}`,
       { details: { reason: 'SQLSTATE 42501' } },
     );
   });
@@ -61,8 +66,8 @@ async function runMigrations(session: Session, schema: string, tables: Tables, n
   // Transactions of older code read the version first: they are waited for, and later ones see the new version.
   await session.script(`LOCK TABLE ${tables.schema_versions} IN ACCESS EXCLUSIVE MODE`);
   const version = await readVersion(session, tables);
-  if (version > INLINE_VERSION) throw tooNew(version, schema);
-  for (const [index, migration] of INLINE_MIGRATIONS.slice(0, needed).entries()) {
+  if (version > FEEDS_VERSION) throw tooNew(version, schema);
+  for (const [index, migration] of FEEDS_MIGRATIONS.slice(0, needed).entries()) {
     if (index < version) continue;
     await session.script(migration(tables));
     await session.rows(`INSERT INTO ${tables.schema_versions} (version) VALUES ($1)`, [index + 1]);

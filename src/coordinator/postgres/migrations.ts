@@ -14,6 +14,8 @@ export const CLOCK_ROWS = 16;
 export const MIGRATIONS: readonly Migration[] = [createTables, createReferences, addPause];
 /** Applied only for `diskless.inline`: earlier releases refuse the schema afterwards. */
 export const INLINE_MIGRATIONS: readonly Migration[] = [...MIGRATIONS, createInlineObjects];
+/** Applied only for the first feed: earlier releases would commit records without adding them to it. */
+export const FEEDS_MIGRATIONS: readonly Migration[] = [...INLINE_MIGRATIONS, createFeeds];
 
 function createTables(tables: Tables): string {
   return [
@@ -187,7 +189,7 @@ function addPause({ store }: Tables): string {
   return `ALTER TABLE ${store} ADD COLUMN compaction_paused boolean NOT NULL DEFAULT false;`;
 }
 
-/** Segments are compressed already. Every role may do with the new table what it may do with `objects`. */
+/** Segments are compressed already. */
 function createInlineObjects({ inline_objects, objects }: Tables): string {
   return `
     CREATE TABLE ${inline_objects} (
@@ -199,11 +201,39 @@ function createInlineObjects({ inline_objects, objects }: Tables): string {
     ) WITH (vacuum_truncate = false, autovacuum_vacuum_cost_limit = 2000);
     ALTER TABLE ${inline_objects} ALTER content SET STORAGE EXTERNAL;
     CREATE INDEX objects_inline ON ${objects} (committed_at, number) WHERE state = 'committed' AND key LIKE '%.inline';
+    ${grantLike(objects, inline_objects)}
+  `;
+}
+
+/** A page refers to its feed and not to the index, whose row a commit would otherwise have to lock. */
+function createFeeds({ feeds, feed_pages, streams, objects }: Tables): string {
+  return `
+    CREATE TABLE ${feeds} (
+      stream_id bigint PRIMARY KEY REFERENCES ${streams} ON DELETE CASCADE,
+      prefix text NOT NULL,
+      declared_at bigint NOT NULL,
+      next_position bigint NOT NULL,
+      key text,
+      committed_at bigint NOT NULL
+    ) WITH (fillfactor = 50, vacuum_truncate = false);
+    CREATE TABLE ${feed_pages} (
+      stream_id bigint NOT NULL REFERENCES ${feeds} ON DELETE CASCADE,
+      next_position bigint NOT NULL,
+      entries bytea NOT NULL,
+      PRIMARY KEY (stream_id, next_position)
+    ) WITH (vacuum_truncate = false, autovacuum_vacuum_cost_limit = 2000);
+    ${grantLike(objects, `${feeds}, ${feed_pages}`)}
+  `;
+}
+
+/** Every role may do with the new tables what it may do with `model`. */
+function grantLike(model: string, created: string): string {
+  return `
     DO $$ DECLARE given record; BEGIN
       FOR given IN SELECT (aclexplode(coalesce(relacl, acldefault('r', relowner)))).*
-        FROM pg_class WHERE oid = '${objects}'::regclass
+        FROM pg_class WHERE oid = '${model}'::regclass
       LOOP
-        EXECUTE format('GRANT %s ON ${inline_objects} TO %s', given.privilege_type,
+        EXECUTE format('GRANT %s ON ${created} TO %s', given.privilege_type,
           CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END);
       END LOOP;
     END $$;

@@ -77,7 +77,8 @@ async function loadForCommit(
   const isPlain = truncations.length === 0 && runs.every((run) => run.trackingSnapshot !== true);
   loader.defers = isPlain && streamIds.length + otherStreamIds.length <= PAGE_ROWS;
   if (loader.defers) await loader.session.routine();
-  await loader.lockStreams([...streamIds, ...otherStreamIds]);
+  loader.feedStreams = [...streamIds, ...otherStreamIds];
+  await loader.lockStreams(loader.feedStreams);
   const { lockedStreams, heldElsewhere } = loader.excerpt;
   const cuts = new Map<number, number>();
   for (const { streamId, nextOffset } of truncations) {

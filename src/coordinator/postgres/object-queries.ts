@@ -1,4 +1,5 @@
 /** Questions about objects and jobs, and the totals of the store. */
+import { INDEX_NAME_PREFIX } from '../../record/feed-definition.ts';
 import type { CutStamp } from '../complete/change-queries.ts';
 import type {
   CoordinatorStats,
@@ -168,7 +169,8 @@ interface StatsRow {
 export async function countAll(database: Database): Promise<CoordinatorStats> {
   const { streams, runs, jobs, objects } = database.tables;
   const text = `
-    SELECT (SELECT count(*) FROM ${streams}) AS streams, (SELECT count(*) FROM ${runs}) AS runs,
+    SELECT (SELECT count(*) FROM ${streams} WHERE NOT starts_with(name, '${INDEX_NAME_PREFIX}')) AS streams,
+      (SELECT count(*) FROM ${runs}) AS runs,
       (SELECT count(*) FROM ${jobs}) AS jobs, ${timeOf(database.tables)} AS now, (
         SELECT json_object_agg(state, counts) FROM (
           SELECT state, json_build_array(count(*), sum(bytes), sum(live_bytes)) AS counts FROM ${objects} GROUP BY state

@@ -37,14 +37,17 @@ import {
 } from '../coordinator.ts';
 import type { CutStamp } from '../complete/change-queries.ts';
 import type { ConfigTable } from '../complete/config-table.ts';
+import type { FeedCoordinator, FeedJournal, JournalSize } from '../feeds.ts';
 import type { InlineCoordinator, InlineEntry, InlineTotals } from '../inline-objects.ts';
 import { INLINE_FLAG } from '../object-key.ts';
 import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan, StreamRange } from '../job.ts';
 import { openConnections } from './connections.ts';
 import { correctClock } from './correct-clock.ts';
 import { Database } from './database.ts';
+import { declareFeed } from './declare-feed.ts';
 import { dueStreams } from './due-streams.ts';
 import { limitedEncoding, type LimitedEncoding } from './encoding.ts';
+import { feedJournal, journalSizes } from './feed-queries.ts';
 import { readIdentity } from './identity.ts';
 import { findStream } from './find-stream.ts';
 import { inlineTotals, listInline, readInline } from './inline-rows.ts';
@@ -120,7 +123,7 @@ export async function openPostgresCoordinator(
   }
 }
 
-export class PostgresCoordinator implements Coordinator, InlineCoordinator {
+export class PostgresCoordinator implements Coordinator, InlineCoordinator, FeedCoordinator {
   readonly storeId: Uint8Array;
   readonly storesMetadata: boolean = true;
   readonly takesStreamRanges: boolean = true;
@@ -206,6 +209,18 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator {
 
   inlineTotals(): Promise<InlineTotals> {
     return inlineTotals(this.#database);
+  }
+
+  declareFeed(name: string, prefix: string): Promise<StreamDescription> {
+    return declareFeed(this.#database, this.#settings, name, prefix);
+  }
+
+  feedJournal(streamId: number, fromPosition: number, maxBytes: number): Promise<FeedJournal> {
+    return feedJournal(this.#database, streamId, fromPosition, maxBytes);
+  }
+
+  journalSizes(): Promise<JournalSize[]> {
+    return journalSizes(this.#database);
   }
 
   abortObject(key: string): Promise<boolean> {

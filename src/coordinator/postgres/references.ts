@@ -29,6 +29,7 @@ export async function keepOffsets(
     async (loader) => {
       await loader.lockStreams([streamId]);
       await loader.loadConsumers([streamId]);
+      loader.feedStreams = [...loader.excerpt.state.feeds.keys()];
     },
     (state) =>
       state.streams.has(streamId) ? { ...storeOffsets(state, streamId, offsets), answer: true } : decide(false),

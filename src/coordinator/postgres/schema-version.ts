@@ -1,12 +1,16 @@
 /** Which version of the schema a database has, and whether this code may use it. */
 import { ADVICE } from '../../errors/advice.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import { INLINE_MIGRATIONS, MIGRATIONS } from './migrations.ts';
+import { FEEDS_MIGRATIONS, INLINE_MIGRATIONS, MIGRATIONS } from './migrations.ts';
 import type { Tables } from './tables.ts';
 
 export const SCHEMA_VERSION: number = MIGRATIONS.length;
-/** The newest one, which only inline objects need. */
+/** Only inline objects need it. */
 export const INLINE_VERSION: number = INLINE_MIGRATIONS.length;
+/** The newest one, which only feeds need. */
+export const FEEDS_VERSION: number = FEEDS_MIGRATIONS.length;
+
+const NEEDED_BY: Readonly<Record<number, string>> = { [INLINE_VERSION]: 'diskless.inline', [FEEDS_VERSION]: 'a feed' };
 
 export interface VersionRow {
   readonly version: number;
@@ -20,12 +24,12 @@ export function versionQuery({ schema_versions }: Tables): string {
 /** Throws unless the schema is one that this code knows, and at least the `needed` one. */
 export function checkVersion(row: VersionRow | undefined, schema: string, needed: number = SCHEMA_VERSION): void {
   const version = row?.version ?? 0;
-  if (version > INLINE_VERSION) throw tooNew(version, schema);
+  if (version > FEEDS_VERSION) throw tooNew(version, schema);
   if (version < needed) {
     const problem =
       version === 0
         ? 'holds no store, so check its name; if it is to be created'
-        : `has version ${version}, ${needed === SCHEMA_VERSION ? 'this millrace' : 'diskless.inline'} needs ${needed}`;
+        : `has version ${version}, ${NEEDED_BY[needed] ?? 'this millrace'} needs ${needed}`;
     throw new MillraceError('ERR_MILLRACE_REFUSED', `schema ${schema} ${problem}: ${ADVICE.schemaOld}`, {
       details: { schema, version, needed },
     });
@@ -35,7 +39,7 @@ export function checkVersion(row: VersionRow | undefined, schema: string, needed
 export function tooNew(version: number, schema: string): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_FORMAT_TOO_NEW',
-    `schema ${schema} has version ${version}, newer than the supported ${INLINE_VERSION}: upgrade millrace`,
-    { details: { schema, version, known: INLINE_VERSION } },
+    `schema ${schema} has version ${version}, newer than the supported ${FEEDS_VERSION}: upgrade millrace`,
+    { details: { schema, version, known: FEEDS_VERSION } },
   );
 }

@@ -81,6 +81,8 @@ export class Session {
   role: ServerRole | undefined;
   /** `none` also after the transaction has ended. */
   stage: 'none' | 'beginning' | 'open' | 'committing' = 'none';
+  /** In a transaction that writes. Until it has begun, this is the version that the process saw last. */
+  schemaVersion: number = 0;
   readonly limits: Limits;
   readonly #client: ClientBase;
   readonly #silence: Pick<TimedQuery, 'query_timeout'>;
@@ -156,6 +158,14 @@ export class Session {
     this.#queue.push({ text, values, use });
     for (const value of values) this.#queuedLength += String(value).length;
     if (this.#queuedLength >= this.limits.rowsAtOnce * QUEUED_PER_ROW) await this.flush();
+  }
+
+  /**
+   * Queues the lock that reading the table takes. A prepared statement that had to wait for that lock itself would
+   * see the rows from before the wait.
+   */
+  share(table: string): void {
+    this.#queue.push({ text: `LOCK TABLE ${table} IN ACCESS SHARE MODE` });
   }
 
   /** The statements that this transaction queues find their rows by key, and come again and again. */

@@ -4,6 +4,7 @@
  */
 import { COORDINATOR_TIMES_DEFAULT } from '../coordinator.ts';
 import { INLINE_SUFFIX, parseObjectKey } from '../object-key.ts';
+import { FEEDS_VERSION, versionQuery, type VersionRow } from './schema-version.ts';
 import { PAGE_ROWS, type Session } from './session.ts';
 import type { Tables } from './tables.ts';
 
@@ -19,6 +20,8 @@ const COMMIT = `concat_ws(' ', key, committed_at, generation)`;
 export interface Sighting {
   /** 0 for a commit of this process, which stands for all of its streams. */
   readonly streamId: number;
+  /** Of the feed with this index: the offset is its next position, and the epoch the time of its declaration. */
+  readonly isFeed?: boolean;
   readonly name?: string;
   readonly nextOffset?: number;
   readonly epoch?: number;
@@ -73,10 +76,14 @@ export async function findMissing<Seen extends Sighting>(
   now: number,
 ): Promise<Missing<Seen>[]> {
   const missing: Missing<Seen>[] = [];
+  const [schema] = sightings.some(({ isFeed }) => isFeed) ? await session.rows<VersionRow>(versionQuery(tables)) : [];
+  const text = missingQuery(tables, (schema?.version ?? 0) >= FEEDS_VERSION);
   for (let from = 0; from < sightings.length; from += PAGE_ROWS) {
     const part = sightings.slice(from, from + PAGE_ROWS).map((sighting, index) => {
       const { streamId: id, name, nextOffset: next, epoch, key, committedAt: time, isMerge, seenAt = 0 } = sighting;
-      const recent = now - seenAt < ROW_LIFE_MIN;
+      const feed = sighting.isFeed === true;
+      // A feed names its last commit even when the object is long gone.
+      const recent = now - (feed ? Math.min(seenAt, time ?? 0) : seenAt) < ROW_LIFE_MIN;
       return {
         index: from + index,
         id,
@@ -86,13 +93,12 @@ export async function findMissing<Seen extends Sighting>(
         key,
         time,
         recent,
+        feed,
         merged: isMerge,
         number: parseObjectKey(key ?? '')?.number,
       };
     });
-    const rows = await session.rows<{ index: number; replaced: boolean } & LastCommitRow>(missingQuery(tables), [
-      JSON.stringify(part),
-    ]);
+    const rows = await session.rows<{ index: number; replaced: boolean } & LastCommitRow>(text, [JSON.stringify(part)]);
     for (const row of rows) {
       missing.push({ sighting: sightings[row.index] as Seen, isReplaced: row.replaced, substitute: commitOf(row) });
     }
@@ -101,15 +107,20 @@ export async function findMissing<Seen extends Sighting>(
 }
 
 /** A row that is absent although its number was handed out has been deleted since. */
-function missingQuery({ streams, objects, runs, counters }: Tables): string {
+function missingQuery({ streams, objects, runs, counters, feeds }: Tables, hasFeeds: boolean): string {
   const next = (name: string): string => `coalesce((SELECT next FROM ${counters} WHERE name = '${name}'), 1)`;
   const uncommitted = `(object.committed_at = 0 OR seen.number >= ${next('object')})`;
-  const ends = (operator: string): string => `(stream.epoch, stream.next_offset) ${operator} (seen.epoch, seen.next)`;
+  const feed = hasFeeds
+    ? `SELECT declared_at, next_position FROM ${feeds} WHERE stream_id = seen.id`
+    : 'SELECT 0, 0 WHERE false';
+  const ends = (operator: string): string => `CASE WHEN seen.feed THEN feed.next ${operator} seen.next
+    ELSE (stream.epoch, stream.next_offset) ${operator} (seen.epoch, seen.next) END`;
+  const redeclared = 'seen.feed AND stream.stream_id IS NOT NULL AND feed.declared_at IS DISTINCT FROM seen.epoch';
   const nonce = (row: string): string => `split_part(${row}.key, '-', 2)`;
   const reused = `object.number IS NULL AND anchor.key LIKE '%${INLINE_SUFFIX}'
     AND ${nonce('anchor')} <> ${nonce('seen')} AND (seen.key LIKE '%${INLINE_SUFFIX}' OR seen.recent)`;
   const replaced = `stream.name <> seen.name OR object.key <> seen.key OR object.committed_at > seen.time
-    OR ${uncommitted} AND ${ends('>')} OR ${reused}`;
+    OR ${uncommitted} AND ${ends('>')} OR ${reused} OR ${redeclared}`;
   return `
     SELECT index, (${replaced}) IS TRUE AS replaced, (
       SELECT ${COMMIT} FROM ${objects} WHERE seen.merged AND committed_at < seen.time AND number = (
@@ -119,9 +130,10 @@ function missingQuery({ streams, objects, runs, counters }: Tables): string {
     ) AS last_commit
     FROM json_to_recordset($1::json) AS seen (
       index integer, id bigint, name text, next bigint, epoch bigint, key text, time bigint, number bigint,
-      recent bool, merged bool
+      recent bool, merged bool, feed bool
     )
     LEFT JOIN ${streams} AS stream ON stream.stream_id = seen.id
+    LEFT JOIN LATERAL (${feed}) AS feed (declared_at, next) ON true
     LEFT JOIN ${objects} AS object ON object.number = seen.number
     LEFT JOIN ${objects} AS anchor ON anchor.number = ((seen.number - 1) / ${ANCHOR_SPACING} + 1) * ${ANCHOR_SPACING}
     WHERE ${replaced} OR ${uncommitted} OR ${ends('<')} OR seen.id >= ${next('stream')}`;

@@ -13,16 +13,19 @@ import { isStorable } from './records.ts';
 import { streamFact } from './find-stream.ts';
 import { loadTail } from './stream-places.ts';
 
+/** `alsoWrite` runs in the same transaction, if the stream is created. */
 export async function makeStream(
   database: Database,
   name: string,
   config: StreamConfig,
+  alsoWrite?: (loader: Loader) => Promise<void>,
 ): Promise<{ stream: StreamDescription; created: boolean }> {
   if (!isStorable(name)) throw unstorable();
   const made = await change(
     database,
     async (loader) => {
       if (await loader.readStreamNamed(name)) return;
+      loader.alsoWrite = async () => alsoWrite?.(loader);
       // Whoever has this lock is the only one to make streams: looking again is enough to keep names unique.
       await loader.lockCounter('stream');
       await loader.readStreamNamed(name);

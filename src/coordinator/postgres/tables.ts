@@ -22,6 +22,9 @@ const OTHERS = [
   'store',
   /** From version 4 on. */
   'inline_objects',
+  /** From version 5 on. */
+  'feeds',
+  'feed_pages',
   /** The one function: the server's clock in milliseconds. */
   'wall_clock',
 ] as const;

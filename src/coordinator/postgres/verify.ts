@@ -1,9 +1,10 @@
 /** Checks every invariant where the rows are: each question returns a sentence for each violation. */
 import type { Database } from './database.ts';
 import { IS_INLINE } from './inline-rows.ts';
-import { INLINE_VERSION, versionQuery, type VersionRow } from './schema-version.ts';
+import { FEEDS_VERSION, INLINE_VERSION, versionQuery, type VersionRow } from './schema-version.ts';
 import { LONG_SILENCE } from './session.ts';
 import type { Tables } from './tables.ts';
+import { verifyFeeds } from './verify-feeds.ts';
 
 export function verify(database: Database): Promise<string[]> {
   const questions = [...streamQuestions(database.tables), ...objectQuestions(database.tables)];
@@ -11,13 +12,14 @@ export function verify(database: Database): Promise<string[]> {
     // Looking at everything takes as long as there is something to look at.
     await session.script('SET LOCAL statement_timeout = 0');
     const [schema] = await session.rows<VersionRow>(versionQuery(database.tables));
-    const inline = schema?.version === INLINE_VERSION ? [inlineQuestion(database.tables)] : [];
+    const version = schema?.version ?? 0;
+    const inline = version >= INLINE_VERSION ? [inlineQuestion(database.tables)] : [];
     const found: string[] = [];
     for (const question of [...questions, ...inline]) {
       const rows = await session.rows<{ violation: string }>(question);
       found.push(...rows.map(({ violation }) => violation));
     }
-    return found;
+    return version >= FEEDS_VERSION ? found.concat(await verifyFeeds(session, database.tables)) : found;
   }, LONG_SILENCE);
 }
 

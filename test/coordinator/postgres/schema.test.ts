@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
-import { inlineOf } from '../../../src/coordinator/inline-objects.ts';
+import { hasFeeds } from '../../../src/coordinator/feeds.ts';
 import { MIGRATIONS } from '../../../src/coordinator/postgres/migrations.ts';
 import { tablesOf } from '../../../src/coordinator/postgres/tables.ts';
 import { isMillraceError } from '../../../src/errors/millrace-error.ts';
@@ -134,7 +134,9 @@ describe('schema of the PostgreSQL coordinator', { skip }, () => {
   });
 
   test('the page on the schema names every table and every column, and no other', async () => {
-    await inlineOf(await open()).enableInline();
+    const coordinator = await open();
+    assert.ok(hasFeeds(coordinator));
+    await coordinator.declareFeed('all', '');
     const rows = await server.query<{ table: string; column: string }>(
       `SELECT table_name AS table, column_name AS column FROM information_schema.columns WHERE table_schema = $1`,
       [schema],
