@@ -3,14 +3,19 @@ import type { AppendCondition } from '../append/expected-offset.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { checkOptionNames } from '../errors/option-names.ts';
 import { NO_HEADERS } from '../record/header-format.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
-import { type AppendOptions, checkRecordObject, type RecordInput } from '../record/record-input.ts';
-import { copyRecord, plainRecord, snapshotKey, snapshotRecords } from '../record/record-snapshot.ts';
+import type { AppendOptions, RecordInput } from '../record/record-input.ts';
+import type { Publisher } from '../tracking/publisher.ts';
 import type { AppendControl } from './append-control.ts';
 import { endable } from '../read/endable.ts';
-import type { ReadOptions } from '../read/read-options.ts';
+import { checkReadOptions, type ReadOptions } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
+import { checkTombstoneKey, type JsonInput, jsonInputs, type JsonTombstone, textOf } from './json-input.ts';
+import { JsonPublisher } from './json-publisher.ts';
+
+const TOMBSTONE_OPTIONS: ReadonlySet<string> = new Set(['headers', 'timestamp', 'expectedOffset', 'signal']);
 
 /** A record whose value was parsed. `null` values are tombstones. */
 export interface JsonRecord<T> extends Omit<StreamRecord, 'value' | 'key' | 'headers'> {
@@ -22,19 +27,26 @@ export interface JsonRecord<T> extends Omit<StreamRecord, 'value' | 'key' | 'hea
   readonly value: T | null;
 }
 
-/** One record of `appendMany`. */
-export interface JsonInput<T> extends AppendOptions {
-  /** What is written as JSON; it must not be `undefined`. */
-  readonly value: T;
+/** How the JSON view is read. */
+export interface JsonReadOptions extends ReadOptions {
+  /**
+   * At a record that is not valid JSON, `error` (default) ends the reading with `ERR_MILLRACE_INVALID_ARGUMENT`, and
+   * `skip` goes on. A function is called with the unparsed record and awaited, and the reading goes on unless it
+   * throws. Skipped records do not count towards `limit`.
+   */
+  readonly onInvalid?: 'error' | 'skip' | ((record: StreamRecord, error: MillraceError) => unknown);
 }
 
 /** What it needs of a stream. */
 export interface JsonTarget {
-  append(value: string, options?: AppendOptions & AppendCondition & AppendControl): Promise<number>;
+  append(value: string | null, options?: AppendOptions & AppendCondition & AppendControl): Promise<number>;
   appendMany(records: readonly RecordInput[], options?: AppendCondition & AppendControl): Promise<number>;
   read(options?: ReadOptions): AsyncIterableIterator<StreamRecord>;
   get(offset: number): Promise<StreamRecord | undefined>;
   info(): Promise<StreamInfo>;
+  storeOffset(reference: string, offset: number, options?: { readonly durable?: boolean }): Promise<void>;
+  queryOffset(reference: string): Promise<number | undefined>;
+  publisher(reference: string): Publisher;
 }
 
 /**
@@ -45,7 +57,7 @@ export class JsonStream<T> {
   readonly #stream: JsonTarget;
 
   static {
-    takeNoOptions('stream', this.prototype, ['get', 'info']);
+    takeNoOptions('stream', this.prototype, ['get', 'info', 'queryOffset', 'publisher']);
   }
 
   /** @internal */
@@ -63,15 +75,30 @@ export class JsonStream<T> {
     return this.#stream.append(textOf(value), options);
   }
 
-  /** As `Stream.appendMany`, of records with a value and, where given, a key, headers and a timestamp. */
-  async appendMany(records: readonly JsonInput<T>[], options?: AppendCondition & AppendControl): Promise<number> {
+  /** Appends a tombstone, which deletes the key from a compacted stream. Resolves with its offset once durable. */
+  async appendTombstone(
+    key: string | Uint8Array,
+    options: Omit<AppendOptions, 'key'> & AppendCondition & AppendControl = {},
+  ): Promise<number> {
+    checkTombstoneKey(key);
+    checkOptionNames(options, TOMBSTONE_OPTIONS, 'appendTombstone');
+    return this.#stream.append(null, { ...options, key });
+  }
+
+  /** As `Stream.appendMany`, of tombstones and records with a value and, where given, a key, headers and timestamp. */
+  async appendMany(
+    records: readonly (JsonInput<T> | JsonTombstone)[],
+    options?: AppendCondition & AppendControl,
+  ): Promise<number> {
     return this.#stream.appendMany(jsonInputs(records), options);
   }
 
   /** As `Stream.read`. */
-  read(options?: ReadOptions): AsyncGenerator<JsonRecord<T>, undefined> {
+  read(options?: JsonReadOptions): AsyncGenerator<JsonRecord<T>, undefined> {
     let records: AsyncIterableIterator<StreamRecord> | undefined;
-    const generator = parsedRecords<T>(() => (records = this.#stream.read(options)));
+    const read: Read = (plain) => (records = this.#stream.read(plain));
+    const maySkip = typeof options === 'object' && options !== null && 'onInvalid' in options;
+    const generator = maySkip ? validRecords<T>(read, options) : parsedRecords<T>(read, options);
     return options?.follow === true ? endable(generator, () => records?.return?.()) : generator;
   }
 
@@ -81,39 +108,54 @@ export class JsonStream<T> {
     return record && parsed<T>(record);
   }
 
+  /** As `Stream.storeOffset`. */
+  storeOffset(reference: string, offset: number, options?: { readonly durable?: boolean }): Promise<void> {
+    return this.#stream.storeOffset(reference, offset, options);
+  }
+
+  /** As `Stream.queryOffset`. */
+  queryOffset(reference: string): Promise<number | undefined> {
+    return this.#stream.queryOffset(reference);
+  }
+
+  /** As `Stream.publisher`, for JSON values. */
+  publisher(reference: string): JsonPublisher<T> {
+    return new JsonPublisher(this.#stream.publisher(reference));
+  }
+
   /** As `Stream.info`. */
   info(): Promise<StreamInfo> {
     return this.#stream.info();
   }
 }
 
-/** Snapshots of the records, with their values as JSON text. */
-export function jsonInputs(records: readonly JsonInput<unknown>[]): RecordInput[] {
-  return snapshotRecords(records, (record) => {
-    if (typeof record === 'object' && record !== null && !('value' in record)) {
-      throw invalid('a JSON record must be an object with a value, such as { value: { id: 1 } }');
-    }
-    checkRecordObject(record);
-    const { key, headers, timestamp, value } = record;
-    const input = plainRecord(textOf(value), snapshotKey(key, headers), timestamp);
-    // The next record's `toJSON` may fill the same key buffer.
-    return typeof key === 'object' ? copyRecord(input) : input;
-  });
+type Read = (options?: ReadOptions) => AsyncIterable<StreamRecord>;
+
+async function* parsedRecords<T>(read: Read, options?: ReadOptions): AsyncGenerator<JsonRecord<T>, undefined> {
+  for await (const record of read(options)) yield parsed<T>(record);
 }
 
-function textOf(value: unknown): string {
-  let text: unknown;
-  try {
-    text = JSON.stringify(value);
-  } catch (error) {
-    throw invalid(`value cannot be serialized as JSON: ${String(error)}`);
+async function* validRecords<T>(read: Read, given: JsonReadOptions): AsyncGenerator<JsonRecord<T>, undefined> {
+  const { onInvalid = 'error', ...options } = given;
+  if (onInvalid !== 'error' && onInvalid !== 'skip' && typeof onInvalid !== 'function') {
+    throw invalid("option onInvalid must be 'error', 'skip' or a function");
   }
-  if (typeof text === 'string') return text;
-  throw invalid(`value of type ${typeof value} cannot be serialized as JSON`);
-}
-
-async function* parsedRecords<T>(read: () => AsyncIterable<StreamRecord>): AsyncGenerator<JsonRecord<T>, undefined> {
-  for await (const record of read()) yield parsed<T>(record);
+  if (onInvalid === 'error' || options.limit === 0) return yield* parsedRecords<T>(read, options);
+  checkReadOptions(options);
+  let left = options.limit ?? Infinity;
+  for await (const record of read({ ...options, limit: Infinity })) {
+    let valid: JsonRecord<T>;
+    try {
+      valid = parsed<T>(record);
+    } catch (error) {
+      if (!(error instanceof MillraceError)) throw error;
+      if (onInvalid !== 'skip') await onInvalid(record, error);
+      continue;
+    }
+    yield valid;
+    if (--left === 0) break;
+  }
+  return undefined;
 }
 
 function parsed<T>(record: StreamRecord): JsonRecord<T> {
@@ -130,7 +172,9 @@ function parse<T>({ offset }: StreamRecord, value: Buffer): T {
   try {
     return JSON.parse(value.toString()) as T;
   } catch (cause) {
-    const message = `the record at offset ${offset} is not valid JSON: read it with stream.read()`;
+    const message =
+      `the record at offset ${offset} is not valid JSON: read it with stream.read(), ` +
+      "or pass over it with read({ onInvalid: 'skip' })";
     throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message, { details: { offset }, cause });
   }
 }

@@ -165,14 +165,23 @@ export class Publisher {
   }
 
   /** @internal As `appendUntil`, for `appendMany`. */
-  async appendManyUntil(signal: AbortSignal | undefined, records: readonly PublishedInput[]): Promise<Published[]> {
+  appendManyUntil(signal: AbortSignal | undefined, records: readonly PublishedInput[]): Promise<Published[]> {
+    return this.appendEach<PublishedInput>(records, snapshotRecord, signal);
+  }
+
+  /** @internal As `appendManyUntil`, for records in any form that `snapshot` reads. */
+  async appendEach<T extends { readonly publishingId: number }>(
+    records: readonly T[],
+    snapshot: (record: T, isPublished: boolean) => RecordInput,
+    signal?: AbortSignal,
+  ): Promise<Published[]> {
     const ids: number[] = [];
     return this.#submit({ ids, bounded: false, signal, answer: answerEach }, () =>
       snapshotRecords(records, (record) => {
-        const publishingId = (record as PublishedInput | undefined)?.publishingId;
+        const publishingId = (record as T | undefined)?.publishingId;
         checkPublishingId(publishingId);
         ids.push(publishingId);
-        return snapshotRecord(record, true);
+        return snapshot(record, true);
       }),
     );
   }

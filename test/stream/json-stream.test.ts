@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
+import type { JsonReadOptions } from '../../src/index.ts';
 import { coded, collect, openStore } from '../support/test-store.ts';
 
 interface Order {
@@ -82,4 +83,73 @@ suite('signals', () => {
     const options = { sginal: undefined } as object;
     await assert.rejects(stream.appendMany(['a'], options), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'sginal'));
   });
+});
+
+const INVALID = { code: 'ERR_MILLRACE_INVALID_ARGUMENT' };
+
+test('the JSON view writes tombstones in every kind of append, and null stays JSON', async (t) => {
+  const store = await openStore(t);
+  const stream = await store.stream('orders');
+  const orders = stream.json<Order | null>();
+  await orders.append(null, { key: 'a' });
+  assert.equal(await orders.appendTombstone('b', { expectedOffset: 1 }), 1);
+  await orders.appendMany([{ key: 'c', tombstone: true, timestamp: 5, headers: [['h', 'v']] }]);
+  await store
+    .batch()
+    .append(orders, [{ key: 'd', tombstone: true }])
+    .commit();
+  await orders.publisher('p').appendMany([{ publishingId: 0, key: 'e', tombstone: true }]);
+  await assert.rejects(orders.appendTombstone('b', { expectedOffset: 1 }), { code: 'ERR_MILLRACE_OFFSET_CONFLICT' });
+  await assert.rejects(orders.appendTombstone(undefined as never), INVALID);
+  for (const fields of [{ key: null }, { value: 1 }, { tombstone: false }, { tombstone: 'no' }, { other: 1 }]) {
+    await assert.rejects(orders.appendMany([{ key: 'k', tombstone: true, ...fields } as never]), INVALID);
+  }
+  const records = await collect(stream.read());
+  assert.deepEqual(
+    records.map(({ key, value }) => `${String(key)}=${value?.toString() ?? ''}`),
+    ['a=null', 'b=', 'c=', 'd=', 'e='],
+  );
+  assert.deepEqual([records[2]?.timestamp, String(records[2]?.headers)], [5, 'h,v']);
+});
+
+test('the JSON view shares publishing ids and consumer offsets with its stream', async (t) => {
+  const stream = await (await openStore(t)).stream('orders');
+  const orders = stream.json();
+  const till = orders.publisher('till');
+  await Promise.all([till.append(0, { n: 0 }), till.appendMany([{ publishingId: 1, value: 'one', key: 'k' }])]);
+  assert.equal((await stream.publisher('till').append(1, 'again')).duplicate, true);
+  await assert.rejects(till.append(2, 2n), INVALID);
+  await assert.rejects(till.appendMany([{ publishingId: 3, value: undefined }]), INVALID);
+  await till.append(4, [4]);
+  // They were never stored, so they are no duplicates.
+  for (const id of [2, 3]) await assert.rejects(till.append(id, id), INVALID);
+  assert.equal(await till.lastPublishingId({ durable: true }), 4);
+  await orders.storeOffset('billing', 0, { durable: true });
+  assert.deepEqual([await orders.queryOffset('billing'), await stream.queryOffset('billing')], [0, 0]);
+  const rest = await collect(orders.read({ from: { reference: 'billing' } }));
+  assert.deepEqual(
+    rest.map(({ value }) => value),
+    ['one', [4]],
+  );
+});
+
+test('onInvalid passes over records that are no JSON, which do not count towards the limit', async (t) => {
+  const stream = await (await openStore(t)).stream('mixed');
+  await stream.appendMany(['', '1', '{', '3', '4', 'x']);
+  const values = async (options: JsonReadOptions): Promise<unknown[]> =>
+    (await collect(stream.json().read(options))).map(({ value }) => value);
+  assert.deepEqual(await values({ onInvalid: 'skip', limit: 3, follow: true }), [1, 3, 4]);
+  assert.deepEqual(await values({ onInvalid: 'skip', limit: 1, reverse: true }), [4]);
+  assert.deepEqual(await values({ onInvalid: 'skip', limit: 0 }), []);
+  const seen: string[] = [];
+  assert.deepEqual(await values({ onInvalid: ({ value }) => seen.push(String(value)) }), [1, 3, 4]);
+  assert.deepEqual(seen, ['', '{', 'x']);
+  await assert.rejects(values({ onInvalid: (_record, error) => Promise.reject(error) }), /offset 0/);
+  for (const options of [{ onInvalid: 'error' }, { onInvalid: true }, { onInvalid: 'skip', limit: -1 }]) {
+    await assert.rejects(values(options as never), INVALID);
+  }
+  const follower = stream.json().read({ from: 5, follow: true, onInvalid: 'skip' });
+  const waiting = follower.next();
+  await follower.return(undefined);
+  assert.equal((await waiting).done, true);
 });

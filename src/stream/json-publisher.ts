@@ -1,0 +1,58 @@
+/** A publisher whose values are JSON. */
+import { takeNoOptions } from '../errors/ignored-options.ts';
+import type { AppendOptions } from '../record/record-input.ts';
+import { checkPublishingId } from '../tracking/publisher-call.ts';
+import type { LastIdOptions, Published, Publisher } from '../tracking/publisher.ts';
+import { type JsonInput, jsonInput, type JsonTombstone, textOf } from './json-input.ts';
+
+/** A record of `JsonPublisher.appendMany`, under its publishing id. */
+export type JsonPublishedInput<T> = (JsonInput<T> | JsonTombstone) & {
+  /** From 0, rising from record to record; gaps are allowed. */
+  readonly publishingId: number;
+};
+
+/** The JSON view of a publisher, by `stream.json().publisher(reference)`. Both share their publishing ids. */
+export class JsonPublisher<T> {
+  /** The name that its ids are stored under. */
+  readonly reference: string;
+  readonly #publisher: Publisher;
+
+  static {
+    takeNoOptions('publisher', this.prototype, ['appendMany', 'skipRefused']);
+  }
+
+  /** @internal */
+  constructor(publisher: Publisher) {
+    this.reference = publisher.reference;
+    this.#publisher = publisher;
+  }
+
+  /** As `Publisher.append`. A `null` value is the JSON text `null`, not a tombstone. */
+  async append(publishingId: number, value: T, options?: AppendOptions): Promise<Published> {
+    checkPublishingId(publishingId);
+    let text: string;
+    try {
+      text = textOf(value);
+    } catch (error) {
+      // Otherwise the id would pass for a duplicate once a higher one is stored.
+      this.#publisher.refused([publishingId], error);
+      throw error;
+    }
+    return this.#publisher.append(publishingId, text, options);
+  }
+
+  /** As `Publisher.appendMany`, of values and tombstones. */
+  appendMany(records: readonly JsonPublishedInput<T>[]): Promise<Published[]> {
+    return this.#publisher.appendEach(records, jsonInput);
+  }
+
+  /** As `Publisher.lastPublishingId`. */
+  lastPublishingId(options?: LastIdOptions): Promise<number | undefined> {
+    return this.#publisher.lastPublishingId(options);
+  }
+
+  /** As `Publisher.skipRefused`. */
+  skipRefused(): void {
+    this.#publisher.skipRefused();
+  }
+}
