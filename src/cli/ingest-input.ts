@@ -6,6 +6,7 @@ import { type LineMemory, lineMemory } from '../codec/line-memory.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { KIB, LINE_BYTES_DEFAULT, RECORD_BYTES_DEFAULT } from '../limits/limits.ts';
 import type { BoundedAppender } from '../lines/bounded-appender.ts';
+import { TIMESTAMP_UNITS, type TimestampUnit } from '../lines/event-time.ts';
 import type { OptionNames } from '../lines/input-forms.ts';
 import type { LineHeaders } from '../lines/json-content.ts';
 import { appendLines } from '../lines/line-input.ts';
@@ -20,6 +21,8 @@ import { counted } from './text.ts';
 export interface InputOptions {
   readonly format: LineFormat;
   readonly keyField?: string;
+  readonly timestampField?: string;
+  readonly timestampUnit?: TimestampUnit;
   readonly header?: LineHeaders;
   readonly expectedOffset?: number;
   readonly crlf?: true;
@@ -30,7 +33,12 @@ export interface InputOptions {
 /** What one read of a pipe gives. */
 const PIPE_BYTES: number = 64 * KIB;
 const STDIN = 0;
-const NAMES: OptionNames = { raw: '--raw', lines: '--format lines', records: '--format records' };
+const NAMES: OptionNames = {
+  raw: '--raw',
+  lines: '--format lines',
+  records: '--format records',
+  unit: '--timestamp-unit',
+};
 
 export function withInputOptions(command: Command): Command {
   const format = new Option(
@@ -39,7 +47,12 @@ export function withInputOptions(command: Command): Command {
   );
   return command
     .addOption(format.choices(LINE_FORMATS).default('lines'))
-    .option('--key-field <name>', 'parse lines as JSON objects and take the key from this top-level field')
+    .option('--key-field <name>', 'parse lines as JSON objects and take the key from this field, such as id or user.id')
+    .option(
+      '--timestamp-field <name>',
+      'parse lines as JSON objects and take the timestamp from this field: an ISO 8601 date, or a number since 1970',
+    )
+    .addOption(new Option('--timestamp-unit <unit>', 'unit of numbers in the timestamp field').choices(TIMESTAMP_UNITS))
     .option(
       '--header <name=value>',
       'add a header to every record, after those it has; can be repeated; a name alone has the value null',
@@ -55,15 +68,23 @@ export function withInputOptions(command: Command): Command {
     .option('--raw', 'split at LF only, and do not decode gzip, byte order marks (UTF-8, UTF-16) or CR line endings')
     .hook('preAction', () => {
       const given = command.opts<InputOptions>();
-      if (given.format === 'lines' || given.keyField === undefined) return;
-      throw usageError('--key-field requires --format lines: records have their own keys');
+      if (given.timestampUnit !== undefined && given.timestampField === undefined) {
+        throw usageError('--timestamp-unit requires --timestamp-field');
+      }
+      if (given.format === 'lines') return;
+      if (given.keyField !== undefined)
+        throw usageError('--key-field requires --format lines: records have their own keys');
+      if (given.timestampField === undefined) return;
+      throw usageError('--timestamp-field requires --format lines: records have their own timestamps');
     });
 }
 
+/** `maxAge` is the retention that the records will be under. */
 export async function appendInput(
   appender: BoundedAppender,
-  { format, keyField, header, expectedOffset, crlf, raw, json }: InputOptions,
+  { format, keyField, timestampField, timestampUnit, header, expectedOffset, crlf, raw, json }: InputOptions,
   signal: AbortSignal,
+  maxAge: number = Infinity,
 ): Promise<void> {
   const { memory, chunks, totalBytes } = openInput(signal);
   let progress = startProgress('ingest', totalBytes);
@@ -82,6 +103,9 @@ export async function appendInput(
     await appendLines(watched(), memory, appender, {
       format,
       keyField,
+      timestampField,
+      timestampUnit,
+      maxAge,
       headers: header,
       crlf: crlf === true,
       raw: raw === true,

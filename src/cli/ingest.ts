@@ -43,6 +43,7 @@ export function ingestCommand(): Command {
       examples(
         'millrace ingest ./data access < access.log',
         'tail -F app.ndjson | millrace ingest http://127.0.0.1:6455 events --key-field userId',
+        'millrace ingest ./data readings --timestamp-field meta.time --timestamp-unit s < readings.ndjson',
         'cat old/*.gz | millrace ingest ./data archive --json',
         'millrace read ./data events --json | millrace ingest ./copy events --format records',
         'millrace ingest ./data order-17 --expected-offset 3 --header source=import < events.ndjson',
@@ -95,7 +96,8 @@ async function appendTo(
   const appender = new BoundedAppender(() =>
     abortingOnFailure(failed, async () => watched((stream ??= await configured()), failed)),
   );
-  const failure = await attempt(() => appendInput(appender, options, AbortSignal.any([signal, failed.signal])));
+  const maxAge = maxAgeOf(options, known);
+  const failure = await attempt(() => appendInput(appender, options, AbortSignal.any([signal, failed.signal]), maxAge));
   // Of an input without a line as well, unless it was refused or cut short.
   if (failure === undefined && !signal.aborted) stream ??= await configured();
   // Also after a failure: what is still on the way may become durable, and is counted then.
@@ -124,7 +126,9 @@ async function appendAt(
   let { kept } = input;
   let next = before?.durableOffset ?? 0;
   const failure = await attempt(async () => {
-    await appendInput(input, options, signal);
+    // The records are under the old retention until the new one applies.
+    const maxAge = Math.min(maxAgeOf({}, known), maxAgeOf(options, known));
+    await appendInput(input, options, signal, maxAge);
     const interrupted = interruption(signal);
     if (interrupted !== undefined) throw interrupted;
     const stream = known ?? (await store.stream(name, {}));
@@ -136,6 +140,12 @@ async function appendAt(
   });
   if (isMillraceError(failure, 'ERR_MILLRACE_OFFSET_CONFLICT')) next = failure.details.actual;
   return { kept, next, failure };
+}
+
+/** Once the settings are applied. */
+function maxAgeOf(settings: StreamSettings, known: StreamAccess | undefined): number {
+  const maxAge = settings.maxAge ?? known?.config.retention.maxAge;
+  return typeof maxAge === 'number' ? maxAge : Infinity;
 }
 
 /** A quiet input, as of `tail -F`, must not hide a failure until its next line. */

@@ -10,6 +10,7 @@ import { quote } from '../errors/quote.ts';
 import { RecordSpool } from '../record/record-spool.ts';
 import type { Batch } from '../stream/batch.ts';
 import type { Stream } from '../stream/stream.ts';
+import { expiredWarning } from './expired-warning.ts';
 import { refuse } from './json-line.ts';
 import { elementsOf, JsonProblem, OPEN_BRACKET, QUOTE, scanJson } from './json-scanner.ts';
 import { isString, scalarText, stringBytes } from './json-values.ts';
@@ -69,7 +70,7 @@ export async function commitBatchBody(store: BatchStore, body: Buffer, signal?: 
   return { firstOffsets: await batch.commit(signal && { signal }), ...(warnings.length > 0 && { warnings }) };
 }
 
-/** Returns warnings about the first timestamp that looks like seconds, and the first field that is ignored. */
+/** Returns warnings about the first timestamp that looks like seconds, expired record and ignored field. */
 async function addAppends(
   batch: Batch,
   appends: readonly Append[],
@@ -78,6 +79,7 @@ async function addAppends(
   let items = 0;
   let pauseAt = ITEMS_AT_ONCE;
   let warning: string | undefined;
+  let expired: string | undefined;
   let ignored: string | undefined;
   for (const [part, { stream: name, records, expectedOffset }] of appends.entries()) {
     const stream = streamOf(name);
@@ -90,13 +92,14 @@ async function addAppends(
       if (items > ITEMS_MAX) throw tooMany('records and headers', ITEMS_MAX);
       spool.push(record);
       warning ??= secondsWarning(record.timestamp)?.replace(/^/, `${where}: `);
+      expired ??= expiredWarning(record.timestamp, stream.config.retention.maxAge)?.replace(/^/, `${where}: `);
       if (items < pauseAt) continue;
       pauseAt = items + ITEMS_AT_ONCE;
       await setImmediate();
     }
     batch.appendSpool(stream, spool, expectedOffset);
   }
-  return [warning, ignored].filter((text) => text !== undefined);
+  return [warning, expired, ignored].filter((text) => text !== undefined);
 }
 
 function partsOf(body: Buffer): { appends: Append[]; offsets: Offset[] } {

@@ -6,6 +6,7 @@ export interface OptionNames {
   readonly raw: string;
   readonly lines: string;
   readonly records: string;
+  readonly unit: string;
 }
 
 /** What is wrong with an input whose records are stored all the same. */
@@ -17,7 +18,6 @@ const CR_REMEDY = "if they end lines, convert it with tr '\\r' '\\n'";
 const CR_LINES = `the input has a line with CRs in it: ${CR_REMEDY}`;
 
 const HEAD_BYTES = 300;
-const NEWLINE = 10;
 const CARRIAGE_RETURN = 13;
 const CLOSE_BRACE = 0x7d;
 const ARRAY_START = /^\s*\[\s*(?:[[{"]|[-\d.]+\s*,)/;
@@ -44,12 +44,6 @@ export function formOf(line: Buffer): string | undefined {
 /** Needs only the beginning of a line, however long it is. */
 export function beginsLikeArray(line: Buffer): boolean {
   return ARRAY_START.test(headOf(line));
-}
-
-/** Whether the first line is a whole JSON value, and more follows. */
-export function isJsonLines(text: Buffer): boolean {
-  const end = text.indexOf(NEWLINE);
-  return end > 0 && afterSpace(text, end) < text.length && isJson(text.subarray(0, end));
 }
 
 export function isJson(text: Buffer): boolean {

@@ -10,7 +10,7 @@ export const BACKSLASH = 0x5c;
 export const OPEN_BRACE = 0x7b;
 export const OPEN_BRACKET = 0x5b;
 /** From an opening brace or bracket to its closing one. */
-const TO_CLOSING = 2;
+export const TO_CLOSING = 2;
 const [SPACE, TAB, NEWLINE, CARRIAGE_RETURN] = [0x20, 0x09, 0x0a, 0x0d];
 const [COMMA, COLON, MINUS, PLUS, POINT, ZERO, NINE] = [0x2c, 0x3a, 0x2d, 0x2b, 0x2e, 0x30, 0x39];
 const [LOWER_CASE_BIT, LETTER_A, LETTER_E, LETTER_F, LETTER_U] = [0x20, 0x61, 0x65, 0x66, 0x75];
@@ -28,10 +28,13 @@ export class JsonProblem extends Error {
   override readonly name = 'JsonProblem';
   /** It is valid as far as it goes, and might go on in another line. */
   readonly isUnfinished: boolean;
+  /** Of the unexpected byte; `Infinity` if no byte is at fault. */
+  readonly position: number;
 
-  constructor(message: string, isUnfinished = false) {
+  constructor(message: string, isUnfinished = false, position: number = Infinity) {
     super(message);
     this.isUnfinished = isUnfinished;
+    this.position = position;
   }
 }
 
@@ -196,5 +199,5 @@ function afterDigits(text: Buffer, start: number): number {
 function unexpected(text: Buffer, at: number): JsonProblem {
   if (at >= text.length) return new JsonProblem('invalid JSON (unexpected end)', true);
   const excerpt = quote(text.toString('utf8', at, at + EXCERPT_BYTES));
-  return new JsonProblem(`invalid JSON (unexpected ${excerpt} at byte ${at + 1})`);
+  return new JsonProblem(`invalid JSON (unexpected ${excerpt} at byte ${at + 1})`, false, at);
 }

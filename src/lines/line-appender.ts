@@ -5,6 +5,7 @@ import { NO_HEADERS } from '../record/header-format.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import type { BoundedAppender } from './bounded-appender.ts';
 import type { FormWatch } from './input-forms.ts';
+import type { JsonLinesWatch } from './json-doubts.ts';
 import { LineCutter } from './line-cutter.ts';
 import type { LineReader } from './line-reader.ts';
 import type { LineRecord } from './record-line.ts';
@@ -23,6 +24,8 @@ export interface LineOptions {
   readonly reader?: LineReader | undefined;
   /** Is shown the first lines. */
   readonly watch?: FormWatch | undefined;
+  /** Is shown all lines. */
+  readonly jsonWatch?: JsonLinesWatch | undefined;
 }
 
 export class LineAppender {
@@ -30,6 +33,7 @@ export class LineAppender {
   readonly #cutter: LineCutter;
   readonly #reader: LineReader | undefined;
   readonly #watch: FormWatch | undefined;
+  readonly #jsonWatch: JsonLinesWatch | undefined;
 
   /** Others may use the memory while a call waits. */
   constructor(memory: LineMemory, appender: BoundedAppender, options: LineOptions) {
@@ -38,6 +42,7 @@ export class LineAppender {
     this.#cutter = new LineCutter(memory, maxLineBytes, trim ?? false, measuredBytes);
     this.#reader = reader;
     this.#watch = watch;
+    this.#jsonWatch = options.jsonWatch;
   }
 
   /** Bytes that are kept of a line whose end has not arrived. */
@@ -47,19 +52,20 @@ export class LineAppender {
 
   /** Appends the lines that end in `chunk`, also those in front of one that is refused; resolves when it takes more. */
   async push(chunk: Buffer): Promise<void> {
-    for (const lines of this.#cutter.cut(chunk)) await this.#append(lines);
+    for (const lines of this.#cutter.cut(chunk)) await this.#append(lines, false);
   }
 
   /** Appends the last line, when no newline ended it. */
   async end(): Promise<void> {
-    for (const lines of this.#cutter.end()) await this.#append(lines);
+    for (const lines of this.#cutter.end()) await this.#append(lines, true);
   }
 
-  #append(lines: PackedValues): Promise<void> {
+  #append(lines: PackedValues, isUnended: boolean): Promise<void> {
     const reader = this.#reader;
-    if (reader !== undefined) return this.#appendRecords(lines.kept(), reader);
+    if (reader !== undefined) return this.#appendRecords(lines.kept(), reader, isUnended);
     this.#appender.append(lines, lines.valueBytes);
     for (let index = 0; index < lines.length; index += 1) if (!this.#show(lines, index)) break;
+    this.#jsonWatch?.see(lines, this.#cutter.lines - lines.length + 1, isUnended);
     return this.#appender.room();
   }
 
@@ -71,7 +77,7 @@ export class LineAppender {
   }
 
   /** Records are views of their lines, whose memory has to stay. */
-  async #appendRecords(lines: PackedValues, reader: LineReader): Promise<void> {
+  async #appendRecords(lines: PackedValues, reader: LineReader, isUnended: boolean): Promise<void> {
     const first = this.#cutter.lines - lines.length + 1;
     for (let index = 0; index < lines.length;) {
       const records: LineRecord[] = [];
@@ -93,5 +99,6 @@ export class LineAppender {
       }
       await this.#appender.room();
     }
+    this.#jsonWatch?.see(lines, first, isUnended);
   }
 }

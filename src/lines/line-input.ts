@@ -5,8 +5,9 @@ import type { BoundedAppender } from './bounded-appender.ts';
 import { CrLines } from './cr-lines.ts';
 import { type Chunks, decoded } from './input-decoder.ts';
 import { FormWatch } from './input-forms.ts';
+import { JsonLinesWatch } from './json-doubts.ts';
 import { LineAppender } from './line-appender.ts';
-import { lineReader, type ReaderOptions } from './line-reader.ts';
+import { lineReader, parsesLines, type ReaderOptions } from './line-reader.ts';
 
 export interface LineInputOptions extends ReaderOptions {
   /** Decode nothing, and end lines at LF only. */
@@ -38,6 +39,7 @@ export async function appendLines(
   const { format, raw, crlf, isNumbered = false, names, warn, pace } = options;
   const maxValueBytes = Math.min(options.maxLineBytes, options.maxRecordBytes);
   const maxLineBytes = format === 'lines' ? maxValueBytes : options.maxLineBytes;
+  const isParsed = parsesLines(options);
   const watch = raw || format === 'records' ? undefined : new FormWatch(names, warn);
   const lines = new LineAppender(memory, appender, {
     maxLineBytes,
@@ -45,8 +47,8 @@ export async function appendLines(
     trim: crlf,
     reader: lineReader(options),
     watch,
+    jsonWatch: raw || isParsed ? undefined : new JsonLinesWatch(warn),
   });
-  const isParsed = format === 'records' || options.keyField !== undefined;
   const crLines = raw ? undefined : new CrLines({ maxLineBytes: maxValueBytes, isParsed, isNumbered, crlf, warn });
   const heldBytes = (): number => lines.pendingBytes + (crLines?.heldBytes ?? 0);
   const push = async (chunk: Buffer): Promise<void> => {

@@ -2,11 +2,11 @@
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { keyField } from '../record/header-input.ts';
 import { recordTooLarge } from '../record/record-input.ts';
-import type { OptionNames, Warn } from './input-forms.ts';
+import { expiredWarning } from './expired-warning.ts';
+import { type FieldOptions, fieldRecordReader } from './field-record.ts';
 import type { LineHeaders } from './json-content.ts';
 import { refuse, type Where } from './json-line.ts';
 import { afterSpace } from './json-scanner.ts';
-import { keyedRecord } from './keyed-record.ts';
 import { type LineRecord, recordOf } from './record-line.ts';
 import { secondsWarning } from './seconds-warning.ts';
 
@@ -22,24 +22,27 @@ export const LINE_FORMATS: readonly LineFormat[] = ['lines', 'records'];
 /** The record of a line, which may be a view of it; `undefined` for a blank one. `line` is its number, from 1. */
 export type LineReader = (bytes: Buffer, line: number) => LineRecord | undefined;
 
-export interface ReaderOptions {
+export interface ReaderOptions extends FieldOptions {
   readonly format: LineFormat;
-  /** Take the key from this field of the JSON object that the value is. */
-  readonly keyField?: string | undefined;
+  /** The stream's `retention.maxAge`, for a warning. */
+  readonly maxAge?: number | undefined;
   /** Every record gets these, behind its own. */
   readonly headers?: LineHeaders | undefined;
   /** Of key, value and headers together. */
   readonly maxRecordBytes: number;
   /** Nothing is decoded or skipped. */
   readonly raw?: boolean;
-  readonly names: OptionNames;
-  readonly warn: Warn;
+}
+
+/** Whether each line has to be a JSON object. */
+export function parsesLines({ format, keyField, timestampField }: ReaderOptions): boolean {
+  return format === 'records' || keyField !== undefined || timestampField !== undefined;
 }
 
 /** `undefined` when lines are values as they are, and need no reader. */
 export function lineReader(options: ReaderOptions): LineReader | undefined {
-  const { format, headers = [], maxRecordBytes } = options;
-  const isParsed = format === 'records' || options.keyField !== undefined;
+  const { headers = [], maxRecordBytes } = options;
+  const isParsed = parsesLines(options);
   if (!isParsed && headers.length === 0) return undefined;
   const read: LineReader = isParsed ? parser(options) : (value) => ({ value });
   return (bytes, line) => {
@@ -52,10 +55,11 @@ export function lineReader(options: ReaderOptions): LineReader | undefined {
 }
 
 function parser(options: ReaderOptions): LineReader {
-  const { format, raw, names, warn } = options;
-  const field = Buffer.from(options.keyField ?? '');
+  const { format, raw, maxAge, names, warn } = options;
+  const fieldRecord = fieldRecordReader(options);
   const advice = `; ${names.lines} stores lines unparsed`;
   let warning: string | undefined;
+  let expired: string | undefined;
   let current = 0;
   let hasIgnored = false;
   const ignored = (what: string): void => {
@@ -68,11 +72,14 @@ function parser(options: ReaderOptions): LineReader {
     const isMarked = given[0] === 0xef && given[1] === 0xbb && given[2] === 0xbf && raw !== true;
     const bytes = isMarked ? given.subarray(3) : given;
     if (afterSpace(bytes, 0) === bytes.length) return undefined;
-    const record: LineRecord =
-      format === 'records' ? recordOf(bytes, line, advice, ignored) : keyedRecord(bytes, field, line);
-    if (warning === undefined) {
+    const record: LineRecord = format === 'records' ? recordOf(bytes, line, advice, ignored) : fieldRecord(bytes, line);
+    if (warning === undefined && format === 'records') {
       warning = secondsWarning(record.timestamp);
       if (warning !== undefined) warn(`line ${line}: ${warning}`);
+    }
+    if (expired === undefined) {
+      expired = expiredWarning(record.timestamp, maxAge);
+      if (expired !== undefined) warn(`line ${line}: ${expired}`);
     }
     return record;
   };

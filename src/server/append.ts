@@ -4,7 +4,9 @@ import { MillraceError, isMillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import { LARGE_BODY_BYTES, MIB } from '../limits/limits.ts';
 import { BoundedAppender } from '../lines/bounded-appender.ts';
-import { isJsonLines } from '../lines/input-forms.ts';
+import { TIMESTAMP_UNITS } from '../lines/event-time.ts';
+import { expiredWarning } from '../lines/expired-warning.ts';
+import { singleBodyWarning } from '../lines/json-doubts.ts';
 import { checkLimits, LINE_FORMATS } from '../lines/line-reader.ts';
 import { headersOfText, type LineRecord } from '../lines/record-line.ts';
 import { secondsWarning } from '../lines/seconds-warning.ts';
@@ -24,6 +26,7 @@ const LINES: ReadonlySet<string> = new Set(['application/x-ndjson', 'application
 const SINGLE: ReadonlySet<string> = new Set(['application/octet-stream', 'text/plain', 'application/json']);
 /** What one request has on the way into the ring: many may do the same. */
 const IN_FLIGHT_BYTES_MAX: number = 4 * MIB;
+const FIELD_QUERY: readonly string[] = ['keyField', 'timestampField', 'timestampUnit'];
 const WHOLE = /^\d{1,16}$/;
 
 const PUBLISHER_HEADER = 'millrace-publisher';
@@ -35,7 +38,7 @@ interface Publishing extends PublisherPosition {
   readonly turn: PublisherTurn;
 }
 
-type LineQuery = Pick<BodyLineOptions, 'format' | 'keyField' | 'raw' | 'crlf' | 'headers'> & AppendCondition;
+type LineQuery = Omit<BodyLineOptions, 'maxRecordBytes' | 'warn'> & AppendCondition;
 type AppendBody = (stream: Stream, position?: Publishing) => Promise<void>;
 
 export async function append(exchange: Exchange): Promise<void> {
@@ -72,7 +75,9 @@ function recordsMax(exchange: Exchange): number {
 
 /** Whoever says how lines are to be read sends lines, whatever a client such as curl calls them. */
 function isOfLines(exchange: Exchange): boolean {
-  return LINES.has(mediaTypeOf(exchange)) || ['format', 'keyField'].some((name) => exchange.query(name) !== undefined);
+  return (
+    LINES.has(mediaTypeOf(exchange)) || ['format', ...FIELD_QUERY].some((name) => exchange.query(name) !== undefined)
+  );
 }
 
 /** Checks the media type and the query, before a stream is created. */
@@ -130,9 +135,8 @@ async function appendOne(
   const maxBytes = Math.min(maxBodyBytes, maxLineBytes, Math.max(LARGE_BODY_BYTES, stream.maxRecordBytes));
   // Wrapped, so that the value is not kept here while the answer is awaited.
   const { answer } = await bytesOf(exchange, maxBytes).then((value) => {
-    if (mediaTypeOf(exchange) === 'application/json' && isJsonLines(value)) {
-      exchange.warn('the body looks like JSON lines, but is stored as one record: format=lines stores one per line');
-    }
+    const doubt = singleBodyWarning(value, mediaTypeOf(exchange));
+    if (doubt !== undefined) exchange.warn(doubt);
     const signal = exchange.withdrawal;
     return {
       answer:
@@ -142,7 +146,8 @@ async function appendOne(
   });
   // The publisher's next request may share this one's commit.
   position?.turn.end();
-  const warning = secondsWarning(options.timestamp);
+  const warning =
+    secondsWarning(options.timestamp) ?? expiredWarning(options.timestamp, stream.config.retention.maxAge);
   exchange.json({ ...(await exchange.patiently(answer)), ...(warning === undefined ? {} : { warnings: [warning] }) });
 }
 
@@ -167,12 +172,25 @@ function lineQueryOf(exchange: Exchange): LineQuery {
       throw badRequest(400, `query parameter ${name} is only allowed when appending a single record`);
     }
   }
-  const keyField = exchange.query('keyField');
+  const [keyField, timestampField, unit] = FIELD_QUERY.map((name) => exchange.query(name));
   const format = exchange.queryChoice('format', 'records', LINE_FORMATS);
-  if (keyField !== undefined && format !== 'lines')
-    throw badRequest(400, 'query parameter keyField requires format=lines');
+  if (unit !== undefined && timestampField === undefined) {
+    throw badRequest(400, 'query parameter timestampUnit requires timestampField');
+  }
+  const field = FIELD_QUERY.find((name) => exchange.query(name) !== undefined);
+  if (field !== undefined && format !== 'lines')
+    throw badRequest(400, `query parameter ${field} requires format=lines`);
+  const timestampUnit = unit === undefined ? undefined : exchange.queryChoice('timestampUnit', 'ms', TIMESTAMP_UNITS);
   const flags = { raw: exchange.queryFlag('raw'), crlf: exchange.queryFlag('crlf') };
-  return { format, keyField, ...flags, ...headersOf(exchange), ...conditionOf(exchange) };
+  return {
+    format,
+    keyField,
+    timestampField,
+    timestampUnit,
+    ...flags,
+    ...headersOf(exchange),
+    ...conditionOf(exchange),
+  };
 }
 
 async function appendMany(exchange: Exchange, query: LineQuery, stream: Stream, position?: Publishing): Promise<void> {
@@ -183,7 +201,8 @@ async function appendMany(exchange: Exchange, query: LineQuery, stream: Stream, 
   const warned: { warnings?: string[] } = {};
   const warn = (warning: string): void => void (warned.warnings ??= []).push(warning);
   const { expectedOffset } = query;
-  const options = { ...query, isNumbered: position !== undefined, maxRecordBytes: stream.maxRecordBytes, warn };
+  const { maxAge } = stream.config.retention;
+  const options = { ...query, isNumbered: position !== undefined, maxRecordBytes: stream.maxRecordBytes, maxAge, warn };
   try {
     if (expectedOffset === undefined) await appendChunks(exchange, appender, options);
     else await appendWhole(exchange, (records) => tally.appendAt(expectedOffset, records), options);

@@ -7,7 +7,7 @@ import type { RecordSpool } from '../record/record-spool.ts';
 import { atomicBytesMax, boundedExpansion, chunksOf } from './body.ts';
 import type { Exchange } from './exchange.ts';
 
-const NAMES: OptionNames = { raw: 'raw=true', lines: 'format=lines', records: 'format=records' };
+const NAMES: OptionNames = { raw: 'raw=true', lines: 'format=lines', records: 'format=records', unit: 'timestampUnit' };
 
 export type BodyLineOptions = Omit<LineInputOptions, 'names' | 'maxLineBytes' | 'bound' | 'pace'>;
 

@@ -24,7 +24,8 @@ const CONSUMER = `${STREAM}/consumers/{consumer}`;
 const PLACE = ['from', 'to', 'consumer', 'onTrimmed', 'limit'];
 const RANGE = [...PLACE, 'reverse', 'before', 'preview'];
 const HISTORY = [HISTORY_HEADER];
-const APPEND = ['create', 'format', 'keyField', 'raw', 'crlf', 'key', 'timestamp', 'headers', 'expectedOffset'];
+const FIELDS = ['keyField', 'timestampField', 'timestampUnit'];
+const APPEND = ['create', 'format', ...FIELDS, 'raw', 'crlf', 'key', 'timestamp', 'headers', 'expectedOffset'];
 
 const open = (operation: string, path: string, handle: Route['handle']): Route => ({
   method: 'GET',

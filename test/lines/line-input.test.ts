@@ -53,7 +53,7 @@ async function outcomeOf(
     crlf: false,
     maxLineBytes: 100_000,
     maxRecordBytes: 100_000,
-    names: { raw: 'RAW', lines: 'LINES', records: 'RECORDS' },
+    names: { raw: 'RAW', lines: 'LINES', records: 'RECORDS', unit: 'UNIT' },
     warn: (warning) => outcome.warnings.push(warning),
     pace: (work) => work,
     ...options,
@@ -252,7 +252,8 @@ suite('forms', () => {
       ['{\0\0\0}\0\0\0\n\0\0\0', /UTF-32 without/],
     ] as const) {
       const { warnings, error } = await read(input);
-      assert.deepEqual([warnings.length, error], [1, undefined]);
+      const blankLines = Number(String(input).endsWith(']\n\n'));
+      assert.deepEqual([warnings.length, error], [1 + blankLines, undefined]);
       assert.match(warnings.join(), form);
       for (const options of [KEYED, RECORDS]) await refused(input, [], form, options);
     }
@@ -311,4 +312,25 @@ test('concatenated files lose their byte order marks, unless they are UTF-8 that
   assert.deepEqual(await outcomeOf(bytewise(Buffer.from(text)), KEYED), { values, warnings: [] });
   assert.deepEqual(await outcomeOf(bytewise(Buffer.from(text, 'utf16le'))), { values, warnings: [] });
   assert.deepEqual((await outcomeOf([Buffer.from(text)])).values, [values[0], `\xef\xbb\xbf${values[1]}`]);
+});
+
+test('among JSON lines, the first that is blank or no JSON gets a warning, and all are stored', async () => {
+  for (const [input, what] of [
+    ['{"n":1}\n{"n":2}\n{"n":3}\n\n\n{"n":4}\n', '4 is blank'],
+    ['\n{"n":1}\n', '1 is blank'],
+    ['[1]\r\n[2]\r\n \r\n', '3 is blank'],
+    ['{"n":1}\nError: oops\n', '2 is not valid JSON'],
+    ['{"n":1}\n\xef\xbb\xbf{"n":2}\n', '2 is not valid JSON'],
+    ['{"n":1}\n{"n":{"m":2}', '2 is not valid JSON'],
+  ] as const) {
+    for (const options of [{}, { headers: [['h', null]] }] satisfies Partial<LineInputOptions>[]) {
+      const { values, warnings } = await read(input, options);
+      assert.deepEqual(values, input.replace(/\n$/, '').split('\n'));
+      assert.match(warnings.join('\n'), new RegExp(`^line ${what}, .*$`));
+    }
+    assert.deepEqual((await read(input, { raw: true })).warnings, []);
+  }
+  for (const input of ['text\n\nmore\n', '[a] b [c]\n\nd\n', '{"n":1}\r\n null\n "a"\n {} ']) {
+    assert.deepEqual((await read(input)).warnings, []);
+  }
 });

@@ -103,3 +103,62 @@ test('JSON lines that are sent as one JSON document get a warning, and a pretty-
   assert.match(String(await warnings('{"n":1}\r\n{"n":2}\r\n')), /looks like JSON lines.*format=lines/);
   for (const body of ['{\n"n": 1\n}\n', '{"n":1}\n\n']) assert.equal(await warnings(body), undefined);
 });
+
+test('a single body that would stop a JSON reader is stored unchanged, with a warning', async (t) => {
+  const client = await served(t);
+  const stream = await client.store.stream('one');
+  const warnings = async (body: string, type = 'application/json'): Promise<string> => {
+    const answer = await client.ask('POST', '/v1/streams/one/records', { headers: { 'content-type': type }, body });
+    const { offset, warnings: said = [] } = answer.json<{ offset: number; warnings?: string[] }>();
+    assert.equal(String((await stream.get(offset))?.value), body);
+    return said.join();
+  };
+  for (const body of ['\n{}\n{}', '\ufeff{}\n{}']) {
+    for (const type of ['application/json', 'text/plain']) assert.match(await warnings(body, type), /JSON lines/);
+  }
+  const long = JSON.stringify(Array.from({ length: 500 }, () => [false, '\u0001']));
+  for (const body of ['', '{n:1}', '{}\r{}', '\ufeff{}', '{\n}\n'.repeat(2_000), long.slice(0, -3)]) {
+    assert.match(await warnings(body), /not one JSON value/);
+  }
+  for (let shift = 0; shift < 17; shift += 1) assert.equal(await warnings(' '.repeat(shift) + long), '');
+  assert.equal(await warnings('1\n2\n', 'text/plain'), '');
+});
+
+test('timestampField takes the time of each line, and a wrong query creates nothing', async (t) => {
+  const client = await served(t);
+  const path = '/v1/streams/timed/records?create=true';
+  const body = '{"m":{"t":1700000000}}\n\n{"m":{}}\n';
+  for (const query of [
+    'timestampField=t',
+    'format=lines&timestampUnit=s',
+    'format=lines&timestampField=t&timestampUnit=h',
+  ]) {
+    assert.equal((await client.ask('POST', `${path}&${query}`, { body })).status, 400);
+  }
+  assert.equal(await client.store.findStream('timed'), undefined);
+  const answer = await client.ask('POST', `${path}&format=lines&timestampField=m.t&timestampUnit=s`, { body });
+  assert.match(String(answer.json()['detail']), /line 3: field "m.t" is missing/);
+  assert.equal((await (await client.store.stream('timed')).get(0))?.timestamp, 1_700_000_000_000);
+});
+
+test('every form of append warns of a record that has expired already', async (t) => {
+  const client = await served(t);
+  await client.store.stream('aged', { retention: { maxAge: 86_400_000 } });
+  const path = '/v1/streams/aged/records';
+  for (const [timestamp, count] of [
+    [Date.now(), 0],
+    [1e12, 1],
+    [-9e15, 1],
+  ] as const) {
+    const lines = [
+      { value: 'a', timestamp },
+      { value: 'b', timestamp },
+    ];
+    const answers = [
+      await client.ask('POST', path, { lines }),
+      await client.ask('POST', '/v1/batch', { json: { appends: [{ stream: 'aged', records: lines }] } }),
+      await client.ask('POST', `${path}?timestamp=${Math.max(0, timestamp)}`, { json: 1 }),
+    ];
+    for (const { status, text } of answers) assert.deepEqual([status, text.split('is older').length - 1], [200, count]);
+  }
+});

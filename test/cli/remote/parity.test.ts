@@ -264,6 +264,28 @@ test('ingest', async () => {
   assert.equal((await (await twin.stream('new')).get(8))?.key?.toString(), 'é');
 });
 
+test('ingest takes keys and timestamps from nested fields, and warns of records that have expired', async () => {
+  const fields = ['--key-field', 'm.id', '--timestamp-field', 'm.at', '--timestamp-unit', 's'];
+  const input = '{"m":{"id":"a","at":1700000000.5}}\n{"m":{"id":"b","at":"1969-12-31T23:59:59Z"}}\n';
+  const notes = async (name: string, ...flags: string[]): Promise<string> => {
+    const { code, stderr } = await both(['ingest', name, ...fields, ...flags], input);
+    assert.equal(code, 0);
+    return stderr;
+  };
+  assert.equal(await notes('timed'), '');
+  const { stdout } = await both(['read', 'timed', '--json']);
+  assert.match(stdout, /"timestamp":1700000000500,"key":"a".*\n.*"timestamp":-1000,"key":"b"/);
+  const expired = /^.*line 1: timestamp 2023-11-14T22:13:20.500Z is older than .*\n$/;
+  assert.match(await notes('aged', '--max-age', '7d'), expired);
+  assert.match(await notes('aged', '--expected-offset', '2'), expired);
+  assert.equal(await notes('aged', '--max-age', 'none'), '');
+  await script(
+    2,
+    ['ingest', 'timed', '--timestamp-unit', 's'],
+    ['ingest', 'timed', '--timestamp-field', 't', '--format', 'records'],
+  );
+});
+
 test('headers survive read | ingest, and --header adds more', async () => {
   const headers = [
     ['é🙂"', 'ü'],

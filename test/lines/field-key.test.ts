@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { keyedRecord } from '../../src/lines/keyed-record.ts';
+import { fieldRecordReader } from '../../src/lines/field-record.ts';
 
-function keyIn(json: string | Buffer): unknown {
-  return keyedRecord(Buffer.from(json), Buffer.from('id'), 7).key.toString();
+const names = { raw: '', lines: '', records: '', unit: '' };
+
+function keyIn(json: string | Buffer, keyField = 'id'): unknown {
+  return String(fieldRecordReader({ keyField, names, warn: assert.fail })(Buffer.from(json), 7).key);
 }
 
 test('a key is what the field says: text as it is, safe numbers, fractions and booleans as text', () => {
@@ -42,4 +44,25 @@ test('the key is that of the last top-level field with the name, however the nam
 test('other numbers in the line do not matter, and one of a million digits is refused', () => {
   assert.equal(keyIn('{"id":7,"near":7.00000000000000000001,"big":12345678901234567890}'), '7');
   assert.throws(() => keyIn(`{"id":1.${'0'.repeat(1_000_000)}1}`), /would be rounded/);
+});
+
+test('a path reaches into objects and arrays, and the longest name that fits it wins', () => {
+  for (const [json, path] of [
+    ['{"b":0, "a": { "bb":0, "b": "k" }, "ab":0}', 'a.b'],
+    ['{"a.b":"k","a":{"b":0}}', 'a.b'],
+    ['{"a":{"b":0},"a\\u002eb":"k"}', 'a.b'],
+    ['{"a":{"b":0},"a":{"\\u0062":"k"}}', 'a.b'],
+    ['{"é":{"service.name":"k"}}', 'é.service.name'],
+    ['{"a":[{"b":0},{"b":"k"},{"b":2}]}', 'a.1.b'],
+    ['{"":"k"}', ''],
+    [`{"${'.'.repeat(40)}":"k"}`, '.'.repeat(40)],
+  ] as const)
+    assert.equal(keyIn(json, path), 'k', json);
+  for (const json of ['{"b":1}', '{"a":null}', '{"a":"b"}', '{"a":[1]}', '{"a":{"b":1},"a":{}}']) {
+    assert.throws(() => keyIn(json, 'a.b'), /line 7: field "a.b" is missing/);
+  }
+  const nested = (levels: number): unknown =>
+    keyIn(`${'{"a":'.repeat(levels)}1${'}'.repeat(levels)}`, '.a'.repeat(levels).slice(1));
+  assert.equal(nested(16), '1');
+  assert.throws(() => nested(17), { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /more than 16 levels/ });
 });

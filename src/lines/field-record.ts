@@ -1,0 +1,30 @@
+/** A record whose value is a JSON object, and whose key or timestamp is a field of that object. */
+import { eventTimeReader, type EventTimeOptions } from './event-time.ts';
+import { keyOrProblem } from './field-key.ts';
+import { JsonField } from './json-field.ts';
+import { scanLine } from './json-line.ts';
+import type { LineRecord } from './record-line.ts';
+
+export interface FieldOptions extends EventTimeOptions {
+  /** The path of the field that holds the key. */
+  readonly keyField?: string | undefined;
+  /** The path of the field that holds the timestamp. */
+  readonly timestampField?: string | undefined;
+}
+
+/** `line` is the number of the line, from 1, for errors. The value stays as it was read, byte for byte. */
+export function fieldRecordReader(options: FieldOptions): (value: Buffer, line: number) => LineRecord {
+  const { keyField, timestampField } = options;
+  const keys = keyField === undefined ? undefined : new JsonField<Buffer>(keyField, keyOrProblem);
+  const times = timestampField === undefined ? undefined : new JsonField(timestampField, eventTimeReader(options));
+  return (value, line) => {
+    keys?.reset();
+    times?.reset();
+    scanLine(value, line, (nameStart, nameEnd, start, end) => {
+      keys?.see(value, nameStart, nameEnd, start, end);
+      times?.see(value, nameStart, nameEnd, start, end);
+    });
+    const key = keys?.valueIn(value, line) ?? null;
+    return times === undefined ? { value, key } : { value, key, timestamp: times.valueIn(value, line) };
+  };
+}

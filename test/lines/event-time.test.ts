@@ -1,0 +1,67 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import type { TimestampUnit } from '../../src/lines/event-time.ts';
+import { fieldRecordReader } from '../../src/lines/field-record.ts';
+
+const names = { raw: '', lines: '', records: '', unit: 'UNIT' };
+const NOON = Date.UTC(2026, 0, 31, 12);
+
+function timesOf(
+  values: readonly string[],
+  timestampUnit?: TimestampUnit,
+  warn: (text: string) => void = assert.fail,
+): unknown[] {
+  const read = fieldRecordReader({ timestampField: 't', timestampUnit, names, warn });
+  return values.map((value, index) => read(Buffer.from(`{"t":${value}}`), index + 1).timestamp);
+}
+
+test('ISO dates are read as programs write them', () => {
+  for (const text of [
+    '2026-01-31t12:00z',
+    '2026-01-31 13:00:00+01',
+    '2026-01-31 08:30:00,000999 -0330',
+    '2026-01-31 12:00:00 UTC',
+    '20260131T120000Z',
+    '2026-01-31T13:00:00\\u002B01:00[Europe/Paris]',
+    '2026-01-31T11:59:60Z',
+    '2026-01-31T24:00+12:00',
+  ])
+    assert.deepEqual(timesOf([`"${text}"`]), [NOON], text);
+  assert.deepEqual(timesOf(['"2024-02-29"']), [Date.UTC(2024, 1, 29)]);
+  const dates = fc.date({ min: new Date('0000-01-01'), max: new Date('9999-12-31'), noInvalidDate: true });
+  fc.assert(fc.property(dates, (date) => timesOf([JSON.stringify(date)])[0] === date.getTime()));
+});
+
+test('numbers are scaled exactly and rounded down', () => {
+  assert.deepEqual(timesOf(['1769860800.001', '"1769860800"', '1.7698608E9', '-1.001', '-1e-9', '-0'], 's'), [
+    NOON + 1,
+    NOON,
+    NOON,
+    -1_001,
+    -1,
+    0,
+  ]);
+  assert.deepEqual(timesOf([`${NOON}.9`], 'ms'), [NOON]);
+  assert.deepEqual(timesOf([`${NOON}999`], 'us'), [NOON]);
+  assert.deepEqual(timesOf([`${NOON}999999`], 'ns'), [NOON]);
+});
+
+test('a missing zone and a unit that is too small get one warning each', () => {
+  const warnings: string[] = [];
+  const values = ['"2026-01-31T12:00"', '1769860800'];
+  const times = timesOf([...values, ...values], 'ms', (text) => warnings.push(text));
+  assert.deepEqual(times, [NOON, NOON / 1_000, NOON, NOON / 1_000]);
+  assert.match(warnings.join('\n'), /^line 1: .* read as UTC.*\nline 2: .* is 1970-01-21.*check UNIT$/);
+});
+
+test('what would need a guess is refused', () => {
+  const code = 'ERR_MILLRACE_INVALID_ARGUMENT';
+  assert.throws(() => timesOf([String(NOON)]), { code, message: /line 1: field "t" .* set UNIT/ });
+  for (const [message, ...values] of [
+    [/outside the years/, String(NOON), '1e999', '-1e999'],
+    [/no such date/, '"2026-02-29"', '"2026-13-01"', '"2026-01-00"', '"2026-01-31T24:01Z"'],
+    [/must be an ISO/, 'null', 'true', '""', '{}', '[1]', '"01/02/2026"', '"2026-01-31 12:00 IST"', '1'.repeat(300)],
+  ] as const)
+    for (const value of values) assert.throws(() => timesOf([value], 's'), { code, message }, value);
+});
