@@ -15,6 +15,7 @@ import { commitJobSliced } from './commands/commit-job.ts';
 import { commitObjectSliced } from './commands/commit-object.ts';
 import type { Decision } from './commands/decision.ts';
 import { findStreamRow } from './commands/decision.ts';
+import { declareFeedSliced } from './commands/feed-commands.ts';
 import { claimJobSliced, endJobs, releaseJob, renewJob } from './commands/job-commands.ts';
 import { abortObject, advanceFlushed, confirmDeleted, expire, reserveObjects } from './commands/object-commands.ts';
 import { storeOffsets, trackedOffsets } from './commands/offset-commands.ts';
@@ -59,6 +60,7 @@ import {
   type Trimmed,
   type Truncation,
 } from './coordinator.ts';
+import type { FeedCoordinator, FeedJournal, JournalSize } from './feeds.ts';
 import { FollowingLedger } from './following-ledger.ts';
 import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan, StreamRange } from './job.ts';
 import type { Ledger } from './ledger.ts';
@@ -66,6 +68,7 @@ import { PauseMark } from './manifest/pause-mark.ts';
 import { imageOf, type StateImage } from './manifest/image.ts';
 import { NONCE_BYTES } from './object-key.ts';
 import { streamRules, streamsWithExpiredRecords } from './queries/due-queries.ts';
+import { feedJournal, journalSizes } from './queries/feed-queries.ts';
 import {
   classifyKey,
   cutRuns,
@@ -136,7 +139,7 @@ export async function openEmbeddedCoordinator(options: EmbeddedCoordinatorOption
   return new EmbeddedCoordinator(storeId, ledger, options.random ?? systemRandom, times, pauseMark);
 }
 
-export class EmbeddedCoordinator implements Coordinator {
+export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
   readonly storeId: Uint8Array;
   readonly storesMetadata: boolean = true;
   readonly takesStreamRanges: boolean = true;
@@ -174,6 +177,18 @@ export class EmbeddedCoordinator implements Coordinator {
 
   streams(filter: StreamFilter = {}): Promise<StreamDescription[]> {
     return this.#ledger.scan((state) => listStreams(state, filter));
+  }
+
+  declareFeed(name: string, prefix: string): Promise<StreamDescription> {
+    return this.#ledger.change((state) => declareFeedSliced(state, name, prefix));
+  }
+
+  feedJournal(streamId: number, fromPosition: number, maxBytes: number): Promise<FeedJournal> {
+    return this.#ledger.read((state) => feedJournal(state, findStreamRow(state, streamId), fromPosition, maxBytes));
+  }
+
+  journalSizes(): Promise<JournalSize[]> {
+    return this.#ledger.read(journalSizes);
   }
 
   reserveObjects(count: number): Promise<Reservation> {

@@ -4,6 +4,7 @@
  * watermark: a commit of an absolute run of the index drops the journal's pages below the new one, and consumer offsets
  * of the index are valid up to the journal's end. This is not in the public interface.
  */
+import { INDEX_NAME_PREFIX } from '../record/feed-definition.ts';
 import type { FeedPage } from '../record/feed-page.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import type { Coordinator } from './coordinator.ts';
@@ -42,4 +43,10 @@ export interface FeedCoordinator {
 
 export function hasFeeds<Inner extends Coordinator>(coordinator: Inner): coordinator is Inner & FeedCoordinator {
   return typeof (coordinator as Partial<FeedCoordinator>).declareFeed === 'function';
+}
+
+/** `stats` does not count the indexes of feeds. */
+export async function hasStreamsOrFeeds(coordinator: Coordinator): Promise<boolean> {
+  if ((await coordinator.stats()).streams > 0) return true;
+  return (await coordinator.streams({ prefix: INDEX_NAME_PREFIX, limit: 1 })).length > 0;
 }

@@ -8,6 +8,9 @@ import type { Memtable } from '../memtable/memtable.ts';
 /** The longest that a timer can wait. */
 const KEEP_ALIVE_INTERVAL: number = 2 ** 31 - 1;
 
+/** In the place of a stream id, without a WAL: woken after each commit here, and at each look for those of others. */
+export const ANY_COMMIT = 0;
+
 /** One reader, whatever it waits for. */
 export class Follower {
   #woken = false;

@@ -6,7 +6,7 @@ import type { CompleteCoordinator } from '../coordinator/complete/complete-coord
 import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
 import type { FoundRun, FoundRuns, RunsQuestion } from '../coordinator/coordinator.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import type { Follower, Followers } from './followers.ts';
+import { ANY_COMMIT, type Follower, type Followers } from './followers.ts';
 import { FIND_LIMITS } from './locator.ts';
 import { isOutage, type Outages } from './outages.ts';
 import type { Prefetch } from './prefetch.ts';
@@ -68,8 +68,9 @@ export class Watcher {
     return this.#parts.followers.count(run.streamId) > 1 ? this.#scans.scan(run, from, prefetch) : undefined;
   }
 
-  /** Does nothing while the last look is under way, or pauses after an outage. Never rejects. */
+  /** Asks nothing while the last look is under way, or pauses after an outage. Never rejects. */
   async look(): Promise<void> {
+    this.#parts.followers.wake(ANY_COMMIT);
     if (this.#isLooking) return;
     const groups = this.#groups();
     if (groups.length === 0) return;

@@ -9,8 +9,9 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import { definitionOf, type FeedDefinition, type FeedDescription } from '../record/feed-definition.ts';
 import { INDEX_NAME_PREFIX, indexConfig, indexNameOf, isInFeed } from '../record/feed-definition.ts';
 import type { StreamContext } from '../stream/context.ts';
-import { storedIndex } from '../stream/feed/feed-index.ts';
+import { type FeedIndex, storedIndex } from '../stream/feed/feed-index.ts';
 import { Feed } from '../stream/feed/feed.ts';
+import { JournaledIndex } from '../stream/feed/journaled-index.ts';
 import { checkStreamName } from '../stream/name.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
 import type { Stream } from '../stream/stream.ts';
@@ -121,9 +122,15 @@ export class OpenFeeds {
     const index = (await this.#streams.findIndex(indexNameOf(name)))?.handle;
     const definition = index && definitionOf(index);
     if (index === undefined || definition?.isUnfinished !== false) return undefined;
-    const feed = this.#handles.get(index) ?? new Feed(definition, index, storedIndex(index), this.#context);
+    const feed = this.#handles.get(index) ?? new Feed(definition, index, this.#pagesOf(index), this.#context);
     this.#handles.set(index, feed);
     return feed;
+  }
+
+  #pagesOf(index: Stream): FeedIndex {
+    const { coordinator } = this.#context;
+    const stored = storedIndex(index);
+    return this.#wal === undefined && hasFeeds(coordinator) ? new JournaledIndex(index, stored, coordinator) : stored;
   }
 
   async #declare(feed: FeedDescription): Promise<void> {

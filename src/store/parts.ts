@@ -16,6 +16,7 @@ import type { Followers } from '../read/followers.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StoreLock } from './directory/lock.ts';
 import type { Collector } from './maintenance/collector.ts';
+import type { JournalMoves } from './maintenance/journal-moves.ts';
 import type { Settings } from './config/options.ts';
 import type { RecoveredStream } from './recovery/recovered-streams.ts';
 import type { GarbageWatch } from './space/garbage-watch.ts';
@@ -54,6 +55,8 @@ export interface StoreParts {
   readonly closePool: () => Promise<void>;
   /** Absent in a read-only store. */
   readonly compaction: CompactionAgent | undefined;
+  /** Only in a writable store without a WAL, whose coordinator has feeds. */
+  readonly journals?: JournalMoves | undefined;
   /** What recovery found; `undefined` in a read-only store. */
   readonly recovery: RecoveryReport | undefined;
   /** Streams with frames in the WAL at open; emptied once those are flushed. */

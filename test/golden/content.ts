@@ -67,9 +67,24 @@ export async function contentOf(store: Store, readOnly = false): Promise<StreamC
 /** What the recipe of that name has left in `dir`. A backup is restored next to it. */
 export async function contentOfGolden(name: string, dir: string): Promise<unknown> {
   if (name === 'manifest') return contentOfManifest(dir);
-  if (name !== 'backup') return contentOfStore(dir);
-  await restore(dir, `${dir}-restored`);
-  return contentOfStore(`${dir}-restored`);
+  const store = name === 'backup' ? `${dir}-restored` : dir;
+  if (store !== dir) await restore(dir, store);
+  return [...(await contentOfStore(store)), ...(await contentOfFeeds(store))];
+}
+
+/** Of a store that was closed. Each record is given as its position, stream, offset and value. */
+async function contentOfFeeds(dir: string): Promise<unknown[]> {
+  const store = await open({ dir, readOnly: true });
+  const feeds: unknown[] = [];
+  for (const { name, prefix } of await store.feeds()) {
+    const feed = await store.feed(name);
+    const records = (await collect(feed.read())).map(({ position, stream, offset, value }) =>
+      [position, stream, offset, latin1(value)].join(' '),
+    );
+    feeds.push({ feed: name, prefix, records, consumers: await feed.offsets() });
+  }
+  await store.close();
+  return feeds;
 }
 
 /** Opens a store, whatever it is, for writing, and reads all of it. Every check that the engine has must pass. */

@@ -158,6 +158,17 @@ suite('golden stores', () => {
     await assertHolds('backup', backup, goldenContent('stepped', 7));
   });
 
+  test('of version 8 need it in snapshot and log, but not in a backup once their feeds are deleted', async (t) => {
+    assert.deepEqual(manifestVersions(goldenPath('diskless', 8), /\.(log|snapshot)$/), [8, 8]);
+    const [dir, backup] = [scratch(t, 'killed'), scratch(t, 'backup')];
+    copyGolden('killed', dir, 8);
+    const store = await open(dir);
+    for (const { name } of await store.feeds()) await store.deleteFeed(name);
+    await store.backup(backup);
+    await store.close();
+    assert.equal(formatVersion(backup), 1);
+  });
+
   test('are small enough to have every bit changed', () => {
     for (const { name, version } of RECIPES) {
       for (const file of filesBelow(goldenPath(name, version))) {

@@ -17,6 +17,7 @@ import {
   makeMetadata,
   makeRefusedBatch,
 } from './event-recipes.ts';
+import { makeFeeds, makeJournalBackup, makeJournals, makeKilledFeeds } from './feed-recipes.ts';
 import { makeGrowing } from './growing-recipe.ts';
 import { makeStepped } from './stepped-recipe.ts';
 
@@ -237,6 +238,10 @@ export const RECIPES: readonly Recipe[] = [
   { name: 'diskless', version: 6, holds: 'a store without a WAL that refused a batch', make: makeRefusedBatch },
   { name: 'backup', version: 6, holds: 'a backup with headers and metadata', make: makeBackup },
   { name: 'stepped', version: 7, holds: 'a store that was closed between two steps of a merge', make: makeStepped },
+  { name: 'clean', version: 8, holds: 'feeds over trimmed and truncated streams', make: makeFeeds },
+  { name: 'killed', version: 8, holds: 'a store that was killed with pages of feeds', make: makeKilledFeeds },
+  { name: 'diskless', version: 8, holds: 'journals of feeds in a snapshot and a log', make: makeJournals },
+  { name: 'backup', version: 8, holds: 'a backup with indexes and journals of feeds', make: makeJournalBackup },
 ];
 
 /** A location that is named is claimed, even in the store's directory, where the fixture keeps it. */

@@ -62,7 +62,7 @@ export class BatchPlacement {
   }
 
   *judge(parts: readonly BatchPart[]): Sliced<BatchAnswer> {
-    const nextOffsets = yield* mapped(parts, 1, ({ streamId }) => this.#watermarks.nextOffset(streamId));
+    const nextOffsets = yield* mapped(parts, 1, ({ streamId }) => this.#endOf(streamId));
     const refusal = firstRefusal(
       yield* mapped(parts, partWork, (part, index) => this.#reasonAgainst(part, nextOffsets[index])),
     );
@@ -89,6 +89,12 @@ export class BatchPlacement {
     return events;
   }
 
+  /** The index of a feed ends where its journal did before this commit. */
+  #endOf(streamId: number): number | undefined {
+    const nextOffset = this.#watermarks.nextOffset(streamId);
+    return nextOffset === undefined ? undefined : this.#state.feeds.endOf({ streamId, nextOffset });
+  }
+
   #reasonAgainst(part: BatchPart, nextOffset: number | undefined): BatchRefusal['reason'] | undefined {
     const { streamId, expectedOffset = nextOffset, offsets } = part;
     if (nextOffset === undefined) return 'deleted';
@@ -96,7 +102,7 @@ export class BatchPlacement {
     const run = part.run === undefined ? undefined : this.#runs[part.run];
     if (run !== undefined && !this.#watermarks.accepts(run)) return 'publisher';
     if (offsets === undefined || offsets.size === 0) return undefined;
-    const end = this.#state.feeds.endOf({ streamId, nextOffset: nextOffset + (run?.nextOffset ?? 0) });
+    const end = nextOffset + (run?.nextOffset ?? 0);
     for (const offset of offsets.values()) if (offset >= end) return 'outOfRange';
     return this.#staged(streamId).countWith(offsets) > REFERENCES_MAX ? 'tooManyReferences' : undefined;
   }

@@ -1,9 +1,10 @@
 /** What a command adds to the journals of feeds. It changes no state. */
-import { isInFeed } from '../../record/feed-definition.ts';
+import { isIndexName } from '../../record/feed-definition.ts';
 import { FeedEntries } from '../../record/feed-entries.ts';
 import { ENTRY_BYTES_MAX, positionsIn, writeEntries } from '../../record/feed-page.ts';
 import type { CommitRun } from '../coordinator.ts';
 import type { FeedJournaled } from '../state/event.ts';
+import type { FeedRow } from '../state/feed-rows.ts';
 import type { State } from '../state/state.ts';
 
 /** A reader or a move takes whole pages, so this bounds their smallest step. */
@@ -49,26 +50,36 @@ export class JournalWriter {
 export class CommitJournals {
   readonly #state: State;
   readonly #writers = new Map<number, JournalWriter>();
+  /** A run costs a lookup for each length that a prefix has, not a comparison for each feed. */
+  readonly #byPrefix = new Map<string, FeedRow[]>();
+  readonly #lengths = new Set<number>();
 
   constructor(state: State) {
     this.#state = state;
+    for (const feed of state.feeds.values()) {
+      if (feed.prefix === undefined) continue;
+      this.#byPrefix.set(feed.prefix, [...(this.#byPrefix.get(feed.prefix) ?? []), feed]);
+      this.#lengths.add(feed.prefix.length);
+    }
   }
 
   add(streamName: string, run: OffsetSpan): void {
-    const { feeds, streams } = this.#state;
-    if (feeds.size === 0) return;
-    for (const { streamId, prefix, nextPosition } of feeds.values()) {
-      if (prefix === undefined || !isInFeed(streamName, prefix)) continue;
-      let writer = this.#writers.get(streamId);
-      if (writer === undefined) {
-        writer = new JournalWriter(streamId, Math.max(nextPosition, streams.get(streamId)?.nextOffset ?? 0));
-        this.#writers.set(streamId, writer);
-      }
-      writer.add(run);
+    if (this.#lengths.size === 0 || isIndexName(streamName)) return;
+    for (const length of this.#lengths) {
+      if (length > streamName.length) continue;
+      for (const feed of this.#byPrefix.get(streamName.slice(0, length)) ?? []) this.#writerOf(feed).add(run);
     }
   }
 
   events(): FeedJournaled[] {
     return [...this.#writers.values()].flatMap((writer) => writer.take());
+  }
+
+  #writerOf({ streamId, nextPosition }: FeedRow): JournalWriter {
+    const writer =
+      this.#writers.get(streamId) ??
+      new JournalWriter(streamId, Math.max(nextPosition, this.#state.streams.get(streamId)?.nextOffset ?? 0));
+    this.#writers.set(streamId, writer);
+    return writer;
   }
 }

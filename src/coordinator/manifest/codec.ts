@@ -80,12 +80,29 @@ export function text(limit: number): Codec<string> {
 
 /** The length, then the bytes. What is read is a copy. */
 export const bytes: Codec<Uint8Array> = {
-  write: (writer, value) => {
-    writer.unsigned(value.length);
-    for (const byte of value) writer.byte(byte);
+  write: writeBytes,
+  read: readBytes,
+  sliced: {
+    *write(writer, value) {
+      writeBytes(writer, value);
+      yield value.length / BYTES_PER_WORK;
+    },
+    *read(reader) {
+      const value = readBytes(reader);
+      yield value.length / BYTES_PER_WORK;
+      return value;
+    },
   },
-  read: (reader) => new Uint8Array(readCount(reader)).map(() => reader.byte()),
 };
+
+function writeBytes(writer: ByteWriter, value: Uint8Array): void {
+  writer.unsigned(value.length);
+  for (const byte of value) writer.byte(byte);
+}
+
+function readBytes(reader: ByteReader): Uint8Array {
+  return new Uint8Array(readCount(reader)).map(() => reader.byte());
+}
 
 /** One of a few words, as its index from 0. */
 export function choice<Word extends string>(words: readonly Word[]): Codec<Word> {
@@ -185,7 +202,7 @@ export interface VariantCodec<Value> extends Codec<Value> {
 
 interface Variant {
   readonly tag: number;
-  readonly version?: number;
+  readonly version?: number | ((value: never) => number);
   readonly codec: Codec<object>;
 }
 
@@ -193,7 +210,7 @@ type Variants<Value extends { readonly type: string }> = {
   readonly [Type in Value['type']]: {
     readonly tag: number;
     /** Default the first. */
-    readonly version?: number;
+    readonly version?: number | ((value: Extract<Value, { readonly type: Type }>) => number);
     readonly codec: Codec<Omit<Extract<Value, { readonly type: Type }>, 'type'>>;
   };
 };
@@ -220,7 +237,10 @@ export function variants<Value extends { readonly type: string }>(table: Variant
     return value as Value;
   };
   return {
-    versionOf: (value) => byType.get(value.type)?.version ?? BLOCK_VERSION_MIN,
+    versionOf: (value) => {
+      const version = byType.get(value.type)?.version ?? BLOCK_VERSION_MIN;
+      return typeof version === 'number' ? version : version(value as never);
+    },
     write: (writer, value) => writeTag(writer, value).write(writer, value),
     read: (reader) => {
       const { type, codec } = readTag(reader);

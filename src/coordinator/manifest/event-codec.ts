@@ -34,6 +34,7 @@ import {
   streamMetadata,
   streamName,
   truncation,
+  versionOfStream,
 } from './shared-codecs.ts';
 
 /** Written out by hand, as runs are. */
@@ -77,7 +78,11 @@ const replacingObject: Codec<ReplacingObject> = fields<ReplacingObject>({
 });
 
 export const stateEvent: VariantCodec<StateEvent> = variants<StateEvent>({
-  streamCreated: { tag: 1, codec: fields({ streamId: unsigned, name: streamName, config: streamConfig }) },
+  streamCreated: {
+    tag: 1,
+    version: versionOfStream,
+    codec: fields({ streamId: unsigned, name: streamName, config: streamConfig }),
+  },
   streamConfigured: { tag: 2, codec: fields({ streamId: unsigned, config: streamConfig }) },
   streamDeleted: { tag: 3, codec: fields({ streamId: unsigned }) },
   streamTrimmed: { tag: 4, codec: fields({ streamId: unsigned, firstOffset: unsigned }) },

@@ -21,7 +21,7 @@ import { alignUp } from '../../base/bytes.ts';
 export const BLOCK_MAGIC = 0x424d524d;
 /** A block has the lowest version that knows all of its events or rows. */
 export const BLOCK_VERSION_MIN = 1;
-export const BLOCK_VERSION_MAX = 7;
+export const BLOCK_VERSION_MAX = 8;
 export const BLOCK_HEADER_BYTES = 64;
 /** The checksum covers everything from here to the end of the payload. */
 export const BLOCK_CHECKED_FROM = 8;

@@ -62,8 +62,10 @@ export function* factsOfSliced(state: State): Sliced<StateFacts> {
     if (object.state === 'committed') objects.push({ key: keyOf(object), bytes, checksum });
   });
   let records = 0;
-  yield* visit(state.streams.values(), 0.5, (stream) => (records += readableRecords(state, stream)));
-  return { now: state.now, streams: state.streams.size, records, objects };
+  yield* visit(state.streams.values(), 0.5, (stream) => {
+    if (!state.feeds.has(stream.streamId)) records += readableRecords(state, stream);
+  });
+  return { now: state.now, streams: state.streams.size - state.feeds.size, records, objects };
 }
 
 /** The state must not change until it is done. */

@@ -1,5 +1,6 @@
 /** What events and snapshot rows have in common. */
 import { METADATA_BYTES_MAX, REFERENCE_BYTES_MAX, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
+import { isIndexName } from '../../record/feed-definition.ts';
 import type { Mutable } from '../../record/run-columns.ts';
 import type { Retention, StreamConfig } from '../../record/stream-config.ts';
 import { isMetadataText } from '../../record/stream-metadata.ts';
@@ -7,6 +8,7 @@ import type { CommitRun, FlushedSlot, Truncation } from '../coordinator.ts';
 import { NONCE_LIMIT } from '../object-key.ts';
 import { PayloadError } from './byte-reader.ts';
 import { between, boolean, choice, fields, optional, text, unsigned, type Codec } from './codec.ts';
+import { BLOCK_VERSION_MIN } from './format.ts';
 
 export const streamName: Codec<string> = text(STREAM_NAME_BYTES_MAX);
 /** Names of consumers and publishers. */
@@ -113,3 +115,8 @@ export const commitRun: Codec<CommitRun> = {
     return run;
   },
 };
+
+/** A release that took a feed's index for a plain stream would append records and leave them out of the feed. */
+export function versionOfStream({ name }: { readonly name: string }): number {
+  return isIndexName(name) ? 8 : BLOCK_VERSION_MIN;
+}

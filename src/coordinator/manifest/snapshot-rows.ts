@@ -1,4 +1,5 @@
 /** Rows of a snapshot: the whole state, in an order in which each row finds what it refers to. */
+import type { FeedPage } from '../../record/feed-page.ts';
 import type { CommitRun, FlushedSlot, ObjectState, PublisherMark } from '../coordinator.ts';
 import { JOB_KINDS } from '../job.ts';
 import {
@@ -10,6 +11,7 @@ import {
   type StreamRow,
 } from '../state/rows.ts';
 import {
+  bytes,
   checksum,
   choice,
   fields,
@@ -31,6 +33,7 @@ import {
   streamConfig,
   streamMetadata,
   streamName,
+  versionOfStream,
 } from './shared-codecs.ts';
 
 /** Comes first. */
@@ -67,7 +70,7 @@ export interface ObjectSnapshotRow extends ObjectFacts {
   readonly type: 'object';
 }
 
-/** A stream; its runs follow in offset order, then its metadata, consumers, publishers and pending trims. */
+/** A stream; its runs follow in offset order, then its metadata, consumers, publishers, pending trims and journal. */
 export type StreamFacts = Pick<StreamRow, 'streamId' | 'name' | 'config' | 'firstOffset' | 'nextOffset' | 'epoch'>;
 
 export interface StreamSnapshotRow extends StreamFacts {
@@ -101,6 +104,10 @@ export interface PendingTrimSnapshotRow extends PendingTrim {
   readonly type: 'pendingTrim';
 }
 
+export interface JournalSnapshotRow extends FeedPage {
+  readonly type: 'journal';
+}
+
 export interface JobSnapshotRow extends JobRow {
   readonly type: 'job';
 }
@@ -125,6 +132,7 @@ export type SnapshotRow =
   | ConsumerSnapshotRow
   | PublisherSnapshotRow
   | PendingTrimSnapshotRow
+  | JournalSnapshotRow
   | JobSnapshotRow
   | FinishedJobSnapshotRow
   | EndRow;
@@ -201,7 +209,7 @@ export const snapshotRow: VariantCodec<SnapshotRow> = variants<SnapshotRow>({
       answer: optional(list(answeredOffset)),
     }),
   },
-  stream: { tag: 4, codec: streamRow },
+  stream: { tag: 4, version: versionOfStream, codec: streamRow },
   run: { tag: 5, codec: runRow },
   job: {
     tag: 6,
@@ -221,4 +229,5 @@ export const snapshotRow: VariantCodec<SnapshotRow> = variants<SnapshotRow>({
   publisher: { tag: 10, codec: fields({ reference, publishingId: unsigned, offset: unsigned }) },
   pendingTrim: { tag: 11, version: 2, codec: fields({ firstOffset: unsigned, epoch: unsigned, trimmedAt: unsigned }) },
   metadata: { tag: 12, version: 6, codec: fields({ metadata: streamMetadata }) },
+  journal: { tag: 13, version: 8, codec: fields({ nextPosition: unsigned, bytes }) },
 });

@@ -79,6 +79,7 @@ function* streamRowsOf(state: State): Generator<SnapshotRow> {
     for (const [reference, offset] of stream.consumers) yield { type: 'consumer', reference, offset };
     for (const [reference, mark] of stream.publishers) yield { type: 'publisher', reference, ...mark };
     for (const trim of stream.pendingTrims) yield { type: 'pendingTrim', ...trim };
+    for (const page of state.feeds.get(streamId)?.pages ?? []) yield { type: 'journal', ...page };
   }
 }
 

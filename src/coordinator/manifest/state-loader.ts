@@ -8,6 +8,7 @@ import { PayloadError } from './byte-reader.ts';
 import type {
   HeadRow,
   JobSnapshotRow,
+  JournalSnapshotRow,
   ObjectSnapshotRow,
   PublisherSnapshotRow,
   RunSnapshotRow,
@@ -63,6 +64,9 @@ export class StateLoader {
         this.#state.addPendingTrim(this.#lastStream(), { firstOffset, epoch, trimmedAt });
         break;
       }
+      case 'journal':
+        this.#addJournalPage(row);
+        break;
       case 'job':
         this.#addJob(row);
         break;
@@ -157,6 +161,15 @@ export class StateLoader {
     if (stream.publishers.has(reference)) throw new PayloadError(`publisher ${reference} is listed twice`);
     stream.writablePublishers().set(reference, { publishingId, offset });
     stream.publisherCount += 1;
+  }
+
+  #addJournalPage(page: JournalSnapshotRow): void {
+    const { feeds } = this.#state;
+    const index = this.#lastStream();
+    if (!feeds.has(index.streamId) || page.nextPosition <= feeds.endOf(index)) {
+      throw new PayloadError(`a journal page of stream ${index.streamId} is out of place`);
+    }
+    feeds.append(index.streamId, page);
   }
 
   #lastStream(): StreamRow {

@@ -3,6 +3,7 @@ import { required } from '../../base/assert.ts';
 import { mapped, type Sliced, visit } from '../../base/slices.ts';
 import type { FindLimits, FoundRun, FoundRuns, StreamFilter, StreamTotals } from '../coordinator.ts';
 import { applyFilterSliced, distinctIds, isByName } from '../select-streams.ts';
+import { isIndexName } from '../../record/feed-definition.ts';
 import { type Mutable, small } from '../../record/run-columns.ts';
 import { type StreamDescription, withMetadata } from '../../record/stream-config.ts';
 import type { ObjectRow, PendingTrim, StreamExtras, StreamRow } from '../state/rows.ts';
@@ -43,6 +44,10 @@ function* streamRows(state: State, filter: StreamFilter): Sliced<StreamRow[]> {
       if (stream !== undefined) named.push(stream);
     });
     return yield* applyFilterSliced(named, others);
+  }
+  if (isIndexName(filter.prefix ?? '')) {
+    const indexes = Array.from(state.feeds.keys(), (streamId) => state.stream(streamId));
+    return yield* applyFilterSliced(indexes, filter);
   }
   const areFew = state.configured.size <= state.streams.size * FEW_CONFIGURED_SHARE;
   if (filter.configured === true && (areFew || !isByName(filter)))

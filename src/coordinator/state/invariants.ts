@@ -3,6 +3,7 @@ import { atOnce, type Sliced, sorted, visit } from '../../base/slices.ts';
 import { PUBLISHERS_MAX, REFERENCES_MAX } from '../../limits/limits.ts';
 import type { ObjectState } from '../coordinator.ts';
 import { isConfigured } from '../select-streams.ts';
+import { checkFeed } from './feed-invariants.ts';
 import { logStartOf } from './pending-trims.ts';
 import type { ObjectRow, StreamRow } from './rows.ts';
 import { isBelow, recordsOf } from './run-links.ts';
@@ -24,6 +25,7 @@ export function* violationsSliced(state: State): Sliced<string[]> {
   const found: string[] = [];
   const inStreams: RowMarks = { marks: new Uint8Array(state.runs.limit), size: 0 };
   for (const stream of state.streams.values()) yield* checkStream(state, stream, inStreams, found);
+  for (const feed of state.feeds.values()) yield* checkFeed(state, feed, found);
   let inObjects = 0;
   const sums = { committedBytes: 0, liveBytes: 0, deletingBytes: 0 };
   for (const object of state.objects.values()) {

@@ -8,6 +8,7 @@ import type { FileSystem } from '../../base/file-system.ts';
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import { readFileAtSync, TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
 import { openEmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
+import { hasStreamsOrFeeds } from '../../coordinator/feeds.ts';
 import {
   BLOCK_FIELD,
   BLOCK_HEADER_BYTES,
@@ -84,9 +85,9 @@ async function manifestInUse(fileSystem: FileSystem, clock: Clock, directory: st
   const storeId = head.slice(BLOCK_FIELD.storeId, BLOCK_FIELD.storeId + STORE_ID_BYTES);
   try {
     const coordinator = await openEmbeddedCoordinator({ fileSystem, directory, storeId, clock, readOnly: true });
-    const [streams, objects] = [(await coordinator.stats()).streams, await coordinator.listObjects({})];
+    const [hasStreams, objects] = [await hasStreamsOrFeeds(coordinator), await coordinator.listObjects({})];
     await coordinator.close();
-    return streams > 0 || objects.length > 0 ? path : undefined;
+    return hasStreams || objects.length > 0 ? path : undefined;
   } catch {
     return path;
   }

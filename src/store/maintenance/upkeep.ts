@@ -9,6 +9,7 @@ import { isDiskFull } from '../../errors/write-failure.ts';
 import { MIB } from '../../limits/limits.ts';
 import { Expiry } from './expiry.ts';
 import type { Janitor } from './janitor.ts';
+import type { JournalMoves } from './journal-moves.ts';
 import type { RecordSource } from './retained.ts';
 import type { Trimming } from './trimming.ts';
 
@@ -26,6 +27,7 @@ export interface UpkeepParts extends RecordSource {
   readonly janitor: Janitor;
   readonly room: Room;
   readonly compaction: CompactionAgent;
+  readonly journals?: JournalMoves | undefined;
 }
 
 export class Upkeep {
@@ -42,6 +44,7 @@ export class Upkeep {
   start(compactInBackground: boolean): void {
     const { janitor, compaction, timers, room } = this.#parts;
     janitor.start(timers);
+    this.#parts.journals?.start();
     this.#stopTimer = timers.every(EXPIRY_INTERVAL, () => {
       if (this.#isBusy) return;
       this.#isBusy = true;
@@ -64,9 +67,14 @@ export class Upkeep {
     await janitor.round();
     await this.#expiry.round(true);
     const reclaimed = await compaction.reclaim(room, undefined, request);
+    // Compaction goes on if this fails, and is the one to refuse an invalid request.
+    const [moved] = await Promise.allSettled([
+      this.#parts.journals?.moveAll((request as CompactRequest | null)?.signal),
+    ]);
     const summary = await compaction.compact(request, reclaimed);
     await janitor.round();
     await room.adjustReserve();
+    if (moved.status === 'rejected') throw moved.reason;
     return summary;
   }
 

@@ -7,6 +7,7 @@ import { closeIdleFiles, isShortage, SHORTAGE_PATIENCE, shortageError } from '..
 import { loadChecksum } from '../../codec/checksum.ts';
 import type { CompactionAgent } from '../../compaction/agent.ts';
 import { type CompleteCoordinator, completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import { hasFeeds } from '../../coordinator/feeds.ts';
 import { inlineOf } from '../../coordinator/inline-objects.ts';
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
 import { InlineFlushes } from '../../flush/inline-flushes.ts';
@@ -19,11 +20,12 @@ import type { JobContext } from '../config/job-context.ts';
 import type { OpenOptions, Settings } from '../config/options.ts';
 import { prepareDirectory } from '../directory/birth.ts';
 import type { StorePaths } from '../directory/paths.ts';
+import { JournalMoves } from '../maintenance/journal-moves.ts';
 import { Store } from '../store.ts';
 import { cachingPool } from './caching-pool.ts';
 import { makeCompactionAgent } from './compaction-agent.ts';
 import { isBlank } from '../ownership/blank-store.ts';
-import { guardedPool } from '../ownership/guarded-pool.ts';
+import { type GuardedPool, guardedPool } from '../ownership/guarded-pool.ts';
 import { GarbageWatch } from '../space/garbage-watch.ts';
 import {
   type StoreDirectory,
@@ -186,11 +188,22 @@ function assemble(
       lock: local?.lock,
       closePool,
       compaction,
+      journals: jobs && journalMovesOf(jobs, location, garbage),
     });
     await store.ready();
     guard?.announceTo(announcer);
     return store;
   });
+}
+
+function journalMovesOf(
+  { environment, settings, coordinator, storeId, announcer, pool }: JobContext & { readonly pool: GuardedPool },
+  { objects }: OpenedObjects,
+  room: GarbageWatch,
+): JournalMoves | undefined {
+  if (settings.diskless === undefined || !hasFeeds(coordinator)) return undefined;
+  const { clock, timers } = environment;
+  return new JournalMoves({ coordinator, objects, storeId, announcer, clock, timers, room, admit: pool.admitMove });
 }
 
 async function openInline(

@@ -1,5 +1,6 @@
 /** A store that has stored nothing yet: it inherits no object, so it may be the first to claim its location. */
 import type { Coordinator } from '../../coordinator/coordinator.ts';
+import { hasStreamsOrFeeds } from '../../coordinator/feeds.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
 import { isSegmentOf } from './segment-origin.ts';
 
@@ -8,8 +9,8 @@ export const SEGMENTS_PROBED_MAX = 32;
 
 /** With a directory, a stream may have records that are only in the WAL. */
 export async function isBlank(coordinator: Coordinator, hasDirectory: boolean): Promise<boolean> {
-  const { streams, objects } = await coordinator.stats();
-  return objects.committed + objects.deleting === 0 && !(hasDirectory && streams > 0);
+  const { objects } = await coordinator.stats();
+  return objects.committed + objects.deleting === 0 && !(hasDirectory && (await hasStreamsOrFeeds(coordinator)));
 }
 
 /** A blank store may be an early copy of one that has written since. */

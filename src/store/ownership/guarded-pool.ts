@@ -18,8 +18,13 @@ export interface GuardedPoolParts {
   readonly guard: OwnerGuard | undefined;
 }
 
+export interface GuardedPool extends JobPool {
+  /** Precedes the move of a feed's journal, which this thread writes. */
+  readonly admitMove: () => Promise<void>;
+}
+
 /** The fence comes before the claim, as it must be the one to make a pruned directory of objects again. */
-export async function guardedPool(pool: JobPool, parts: GuardedPoolParts): Promise<JobPool> {
+export async function guardedPool(pool: JobPool, parts: GuardedPoolParts): Promise<GuardedPool> {
   const { guard } = parts;
   const fenced = await pinObjects(parts);
   return {
@@ -35,6 +40,12 @@ export async function guardedPool(pool: JobPool, parts: GuardedPoolParts): Promi
       // Other jobs show that the location is right by finding their inputs there.
       if (job.contents !== undefined) await guard?.requireClaim();
       return pool.rewrite({ ...job, objects });
+    },
+    admitMove: async () => {
+      fenced?.();
+      await guard?.beforeJob();
+      // A store with a directory has found its objects at the location as it opened.
+      if (guard?.isShared === true) await guard.requireClaim('the journals of feeds');
     },
     close: () => pool.close(),
   };

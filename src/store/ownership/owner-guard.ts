@@ -144,6 +144,10 @@ export class OwnerGuard implements DeletionRights {
     return this.#ownership.doubt;
   }
 
+  get isShared(): boolean {
+    return this.#directory === undefined;
+  }
+
   get isHeld(): boolean {
     return this.#ownership.isHeld;
   }
@@ -227,10 +231,10 @@ export class OwnerGuard implements DeletionRights {
   }
 
   /** Rejects unless the location has the store's claim, or takes it now. */
-  async requireClaim(): Promise<void> {
+  async requireClaim(moved: string = 'inline objects'): Promise<void> {
     if (!this.#ownership.isHeld) await this.#turns.take(() => this.#ownership.claim());
     if (this.doubt === undefined) return;
-    const problem = 'inline objects are moved only to a location that the store owns, so check that it is right';
+    const problem = `${moved} are moved only to a location that the store owns, so check that it is right`;
     throw new MillraceError(this.doubt.code, `${problem}; ${this.doubt.message}`);
   }
 

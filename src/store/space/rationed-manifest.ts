@@ -6,6 +6,7 @@ import { type Coordinator, ONE_RUN } from '../../coordinator/coordinator.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { isDiskFull, ROOM_REMEDY } from '../../errors/write-failure.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
+import { ENTRY_BYTES_MAX } from '../../record/feed-page.ts';
 import { metadataTextOf } from '../../record/stream-config.ts';
 import { direct, intercepted, type Interceptors } from './intercepted.ts';
 import type { Reserve } from './reserve.ts';
@@ -17,6 +18,8 @@ const RUN_BYTES = 128;
 const UNRATIONED = {
   findStream: direct,
   streams: direct,
+  feedJournal: direct,
+  journalSizes: direct,
   flushedSlots: direct,
   findRuns: direct,
   findRunsBefore: direct,
@@ -81,6 +84,8 @@ export function rationed(inner: EmbeddedCoordinator, reserve: Reserve, directory
   const table: Required<Interceptors> = {
     ...UNRATIONED,
     ...rationedConfigs(inner, reserve, sparing, () => full(ROOM_REMEDY)),
+    declareFeed: async (call) =>
+      fitting(call, Math.ceil(((await inner.stats()).streams * ENTRY_BYTES_MAX) / RUN_BYTES)),
     reserveObjects: (call) => ofJob(call),
     commitObject: (call, { runs }) => fitting(call, runs.length),
     commitBatches: (call, { runs, batches }) => fitting(call, runs.length + batches.flat().length),

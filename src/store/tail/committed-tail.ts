@@ -1,15 +1,17 @@
 /** The streams of a diskless or read-only store: they hold what the coordinator has committed, and nothing else. */
 import { type Coordinator, ONE_RUN } from '../../coordinator/coordinator.ts';
+import type { FeedCoordinator } from '../../coordinator/feeds.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { outOfRange } from '../../errors/offset-checks.ts';
 import type { Memtable } from '../../memtable/memtable.ts';
 import type { UnflushedRecords } from '../../read/batch-cursor.ts';
 import type { StoredEnd, UnflushedTotals } from '../../read/stream-info.ts';
+import { isIndexName } from '../../record/feed-definition.ts';
 import type { StreamState, StreamTail } from '../../stream/tail.ts';
 import type { Trimming } from '../maintenance/trimming.ts';
 
 export interface CommittedTailParts {
-  readonly coordinator: Pick<Coordinator, 'findRuns' | 'trim'>;
+  readonly coordinator: Pick<Coordinator, 'findRuns' | 'trim'> & Partial<FeedCoordinator>;
   /** Appends that wait for their commit. Absent in a read-only store. */
   readonly uncommitted: Memtable | undefined;
   /** Throws in a read-only store. */
@@ -30,7 +32,8 @@ const NO_RECORDS: UnflushedRecords = {
 export function committedTail({ coordinator, uncommitted, trimming }: CommittedTailParts): StreamTail {
   async function endBeyond(stream: StreamState, offset: number): Promise<number> {
     if (stream.committedEnd <= offset) {
-      const { nextOffset } = await coordinator.findRuns(stream.streamId, 0, ONE_RUN);
+      const journal = isIndexName(stream.name) ? await coordinator.feedJournal?.(stream.streamId, 0, 0) : undefined;
+      const nextOffset = journal?.nextPosition ?? (await coordinator.findRuns(stream.streamId, 0, ONE_RUN)).nextOffset;
       stream.committedEnd = Math.max(stream.committedEnd, nextOffset);
     }
     return stream.committedEnd;

@@ -11,7 +11,7 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import type { FlushedSegment } from '../../flush/flush-job.ts';
 import type { FlushScheduler } from '../../flush/scheduler.ts';
 import type { Compression } from '../../record/stream-config.ts';
-import type { Followers } from '../../read/followers.ts';
+import { ANY_COMMIT, type Followers } from '../../read/followers.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
 import type { SealedSlot } from '../../ring/producer.ts';
@@ -171,6 +171,7 @@ export class DisklessWriter implements StoreWriter {
     this.#notes.delete(slot.slotSequence);
     this.#durability.committed(slot, outcomes);
     this.lane.release(slot.slotSequence);
+    this.#options.followers.wake(ANY_COMMIT);
     this.onCommitted();
   }
 

@@ -1,0 +1,145 @@
+/**
+ * Moves the journals of feeds into their indexes, whether or not compaction runs. A step needs no lease: its run must
+ * start at the index's high watermark, so of two processes that move the same pages only one can commit.
+ */
+import { messageOf } from '../../base/any-error.ts';
+import { required } from '../../base/assert.ts';
+import { backoff } from '../../base/backoff.ts';
+import { finishesWithin } from '../../base/bounded-wait.ts';
+import type { Announcer } from '../../base/channels.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Timers } from '../../base/timers.ts';
+import { Turns } from '../../base/turns.ts';
+import type { Room } from '../../compaction/plan-share.ts';
+import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { FeedCoordinator, FeedJournal, JournalSize } from '../../coordinator/feeds.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { writeJournalSegment } from '../../flush/journal-segment.ts';
+import { KIB } from '../../limits/limits.ts';
+import { lostUploadAsOutage } from '../../object/object-errors.ts';
+import type { ObjectStore } from '../../object/object-store.ts';
+
+const INTERVAL = 10_000;
+/** A journal is due with so many pages or bytes. A step takes no more pages once it has these bytes. */
+export const JOURNAL_DUE: Omit<JournalSize, 'streamId'> = { pages: 1_024, bytes: 256 * KIB };
+/** A journal of so many times that size, which cannot be moved, is worth a warning. */
+const OVERDUE_FACTOR = 16;
+const CLOSING_TIME = 2_000;
+/** Of `moveAll` during an outage, and the milliseconds between them. */
+const ATTEMPTS_MAX = 5;
+const RETRY_FIRST = 50;
+const RETRY_MAX = 1_000;
+
+export interface JournalMoveParts {
+  readonly coordinator: Coordinator & FeedCoordinator;
+  readonly objects: ObjectStore;
+  readonly storeId: Uint8Array;
+  readonly announcer: Announcer;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly room: Pick<Room, 'isFull'>;
+  /** Rejects unless `objects` is the right place for an index. */
+  readonly admit: () => Promise<void>;
+}
+
+export class JournalMoves {
+  readonly #parts: JournalMoveParts;
+  readonly #turns = new Turns();
+  #stopTimer: (() => void) | undefined;
+  #isStopped = false;
+  #hasWarned = false;
+
+  constructor(parts: JournalMoveParts) {
+    this.#parts = parts;
+  }
+
+  start(): void {
+    this.#stopTimer = this.#parts.timers.every(INTERVAL, () => {
+      if (this.#turns.isIdle) void this.#moveDue();
+    });
+  }
+
+  /** Moves what the journals hold now, however little. `signal` ends it between two steps. */
+  async moveAll(signal?: AbortSignal): Promise<void> {
+    for (let attempt = 0; ; attempt += 1) {
+      try {
+        return await this.#turns.take(() => this.#round(true, signal));
+      } catch (error) {
+        if (attempt + 1 === ATTEMPTS_MAX || !isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')) throw error;
+      }
+      await this.#parts.timers.sleep(backoff(attempt, RETRY_FIRST, RETRY_MAX));
+    }
+  }
+
+  /** The last round is for stores whose processes all end before the interval. Takes two seconds at most. */
+  async stop(withLast: boolean): Promise<void> {
+    this.#stopTimer?.();
+    this.#isStopped = !withLast;
+    await finishesWithin(this.#moveDue(), CLOSING_TIME, this.#parts.timers, { keepAlive: true });
+    this.#isStopped = true;
+  }
+
+  /** What fails is tried again at the next tick. */
+  #moveDue(): Promise<void> {
+    return this.#turns.take(() => this.#round(false)).catch(() => undefined);
+  }
+
+  /** One feed's failure does not hold up the others, unless it is an outage. */
+  async #round(takesRest: boolean, signal?: AbortSignal): Promise<void> {
+    const { coordinator, room } = this.#parts;
+    const isOver = (): boolean => this.#isStopped || signal?.aborted === true;
+    const errors: unknown[] = [];
+    for (const size of isOver() ? [] : await coordinator.journalSizes()) {
+      if (!takesRest && shareOfDue(size) < 1) continue;
+      try {
+        // Under steady appends there is always more. A full disk takes no appends, and its room is for reclaiming.
+        for (let left = size.bytes; left > 0 && !isOver() && !room.isFull(); left -= JOURNAL_DUE.bytes) {
+          await this.#step(size.streamId, takesRest);
+        }
+      } catch (error) {
+        if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) continue;
+        this.#report(error, size);
+        errors.push(error);
+        if (isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')) break;
+      }
+    }
+    if (errors.length > 0) throw errors[0];
+  }
+
+  async #step(streamId: number, takesRest: boolean): Promise<void> {
+    const { coordinator, admit } = this.#parts;
+    await admit();
+    const { firstPosition } = await coordinator.feedJournal(streamId, 0, 0);
+    const journal = await coordinator.feedJournal(streamId, firstPosition, JOURNAL_DUE.bytes);
+    const bytes = journal.pages.reduce((sum, page) => sum + page.bytes.length, 0);
+    // Another process may have been faster.
+    if (takesRest ? bytes > 0 : shareOfDue({ pages: journal.pages.length, bytes }) >= 1)
+      await this.#store(streamId, journal);
+  }
+
+  async #store(streamId: number, journal: FeedJournal): Promise<void> {
+    const { coordinator, objects, storeId, clock } = this.#parts;
+    const objectKey = required((await coordinator.reserveObjects(1)).keys[0], 'a key was reserved');
+    try {
+      const facts = { storeId, objectKey, createdAt: Math.floor(clock.now()) };
+      await coordinator.commitObject(await writeJournalSegment(objects, facts, streamId, journal));
+    } catch (error) {
+      // This leaves alone a commit whose answer was lost. If it fails too, the reservation ends by itself.
+      await coordinator.abortObject(objectKey).catch(() => undefined);
+      if (!isMillraceError(error, 'ERR_MILLRACE_CONFLICT')) throw lostUploadAsOutage(error);
+    }
+  }
+
+  #report(error: unknown, size: JournalSize): void {
+    if (this.#isStopped) return;
+    this.#parts.announcer.tell('error', () => ({ where: 'compaction' as const, error }));
+    if (this.#hasWarned || shareOfDue(size) < OVERDUE_FACTOR) return;
+    this.#hasWarned = true;
+    const problem = `the journal of a feed has grown to ${size.bytes} bytes, because millrace cannot move it`;
+    process.emitWarning(`${problem} to the object store: ${messageOf(error)}`, { code: 'MILLRACE_FEED_JOURNAL' });
+  }
+}
+
+function shareOfDue({ pages, bytes }: typeof JOURNAL_DUE): number {
+  return Math.max(pages / JOURNAL_DUE.pages, bytes / JOURNAL_DUE.bytes);
+}
