@@ -4,16 +4,19 @@
  */
 import type { Announcer } from '../base/channels.ts';
 import { throwIfAborted } from '../errors/aborted.ts';
-import { checkSignal, flag, invalid, shown } from '../errors/argument-checks.ts';
+import { flag } from '../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
-import { checkOptionNames } from '../errors/option-names.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import type { InlineTotals } from '../coordinator/inline-objects.ts';
 import type { JobPlan } from '../coordinator/job.ts';
 import { MIB } from '../limits/limits.ts';
 import type { FooterReader } from './dead-records.ts';
 import { countJob, type CompactionCounters, newCounters } from './counters.ts';
+import { addRound, checkRequest, type CompactRequest, type CompactSummary, newSummary } from './compact-call.ts';
 import { dryRun } from './dry-run.ts';
+import type { RunAccess } from './feeds/entry-judge.ts';
+import { IndexPruner, type Pruning } from './feeds/index-pruner.ts';
+import type { DeadEntries } from './feeds/page-rewriter.ts';
 import { fillsMerge, InlineMoves } from './inline-moves.ts';
 import { JobCeiling } from './job-ceiling.ts';
 import { JOB_LIMITS, type JobLimits, WHOLE_JOB_LIMITS } from './job-limits.ts';
@@ -37,12 +40,16 @@ import { inSlices } from '../base/slices.ts';
 import { Turns } from '../base/turns.ts';
 import { backoff } from '../base/backoff.ts';
 
-export interface CompactionAgentOptions extends Omit<JobEnvironment, 'signal' | 'claimed'> {
+export type { CompactRequest, CompactSummary } from './compact-call.ts';
+
+export interface CompactionAgentOptions extends Omit<JobEnvironment, 'signal' | 'claimed' | 'deadEntries'> {
   readonly coordinator: CompleteCoordinator;
   /** Default nobody hears of the jobs. */
   readonly announcer?: Announcer;
   /** Default dead bytes are estimated from offsets alone. */
   readonly readFooter?: FooterReader;
+  /** Default the indexes of feeds keep their dead entries. */
+  readonly segments?: RunAccess;
   /** Tombstones are kept while it says no. Default always yes. */
   readonly trustsClock?: () => boolean;
   /** As in `PlanRequest`. */
@@ -52,36 +59,6 @@ export interface CompactionAgentOptions extends Omit<JobEnvironment, 'signal' | 
   readonly freeBytes?: () => number | undefined;
   /** For tests: smaller limits are hit sooner. */
   readonly limits?: Partial<JobLimits> | undefined;
-}
-
-const REQUEST_OPTIONS: ReadonlySet<string> = new Set(['stream', 'force', 'signal']);
-
-/** What `compact` is to do. */
-export interface CompactRequest {
-  /** Only objects that hold this stream. Default all. */
-  readonly stream?: string;
-  /** Ignore ages and ratios. Default false. */
-  readonly force?: boolean;
-  /** Ends the work between two steps or rounds of jobs, with `ERR_MILLRACE_ABORTED`. What was committed stays. */
-  readonly signal?: AbortSignal;
-}
-
-/** What one call of `compact` has done. */
-export interface CompactSummary {
-  /** Jobs that were committed. Each step of a large job counts as one. */
-  jobs: number;
-  /** Objects that they read. */
-  inputs: number;
-  /** Objects that they wrote. */
-  outputs: number;
-  /** Bytes read. */
-  readBytes: number;
-  /** Bytes written. */
-  writtenBytes: number;
-  /** User records that are in no output: trimmed ones, and those that a later one of their key replaces. */
-  recordsDropped: number;
-  /** Why objects that were due for deletion are still there; absent if none are. They are tried again later. */
-  deletionError?: MillraceError;
 }
 
 /** Rounds in a row that end with retryable errors, or in which others had all the inputs, before `compact` gives up. */
@@ -113,6 +90,7 @@ export class CompactionAgent {
   readonly #limits: JobLimits;
   readonly #backlog: RunBacklog;
   readonly #inline: InlineMoves;
+  readonly #indexes: IndexPruner;
   readonly #quietKeys = { dirt: new QuietKeys(), deadlines: new QuietKeys() };
   /** Jobs with steps left, oldest first. */
   #unfinished: readonly SteppedJob[] = [];
@@ -134,6 +112,7 @@ export class CompactionAgent {
     this.#ceiling = new JobCeiling(options.clock);
     this.#limits = options.coordinator.takesStreamRanges ? { ...JOB_LIMITS, ...options.limits } : WHOLE_JOB_LIMITS;
     this.#backlog = new RunBacklog({ ...options, limits: this.#limits, wake: () => this.#wakeForRuns() });
+    this.#indexes = new IndexPruner({ ...options, limits: this.#limits, failed: (error) => this.#countFailure(error) });
   }
 
   /** Looks for work from now on. */
@@ -147,6 +126,7 @@ export class CompactionAgent {
     this.#waking.abort();
     this.#backlog.removed(Infinity);
     await this.#background;
+    await this.#indexes.settled();
     await this.#turns.settled();
     await this.#inline.settled();
   }
@@ -195,9 +175,11 @@ export class CompactionAgent {
       const request = { ...this.#requestFor(view), requestedAt };
       const { plans, bytes } = await inSlices(planShare(request, budget));
       const jobs = this.#jobsOf(plans, within(request, budget));
-      if ((await this.#runJobs(jobs, signal, isOver)).reports.length === 0) return;
+      if ((await this.#runJobs(jobs, signal, isOver)).reports.length === 0) break;
       budget -= bytes;
     }
+    // Short processes take a sample as seldom as they have other work.
+    if (this.counters.inputs > 0) await this.#indexes.prune(this.#pruning(signal, isOver));
   }
 
   /**
@@ -211,7 +193,7 @@ export class CompactionAgent {
   ): Promise<CompactSummary> {
     const summary = newSummary();
     if (signal.aborted || !room.isFull()) return summary;
-    const streamId = asked === undefined ? undefined : await this.#check(asked);
+    const streamId = asked === undefined ? undefined : await checkRequest(this.#options.coordinator, asked);
     const step = async (): Promise<boolean> => {
       throwIfAborted(asked?.signal);
       const request = this.#requestFor(this.#resting.without(await this.#views.load()));
@@ -254,7 +236,7 @@ export class CompactionAgent {
    * once the others have ended; `ERR_MILLRACE_STREAM_NOT_FOUND`, `ERR_MILLRACE_CLOSED`. Adds to `summary`.
    */
   async compact(request: CompactRequest = {}, summary: CompactSummary = newSummary()): Promise<CompactSummary> {
-    const streamId = await this.#check(request);
+    const streamId = await checkRequest(this.#options.coordinator, request);
     const force = flag('force', request.force);
     const isOver = (): boolean => request.signal?.aborted === true;
     const moving = { signal: this.#stopping.signal, takesRest: true, isOver };
@@ -264,16 +246,43 @@ export class CompactionAgent {
       return { ...round, planned: round.planned - round.reports.length };
     };
     const [moved] = await Promise.allSettled([this.#untilDone(move, request, summary)]);
+    await this.#runDue({ force, streamId }, request, summary);
+    if (streamId === undefined) {
+      const { jobs } = summary;
+      const prune = (): Promise<Round> => this.#indexes.prune({ ...this.#pruning(moving.signal, isOver), force });
+      await this.#untilDone(() => this.#turns.take(prune), request, summary);
+      // The old pages are now dead bytes in the objects that they share with other streams.
+      if (summary.jobs > jobs) await this.#runDue({ force }, request, summary);
+    }
+    if (moved.status === 'rejected') throw moved.reason;
+    return summary;
+  }
+
+  async #runDue(
+    scope: Pick<PlanRequest, 'force' | 'streamId'>,
+    request: CompactRequest,
+    summary: CompactSummary,
+  ): Promise<void> {
     const { now: requestedAt } = await this.#options.coordinator.stats();
     let hasMergedInVain = false;
     const round = async (): Promise<Round> => {
-      const done = await this.#round({ force, streamId, requestedAt, hasMergedInVain }, request.signal);
+      const done = await this.#round({ ...scope, requestedAt, hasMergedInVain }, request.signal);
       hasMergedInVain ||= mergedInVain(done);
       return done;
     };
     await this.#untilDone(() => this.#turns.take(round), request, summary);
-    if (moved.status === 'rejected') throw moved.reason;
-    return summary;
+  }
+
+  #pruning(signal: AbortSignal, isOver: () => boolean): Pruning {
+    return { signal, isOver, run: (plan, dead) => this.#run(plan, signal, dead) };
+  }
+
+  #tendIndexes(view: CompactionView): void {
+    const { signal } = this.#stopping;
+    const isOver = (): boolean => this.#paused || this.counters.paused || signal.aborted;
+    const run: Pruning['run'] = (plan, dead) =>
+      this.#turns.take(async () => (isOver() ? undefined : this.#run(plan, signal, dead)));
+    this.#indexes.tend(view, { signal, isOver, run });
   }
 
   #moveInline(takesRest: boolean, signal: AbortSignal = this.#stopping.signal): Promise<Round> {
@@ -367,6 +376,7 @@ export class CompactionAgent {
     const isOver = (): boolean => clock.monotonic() >= overAt || callerSignal?.aborted === true;
     const round = await this.#runJobs([...resumed, ...begun].sort(byUrgency), signal, isOver);
     this.#unfinished = [...this.#unfinished, ...begun].filter(({ hasEnded }) => !hasEnded);
+    if (!isRequested) this.#tendIndexes(loaded);
     return round;
   }
 
@@ -399,14 +409,15 @@ export class CompactionAgent {
     return round;
   }
 
-  async #run(plan: JobPlan, signal: AbortSignal): Promise<JobReport | undefined> {
+  async #run(plan: JobPlan, signal: AbortSignal, deadEntries?: DeadEntries): Promise<JobReport | undefined> {
     let inputBytes = Infinity;
     const claimed = (bytes: number): void => void (inputBytes = bytes);
     this.counters.running += 1;
     const startedAt = this.#options.clock.monotonic();
     try {
       const hints = { ...plan.hints, joinRuns: !this.#resting.hadConflict(plan) };
-      const report = await runPlan({ ...plan, hints }, { ...this.#options, settings: this.#settings, signal, claimed });
+      const environment = { ...this.#options, settings: this.#settings, signal, claimed, deadEntries };
+      const report = await runPlan({ ...plan, hints }, environment);
       if (report === undefined) return undefined;
       this.#resting.succeeded(plan);
       this.#backlog.removed(report.runsRemoved);
@@ -443,25 +454,6 @@ export class CompactionAgent {
     this.counters.lastError = isMillraceError(error) ? error.code : String(error);
   }
 
-  /** Returns the id of the stream that the request names. */
-  async #check(request: CompactRequest): Promise<number | undefined> {
-    checkOptionNames(request, REQUEST_OPTIONS, 'compact');
-    flag('force', request.force);
-    checkSignal(request.signal);
-    const name = request.stream;
-    if (name === undefined) return undefined;
-    if (typeof name !== 'string') throw invalid(`option stream must be a stream name, not ${shown(name)}`);
-    const stream = await this.#options.coordinator.findStream(name);
-    if (stream !== undefined) return stream.streamId;
-    throw new MillraceError(
-      'ERR_MILLRACE_STREAM_NOT_FOUND',
-      `cannot compact: stream ${JSON.stringify(name)} does not exist`,
-      {
-        details: { stream: name },
-      },
-    );
-  }
-
   #throwIfStopped(): void {
     if (!this.#stopping.signal.aborted) return;
     throw new MillraceError('ERR_MILLRACE_CLOSED', 'compaction was stopped');
@@ -475,20 +467,4 @@ function byUrgency({ plan: left }: SteppedJob, { plan: right }: SteppedJob): num
 function mergedInVain({ reports }: Round): boolean {
   const merges = reports.filter(({ plan }) => plan.hints['reason'] === PILED_UP);
   return merges.length > 0 && merges.reduce((sum, { runsRemoved }) => sum + runsRemoved, 0) <= 0;
-}
-
-function newSummary(): CompactSummary {
-  return { jobs: 0, inputs: 0, outputs: 0, readBytes: 0, writtenBytes: 0, recordsDropped: 0 };
-}
-
-function addRound(summary: CompactSummary, { reports }: Pick<Round, 'reports'>): void {
-  // Several steps read the same object.
-  summary.inputs += new Set(reports.flatMap(({ plan }) => plan.inputKeys)).size;
-  for (const { outputs, result } of reports) {
-    summary.jobs += 1;
-    summary.outputs += outputs;
-    summary.readBytes += result.counters.readBytes;
-    summary.writtenBytes += result.counters.writtenBytes;
-    summary.recordsDropped += result.counters.recordsDropped;
-  }
 }

@@ -8,6 +8,7 @@ import { isInlineKey } from '../coordinator/object-key.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import { DateMarkers, futureRunsOf } from './date-markers.ts';
+import type { DeadEntries } from './feeds/page-rewriter.ts';
 import type { Layout, PackedLayout } from './layout.ts';
 import { jobOutput, packLayout } from './layout-message.ts';
 import { planLayout } from './layout-planner.ts';
@@ -30,6 +31,8 @@ export interface JobEnvironment {
   readonly worker: string;
   /** Where keys go that do not fit in memory. Default the system's temporary directory. */
   readonly spillDirectory?: string | undefined;
+  /** What to leave out of a feed's index. Default nothing. */
+  readonly deadEntries?: DeadEntries | undefined;
   /** Gives the job up. */
   readonly signal: AbortSignal;
   /** Told the live bytes that the claim has given the job. */
@@ -189,6 +192,7 @@ class JobRun {
       contents: isInline ? await inlineOf(coordinator).readInline(inputKeys) : undefined,
       layout,
       keys: this.#keys,
+      deadEntries: this.#environment.deadEntries,
       tombstonesBefore: now - settings.tombstoneRetention,
       dropsFuture: this.#job.hints['compacted'] === true,
       bytesPerSecond: settings.bytesPerSecond / settings.maxConcurrentJobs,

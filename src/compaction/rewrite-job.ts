@@ -1,6 +1,7 @@
 /** The message that takes a job to a pool worker, and what comes back. */
 import type { JobKind } from '../coordinator/job.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
+import type { DeadEntries } from './feeds/page-rewriter.ts';
 import type { PackedLayout } from './layout.ts';
 
 /** An object to read, as the coordinator knows it. */
@@ -25,6 +26,8 @@ export interface RewriteJob {
   readonly layout: PackedLayout;
   /** One for each output, in order. */
   readonly keys: readonly string[];
+  /** What to leave out of a feed's index. Default nothing. */
+  readonly deadEntries?: DeadEntries | undefined;
   /** Tombstones with an earlier timestamp go where nothing is left for them to hide. */
   readonly tombstonesBefore: number;
   /** The inputs have waited for their tombstones: those stamped far ahead go too. */

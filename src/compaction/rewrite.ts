@@ -99,7 +99,7 @@ class Rewrite {
     this.#environment = environment;
     const pace = new Pace(job.bytesPerSecond, environment.clock, environment.sleep);
     this.#reader = new ParentReader(objects, job, pace, this.#account);
-    this.#rewriter = new RunRewriter(this.#reader, this.#counters);
+    this.#rewriter = new RunRewriter(this.#reader, this.#counters, job.deadEntries);
   }
 
   async run(): Promise<RewriteResult> {

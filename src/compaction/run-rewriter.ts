@@ -14,10 +14,12 @@ import { chunkBody, type StoredChunk } from '../segment/chunk-reader.ts';
 import { segmentCorrupt } from '../segment/errors.ts';
 import type { FrameChunker } from '../segment/frame-chunker.ts';
 import type { SegmentWriter } from '../segment/writer.ts';
+import { type DeadEntries, PageRewriter } from './feeds/page-rewriter.ts';
 import type { KeptRecords } from './kept-records.ts';
 import type { LayoutParent, LayoutRun } from './layout.ts';
 import type { ParentReader } from './parent-reader.ts';
 import type { RewriteCounters } from './rewrite-job.ts';
+import { runName } from './tracking-runs.ts';
 
 /** Smaller chunks are joined with their neighbours. */
 const PASSED_CHUNK_BYTES_MIN: number = CHUNK_RAW_BYTES_TARGET / 2;
@@ -56,12 +58,14 @@ interface ChunkShare {
 export class RunRewriter {
   readonly #reader: ParentReader;
   readonly #counters: RewriteCounters;
+  readonly #deadEntries: DeadEntries | undefined;
   readonly #filter: FrameFilter = new FrameFilter();
   readonly #body: Uint8Array = new Uint8Array(BODY_BYTES);
 
-  constructor(reader: ParentReader, counters: RewriteCounters) {
+  constructor(reader: ParentReader, counters: RewriteCounters, deadEntries?: DeadEntries) {
     this.#reader = reader;
     this.#counters = counters;
+    this.#deadEntries = deadEntries;
   }
 
   /** `tracking` is the run's snapshot or delta. */
@@ -109,6 +113,13 @@ export class RunRewriter {
     if (from >= to) {
       this.#counters.recordsDropped += parent.records;
       return undefined;
+    }
+    const dead = this.#deadEntries?.get(runName(parent));
+    if (dead !== undefined) {
+      const pages = new PageRewriter(dead);
+      return this.#reader.forEachChunk(parent, run.streamId, async (chunk) => {
+        this.#counters.chunksWritten += await pages.copy(output.chunker, chunk);
+      });
     }
     let ordinal = selection?.ordinalOf(parent) ?? 0;
     const copy = (chunk: StoredChunk): Promise<void> | undefined => {

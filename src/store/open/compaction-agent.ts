@@ -17,6 +17,7 @@ export function makeCompactionAgent(parts: JobContext, segments: SegmentAccess):
     storeId,
     announcer,
     readFooter: (objectKey, keep) => segments.footer(objectKey, keep),
+    segments,
     trustsClock: () => clockTrust.check(),
     clock: environment.clock,
     sleep: (milliseconds, signal) => environment.timers.sleep(milliseconds, signal),

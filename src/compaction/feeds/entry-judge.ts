@@ -1,0 +1,158 @@
+/**
+ * Finds the dead entries of a feed's index: those that have lost all of their records. Only committed state counts, so
+ * no crash revives a dead entry, and a verdict holds however late it is used.
+ */
+import { required } from '../../base/assert.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import type { FindLimits, FoundRun, FoundRuns } from '../../coordinator/coordinator.ts';
+import { unlessGone } from '../../coordinator/unless-gone.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { CHUNK_RAW_BYTES_TARGET } from '../../limits/limits.ts';
+import { GAP } from '../../record/feed-entries.ts';
+import { readEntries } from '../../record/feed-page.ts';
+import type { RecordBatch } from '../../record/record-batch.ts';
+import type { SegmentFooter } from '../../segment/footer.ts';
+import { sideBySide } from '../view-poll.ts';
+
+/** How the store's thread reads segments. */
+export interface RunAccess {
+  scan(run: FoundRun, from: number, options?: { readonly readBytes?: number }): AsyncIterable<RecordBatch>;
+  footer(objectKey: string, keep: boolean): Promise<SegmentFooter>;
+}
+
+export interface Judging {
+  readonly coordinator: CompleteCoordinator;
+  readonly segments: RunAccess;
+  /** As a `Slicer`'s, and throws when the work is to end. */
+  readonly spend: (work: number) => Promise<void> | undefined;
+}
+
+export interface Entry {
+  readonly streamId: number;
+  readonly firstOffset: number;
+  readonly count: number;
+  readonly epoch: number;
+  isDead: boolean;
+}
+
+const STREAMS_AT_ONCE = 256;
+const SOME_RUNS: FindLimits = { maxRuns: 8, maxBytes: Number.MAX_SAFE_INTEGER };
+const QUESTION_WORK = 8;
+const READ_WORK = 128;
+
+/** Adds the entries of the pages as they are stored, without the gaps. */
+export function addEntries(pages: RecordBatch, entries: Entry[]): void {
+  const add = (streamId: number, firstOffset: number, count: number, epoch: number): void => {
+    if (streamId !== GAP) entries.push({ streamId, firstOffset, count, epoch, isDead: false });
+  };
+  for (let index = 0; index < pages.length; index += 1) {
+    readEntries(required(pages.value(index) ?? undefined, 'a page is no tombstone'), { add });
+  }
+}
+
+/** Sets `isDead`. */
+export async function judgeEntries(judging: Judging, entries: readonly Entry[]): Promise<void> {
+  const byStream = new Map<number, [Entry, ...Entry[]]>();
+  for (const entry of entries) {
+    const known = byStream.get(entry.streamId);
+    if (known === undefined) byStream.set(entry.streamId, [entry]);
+    else known.push(entry);
+    const pause = judging.spend(0.25);
+    if (pause !== undefined) await pause;
+  }
+  const streams = [...byStream.values()];
+  for (let from = 0; from < streams.length; from += STREAMS_AT_ONCE) {
+    const asked = streams.slice(from, from + STREAMS_AT_ONCE);
+    const questions = asked.map(([{ streamId, firstOffset }]) => ({ streamId, fromOffset: firstOffset }));
+    const answers = await judging.coordinator.findManyRuns(questions, SOME_RUNS);
+    await judging.spend(QUESTION_WORK * asked.length);
+    await sideBySide([...asked.entries()], async ([at, own]) => {
+      const answer = required(answers[at], 'each question has an answer');
+      if (answer === 'unchanged') return;
+      const records = new StoredRecords(judging, answer === 'gone' ? undefined : answer);
+      for (const entry of own) {
+        entry.isDead = !(await records.mayHave(entry));
+        await judging.spend(0.5);
+      }
+    });
+  }
+}
+
+/** The first chunk of the run with records that reaches beyond `from`. The job that takes a damaged run reports it. */
+export async function chunkFrom(
+  { segments, spend }: Judging,
+  run: FoundRun,
+  from: number,
+): Promise<RecordBatch | 'none' | 'unreadable'> {
+  try {
+    for await (const batch of segments.scan(run, from, { readBytes: 2 * CHUNK_RAW_BYTES_TARGET })) {
+      await spend(READ_WORK + batch.frameBytes / 256);
+      return batch;
+    }
+    return 'none';
+  } catch (error) {
+    if (isUnreadable(error)) return 'unreadable';
+    throw error;
+  }
+}
+
+export function isUnreadable(error: unknown): boolean {
+  const codes = ['ERR_MILLRACE_OBJECT_NOT_FOUND', 'ERR_MILLRACE_SEGMENT_CORRUPT'] as const;
+  return codes.some((code) => isMillraceError(error, code));
+}
+
+/** What a stream holds of the offsets from `from` up to `to`. */
+interface ReadSpan {
+  readonly from: number;
+  readonly to: number;
+  readonly records: Awaited<ReturnType<typeof chunkFrom>>;
+}
+
+/** Follows one stream through its entries, whose offsets ascend except after a truncation. */
+class StoredRecords {
+  readonly #judging: Judging;
+  /** Absent once the stream is deleted. */
+  #found: FoundRuns | undefined;
+  /** Always of a run of `#found`. */
+  #span: ReadSpan | undefined;
+
+  constructor(judging: Judging, found: FoundRuns | undefined) {
+    this.#judging = judging;
+    this.#found = found;
+  }
+
+  async mayHave({ streamId, firstOffset, count, epoch }: Entry): Promise<boolean> {
+    const end = firstOffset + count;
+    for (let next = firstOffset; this.#found !== undefined;) {
+      const found = this.#found;
+      // Until its truncation is committed, the runs hold other records at the entry's offsets.
+      if (found.epoch < epoch) return true;
+      const offset = Math.max(next, found.firstOffset);
+      if (offset >= end) return false;
+      if (offset >= found.nextOffset) return found.epoch === epoch;
+      const run = found.runs.find((known) => known.firstOffset <= offset && offset < known.endOffset);
+      if (run === undefined) {
+        this.#found = await unlessGone(this.#judging.coordinator.findRuns(streamId, offset, SOME_RUNS), undefined);
+        this.#span = undefined;
+        await this.#judging.spend(QUESTION_WORK);
+        continue;
+      }
+      if (run.epoch <= epoch && run.records === run.nextOffset - run.firstOffset) return true;
+      const { records, to } = await this.#spanAt(run, offset);
+      if (records === 'unreadable') return true;
+      next = to;
+      if (records === 'none') continue;
+      const index = records.countBefore(offset);
+      // Epochs ascend with the offsets, so the first record decides.
+      if (index < records.length) return records.offset(index) < end && records.epoch(index) <= epoch;
+    }
+    return false;
+  }
+
+  async #spanAt(run: FoundRun, from: number): Promise<ReadSpan> {
+    if (this.#span !== undefined && this.#span.from <= from && from < this.#span.to) return this.#span;
+    const records = run.records === 0 ? 'none' : await chunkFrom(this.#judging, run, from);
+    this.#span = { from, to: typeof records === 'string' ? run.endOffset : records.nextOffset, records };
+    return this.#span;
+  }
+}
