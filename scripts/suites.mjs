@@ -19,6 +19,7 @@ export const SUITES = {
     'bench/start/start.',
     'bits/whole-store.',
     'cli/',
+    'compaction/feeds/ageing.',
     'compaction/memory.',
     'compaction/simulation.',
     'compaction/view-scale.',

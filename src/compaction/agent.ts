@@ -249,7 +249,12 @@ export class CompactionAgent {
     await this.#runDue({ force, streamId }, request, summary);
     if (streamId === undefined) {
       const { jobs } = summary;
-      const prune = (): Promise<Round> => this.#indexes.prune({ ...this.#pruning(moving.signal, isOver), force });
+      const prune = async (): Promise<Round> => {
+        const pass = await this.#indexes.prune({ ...this.#pruning(moving.signal, isOver), force });
+        addRound(summary, pass);
+        // Under steady removals every pass has jobs, so they earn it no further attempts.
+        return { ...pass, reports: [] };
+      };
       await this.#untilDone(() => this.#turns.take(prune), request, summary);
       // The old pages are now dead bytes in the objects that they share with other streams.
       if (summary.jobs > jobs) await this.#runDue({ force }, request, summary);

@@ -37,7 +37,7 @@ export interface VerifyReport {
   readonly bytes: number;
   /** Chunks in them. */
   readonly chunks: number;
-  /** User records in them. */
+  /** Records in them, which include removed ones that are still stored and the pages of feeds' indexes. */
   readonly records: number;
   /**
    * Size of the segments that may still hold records past their `deletionDeadline`; `compact` removes them. They are
