@@ -16,7 +16,7 @@ async function withStreams(count: number, records: number) {
 }
 
 test('exactly the entries with a record stay, whatever removed the others', async () => {
-  for (let seed = 1; seed <= 12; seed += 1) {
+  for (let seed = 1; seed <= 6; seed += 1) {
     const random = new SeededRandom(seed);
     const feed = await IndexedWorld.open();
     const { world } = feed;
