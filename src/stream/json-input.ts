@@ -32,7 +32,7 @@ export function jsonInput(record: Input, isPublished: boolean): RecordInput {
     throw invalid('a JSON record must be an object with a value, such as { value: { id: 1 } }');
   }
   checkRecordObject(record, isPublished);
-  const { key, headers, timestamp, value } = record as JsonInput<unknown>;
+  const { key, headers, timestamp, value } = record;
   const input = plainRecord(textOf(value), snapshotKey(key, headers), timestamp);
   // The next record's `toJSON` may fill the same key buffer.
   return typeof key === 'object' ? copyRecord(input) : input;

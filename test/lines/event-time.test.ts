@@ -10,7 +10,7 @@ const NOON = Date.UTC(2026, 0, 31, 12);
 function timesOf(
   values: readonly string[],
   timestampUnit?: TimestampUnit,
-  warn: (text: string) => void = assert.fail,
+  warn: (text: string) => void = (text) => assert.fail(text),
 ): unknown[] {
   const read = fieldRecordReader({ timestampField: 't', timestampUnit, names, warn });
   return values.map((value, index) => read(Buffer.from(`{"t":${value}}`), index + 1).timestamp);

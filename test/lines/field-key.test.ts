@@ -5,7 +5,7 @@ import { fieldRecordReader } from '../../src/lines/field-record.ts';
 const names = { raw: '', lines: '', records: '', unit: '' };
 
 function keyIn(json: string | Buffer, keyField = 'id'): unknown {
-  return String(fieldRecordReader({ keyField, names, warn: assert.fail })(Buffer.from(json), 7).key);
+  return String(fieldRecordReader({ keyField, names, warn: (text) => assert.fail(text) })(Buffer.from(json), 7).key);
 }
 
 test('a key is what the field says: text as it is, safe numbers, fractions and booleans as text', () => {
