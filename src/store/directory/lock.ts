@@ -73,8 +73,8 @@ export async function lockStore(directory: string, platform: Platform = systemPl
     if (!isMillraceError(error, 'ERR_MILLRACE_LOCKED') || !isOwnLock(join(directory, LOCK_FILE))) throw error;
     throw new MillraceError(
       'ERR_MILLRACE_LOCKED',
-      `${directory} is open for writing elsewhere in this process: use that store, or close it first; ` +
-        'if modules are reloaded, keep the promise of `open` on globalThis',
+      `${directory} is open for writing elsewhere in this process: ${ADVICE.locked}; ` +
+        'if modules are reloaded, keep the first store on globalThis',
       { details: { directory, sameProcess: true } },
     );
   }
