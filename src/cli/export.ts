@@ -79,8 +79,9 @@ async function exportRecords(location: StoreLocation, selection: Selection, opti
     const unflushed = noteOn(location, what, await unflushedRecords(store, selection));
     const copy = (write: Write): Promise<Exported> => copyRecords(store, selection, { encoder, write, isTerminal });
     const directories = [location ?? '', options.objects ?? ''].filter((path) => existsSync(path));
-    const exported = await (output === '-' ? copy(print) : writeOutput(output, directories, copy));
+    const { warning, ...exported } = await (output === '-' ? copy(print) : writeOutput(output, directories, copy));
     if (unflushed !== undefined) note(unflushed, json);
+    if (warning !== undefined) warn(warning, json);
     if (exported.streams === 0) warn(`no stream's name starts with ${JSON.stringify(selection.name)}`, json);
     if (output !== '-') await (json ? printJson({ output, format, ...exported }) : print(summary(output, exported)));
   } finally {

@@ -10,6 +10,7 @@ import { ROOT } from './snippets.ts';
 const HEADINGS = {
   Store: 'Store',
   Stream: 'Stream',
+  Feed: 'Feed',
   RecordBatch: 'RecordBatch',
   Publisher: 'Publisher',
   JsonStream: 'JsonStream',

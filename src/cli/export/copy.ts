@@ -1,8 +1,15 @@
 /** Takes the selected records through an encoder to the output. */
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { StreamInfo } from '../../read/stream-info.ts';
+import { lateRecordWarning } from '../late-records.ts';
 import { startProgress } from '../progress.ts';
-import { type AccessedRecord, existingStream, type RecordRange, type StoreAccess } from '../store-access.ts';
+import {
+  type AccessedRecord,
+  existingStream,
+  type RecordRange,
+  type StoreAccess,
+  type StreamAccess,
+} from '../store-access.ts';
 import { counted } from '../text.ts';
 import type { Write } from './output-file.ts';
 import { bytesOf, type RowEncoder, rowOf } from './row.ts';
@@ -25,12 +32,14 @@ export interface Exported {
   records: number;
   /** Of the output. */
   bytes: number;
+  /** About the first stream whose range leaves out a late record. */
+  warning?: string | undefined;
 }
 
-type Source = readonly [stream: string, pages: AsyncIterable<Iterable<AccessedRecord>>];
+type Source = readonly [name: string, access: StreamAccess, range: RecordRange];
 
 export async function copyRecords(store: StoreAccess, selection: Selection, to: Destination): Promise<Exported> {
-  const exported = { streams: 0, records: 0, bytes: 0 };
+  const exported: Exported = { streams: 0, records: 0, bytes: 0 };
   const write: Write = (part) => {
     exported.bytes += part.length;
     return to.write(part);
@@ -38,9 +47,9 @@ export async function copyRecords(store: StoreAccess, selection: Selection, to: 
   const progress = to.isTerminal ? undefined : startProgress('export', await totalBytes(store, selection));
   let doneBytes = 0;
   try {
-    for await (const [stream, pages] of sources(store, selection)) {
+    for await (const [stream, access, range] of sources(store, selection)) {
       exported.streams += 1;
-      for await (const page of pages) {
+      for await (const page of access.pages(range)) {
         for (const record of page) {
           const part = encode(stream, record, to.encoder);
           if (part !== undefined) await write(part);
@@ -49,6 +58,7 @@ export async function copyRecords(store: StoreAccess, selection: Selection, to: 
         }
         progress?.update(doneBytes, counted(exported.records, 'record'));
       }
+      exported.warning ??= await lateRecordWarning(access, stream, range);
     }
     await write(to.encoder.end());
     return exported;
@@ -79,14 +89,14 @@ async function totalBytes(store: StoreAccess, { name, isPrefix, range }: Selecti
 
 async function* sources(store: StoreAccess, { name, isPrefix, range }: Selection): AsyncGenerator<Source> {
   if (!isPrefix) {
-    yield [name, (await existingStream(store, name)).pages(range)];
+    yield [name, await existingStream(store, name), range];
     return;
   }
   for await (const page of store.list({ prefix: name })) {
     for (const info of page) {
       // It may have been deleted since it was listed.
       const stream = await store.findStream(info.name);
-      if (stream !== undefined) yield [info.name, stream.pages(within(range, info))];
+      if (stream !== undefined) yield [info.name, stream, within(range, info)];
     }
   }
 }

@@ -151,3 +151,10 @@ test('a stream may be larger than the heap', async () => {
     assert.match((await finished(spawn(process.execPath, args))).stdout, /^exported 2,500 records of 1 stream/);
   }
 });
+
+test('a time range that leaves out a late record gets a warning', async (t) => {
+  const late = await storeWith({ late: [MINUTES[0]!, MINUTES[3]!, MINUTES[1]!] });
+  t.after(() => late.remove());
+  const { stderr } = await runCli(['export', late.store, '--prefix', 'l', '--to', '@2026-01-31T12:02:00Z']);
+  assert.match(stderr, /timestamps of late do not ascend.*at offset 2/);
+});
