@@ -1,15 +1,19 @@
-/** Whole stores with a feed, in simulated time. */
+/** Whole stores with a feed, mostly in simulated time. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { StreamTotals } from '../../../src/coordinator/coordinator.ts';
-import type { Feed, OpenOptions, Store } from '../../../src/index.ts';
+import { COORDINATOR_TIMES_DEFAULT, type StreamTotals } from '../../../src/coordinator/coordinator.ts';
+import { type Feed, open, type OpenOptions, type Store } from '../../../src/index.ts';
 import { Machine } from '../../deletion/machine.ts';
 import { atEnd } from '../../support/at-end.ts';
+import { openForContract } from '../../support/postgres-coordinators.ts';
+import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { DAY, HOUR, MINUTE } from '../world.ts';
 
 const RING = { slots: 2, slotBytes: 256 * 1024 };
-const MODES: Record<string, Partial<OpenOptions>> = { 'with a WAL': { wal: RING } };
-const SHIFTS_A_DAY = 4;
+const DISKLESS = { wal: false, diskless: RING } as const;
+const MODES: Record<string, Partial<OpenOptions>> = { 'with a WAL': { wal: RING }, 'without a WAL': DISKLESS };
+const SHIFTS_A_DAY = 2;
 const ORDERS = 40;
 
 /** Appends to streams of every kind, and deletes the orders of the day before. Only `audit` keeps its records. */
@@ -61,9 +65,11 @@ for (const [mode, options] of Object.entries(MODES)) {
     const objectBytes = async (): Promise<number> => (await store.objects()).reduce((sum, { bytes }) => sum + bytes, 0);
     for (let shift = 0; shift < 30 * SHIFTS_A_DAY; shift += 1) {
       await machine.finish(work(store, shift));
+      // So small a journal would take weeks to move into the index.
+      if (options.wal === false && shift % SHIFTS_A_DAY === 0) await machine.finish(store.compact());
       await machine.pass(DAY / SHIFTS_A_DAY, 2 * MINUTE);
       sizes.push({ ...(await machine.finish(store.feed('all').then(totalsOf))), objectBytes: await objectBytes() });
-      if (shift % 17 > 0) continue;
+      if (shift % 11 > 0) continue;
       await machine.finish(checkFeed(store, positions));
       assert.equal(store.stats().compaction?.failures, 0);
       machine.kill(shift);
@@ -84,19 +90,66 @@ for (const [mode, options] of Object.entries(MODES)) {
     await machine.pass(HOUR);
     assert.deepEqual([await store.objects(), await store.objects({ state: 'deleting' })], [[], []]);
   });
-
-  test(`processes too short for a background round still reclaim an index ${mode}`, async (t) => {
-    const machine = new Machine();
-    atEnd(t, () => machine.kill());
-    const bytes: number[] = [];
-    for (let shift = 0; shift < 36; shift += 1) {
-      const store = await machine.open(options);
-      const feed = await machine.finish(store.feed('all', { prefix: '' }));
-      await machine.finish(work(store, shift));
-      bytes.push((await totalsOf(feed)).storedBytes);
-      await machine.finish(store.close());
-      machine.time.passAtOnce(DAY / SHIFTS_A_DAY);
-    }
-    assert.ok(Math.max(...bytes.slice(24)) <= 1.5 * Math.max(...bytes.slice(0, 12)), bytes.join());
-  });
 }
+
+test('processes too short for a background round still reclaim an index', async (t) => {
+  const machine = new Machine();
+  atEnd(t, () => machine.kill());
+  const bytes: number[] = [];
+  for (let shift = 0; shift < 36; shift += 1) {
+    const store = await machine.open({ wal: RING });
+    const feed = await machine.finish(store.feed('all', { prefix: '' }));
+    await machine.finish(work(store, shift));
+    bytes.push((await totalsOf(feed)).storedBytes);
+    await machine.finish(store.close());
+    machine.time.passAtOnce(DAY / SHIFTS_A_DAY);
+  }
+  assert.ok(Math.max(...bytes.slice(24)) <= 1.5 * Math.max(...bytes.slice(0, 12)), bytes.join());
+});
+
+/** Ends with one record, whose entry lies between dead ones. */
+async function forceDown(store: Store): Promise<void> {
+  const feed = await store.feed('all', { prefix: '' });
+  const positions = new Map<string, number>();
+  for (const shift of [0, 1]) await work(store, shift);
+  await checkFeed(store, positions);
+  for (const { name } of await store.streams()) if (name !== 'audit') await store.deleteStream(name);
+  await store.flush();
+  assert.equal((await store.compact({ force: true })).recordsDropped, 0);
+  await checkFeed(store, positions);
+  const { records, runs, userBytes } = await totalsOf(feed);
+  assert.deepEqual({ records, runs }, { records: 1, runs: 1 });
+  assert.ok(userBytes <= 12, `a page of ${userBytes} bytes`);
+  assert.equal(await feed.queryOffset('stalled'), 1);
+  assert.equal((await store.compact({ force: true })).jobs, 0);
+  assert.deepEqual((await store.verify()).problems, []);
+}
+
+test('force leaves only live entries, with real threads and after a truncation', async (t) => {
+  const directory = temporaryDirectory();
+  atEnd(t, () => directory.remove());
+  const store = await open({ dir: directory.path, compaction: false });
+  atEnd(t, () => store.close());
+  await store.feed('all', { prefix: '' });
+  const audit = await store.stream('audit');
+  await audit.append('truncated');
+  await audit.truncate({ after: -1 });
+  await forceDown(store);
+});
+
+test('force leaves only live entries on PostgreSQL', async (t) => {
+  const postgres = findPostgres();
+  if ('missing' in postgres) {
+    t.skip(postgres.missing);
+    return;
+  }
+  const server = await PostgresServer.start(postgres.bin);
+  atEnd(t, () => server.stop());
+  const machine: Machine = new Machine(() => Promise.resolve(coordinator));
+  const { coordinator } = await openForContract(server, machine.time, COORDINATOR_TIMES_DEFAULT);
+  atEnd(t, () => {
+    machine.kill();
+    return coordinator.close();
+  });
+  await machine.finish(forceDown(await machine.open({ ...DISKLESS, compaction: false })));
+});
