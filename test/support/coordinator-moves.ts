@@ -12,6 +12,7 @@ import type {
   Truncation,
 } from '../../src/coordinator/coordinator.ts';
 import type { CommitJob, Job, JobOutput, JobRun } from '../../src/coordinator/job.ts';
+import { isIndexName } from '../../src/record/feed-definition.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
 import type { CoordinatorPair } from './coordinator-pair.ts';
 import { type Choice, choicesOf } from '../../src/testing/coordinator/choices.ts';
@@ -275,7 +276,7 @@ export class Moves {
 
   async #streamId(choice: number): Promise<number> {
     if (choice % 41 === 40) return pick(ODD_NUMBERS, choice >> 3);
-    const streams = (await this.#pair.ask('streams')) ?? [];
+    const streams = (await this.#pair.ask('streams'))?.filter(({ name }) => !isIndexName(name)) ?? [];
     return streams.length === 0 || choice % 23 === 22 ? 1 : streams[choice % streams.length]!.streamId;
   }
 

@@ -7,6 +7,7 @@ import { openEmbeddedCoordinator } from '../../../src/coordinator/embedded-coord
 import { BENCH_START, BENCH_TIMES } from '../../../src/testing/coordinator/bench.ts';
 import { Moves, moves } from '../../support/coordinator-moves.ts';
 import { CoordinatorPair } from '../../support/coordinator-pair.ts';
+import { makeFeedMove } from '../../support/feed-moves.ts';
 import { SimulatedDisk } from '../../../src/testing/disk/simulated-disk.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 import { openForContract } from '../../support/postgres-coordinators.ts';
@@ -26,7 +27,7 @@ describe('PostgreSQL and the embedded coordinator', { skip }, () => {
   after(() => server.stop());
 
   test('answer the same to every move of a random history', async () => {
-    const property = fc.asyncProperty(moves, async (history) => {
+    const property = fc.asyncProperty(moves, fc.nat(20), async (history, feedsFrom) => {
       const clock = new ManualClock(BENCH_START);
       const opened = await openForContract(server, clock, BENCH_TIMES, new SeededRandom(1));
       const embedded = await openEmbeddedCoordinator({
@@ -38,10 +39,12 @@ describe('PostgreSQL and the embedded coordinator', { skip }, () => {
         times: BENCH_TIMES,
       });
       try {
-        const world = new Moves(new CoordinatorPair(embedded, opened.coordinator), clock);
+        const pair = new CoordinatorPair(embedded, opened.coordinator);
+        const world = new Moves(pair, clock);
         await world.begin();
         for (const [index, move] of history.entries()) {
           await world.make(move);
+          if (index >= feedsFrom && index % 3 === 0) await makeFeedMove(pair, move);
           if (index % COMPARE_EVERY === 0) await world.compareAll();
         }
         await world.compareAll();
