@@ -15,8 +15,6 @@ import type { FeedIndex, IndexWatch } from './feed-index.ts';
 import { FeedWindow } from './feed-window.ts';
 import { HeldRecords } from './held-records.ts';
 import type { FeedReadOptions, FeedRecord } from './read-options.ts';
-import { name } from './strand-lookups.ts';
-import { WindowLoader } from './window-loader.ts';
 import { WindowPlan } from './window-plan.ts';
 import { WindowSize } from './window-size.ts';
 
@@ -128,11 +126,7 @@ class FeedCursor {
           const plan = new WindowPlan(this.#position, this.#settings.to, limits.slots);
           await plan.fill(this.#feed.index, this.#check);
           window = new FeedWindow(context, plan, new HeldRecords(plan.slots, limits));
-          await name(
-            context,
-            await new WindowLoader(context, window.held, this.#check).load(plan.strands),
-            this.#names,
-          );
+          await window.load(this.#names, this.#check);
           return window;
         });
       } catch (error) {

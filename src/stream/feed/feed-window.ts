@@ -5,8 +5,9 @@
 import type { StreamContext } from '../context.ts';
 import type { HeldRecords } from './held-records.ts';
 import type { FeedRecord } from './read-options.ts';
-import { looksOf, recheck } from './strand-lookups.ts';
+import { findNames, looksOf, recheck } from './strand-lookups.ts';
 import type { Strand } from './strand.ts';
+import { WindowLoader } from './window-loader.ts';
 import type { WindowPlan } from './window-plan.ts';
 
 const BATCH_RECORDS_MAX = 2_048;
@@ -23,8 +24,13 @@ export class FeedWindow {
   readonly #cutsSeen: number;
   readonly #compactedSeen: number;
   #batch: number[] = [];
+  /** By strand. */
+  #names: string[] = [];
+  /** While `#changes` has this value, every record that is held may be handed out. */
+  #intactAt = -1;
+  /** The same for the records of the batch. */
+  #preparedAt = -1;
 
-  /** Must be made before its records are loaded. */
   constructor(context: StreamContext, plan: WindowPlan, held: HeldRecords) {
     this.#context = context;
     this.plan = plan;
@@ -33,10 +39,19 @@ export class FeedWindow {
     this.#compactedSeen = context.compactedRecords();
   }
 
+  /** `names` remembers those of streams from one window to the next. */
+  async load(names: Map<number, string>, check: () => void): Promise<void> {
+    const changes = this.#changes();
+    const strands = await new WindowLoader(this.#context, this.held, check).load(this.plan.strands);
+    await findNames(this.#context, strands, names);
+    this.#names = this.plan.strands.map(({ streamId }) => names.get(streamId) ?? '');
+    if (strands.every((strand) => !strand.isCut && strand.logStart <= strand.nextOffset(0))) this.#intactAt = changes;
+  }
+
   /** The batch ends in front of a record that has come into doubt. Its first was checked during the reader's call. */
   get length(): number {
     const { taken } = this;
-    if (taken === 0 || taken === this.#batch.length) return this.#batch.length;
+    if (taken === 0 || taken === this.#batch.length || this.#preparedAt === this.#changes()) return this.#batch.length;
     const slot = this.#batch[taken] as number;
     const strand = this.#strandAt(slot);
     return this.#mayBeTrimmed(strand) || this.#needsLoading(slot, strand) ? taken : this.#batch.length;
@@ -51,7 +66,7 @@ export class FeedWindow {
     const slot = this.#batch[index] as number;
     this.taken = index + 1;
     this.slot = slot + 1;
-    return this.held.record(slot, this.plan.positionOf(slot), this.#strandAt(slot).name);
+    return this.held.record(slot, this.plan.positionOf(slot), this.#names[this.held.strand(slot)] as string);
   }
 
   /** Makes the next batch. False when the window has no more, or must be loaded again from `slot`. */
@@ -61,8 +76,10 @@ export class FeedWindow {
     this.taken = 0;
     for (; ; count = BATCH_RECORDS_MAX) {
       const doubted = new Set<Strand>();
+      this.#preparedAt = this.#changes();
       this.#batch = this.#nextSlots(count, doubted);
       if (doubted.size > 0) {
+        this.#preparedAt = -1;
         await recheck(this.#context, [...doubted]);
         // Counted after the answer, which may take longer than the interval between two looks.
         for (const slot of this.#batch) this.#strandAt(slot).looksSeen = looksOf(this.#context);
@@ -78,14 +95,24 @@ export class FeedWindow {
   #nextSlots(count: number, doubted: Set<Strand>): number[] {
     const { held } = this;
     const slots: number[] = [];
+    const isIntact = this.#intactAt === this.#changes();
     for (let slot = held.next(this.slot); slot < held.end && slots.length < count; slot = held.next(slot + 1)) {
+      if (!isIntact) {
       const strand = this.#strandAt(slot);
       if (held.offset(slot) < strand.logStart) continue;
+      if (slots.length > 0 && this.#needsLoading(slot, strand)) break;
       if (this.#mayBeTrimmed(strand)) doubted.add(strand);
+}
       slots.push(slot);
     }
     this.slot = slots[0] ?? held.end;
     return slots;
+  }
+
+  /** Grows whenever a record of any stream may have gone. */
+  #changes(): number {
+    const { removals } = this.#context;
+    return removals.count + removals.cuts.now() + this.#context.compactedRecords();
   }
 
   #strandAt(slot: number): Strand {

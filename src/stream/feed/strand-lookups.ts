@@ -42,8 +42,8 @@ export async function recheck(context: StreamContext, strands: readonly Strand[]
   }
 }
 
-/** Names the strands whose streams exist. `names` remembers them for later windows. */
-export async function name(
+/** Adds the strands' streams to `names`, unless they were deleted. */
+export async function findNames(
   context: StreamContext,
   strands: readonly Strand[],
   names: Map<number, string>,
@@ -60,7 +60,6 @@ export async function name(
     if (unnamed().length > 0) await recheck(context, unnamed());
     if (unnamed().length > 0) throw behind();
   }
-  for (const strand of strands) strand.name = names.get(strand.streamId) ?? '';
 }
 
 function note(strand: Strand, answer: RunsAnswer): void {

@@ -1,4 +1,5 @@
 /** The entries of a window that point at ascending offsets of one stream, in one epoch. */
+import { numberAt } from '../../record/run-columns.ts';
 
 const FIELDS = 3;
 
@@ -7,7 +8,6 @@ export class Strand {
   readonly index: number;
   readonly streamId: number;
   readonly epoch: number;
-  name: string = '';
   /** The offsets [`from`, `to`) have yet to be located. */
   from: number;
   to: number;
@@ -22,21 +22,22 @@ export class Strand {
   /** `logStart` is no older than this moment of `Removals.trims`, and this look at other processes. */
   trimsSeen: number = 0;
   looksSeen: number = 0;
-  /** First offset, next offset and first slot of each entry. */
-  readonly #entries: number[] = [];
+  /** First offset, next offset and first slot of each entry, from `#start` to `#end`. */
+  readonly #entries: Float64Array;
+  readonly #start: number;
+  readonly #end: number;
   /** Where the last search ended: most go on from there. */
-  #at = 0;
+  #at: number;
 
-  constructor(index: number, streamId: number, epoch: number, firstOffset: number) {
+  constructor(index: number, streamId: number, epoch: number, entries: Float64Array, start: number, end: number) {
     this.index = index;
     this.streamId = streamId;
     this.epoch = epoch;
-    this.from = this.to = firstOffset;
-  }
-
-  add(firstOffset: number, count: number, slot: number): void {
-    this.to = firstOffset + count;
-    this.#entries.push(firstOffset, this.to, slot);
+    this.from = numberAt(entries, start);
+    this.to = numberAt(entries, end - FIELDS + 1);
+    this.#entries = entries;
+    this.#at = this.#start = start;
+    this.#end = end;
   }
 
   /** The slot of the first offset in [`from`, `to`) that has one, or else `Infinity`. */
@@ -50,9 +51,65 @@ export class Strand {
   nextOffset(from: number): number {
     const entries = this.#entries;
     let at = this.#at;
-    while (at > 0 && (entries[at - FIELDS + 1] as number) > from) at -= FIELDS;
-    while (at < entries.length && (entries[at + 1] as number) <= from) at += FIELDS;
+    while (at > this.#start && (entries[at - FIELDS + 1] as number) > from) at -= FIELDS;
+    while (at < this.#end && (entries[at + 1] as number) <= from) at += FIELDS;
     this.#at = at;
-    return at === entries.length ? Infinity : Math.max(from, entries[at] as number);
+    return at === this.#end ? Infinity : Math.max(from, entries[at] as number);
+  }
+}
+
+/** Groups entries in columns of numbers: with an object for each stream, every entry took several cache misses. */
+export class StrandBuilder {
+  readonly #latest = new Map<number, number>();
+  /** By strand. */
+  readonly #streamIds: number[] = [];
+  readonly #epochs: number[] = [];
+  readonly #nextOffsets: number[] = [];
+  readonly #lengths: number[] = [];
+  /** First offset, count and strand of each entry, in the order of their slots. */
+  #rows = new Float64Array(2 * FIELDS);
+  #end = 0;
+
+  get size(): number {
+    return this.#streamIds.length;
+  }
+
+  add(streamId: number, firstOffset: number, count: number, epoch: number): void {
+    let strand = this.#latest.get(streamId);
+    if (strand === undefined || this.#epochs[strand] !== epoch || firstOffset < (this.#nextOffsets[strand] as number)) {
+      strand = this.#streamIds.push(streamId) - 1;
+      this.#latest.set(streamId, strand);
+      this.#epochs.push(epoch);
+      this.#lengths.push(0);
+    }
+    this.#nextOffsets[strand] = firstOffset + count;
+    (this.#lengths[strand] as number) += FIELDS;
+    if (this.#end === this.#rows.length) {
+      const full = this.#rows;
+      this.#rows = new Float64Array(4 * full.length);
+      this.#rows.set(full);
+    }
+    this.#rows[this.#end++] = firstOffset;
+    this.#rows[this.#end++] = count;
+    this.#rows[this.#end++] = strand;
+  }
+
+  finish(): Strand[] {
+    const rows = this.#rows;
+    const entries = new Float64Array(this.#end);
+    let total = 0;
+    const ends = this.#lengths.map((length) => (total += length) - length);
+    for (let row = 0, slot = 0; row < total; row += FIELDS) {
+      const strand = numberAt(rows, row + 2);
+      const at = ends[strand] as number;
+      ends[strand] = at + FIELDS;
+      entries[at] = rows[row] as number;
+      entries[at + 1] = (rows[row] as number) + (rows[row + 1] as number);
+      entries[at + 2] = slot;
+      slot += rows[row + 1] as number;
+    }
+    return this.#streamIds.map((streamId, at) => {
+      return new Strand(at, streamId, this.#epochs[at] as number, entries, at === 0 ? 0 : (ends[at - 1] as number), ends[at] as number);
+    });
   }
 }

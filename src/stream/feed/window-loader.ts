@@ -2,16 +2,16 @@
  * Collects the records of a window, stream by stream. Memory comes first: what a flush has taken from there is in the
  * coordinator's later answer.
  */
-import { viewOf } from '../../base/bytes.ts';
+import { readUint64, viewOf } from '../../base/bytes.ts';
 import { Slicer } from '../../base/slices.ts';
-import { decompressForNow } from '../../codec/compression.ts';
 import type { FoundRuns } from '../../coordinator/coordinator.ts';
 import { type ChunkTaker, type RunPart, ScatteredChunks } from '../../read/scattered-chunks.ts';
 import { originOf } from '../../read/segment-access.ts';
+import { FRAME_FIELD, FRAME_HEADER_BYTES } from '../../record/frame-format.ts';
 import { type FrameHeader, readFrameHeader, walkFrames } from '../../record/frame-reader.ts';
 import { segmentFramesCorrupt } from '../../record/record-batch.ts';
 import { walkRecords } from '../../record/record-walk.ts';
-import { restored, type StoredChunk } from '../../segment/chunk-reader.ts';
+import { lazyChunkBody, type StoredChunk } from '../../segment/chunk-reader.ts';
 import type { StreamContext } from '../context.ts';
 import type { HeldRecords } from './held-records.ts';
 import { locate, looksOf } from './strand-lookups.ts';
@@ -71,13 +71,17 @@ export class WindowLoader implements ChunkTaker<Part> {
     return wanted.strand.firstSlot(Math.max(from, wanted.from), Math.min(to, wanted.to)) < this.#held.end;
   }
 
+  /** Decompresses the chunk only as far as it is wanted. */
   take(part: Part, chunk: StoredChunk): void {
-    const view = viewOf(restored(chunk, decompressForNow));
+    const { bytes, reach } = lazyChunkBody(chunk);
+    const view = viewOf(bytes);
     const corrupt = segmentFramesCorrupt(originOf(chunk));
     const { frameBase } = chunk.header;
-    walkFrames(view, 0, view.byteLength, corrupt, (header, at) =>
-      this.#takeFrame(part, view, at, header, frameBase, corrupt),
-    );
+    const start = passFrames(view, bytes.length, part.from - frameBase, reach);
+    walkFrames(view, start, bytes.length, corrupt, (header, at) => {
+      reach(at + header.frameBytes + FRAME_HEADER_BYTES);
+      return this.#takeFrame(part, view, at, header, frameBase, corrupt);
+    });
   }
 
   /** Returns the work done. */
@@ -135,5 +139,17 @@ export class WindowLoader implements ChunkTaker<Part> {
       from = strand.nextOffset(to);
     }
     return from < end && runs.length > 0 ? from : Infinity;
+  }
+}
+
+/** Where the first frame lies that reaches `offset`, is the last, or has a length for `walkFrames` to refuse. */
+function passFrames(view: DataView, end: number, offset: number, reach: (end: number) => void): number {
+  for (let at = 0; ; ) {
+    reach(at + FRAME_HEADER_BYTES);
+    if (at + FRAME_HEADER_BYTES > end) return at;
+    const bytes = view.getUint32(at + FRAME_FIELD.frameBytes, true);
+    const next = readUint64(view, at + FRAME_FIELD.firstOffset) + view.getUint32(at + FRAME_FIELD.offsetSpan, true);
+    if (!(next <= offset) || bytes < FRAME_HEADER_BYTES || at + bytes >= end) return at;
+    at += bytes;
   }
 }

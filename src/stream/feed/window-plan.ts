@@ -4,14 +4,14 @@ import { KIB } from '../../limits/limits.ts';
 import { FeedEntries, GAP } from '../../record/feed-entries.ts';
 import { type FeedPage, readEntries } from '../../record/feed-page.ts';
 import type { FeedIndex } from './feed-index.ts';
-import { Strand } from './strand.ts';
+import { type Strand, StrandBuilder } from './strand.ts';
 
 export const STRANDS_MAX: number = 2 ** 15;
 const USUAL_ENTRY_BYTES = 6;
 const PAGES_BYTES_MAX: number = 256 * KIB;
 
 export class WindowPlan {
-  readonly strands: Strand[] = [];
+  strands: readonly Strand[] = [];
   slots: number = 0;
   /** Where the next window begins. */
   nextPosition: number;
@@ -19,7 +19,7 @@ export class WindowPlan {
   isShort: boolean = false;
   readonly #to: number;
   #slotsMax: number;
-  readonly #latest = new Map<number, Strand>();
+  #builder = new StrandBuilder();
   /** From each of these slots on, a position is its slot plus the shift of the same index. */
   readonly #starts: number[] = [];
   readonly #shifts: number[] = [];
@@ -32,6 +32,12 @@ export class WindowPlan {
   }
 
   async fill(index: FeedIndex, check: () => void): Promise<void> {
+    await this.#addPages(index, check);
+    this.strands = this.#builder.finish();
+    this.#builder = new StrandBuilder();
+  }
+
+  async #addPages(index: FeedIndex, check: () => void): Promise<void> {
     const slicer = new Slicer();
     const entries = new FeedEntries();
     for (let bytesMin = 64; !this.isShort && this.#room() > 0; bytesMin *= 4) {
@@ -83,15 +89,10 @@ export class WindowPlan {
   }
 
   #add(streamId: number, firstOffset: number, count: number, epoch: number): void {
-    let strand = this.#latest.get(streamId);
-    if (strand?.epoch !== epoch || firstOffset < strand.to) {
-      strand = new Strand(this.strands.length, streamId, epoch, firstOffset);
-      this.#latest.set(streamId, strand);
-      if (this.strands.push(strand) === STRANDS_MAX) this.#slotsMax = this.slots + count;
-    }
-    strand.add(firstOffset, count, this.slots);
+    this.#builder.add(streamId, firstOffset, count, epoch);
+    if (this.#builder.size === STRANDS_MAX) this.#slotsMax = this.slots + count;
     const shift = this.nextPosition - this.slots;
-    if (shift !== this.#shifts.at(-1)) {
+    if (this.slots === 0 || shift !== this.#shifts[this.#shifts.length - 1]) {
       this.#starts.push(this.slots);
       this.#shifts.push(shift);
     }
