@@ -20,7 +20,11 @@ function callsOf(store: Store, streams: readonly Stream[]): Call[] {
   return [
     { name: 'append', records: 1, make: () => stream().append(value()) },
     { name: 'appendMany', records: 10, make: () => stream().appendMany(tens[turn % tens.length]!) },
-    { name: 'batch', records: 2, make: () => store.batch().append(stream(), value()).append(stream(), value()).commit() },
+    {
+      name: 'batch',
+      records: 2,
+      make: () => store.batch().append(stream(), value()).append(stream(), value()).commit(),
+    },
   ];
 }
 

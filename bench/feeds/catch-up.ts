@@ -17,7 +17,8 @@ function fillSqlite({ dir, streams }: Job, targets: Uint32Array): () => number {
   const insert = database.prepare('INSERT INTO events VALUES (?, ?, ?, ?, ?)');
   const next = new Uint32Array(streams);
   database.transaction(() => {
-    for (const [id, target] of targets.entries()) insert.run(id, PREFIX + String(target), next[target]!++, Date.now(), valueOf(id));
+    for (const [id, target] of targets.entries())
+      insert.run(id, PREFIX + String(target), next[target]!++, Date.now(), valueOf(id));
   })();
   database.pragma('wal_checkpoint(TRUNCATE)');
   const select = database.prepare('SELECT * FROM events ORDER BY id');

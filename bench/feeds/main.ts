@@ -23,7 +23,7 @@ For shared stores it starts its own PostgreSQL, if that is installed.
   --cases <name,...>  of ${CASES.join(', ')} (default all)
   --modes <name,...>  of wal, shared (default both); catch-up runs only with a WAL
   --streams <n>       streams (default 10000)
-  --events <n>        events to catch up with (default 1000000)
+  --events <n>        events to catch up with (default 500000)
   --rounds <n>        samples of each side (default 3)
   --dir <path>        working directory, on a real disk and open to PostgreSQL's user (default the temporary directory)
 `;
@@ -82,7 +82,7 @@ async function run(): Promise<void> {
       cases: { type: 'string' },
       modes: { type: 'string' },
       streams: { type: 'string', default: '10000' },
-      events: { type: 'string', default: '1000000' },
+      events: { type: 'string', default: '500000' },
       rounds: { type: 'string', default: '3' },
       dir: { type: 'string', default: tmpdir() },
       help: { type: 'boolean', short: 'h', default: false },
@@ -91,7 +91,13 @@ async function run(): Promise<void> {
   if (values.help) return print(HELP.trimEnd());
   const count = (name: 'streams' | 'events' | 'rounds'): number => parseCount(name, values[name]);
   const dir = resolve(values.dir);
-  const plan = { dir, streams: count('streams'), events: count('events'), rounds: count('rounds'), database: undefined };
+  const plan = {
+    dir,
+    streams: count('streams'),
+    events: count('events'),
+    rounds: count('rounds'),
+    database: undefined,
+  };
   const modes = choose('modes', values.modes, ['wal', 'shared']);
   const jobs = choose('cases', values.cases, CASES).map((name) => ({ ...plan, name }));
   requireDisk(makeDirectory(dir));

@@ -32,7 +32,9 @@ export interface Comparison {
 const random = new SeededRandom(1);
 const VALUES = Array.from({ length: 65_521 }, () => {
   const id = Buffer.from(random.bytes(16)).toString('hex');
-  return Buffer.from(JSON.stringify({ type: 'ItemAdded', id, currency: 'EUR', cents: parseInt(id.slice(-4), 16) }).padEnd(100));
+  return Buffer.from(
+    JSON.stringify({ type: 'ItemAdded', id, currency: 'EUR', cents: parseInt(id.slice(-4), 16) }).padEnd(100),
+  );
 });
 
 export function valueOf(event: number): Buffer {
@@ -41,7 +43,8 @@ export function valueOf(event: number): Buffer {
 
 /** Uses the published bundle. */
 export async function openStore({ dir, database }: Job, wal: Engine.WalOptions = {}): Promise<Engine.Store> {
-  const load = <Entry>(name: string): Promise<Entry> => import(new URL(`../../bundle/${name}.js`, import.meta.url).href) as Promise<Entry>;
+  const load = <Entry>(name: string): Promise<Entry> =>
+    import(new URL(`../../bundle/${name}.js`, import.meta.url).href) as Promise<Entry>;
   const { open } = await load<typeof Engine>('index');
   if (database === undefined) return open({ dir, wal });
   const { postgres } = await load<typeof Postgres>('postgres');
@@ -52,7 +55,9 @@ export async function openStreams(store: Engine.Store, count: number): Promise<E
   const streams: Engine.Stream[] = [];
   while (streams.length < count) {
     const length = Math.min(500, count - streams.length);
-    streams.push(...(await Promise.all(Array.from({ length }, (_, at) => store.stream(PREFIX + String(streams.length + at))))));
+    streams.push(
+      ...(await Promise.all(Array.from({ length }, (_, at) => store.stream(PREFIX + String(streams.length + at))))),
+    );
   }
   return streams;
 }

@@ -15,6 +15,8 @@ const UNDER_WAY_BYTES: number = 4 * MIB;
 const UNDER_WAY_MAX = 32;
 /** A run up to this size is not worth its segment's footer. */
 const WHOLE_RUN_BYTES: number = 32 * KIB;
+/** A whole run is decoded without a pause. */
+const WHOLE_RUN_CHUNKS = 32;
 
 /** The offsets [`from`, `to`) of a run. */
 export interface RunPart {
@@ -99,7 +101,8 @@ export class ScatteredChunks<Part extends RunPart> {
       const { run, from, to } = part;
       if (!this.#taker.wants(part, from, to)) continue;
       const isWhole = from <= run.firstOffset && to >= run.nextOffset;
-      if (run.chunks === 1 || run.byteLength <= (isWhole ? REQUEST_BYTES_MAX : WHOLE_RUN_BYTES)) {
+      const isSmall = run.byteLength <= (isWhole ? REQUEST_BYTES_MAX : WHOLE_RUN_BYTES);
+      if (run.chunks === 1 || (isSmall && run.chunks <= WHOLE_RUN_CHUNKS)) {
         pieces.push({ part, span: wholeSpan(run) });
         continue;
       }

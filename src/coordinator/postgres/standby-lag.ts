@@ -9,9 +9,12 @@ export class StandbyLag {
   readonly #place: Place;
   readonly #ends: Map<number, number> = new Map();
   readonly #ids: Map<string, number> = new Map();
+  /** A feed that is ahead of the server may point at streams that this process has seen nowhere else. */
+  readonly #lacksFeed: boolean;
 
   constructor(place: Place, missing: readonly Sighting[]) {
     this.#place = place;
+    this.#lacksFeed = missing.some(({ isFeed }) => isFeed === true);
     for (const { streamId, name, nextOffset = 0 } of missing) {
       this.#ends.set(streamId, Math.max(nextOffset, this.#ends.get(streamId) ?? 0));
       if (name !== undefined) this.#ids.set(name, Math.max(streamId, this.#ids.get(name) ?? 0));
@@ -20,7 +23,7 @@ export class StandbyLag {
 
   /** The server has no such stream. */
   checkAbsent(streamId: number): void {
-    if (this.#ends.has(streamId)) throw standbyBehindError(this.#place);
+    if (this.#lacksFeed || this.#ends.has(streamId)) throw standbyBehindError(this.#place);
   }
 
   /** The server has this stream under the name, or none. */

@@ -98,11 +98,11 @@ export class FeedWindow {
     const isIntact = this.#intactAt === this.#changes();
     for (let slot = held.next(this.slot); slot < held.end && slots.length < count; slot = held.next(slot + 1)) {
       if (!isIntact) {
-      const strand = this.#strandAt(slot);
-      if (held.offset(slot) < strand.logStart) continue;
-      if (slots.length > 0 && this.#needsLoading(slot, strand)) break;
-      if (this.#mayBeTrimmed(strand)) doubted.add(strand);
-}
+        const strand = this.#strandAt(slot);
+        if (held.offset(slot) < strand.logStart) continue;
+        if (slots.length > 0 && this.#needsLoading(slot, strand)) break;
+        if (this.#mayBeTrimmed(strand)) doubted.add(strand);
+      }
       slots.push(slot);
     }
     this.slot = slots[0] ?? held.end;

@@ -3,7 +3,7 @@
  * coordinator's later answer.
  */
 import { readUint64, viewOf } from '../../base/bytes.ts';
-import { Slicer } from '../../base/slices.ts';
+import { inSlices, type Sliced, Slicer } from '../../base/slices.ts';
 import type { FoundRuns } from '../../coordinator/coordinator.ts';
 import { type ChunkTaker, type RunPart, ScatteredChunks } from '../../read/scattered-chunks.ts';
 import { originOf } from '../../read/segment-access.ts';
@@ -21,6 +21,8 @@ import type { Strand } from './strand.ts';
 const ANSWER_RUNS_MAX = 4_096;
 /** Runs that are gathered before they are read. */
 const PARTS_MAX: number = 2 ** 15;
+/** Of one stream, taken from memory without a pause. */
+const OFFSETS_AT_ONCE = 2_048;
 
 type Corrupt = ReturnType<typeof segmentFramesCorrupt>;
 const MEMORY_CORRUPT: Corrupt = segmentFramesCorrupt({ name: 'the memtable', baseOffset: 0 });
@@ -50,12 +52,7 @@ export class WindowLoader implements ChunkTaker<Part> {
   /** Returns the strands that are still in the window. */
   async load(all: readonly Strand[]): Promise<Strand[]> {
     const isInside = (strand: Strand): boolean => strand.firstSlot(0, Infinity) < this.#held.end;
-    for (const strand of all) {
-      strand.trimsSeen = this.#context.removals.trims.now();
-      strand.looksSeen = looksOf(this.#context);
-      const pause = this.#slicer.spend(this.#takeUnflushed(strand));
-      if (pause !== undefined) await pause.then(this.check);
-    }
+    await inSlices(this.#takeUnflushed(all), this.#slicer);
     // Also those that memory has answered: only the coordinator knows every removal.
     let pending = all.filter(isInside);
     for (let maxRuns = 2; pending.length > 0; maxRuns = Math.min(4 * maxRuns, ANSWER_RUNS_MAX)) {
@@ -84,20 +81,30 @@ export class WindowLoader implements ChunkTaker<Part> {
     });
   }
 
-  /** Returns the work done. */
-  #takeUnflushed(strand: Strand): number {
-    const { unflushed } = this.#context.tail;
-    const from = Math.max(strand.from, unflushed.firstOffset(strand.streamId) ?? Infinity);
-    if (from >= strand.to) return 0.25;
-    const wanted = { strand, from, to: strand.to };
-    let work = 1;
-    unflushed.visit(strand.streamId, from, wanted.to, (view, at) => {
-      const header = readFrameHeader(view, at);
-      work += header.frameBytes / 512;
-      return this.#takeFrame(wanted, view, at, header, 0, MEMORY_CORRUPT);
-    });
-    strand.to = from;
-    return work;
+  /** Leaves each strand with the offsets that memory did not have, as after a flush during a pause. */
+  *#takeUnflushed(strands: readonly Strand[]): Sliced<void> {
+    const { tail, removals } = this.#context;
+    for (const strand of strands) {
+      const { streamId, to } = strand;
+      strand.trimsSeen = removals.trims.now();
+      strand.looksSeen = looksOf(this.#context);
+      strand.to = strand.from;
+      for (let from = strand.from; strand.firstSlot(from, to) < this.#held.end;) {
+        const first = tail.unflushed.firstOffset(streamId) ?? Infinity;
+        if (first > from) from = strand.to = Math.min(first, to);
+        if (from === to) break;
+        const wanted = { strand, from, to: Math.min(to, from + OFFSETS_AT_ONCE) };
+        let work = 1;
+        this.check();
+        tail.unflushed.visit(streamId, from, wanted.to, (view, at) => {
+          const header = readFrameHeader(view, at);
+          work += header.frameBytes / 512;
+          return this.#takeFrame(wanted, view, at, header, 0, MEMORY_CORRUPT);
+        });
+        from = strand.nextOffset(wanted.to);
+        yield work;
+      }
+    }
   }
 
   /** Returns whether later frames may be wanted. */
@@ -144,7 +151,7 @@ export class WindowLoader implements ChunkTaker<Part> {
 
 /** Where the first frame lies that reaches `offset`, is the last, or has a length for `walkFrames` to refuse. */
 function passFrames(view: DataView, end: number, offset: number, reach: (end: number) => void): number {
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     reach(at + FRAME_HEADER_BYTES);
     if (at + FRAME_HEADER_BYTES > end) return at;
     const bytes = view.getUint32(at + FRAME_FIELD.frameBytes, true);

@@ -9,7 +9,7 @@ import type { WindowLimits } from './held-records.ts';
 const SLOTS_FIRST = 256;
 const SLOTS_MAX: number = 2 ** 18;
 const BYTES_FIRST: number = MIB;
-export const WINDOW_BYTES_MAX: number = 32 * MIB;
+const WINDOW_BYTES_MAX: number = 32 * MIB;
 const GROWTH = 16;
 /** Of its bytes, what a window is planned to fill: one that overflows drops half its records. */
 const FILL = 0.85;

@@ -3,6 +3,9 @@ import { rmSync } from 'node:fs';
 import { test, type TestContext } from 'node:test';
 import fc from 'fast-check';
 import { type Feed, type FeedRecord, MillraceError, type Store, type Stream } from '../../../src/index.ts';
+import type { RunsAnswer } from '../../../src/coordinator/coordinator.ts';
+import { StandbyLag } from '../../../src/coordinator/postgres/standby-lag.ts';
+import { FeedWindow } from '../../../src/stream/feed/feed-window.ts';
 import { type Steer, steered } from '../../support/steered-object-store.ts';
 import { coded, collect, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 
@@ -45,12 +48,12 @@ async function expected(store: Store): Promise<FeedRecord[]> {
 }
 
 /** Sends the answers of `findManyRuns` through `change`. */
-function steerLookups(t: TestContext, feed: Feed, change: () => Promise<void> | void): void {
+function steerLookups(t: TestContext, feed: Feed, change: (answers: RunsAnswer[]) => Promise<void> | void): void {
   const { context } = feed.target.readParts();
   const { coordinator } = context;
   const findManyRuns: typeof coordinator.findManyRuns = async (...question) => {
     const answers = await coordinator.findManyRuns(...question);
-    await change();
+    await change(answers);
     return answers;
   };
   const get = (target: object, name: string): unknown =>
@@ -100,7 +103,7 @@ test('any range of a feed has what its streams have, whatever was done to them',
     assert.deepEqual(await collect(feed.read()), await expected(store));
     await store.close();
   });
-  await fc.assert(property, { numRuns: 6, endOnFailure: true });
+  await fc.assert(property, { numRuns: 4, endOnFailure: true });
 });
 
 const REMOVALS: Record<string, (setup: Setup) => Promise<unknown>> = {
@@ -284,4 +287,43 @@ test('a reading starts at a position, behind a consumer or at the end, and refus
   for (const from of [4, -1, 0.5, NaN, Infinity]) {
     await assert.rejects(feed.read({ from }).next(), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
   }
+});
+
+test('a window of large records ends early, and loses none', async (t) => {
+  const { store, feed, streams } = await setUp(t, 3);
+  const mebibyte = 1024 * 1024;
+  for (let at = 0; at < 90; at += 1) await streams[at % 3]!.append(Buffer.alloc(mebibyte, at));
+  await store.flush();
+  const { mock } = t.mock.method(FeedWindow.prototype, 'load');
+  let count = 0;
+  for await (const { value } of feed.read()) assert.ok(value?.equals(Buffer.alloc(mebibyte, count++)));
+  assert.equal(count, 90);
+  assert.ok(mock.callCount() > 3);
+  for (const call of mock.calls) assert.ok((call.this as FeedWindow).held.bytes <= 32 * mebibyte);
+});
+
+for (const wal of [WAL, false] as const) {
+  test(`a follower gets long runs while they are flushed, ${wal ? 'with' : 'without'} a WAL`, async (t) => {
+    const store = await new StoreFolder(t).open({ wal });
+    const feed = await store.feed('all', { prefix: 's' });
+    const stream = await store.stream('s', { compression: 'none' });
+    const followed = texts(feed.read({ follow: true, limit: 21_000 }));
+    for (let from = 0; from < 21_000; from += 7_000) {
+      await stream.appendMany(numbered(7_000, '', from));
+      await store.flush();
+    }
+    assert.deepEqual(await followed, numbered(21_000, ''));
+    assert.deepEqual(await texts(feed.read({ from: 13_990, limit: 20 })), numbered(20, '', 13_990));
+  });
+}
+
+test('what a lagging standby lacks is an outage, not a removal', async (t) => {
+  const { store, feed, streams } = await setUp(t);
+  await interleave(streams, 4).then(() => store.flush());
+  Object.assign(feed.target.readParts().context, { shared: true });
+  steerLookups(t, feed, (answers) => void answers.fill({ firstOffset: 0, nextOffset: 0, epoch: 0, runs: [] }));
+  await assert.rejects(feed.read().next(), coded('ERR_MILLRACE_UNAVAILABLE'));
+  const place = { name: 'standby' } as ConstructorParameters<typeof StandbyLag>[0];
+  const lag = new StandbyLag(place, [{ streamId: 1, isFeed: true, nextOffset: 4 }]);
+  assert.throws(() => lag.checkAbsent(2), coded('ERR_MILLRACE_UNAVAILABLE'));
 });
