@@ -44,7 +44,8 @@ function lineOf(name: Job['name'], { label, measured, baseline }: Comparison): s
   if (name === 'idle') return `${both(({ cpu }) => cpu / 1_000, 2)} ms of CPU time per second`;
   const { min, median, max } = spreadOf(measured.map(({ rate }, round) => rate / baseline[round]!.rate));
   const ratio = `${median.toFixed(2)}x (${min.toFixed(2)} to ${max.toFixed(2)})`;
-  return `${label.padEnd(24)}${ratio}, ${both(({ rate }) => rate, 0)} records/s, ${both(({ cpu }) => cpu, 2)} µs of CPU each`;
+  const rates = both(({ rate }) => rate, 0);
+  return `${label.padEnd(24)}${ratio}, ${rates} records/s, ${both(({ cpu }) => cpu, 2)} µs of CPU each`;
 }
 
 async function measure(job: Job): Promise<void> {

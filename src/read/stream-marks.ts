@@ -1,4 +1,4 @@
-/** When something last happened to each stream, in constant memory: streams whose ids share a cell share their marks. */
+/** When something last happened to each stream, in constant memory: streams that share a cell share their marks. */
 const CELLS: number = 2 ** 14;
 
 export class StreamMarks {
