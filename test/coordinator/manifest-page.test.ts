@@ -132,8 +132,8 @@ suite('the manifest page', () => {
   });
 
   for (const [header, codec, count] of [
-    ['| tag | row | fields |', snapshotRow, 12],
-    ['| tag | event | fields |', stateEvent, 22],
+    ['| tag | row | fields |', snapshotRow, 13],
+    ['| tag | event | fields |', stateEvent, 23],
   ] as const) {
     test(`every tag of the table ${header} is known, and no other`, () => {
       const tags = tableOf(header).map(([tag]) => Number(tag));

@@ -15,7 +15,7 @@ import { coded, collect, StoreFolder, texts } from '../support/test-store.ts';
 
 const DISKLESS = { wal: false, diskless: { interval: 1 }, compaction: false } as const;
 const OUTAGE = new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'no answer');
-const [REFRESH, MOVE] = [100, 10_000];
+const [REFRESH, MOVE, CLOSING] = [100, 10_000, 2_000];
 
 function ticking(t: TestContext) {
   const repeating = new Set<readonly [number, () => void]>();
@@ -23,7 +23,10 @@ function ticking(t: TestContext) {
     repeating.add(timer);
     return () => void repeating.delete(timer);
   };
-  const folder = new StoreFolder(t, { ...systemEnvironment, timers: { ...systemEnvironment.timers, every } });
+  // On a slow machine, closing would give up on its last move.
+  const after = (wait: number, action: () => void) =>
+    wait === CLOSING ? () => undefined : systemEnvironment.timers.after(wait, action);
+  const folder = new StoreFolder(t, { ...systemEnvironment, timers: { ...systemEnvironment.timers, every, after } });
   const tick = (interval: number): void => {
     for (const [own, action] of repeating) if (own === interval) action();
   };
@@ -184,7 +187,7 @@ suite('the move of a journal', () => {
     await until('the move', async () => (await pages()) === 0);
     await inflate(coordinator, JOURNAL_DUE.pages);
     await store.close();
-    await until('the last move', async () => (await pages()) === 0);
+    assert.equal(await pages(), 0);
     assert.equal(await listed(await (await open()).feed('f')), '0:a1 1:a2 1023:a3');
   });
 

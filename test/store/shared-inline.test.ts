@@ -13,6 +13,7 @@ import { PostgresProxy } from '../support/postgres-proxy.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { temporaryDirectory, type TemporaryDirectory } from '../support/temporary-directory.ts';
+import { texts } from '../support/test-store.ts';
 
 const found = findPostgres();
 const HOUR = 3_600_000;
@@ -75,6 +76,27 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     assert.deepEqual([await count('inline_objects'), segments().length], [0, 1]);
     assert.equal(await count('objects WHERE generation > 0'), 0);
     assert.deepEqual(await valuesOf(await openPlain()), numbers(100));
+  });
+
+  test('a follower of a feed misses nothing while two writers compete to move its journal', async () => {
+    const writers = [await openStore(), await openStore()];
+    await writers[0]!.feed('f', { prefix: 's' });
+    const feed = await (await openPlain()).feed('f');
+    const followed = texts(feed.read({ follow: true, limit: 60 }));
+    const write = async (store: Store, writer: number): Promise<void> => {
+      for (const round of numbers(3)) {
+        await appendEach(
+          store,
+          numbers(10).map((index) => `${writer}.${round}.${index}`),
+        );
+        await store.compact();
+      }
+    };
+    await Promise.all(writers.map(write));
+    await writers[0]!.compact({ force: true });
+    const values = await valuesOf(writers[1]!);
+    assert.deepEqual([await followed, await texts(feed.read())], [values, values]);
+    assert.deepEqual([await count('feed_pages'), (await writers[1]!.verify()).problems], [0, []]);
   });
 
   test('appends of one turn share a commit of two round trips, and a refused one leaves no bytes', async () => {
