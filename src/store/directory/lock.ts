@@ -73,8 +73,8 @@ export async function lockStore(directory: string, platform: Platform = systemPl
     if (!isMillraceError(error, 'ERR_MILLRACE_LOCKED') || !isOwnLock(join(directory, LOCK_FILE))) throw error;
     throw new MillraceError(
       'ERR_MILLRACE_LOCKED',
-      `${directory} is open for writing elsewhere in this process: ${ADVICE.locked}; ` +
-        'if modules are reloaded, keep the first store on globalThis',
+      `${directory} is open for writing elsewhere in this process ` +
+        `(if modules are reloaded, keep the first store on globalThis): ${ADVICE.locked}`,
       { details: { directory, sameProcess: true } },
     );
   }
