@@ -23,7 +23,7 @@ function callsOf(store: Store, streams: readonly Stream[]): Call[] {
     {
       name: 'batch',
       records: 2,
-      make: () => store.batch().append(stream(), value()).append(stream(), value()).commit(),
+      make: () => store.batch().append(stream(), [value()]).append(stream(), [value()]).commit(),
     },
   ];
 }
