@@ -159,7 +159,7 @@ function wholeNumber(text: string): number | undefined {
 }
 
 /** What the library refuses is a usage error here. */
-function checked<T>(check: () => T): T {
+export function checked<T>(check: () => T): T {
   try {
     return check();
   } catch (error) {

@@ -1,9 +1,11 @@
 /** A store that the command opens itself. */
 import { commitBatchBody } from '../lines/batch-body.ts';
+import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
 import { jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
 import type { Store } from '../store/store.ts';
 import { type ListStreamsOptions, streamPages } from '../store/stream-listing.ts';
+import type { Feed } from '../stream/feed/feed.ts';
 import { changeOffsets } from '../stream/offset-changes.ts';
 import type { Stream } from '../stream/stream.ts';
 import { open } from './engine.ts';
@@ -14,7 +16,7 @@ import { refuseMisplaced } from './misplaced-objects.ts';
 import { openExisting, openOrMake } from './open-existing.ts';
 import { note } from './output.ts';
 import { objectsGiven, openShared } from './place.ts';
-import type { Lines, LinesRequest, StoreAccess, StreamAccess } from './store-access.ts';
+import type { FeedAccess, FeedLinesRequest, Lines, LinesRequest, StoreAccess, StreamAccess } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 
 /** `create` writes too, and makes the store where there is none. */
@@ -22,6 +24,7 @@ export type AccessMode = 'read' | 'write' | 'create';
 
 /** Timers are what keeps a process alive that waits for another one's records. */
 const KEEP_ALIVE_INTERVAL = 60_000;
+const NEWLINE: Buffer = Buffer.from('\n');
 
 export async function openDirectory(dir: string, mode: AccessMode, objects: string | undefined): Promise<StoreAccess> {
   const where = { dir, ...(await objectsGiven(objects)), ...(mode === 'read' ? { readOnly: true } : {}) };
@@ -54,6 +57,10 @@ export function storeAccessOf(store: Store, unflushed: StoreAccess['unflushed'])
     },
     stream: async (name, options) => accessOf(await store.stream(name, options)),
     list: (options) => list(store, options),
+    feeds: () => store.feeds(),
+    feed: async (name) => feedAccessOf(await store.feed(name)),
+    declareFeed: async (name, prefix) => feedAccessOf(await store.feed(name, { prefix })),
+    deleteFeed: (name) => store.deleteFeed(name),
     commitBatch: (body) => commitBatchBody(store, body),
     unflushed,
     close: () => store.close(),
@@ -97,6 +104,33 @@ async function* lines(stream: Stream, { json, followUntil, ...range }: LinesRequ
   try {
     for await (const batch of stream.readBatches({ ...range, ...following, reuse: true })) {
       yield { text: linesOf(batch), records: batch.length };
+    }
+  } finally {
+    clearInterval(keepAlive);
+  }
+}
+
+function feedAccessOf(feed: Feed): FeedAccess {
+  return {
+    prefix: feed.prefix,
+    info: () => feed.info(),
+    offsets: () => feed.offsets(),
+    changeOffsets: (changes) => changeOffsets(feed, changes),
+    lines: (request) => feedLines(feed, request),
+  };
+}
+
+async function* feedLines(feed: Feed, { json, followUntil, ...range }: FeedLinesRequest): AsyncGenerator<Lines> {
+  const following = followUntil && { follow: true, signal: followUntil };
+  // Without an end, a reader that is slower than the writers would never finish.
+  const ending = following ?? { to: Math.min(range.to ?? Infinity, (await feed.info()).nextPosition) };
+  const keepAlive = following && setInterval(() => undefined, KEEP_ALIVE_INTERVAL);
+  try {
+    for await (const group of groupsOf(feed.read({ ...range, ...ending }))) {
+      const text = json
+        ? feedLinesOf(group)
+        : Buffer.concat(group.flatMap(({ value }) => (value === null ? [NEWLINE] : [value, NEWLINE])));
+      yield { text, records: group.length };
     }
   } finally {
     clearInterval(keepAlive);

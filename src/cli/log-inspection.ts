@@ -12,6 +12,7 @@ import { loadChecksum } from '../codec/checksum.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { openEmbeddedCoordinator } from '../coordinator/embedded-coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
+import { isIndexName } from '../record/feed-definition.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
 import { slotIndexOf } from '../ring/geometry.ts';
 import type { LaneStart } from '../ring/producer.ts';
@@ -159,7 +160,8 @@ async function recordsByName(
     }
   }
   const streams = await selectStreams(coordinator, { streamIds: [...totals.keys()] });
-  return new Map(streams.map(({ streamId, name }) => [name, totals.get(streamId) ?? 0]));
+  const ofUsers = streams.filter(({ name }) => !isIndexName(name));
+  return new Map(ofUsers.map(({ streamId, name }) => [name, totals.get(streamId) ?? 0]));
 }
 
 function sumsByName(entries: readonly (readonly [string, number])[]): Map<string, number> {

@@ -1,21 +1,20 @@
-/** `millrace offsets`: how far the consumers of a stream are. */
+/** `millrace offsets`: how far the consumers of a stream or a feed are. */
 import type { Command } from 'commander';
 import type { ConsumerOffset } from '../tracking/consumers.ts';
 import { parseReference, parseStoredOffset, parseStreamName, type StoredOffset } from './arguments.ts';
 import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
-import { existingStream } from './store-access.ts';
+import { existingFeed, existingStream } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
 import { table } from './text.ts';
 
 interface OffsetsOptions extends StoreOptions {
+  readonly feed?: true;
   readonly set?: readonly StoredOffset[];
   readonly delete?: readonly string[];
 }
-
-const HEADING = ['consumer', 'offset', 'lag'] as const;
 
 export function offsetsCommand(): Command {
   return storeCommand('offsets')
@@ -26,7 +25,8 @@ export function offsetsCommand(): Command {
         '--set and --delete require that URL, or exclusive access to the directory. Both can be repeated, and all ' +
         'are checked before any applies. For one consumer, the last --set counts, and --delete overrides it.',
     )
-    .argument('<stream>', 'name of the stream', parseStreamName)
+    .argument('<stream>', 'name of the stream, or with --feed of the feed', parseStreamName)
+    .option('--feed', 'work on the consumers of a feed, whose offsets are its positions')
     .option(
       '--set <consumer=offset>',
       "set one consumer's offset; it is not listed if the next record was removed",
@@ -41,6 +41,7 @@ export function offsetsCommand(): Command {
       examples(
         'millrace offsets ./data orders',
         'millrace offsets ./data orders --set billing=41 --set shipping=7',
+        'millrace offsets ./data --feed orders',
         'millrace offsets http://127.0.0.1:6455 orders --delete billing',
       ),
     )
@@ -56,20 +57,26 @@ async function offsets(location: StoreLocation, name: string, options: OffsetsOp
   const changes = set.length + deleted.length > 0;
   const store = await accessStore(location, changes ? 'write' : 'read', withoutInline(options));
   try {
-    const stream = await existingStream(store, name);
+    const source = await (options.feed === true ? existingFeed : existingStream)(store, name);
     const byConsumer = Object.fromEntries(set.map(({ reference, offset }) => [reference, offset]));
-    if (changes) await stream.changeOffsets({ set: byConsumer, delete: deleted });
-    await printOffsets(name, await stream.offsets(), options.json === true);
+    if (changes) await source.changeOffsets({ set: byConsumer, delete: deleted });
+    await printOffsets(name, await source.offsets(), options);
   } finally {
     await store.close();
   }
 }
 
-async function printOffsets(name: string, consumers: readonly ConsumerOffset[], json: boolean): Promise<void> {
-  if (json) {
-    await printJson({ stream: name, consumers });
+async function printOffsets(
+  name: string,
+  consumers: readonly ConsumerOffset[],
+  { feed, json }: OffsetsOptions,
+): Promise<void> {
+  if (json === true) {
+    await printJson({ [feed === true ? 'feed' : 'stream']: name, consumers });
     return;
   }
   const rows = consumers.map(({ reference, offset, lag }) => [reference, offset, lag]);
-  await print(rows.length === 0 ? 'no consumers\n' : table(HEADING, rows));
+  await print(
+    rows.length === 0 ? 'no consumers\n' : table(['consumer', feed === true ? 'position' : 'offset', 'lag'], rows),
+  );
 }

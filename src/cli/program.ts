@@ -14,16 +14,18 @@ Errors are one line on standard error, "millrace: CODE: message", or a JSON
 object with --json.
 
 ingest, batch, configure, trim, recover, compact, gc, take-over, load, serve,
-and offsets with --set or --delete require exclusive access to the store;
-compact --pause and --resume, gc --dry-run and serve --read-only do not. The
-other commands work while another process has the store open. read, export, ls,
-info and offsets then see only flushed records, while backup and verify also
-cover the write-ahead log. A writer flushes when a slot of that log is full,
-every 10 seconds, and when it closes. After a crash, run millrace recover.
+feeds with --prefix or --delete, and offsets with --set or --delete require
+exclusive access to the store; compact --pause and --resume, gc --dry-run and
+serve --read-only do not. The other commands work while another process has the
+store open. read, export, ls, info, feeds and offsets then see only flushed
+records, while backup and verify also cover the write-ahead log. A writer
+flushes when a slot of that log is full, every 10 seconds, and when it closes.
+After a crash, run millrace recover.
 
-ingest, batch, read, export, ls, info, offsets, configure and trim also take the
-URL of a server in place of the directory, with the token in MILLRACE_TOKEN.
-They then work beside the writer, and see every durable record at once.
+ingest, batch, read, export, ls, info, offsets, feeds, configure and trim also
+take the URL of a server in place of the directory, with the token in
+MILLRACE_TOKEN. They then work beside the writer, and see every durable record
+at once.
 
 Those commands, serve, verify, compact, gc, objects and take-over also work on a
 store that processes share through PostgreSQL: replace the directory with
@@ -45,6 +47,7 @@ const COMMANDS: Readonly<Record<string, (program: Command) => Promise<Command>>>
   ls: async () => (await import('./ls.ts')).lsCommand(),
   info: async () => (await import('./info.ts')).infoCommand(),
   offsets: async () => (await import('./offsets.ts')).offsetsCommand(),
+  feeds: async () => (await import('./feeds.ts')).feedsCommand(),
   configure: async () => (await import('./configure.ts')).configureCommand(),
   trim: async () => (await import('./trim.ts')).trimCommand(),
   verify: async () => (await import('./verify.ts')).verifyCommand(),

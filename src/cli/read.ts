@@ -9,6 +9,7 @@ import { interruptible } from './interruption.ts';
 import { lateRecordWarning } from './late-records.ts';
 import { note, print, warn } from './output.ts';
 import { objectsOption } from './place.ts';
+import { readFeed } from './read-feed.ts';
 import { existingStream } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
@@ -19,18 +20,25 @@ interface ReadCommandOptions extends StoreOptions {
   readonly to?: End;
   readonly reverse?: true;
   readonly limit?: number;
+  readonly feed?: true;
   readonly follow?: true;
 }
 
 export function readCommand(): Command {
   return storeCommand('read')
-    .summary('print the records of a stream')
+    .summary('print the records of a stream or a feed')
     .description(
       "Prints the values of a stream's records as raw bytes, one per line. Use --json to see keys and headers, " +
         'or if values may contain newlines. Works while another process has the store open: a directory shows ' +
         "flushed records, the URL of the writer's server all durable ones.",
     )
-    .argument('<stream>', 'name of the stream', parseStreamName)
+    .argument('<stream>', 'name of the stream, or with --feed of the feed', parseStreamName)
+    .addOption(
+      new Option(
+        '--feed',
+        'read a feed: --from takes first, next or a position, --to a position, and --json adds position and stream',
+      ).conflicts('reverse'),
+    )
     .option('--from <place>', 'first (default), last, next, an offset, or @time: milliseconds or a date', parseFrom)
     .option('--to <place>', 'an offset or @time: stop before the record at which --from would start', parseTo)
     .addOption(
@@ -59,14 +67,15 @@ export function readCommand(): Command {
         'millrace read ./data access --reverse --limit 20',
         'millrace read ./data events --from @2026-01-31T12:00:00Z --json',
         'millrace read ./data events --from @2026-01-31 --to @2026-02-01',
+        'millrace read ./data --feed orders --json',
         'millrace read http://127.0.0.1:6455 events --from next --follow',
       ),
     )
-    .action((store: StoreLocation, stream: string, options: ReadCommandOptions) =>
-      options.follow === true
-        ? interruptible((signal) => read(store, stream, options, signal))
-        : read(store, stream, options),
-    );
+    .action((store: StoreLocation, stream: string, options: ReadCommandOptions) => {
+      const run = (until?: AbortSignal): Promise<void> =>
+        (options.feed === true ? readFeed : read)(store, stream, options, until);
+      return options.follow === true ? interruptible(run) : run();
+    });
 }
 
 /** Whether the records that can be seen get as far as the end of the range. */

@@ -1,12 +1,15 @@
 /** What the everyday commands need of a store, whether they reach it through its directory or its HTTP server. */
+import { unlessGone } from '../coordinator/unless-gone.ts';
 import type { Committed } from '../lines/batch-body.ts';
 import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { ReadFrom, ReadTo } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
+import { type FeedDescription, isInFeed } from '../record/feed-definition.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
 import type { RecordSpool } from '../record/record-spool.ts';
 import type { ListStreamsOptions } from '../store/stream-listing.ts';
+import type { Feed } from '../stream/feed/feed.ts';
 import type { OffsetChanges } from '../stream/offset-changes.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
 import type { Stream } from '../stream/stream.ts';
@@ -19,6 +22,11 @@ export interface StoreAccess {
   stream(name: string, options: StreamOptions): Promise<StreamAccess>;
   /** Pages of streams, in the order of their names. */
   list(options: ListStreamsOptions): AsyncIterable<readonly StreamInfo[]>;
+  feeds(): Promise<FeedDescription[]>;
+  /** Throws `ERR_MILLRACE_STREAM_NOT_FOUND` if there is none. */
+  feed(name: string, signal?: AbortSignal): Promise<FeedAccess>;
+  declareFeed(name: string, prefix: string): Promise<FeedAccess>;
+  deleteFeed(name: string): Promise<boolean>;
   /** `body` is that of `POST /v1/batch`. */
   commitBatch(body: Buffer): Promise<Committed>;
   /** Durable records that this access does not see, by stream. */
@@ -37,6 +45,15 @@ export interface StreamAccess extends AppendTarget, Pick<Stream, 'config' | 'inf
   lines(request: LinesRequest): AsyncIterable<Lines>;
   /** Each page is to be used before the next is asked for. */
   pages(range: RecordRange): AsyncIterable<Iterable<AccessedRecord>>;
+}
+
+export interface FeedAccess extends Pick<Feed, 'prefix' | 'info' | 'offsets'>, Pick<StreamAccess, 'changeOffsets'> {
+  lines(request: FeedLinesRequest): AsyncIterable<Lines>;
+}
+
+export interface FeedLinesRequest extends Omit<LinesRequest, 'reverse'> {
+  readonly from: 'first' | 'next' | number;
+  readonly to?: number;
 }
 
 export type AccessedRecord = Omit<StreamRecord, 'epoch'>;
@@ -65,5 +82,24 @@ export async function existingStream(store: StoreAccess, name: string, signal?: 
     'ERR_MILLRACE_STREAM_NOT_FOUND',
     `there is no stream ${JSON.stringify(name)}: "millrace ls" lists the streams`,
     { details: { stream: name } },
+  );
+}
+
+export async function existingFeed(store: StoreAccess, name: string, signal?: AbortSignal): Promise<FeedAccess> {
+  const feed = await unlessGone(store.feed(name, signal), undefined);
+  if (feed === undefined) throw noFeed(name);
+  return feed;
+}
+
+export function noFeed(name: string): MillraceError {
+  const message = `there is no feed ${JSON.stringify(name)}: "millrace feeds" lists the feeds`;
+  return new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', message, { details: { feed: name } });
+}
+
+/** Durable records of the feed that this access does not see. */
+export async function unflushedOfFeed(store: StoreAccess, { prefix }: FeedAccess): Promise<number> {
+  return [...(await store.unflushed())].reduce(
+    (sum, [name, records]) => sum + (isInFeed(name, prefix) ? records : 0),
+    0,
   );
 }

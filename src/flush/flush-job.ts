@@ -5,6 +5,7 @@
 import { assert } from '../base/assert.ts';
 import { CopyingWriter } from '../object/copying-writer.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
+import { isFeedPage } from '../record/frame-reader.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import type { SegmentRun } from '../record/run.ts';
@@ -67,6 +68,8 @@ export interface FlushedSegment {
   /** 16 lower-case hexadecimal digits. */
   readonly checksum: string;
   readonly runs: readonly FlushedRun[];
+  /** How many of the runs' records are pages of feeds. Default none. */
+  readonly pages?: number;
   /** All its bytes, for the read cache. */
   readonly copy?: Uint8Array | undefined;
   /** Streams that go on below what older segments hold. */
@@ -87,6 +90,7 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
   const runWriter = new RunWriter(writer, bytes, view, job.relative, logged);
   const runs: FlushedRun[] = [];
   const truncations: FlushedSegment['truncations'][number][] = [];
+  let pages = 0;
   try {
     for (const { streamId, positions } of groups) {
       const logStart = job.logStarts === undefined ? 0 : job.logStarts.get(streamId);
@@ -102,6 +106,7 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
           (snapshot === undefined && !isTrimmed ? runWriter.writeNow(streamId, piece, compression) : undefined) ??
           (await runWriter.write(streamId, piece, compression, snapshot?.entries, isTrimmed));
         if (run === undefined) continue;
+        if (piece.frames.some(isFeedPage)) pages += run.records;
         const localOffset = piece.frames[0]?.firstOffset ?? piece.nextOffset;
         runs.push(flushedRun(run, snapshot !== undefined, localOffset));
       }
@@ -112,7 +117,15 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
     }
     const segment = await writer.finish();
     const checksum = segment.checksum.toString(16).padStart(16, '0');
-    return { objectKey, bytes: segment.bytes, checksum, runs, truncations, ...(copying && { copy: copying.copy() }) };
+    return {
+      objectKey,
+      bytes: segment.bytes,
+      checksum,
+      runs,
+      pages,
+      truncations,
+      ...(copying && { copy: copying.copy() }),
+    };
   } catch (error) {
     await writer.abort();
     throw error;

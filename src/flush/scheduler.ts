@@ -330,7 +330,7 @@ export class FlushScheduler {
     this.counters.segments += 1;
     for (const { refused } of answer.runs) if (refused === true) this.counters.refusedRuns += 1;
     this.counters.storedBytes += bytes;
-    const records = runs.reduce((sum, run) => sum + run.records, 0);
+    const records = runs.reduce((sum, run) => sum + run.records, 0) - (segment.pages ?? 0);
     this.counters.records += records;
     this.#options.announcer?.tell('flush', () => {
       const duration = this.#options.clock.monotonic() - written.startedAt;

@@ -1,6 +1,7 @@
 /**
  * An atomic batch as a JSON document, for HTTP and the command line:
  * `{"appends": [{"stream", "records", "expectedOffset"}], "offsets": [{"stream", "consumer", "offset"}]}`.
+ * An offset may name a `"feed"` in place of the stream.
  */
 import { isUtf8 } from 'node:buffer';
 import { setImmediate } from 'node:timers/promises';
@@ -9,6 +10,7 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import { RecordSpool } from '../record/record-spool.ts';
 import type { Batch } from '../stream/batch.ts';
+import type { Feed } from '../stream/feed/feed.ts';
 import type { Stream } from '../stream/stream.ts';
 import { expiredWarning } from './expired-warning.ts';
 import { refuse } from './json-line.ts';
@@ -27,6 +29,7 @@ const ROOT = 'batch';
 
 interface BatchStore {
   findStream(name: string): Promise<Stream | undefined>;
+  feed(name: string): Promise<Feed>;
   batch(): Batch;
 }
 
@@ -38,7 +41,8 @@ interface Append {
 }
 
 interface Offset {
-  readonly stream: string;
+  readonly name: string;
+  readonly isFeed: boolean;
   readonly consumer: string;
   readonly offset: number;
 }
@@ -55,7 +59,13 @@ export interface Committed {
 export async function commitBatchBody(store: BatchStore, body: Buffer, signal?: AbortSignal): Promise<Committed> {
   const { appends, offsets } = partsOf(body);
   const streams = new Map<string, Stream>();
-  for (const name of new Set([...appends, ...offsets].map(({ stream }) => stream))) {
+  const feeds = new Map<string, Feed>();
+  const names = new Set(appends.map(({ stream }) => stream));
+  for (const { name, isFeed } of offsets) {
+    if (!isFeed) names.add(name);
+    else if (!feeds.has(name)) feeds.set(name, await store.feed(name));
+  }
+  for (const name of names) {
     const stream = await store.findStream(name);
     if (stream === undefined) {
       const message = `stream ${quote(name)} does not exist: create it before the batch`;
@@ -66,7 +76,10 @@ export async function commitBatchBody(store: BatchStore, body: Buffer, signal?: 
   const streamOf = (name: string): Stream => required(streams.get(name), 'the streams of a batch were found');
   const batch = store.batch();
   const warnings = await addAppends(batch, appends, streamOf);
-  for (const { stream, consumer, offset } of offsets) batch.storeOffset(streamOf(stream), consumer, offset);
+  for (const { name, isFeed, consumer, offset } of offsets) {
+    const source = isFeed ? required(feeds.get(name), 'the feeds of a batch were found') : streamOf(name);
+    batch.storeOffset(source, consumer, offset);
+  }
   return { firstOffsets: await batch.commit(signal && { signal }), ...(warnings.length > 0 && { warnings }) };
 }
 
@@ -116,8 +129,12 @@ function partsOf(body: Buffer): { appends: Append[]; offsets: Offset[] } {
       return { stream: fields.text('stream'), records: fields.array('records'), expectedOffset };
     }),
     offsets: offsets.map((json, index) => {
-      const fields = new Fields(json, `offsets[${index}]`, ['stream', 'consumer', 'offset']);
-      return { stream: fields.text('stream'), consumer: fields.text('consumer'), offset: fields.offset('offset') };
+      const fields = new Fields(json, `offsets[${index}]`, ['stream', 'consumer', 'offset', 'feed']);
+      const isFeed = fields.has('feed');
+      if (isFeed && fields.has('stream'))
+        throw refuse(`offsets[${index}]`, 'stream and feed must not be used together');
+      const name = fields.text(isFeed ? 'feed' : 'stream');
+      return { name, isFeed, consumer: fields.text('consumer'), offset: fields.offset('offset') };
     }),
   };
 }

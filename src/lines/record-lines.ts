@@ -34,9 +34,13 @@ export function jsonLinesOf(batch: RecordBatch): string {
 /** Record `index` of the batch as a JSON object. */
 export function jsonRecordOf(batch: RecordBatch, index: number): string {
   const place = `"offset":${batch.offset(index)},"timestamp":${batch.timestamp(index)}`;
-  const headers = batch.headers(index);
+  return `{${place},${jsonContentOf(batch.key(index), batch.value(index), batch.headers(index))}}`;
+}
+
+/** The last members of a record's JSON object. */
+export function jsonContentOf(key: Buffer | null, value: Buffer | null, headers: LineHeaders): string {
   const rest = headers.length === 0 ? '' : `,"headers":${jsonHeadersOf(headers)}`;
-  return `{${place},"key":${jsonOf(batch.key(index))},"value":${jsonOf(batch.value(index))}${rest}}`;
+  return `"key":${jsonOf(key)},"value":${jsonOf(value)}${rest}`;
 }
 
 /** Headers as a JSON array of pairs. */

@@ -118,3 +118,8 @@ export function frameTimestamps(
   }
   return { first: header.timestamp + least, last: header.timestamp + most };
 }
+
+/** For a frame of a ring or a WAL, where only the pages of feeds are sparse. */
+export function isFeedPage({ flags }: Pick<FrameHeader, 'flags'>): boolean {
+  return (flags & FRAME_FLAG.sparse) !== 0;
+}

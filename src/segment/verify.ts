@@ -31,9 +31,16 @@ export interface SegmentReport {
 /** A report stops at this many problems. */
 const PROBLEMS_MAX = 1000;
 
-/** Checks a segment. Rejects only when it cannot be read at all; damage is in the report. */
-export async function verifySegment(source: SegmentSource, expected: ExpectedSegment): Promise<SegmentReport> {
-  const verification = new Verification(source, expected);
+/**
+ * Checks a segment. Rejects only when it cannot be read at all; damage is in the report. The records of the streams
+ * `uncounted` are checked too.
+ */
+export async function verifySegment(
+  source: SegmentSource,
+  expected: ExpectedSegment,
+  uncounted: ReadonlySet<number> = new Set(),
+): Promise<SegmentReport> {
+  const verification = new Verification(source, expected, uncounted);
   await verification.attempt(() => verification.run());
   return verification.report();
 }
@@ -41,6 +48,7 @@ export async function verifySegment(source: SegmentSource, expected: ExpectedSeg
 class Verification {
   readonly #source: SegmentSource;
   readonly #expected: ExpectedSegment;
+  readonly #uncounted: ReadonlySet<number>;
   readonly #problems: MillraceError[] = [];
   /** Reused for every body. */
   readonly #body: Uint8Array = new Uint8Array(CHUNK_RAW_BYTES_TARGET);
@@ -49,9 +57,10 @@ class Verification {
   #chunks = 0;
   #records = 0;
 
-  constructor(source: SegmentSource, expected: ExpectedSegment) {
+  constructor(source: SegmentSource, expected: ExpectedSegment, uncounted: ReadonlySet<number>) {
     this.#source = source;
     this.#expected = expected;
+    this.#uncounted = uncounted;
   }
 
   report(): SegmentReport {
@@ -106,7 +115,7 @@ class Verification {
           checkFrames(chunk, body);
           if (whole) checkTotals(chunk, totals);
           this.#chunks += 1;
-          this.#records += chunk.header.recordCount;
+          if (!this.#uncounted.has(run.streamId)) this.#records += chunk.header.recordCount;
           index += 1;
           await this.#slicer.spend(20 + body.length / 256);
         }

@@ -1,9 +1,12 @@
-/** Consumers and publishers of a stream over HTTP: how far each has come. */
+/** Consumers of a stream or a feed, and publishers, over HTTP: how far each has come. */
 import { MillraceError } from '../errors/millrace-error.ts';
 import { LAG_SERIES_MAX } from '../store/stats/lag-gauge.ts';
-import { changeOffsets } from '../stream/offset-changes.ts';
+import { Feed } from '../stream/feed/feed.ts';
+import { changeOffsets, trackingStreamOf } from '../stream/offset-changes.ts';
+import type { Stream } from '../stream/stream.ts';
+import type { ConsumerOffset } from '../tracking/consumers.ts';
 import { objectOf } from './body.ts';
-import { streamOf } from './context.ts';
+import { feedOf, streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { conditionally, isConditional, passes } from './preconditions.ts';
 import { HttpError } from './problem.ts';
@@ -18,8 +21,8 @@ export async function listAllConsumers(exchange: Exchange): Promise<void> {
 }
 
 export async function listConsumers(exchange: Exchange): Promise<void> {
-  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
-  exchange.json({ consumers: await exchange.context.store.externalConsumers.listWithStored(stream) });
+  const source = await sourceOf(exchange);
+  exchange.json({ consumers: await consumersOf(exchange, source) });
 }
 
 /** `{"set": {consumer: offset}, "delete": [consumer]}`: several durable changes, all checked before any applies. */
@@ -37,14 +40,14 @@ export async function patchConsumers(exchange: Exchange): Promise<void> {
       'request body must be {"set": {<consumer>: <offset>}, "delete": [<consumer>]}, or one of the two',
     );
   }
-  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
-  await exchange.patiently(changeOffsets(stream, { set: set as Record<string, number>, delete: deleted as string[] }));
-  exchange.json({ consumers: await exchange.context.store.externalConsumers.listWithStored(stream) });
+  const source = await sourceOf(exchange);
+  await exchange.patiently(changeOffsets(source, { set: set as Record<string, number>, delete: deleted as string[] }));
+  exchange.json({ consumers: await consumersOf(exchange, source) });
 }
 
 export async function getConsumer(exchange: Exchange): Promise<void> {
   const reference = exchange.parameter('consumer');
-  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  const stream = trackingStreamOf(await sourceOf(exchange));
   const offset = await stream.queryOffset(reference);
   if (offset === undefined) throw noConsumer(stream.name, reference);
   if (passes(exchange)) exchange.json({ reference, offset });
@@ -58,7 +61,7 @@ export async function putConsumer(exchange: Exchange): Promise<void> {
   }
   const durable = exchange.queryFlag('durable');
   const reference = exchange.parameter('consumer');
-  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  const stream = trackingStreamOf(await sourceOf(exchange));
   const exists = async (): Promise<boolean> => (await stream.queryOffset(reference)) !== undefined;
   await conditionally(exchange, exists, () => exchange.patiently(stream.storeOffset(reference, offset, { durable })));
   exchange.json({ reference, offset });
@@ -67,7 +70,7 @@ export async function putConsumer(exchange: Exchange): Promise<void> {
 export async function deleteConsumer(exchange: Exchange): Promise<void> {
   const durable = exchange.queryFlag('durable');
   const reference = exchange.parameter('consumer');
-  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  const stream = trackingStreamOf(await sourceOf(exchange));
   const known = await exchange.patiently(stream.hasOffset(reference));
   if (known) passes(exchange);
   if (known || !isConditional(exchange)) await exchange.patiently(stream.deleteOffset(reference, { durable }));
@@ -85,4 +88,13 @@ export async function getPublisher(exchange: Exchange): Promise<void> {
 
 function noConsumer(stream: string, reference: string): HttpError {
   return new HttpError(404, 'ERR_MILLRACE_INVALID_REFERENCE', `${stream} has no consumer ${JSON.stringify(reference)}`);
+}
+
+function sourceOf({ context: { store }, parameters: { feed, stream = '' } }: Exchange): Promise<Stream | Feed> {
+  return feed === undefined ? streamOf(store, stream) : feedOf(store, feed);
+}
+
+function consumersOf(exchange: Exchange, source: Stream | Feed): Promise<ConsumerOffset[]> {
+  if (source instanceof Feed) return exchange.patiently(source.offsets());
+  return exchange.context.store.externalConsumers.listWithStored(source);
 }

@@ -1,6 +1,8 @@
 /** What all requests of a server share. */
 import type { LineMemory } from '../codec/line-memory.ts';
+import { unlessGone } from '../coordinator/unless-gone.ts';
 import type { Store } from '../store/store.ts';
+import type { Feed } from '../stream/feed/feed.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { BodyMemory } from './body-memory.ts';
 import type { Connections } from './connections.ts';
@@ -38,4 +40,20 @@ export async function streamOf(store: Store, name: string): Promise<Stream> {
     'ERR_MILLRACE_STREAM_NOT_FOUND',
     `stream ${JSON.stringify(name)} does not exist: create it with PUT /v1/streams/{stream}`,
   );
+}
+
+export function findFeed(store: Store, name: string): Promise<Feed | undefined> {
+  return unlessGone(store.feed(name), undefined);
+}
+
+/** The feed of that name. Throws `ERR_MILLRACE_STREAM_NOT_FOUND` if there is none. */
+export async function feedOf(store: Store, name: string): Promise<Feed> {
+  const feed = await findFeed(store, name);
+  if (feed === undefined) throw noFeed(name);
+  return feed;
+}
+
+export function noFeed(name: string): HttpError {
+  const message = `feed ${JSON.stringify(name)} does not exist: GET /v1/feeds lists the feeds`;
+  return new HttpError(404, 'ERR_MILLRACE_STREAM_NOT_FOUND', message);
 }

@@ -4,12 +4,11 @@ import { quote } from '../errors/quote.ts';
 import type { CursorStart } from '../read/batch-cursor.ts';
 import type { ReadFrom } from '../read/read-options.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
+import { RETRY } from './events.ts';
 import { type Evidence, fingerprintOf, suffixOf } from './evidence.ts';
 import { type History, NO_HISTORY } from './history.ts';
 import { badRequest } from './problem.ts';
 
-/** The milliseconds that a client waits before it connects again. */
-const RETRY = 'retry: 2000\n';
 /**
  * The offset before the next record, or the time at which a follower first asked for `next` or `last`. A sign marks a
  * start that the server chose: it still parses as a number, but the client is not held to it as to a record's id.

@@ -1,60 +1,46 @@
 /** `GET /v1/streams/{stream}/follow`: records as server-sent events, each with its offset as the event's id. */
-import { finishesWithin } from '../base/bounded-wait.ts';
-import { clearInterval, setInterval } from '../base/event-loop.ts';
-import { systemTimers } from '../base/timers.ts';
-import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { ReadOptions } from '../read/read-options.ts';
 import type { Stream } from '../stream/stream.ts';
 import { streamOf } from './context.ts';
+import {
+  type Begun,
+  checkRoomToFollow,
+  event,
+  isEventSource,
+  refuse,
+  sendEvents,
+  serverStopping,
+  within,
+} from './events.ts';
 import type { Exchange } from './exchange.ts';
 import { FollowPosition } from './follow-position.ts';
 import { checkedHistory, NO_HISTORY, tokenOf } from './history.ts';
 import { partsOf } from './page.ts';
-import { HttpError, problemOf } from './problem.ts';
 import { readOptionsOf } from './read.ts';
 
-const EVENTS_MEDIA_TYPE = 'text/event-stream';
-const HEARTBEAT = ': heartbeat\n\n';
 /** How long the start may take to be found, before the answer begins without it. */
 const START_WAIT = 1_000;
-/** How long a failure to read the first records may then take to get a status of its own. */
-const READ_WAIT = 20;
-const CHANGES: ReadonlySet<string> = new Set(['ERR_MILLRACE_STREAM_TRUNCATED', 'ERR_MILLRACE_STREAM_NOT_FOUND']);
 
 export async function follow(exchange: Exchange): Promise<void> {
   const { headers } = exchange.request;
-  const { metrics, settings, stopping } = exchange.context;
-  const isEventSource = headers.accept?.includes(EVENTS_MEDIA_TYPE) === true;
-  if (!stopping.aborted && metrics.followers >= settings.maxFollowers) {
-    throw new HttpError(
-      429,
-      'ERR_MILLRACE_TOO_MANY_REQUESTS',
-      `too many followers: the limit of ${settings.maxFollowers} concurrent follow requests is reached`,
-    );
-  }
+  const { stopping } = exchange.context;
+  checkRoomToFollow(exchange);
   const asked = readOptionsOf(exchange, 'next');
   const limit = exchange.queryNumber('limit', Number.MAX_SAFE_INTEGER, 0, Number.MAX_SAFE_INTEGER);
   const token = tokenOf(exchange) ?? (exchange.queryFlag('history') ? NO_HISTORY : undefined);
   const lastId = String(headers['last-event-id'] ?? '');
-  const position = new FollowPosition(asked.from ?? 'next', lastId, isEventSource, token);
+  const position = new FollowPosition(asked.from ?? 'next', lastId, isEventSource(exchange), token);
   try {
     if (stopping.aborted) {
-      if (isEventSource) await findStart(exchange, position);
-      throw new MillraceError('ERR_MILLRACE_ABORTED', 'the server is stopping: connect again');
+      if (isEventSource(exchange)) await findStart(exchange, position);
+      throw serverStopping();
     }
     await admit(exchange, { ...asked, limit }, position);
   } catch (error) {
-    // An `EventSource` gives up for good at any status but 200: it is told by an event what passes, and comes again.
-    // It cannot see a status either, so a change of history is an event too.
-    const { problem } = problemOf(error);
-    const isChange = position.token !== undefined && CHANGES.has(problem.code);
-    const isEvent = isEventSource && (problem.retryable || problem.status === 503 || isChange);
-    if (!isEvent || exchange.response.headersSent) throw error;
-    exchange.send(200, EVENTS_MEDIA_TYPE, position.tell() + event('problem', problem));
-    // The headers are sent: only the request metrics see this, and they count the refusal.
-    exchange.response.statusCode = problem.status;
+    refuse(exchange, error, () => position.tell(), position.token !== undefined);
   }
 }
 
@@ -103,7 +89,7 @@ async function send(
   position: FollowPosition,
   skips: boolean,
 ): Promise<void> {
-  const { response, context } = exchange;
+  const { response } = exchange;
   const tell = (): void => {
     if (response.headersSent && !response.writableEnded) response.write(position.tell());
   };
@@ -121,39 +107,14 @@ async function send(
   const { batches, first, started } = startReading(stream, reading, position, tell);
   // What cannot be begun is refused with a status; what waits for its first record has begun.
   await within(START_WAIT, started);
-  await within(READ_WAIT, first);
-  if (!exchange.begin(EVENTS_MEDIA_TYPE, { 'x-accel-buffering': 'no' })) {
-    await batches.return(undefined);
-    return;
-  }
-  const heartbeat = setInterval(() => {
-    if (!response.writableNeedDrain) response.write(HEARTBEAT);
-  }, context.settings.heartbeatInterval);
-  try {
-    await exchange.write(position.tell());
-    for (let next = await first; next.done !== true; next = await batches.next()) {
-      position.delivered();
-      for (const part of partsOf(next.value)) await exchange.write(eventsOf(part, position));
-    }
-    await exchange.write(event('end', {}));
-  } catch (error) {
-    // A server that stops ends the answer, and the client connects again.
-    if (!isMillraceError(error)) throw error;
-    if (error.code !== 'ERR_MILLRACE_ABORTED') await exchange.write(event('problem', problemOf(error).problem));
-  } finally {
-    clearInterval(heartbeat);
-    await batches.return(undefined);
-  }
-  // A connection that is kept would hold up the stop, and lead the client back to this server.
-  const { socket } = exchange.request;
-  response.end(() => {
-    if (context.stopping.aborted) socket.destroySoon();
-  });
+  const events = function* (batch: RecordBatch): Generator<string> {
+    position.delivered();
+    for (const part of partsOf(batch)) yield eventsOf(part, position);
+  };
+  await sendEvents(exchange, { batches, first }, () => position.tell(), events);
 }
 
-interface Reading {
-  readonly batches: AsyncGenerator<RecordBatch, undefined>;
-  readonly first: Promise<IteratorResult<RecordBatch, undefined>>;
+interface Reading extends Begun<RecordBatch> {
   /** Settles once the start and its evidence are known, or the reading has ended without them. */
   readonly started: Promise<void>;
 }
@@ -175,11 +136,6 @@ function startReading(stream: Stream, options: ReadOptions, position: FollowPosi
   return { batches, first, started: Promise.race([started, read]) };
 }
 
-/** Waits for it, but no longer than this. */
-async function within(milliseconds: number, awaited: Promise<unknown>): Promise<void> {
-  await finishesWithin(awaited, milliseconds, systemTimers, { keepAlive: true });
-}
-
 function eventsOf(batch: RecordBatch, position: FollowPosition): string {
   let events = '';
   for (let index = 0; index < batch.length; index += 1) {
@@ -187,8 +143,4 @@ function eventsOf(batch: RecordBatch, position: FollowPosition): string {
     events += `id: ${position.idOf(batch, index, line)}\ndata: ${line}\n\n`;
   }
   return events;
-}
-
-function event(name: string, data: object): string {
-  return `event: ${name}\ndata: ${JSON.stringify(data)}\n\n`;
 }

@@ -98,10 +98,7 @@ export async function checkedHistory(
   token: string,
   offset: number = 0,
 ): Promise<History> {
-  const seen = TOKEN.exec(token)?.groups;
-  if (seen === undefined && token !== NO_HISTORY) {
-    throw badRequest(400, `a history token must be ${NO_HISTORY} or one that the server sent, got ${quote(token)}`);
-  }
+  const seen = partsOfToken(token, TOKEN);
   await loadChecksum();
   const { store } = exchange.context;
   const identity = `${store.id}-${stream.streamId}`;
@@ -120,6 +117,15 @@ export async function checkedHistory(
   return history;
 }
 
+/** `undefined` for `NO_HISTORY`. Throws 400 for anything else that lacks the form. */
+export function partsOfToken(token: string, form: RegExp): Record<string, string> | undefined {
+  const seen = form.exec(token)?.groups;
+  if (seen === undefined && token !== NO_HISTORY) {
+    throw badRequest(400, `a history token must be ${NO_HISTORY} or one that the server sent, got ${quote(token)}`);
+  }
+  return seen;
+}
+
 /** Aborted when the client has gone or has its answer: in an outage, a read would wait long beyond that. */
 function endOf({ gone, response }: Exchange): AbortSignal {
   const answered = new AbortController();
@@ -128,7 +134,7 @@ function endOf({ gone, response }: Exchange): AbortSignal {
 }
 
 /** Tells a store's directory from a restore or a copy of it, which have the same id. A restart or a rename keeps it. */
-function copyOf({ directory }: Store): string {
+export function copyOf({ directory }: Store): string {
   const facts = directory === undefined ? {} : fileIdentity(join(directory, STORE_FILE));
   return createHash('sha256').update(JSON.stringify(facts)).digest('hex').slice(0, COPY_DIGITS);
 }

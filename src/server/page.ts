@@ -11,11 +11,27 @@ const AHEAD_BYTES: number = MIB;
 /** Records that are turned into text at once. */
 const RECORDS_AT_ONCE = 1_024;
 
-type PageOptions = ReadOptions & { readonly limit: number };
+/** Records that were read together. */
+interface Piece {
+  /** The offset or position of the first. */
+  readonly first: number;
+  readonly length: number;
+  /** Stored bytes, where the text may be much shorter. */
+  readonly bytes?: number;
+  /** The lines of the first `count`. */
+  texts(count: number): Iterable<string>;
+}
+
+/** A range of a stream or a feed. */
+export interface PageSource {
+  read(limit: number): AsyncIterable<Piece>;
+  /** The number of offsets or positions from `first` to the end of the range. */
+  span(first: number): Promise<number>;
+}
 
 export class Page {
-  readonly #stream: Stream;
-  readonly #options: PageOptions;
+  readonly #source: PageSource;
+  readonly #limit: number;
   readonly #texts: AsyncGenerator<string>;
   readonly #ahead: string[] = [];
   #failure: { readonly error: unknown } | undefined;
@@ -23,12 +39,10 @@ export class Page {
   #passedBytes = 0;
   #hasMore = false;
 
-  constructor(stream: Stream, options: PageOptions, watch: StartWatch, linesOf: (batch: RecordBatch) => string) {
-    this.#stream = stream;
-    this.#options = options;
-    const limit = options.limit === 0 ? 0 : Math.min(options.limit + 1, Number.MAX_SAFE_INTEGER);
-    // Lines are text of their own: nothing of a batch outlives it.
-    this.#texts = this.#read(stream.readWatched({ ...options, limit, reuse: true }, watch), linesOf);
+  constructor(source: PageSource, limit: number) {
+    this.#source = source;
+    this.#limit = limit;
+    this.#texts = this.#read(source.read(limit === 0 ? 0 : Math.min(limit + 1, Number.MAX_SAFE_INTEGER)));
   }
 
   get hasRecords(): boolean {
@@ -40,7 +54,7 @@ export class Page {
     try {
       for (let length = 0; Math.max(length, this.#passedBytes) <= AHEAD_BYTES;) {
         const next = await this.#texts.next();
-        if (next.done === true) return this.#hasMore || this.#options.limit === 0;
+        if (next.done === true) return this.#hasMore || this.#limit === 0;
         this.#ahead.push(next.value);
         length += next.value.length;
       }
@@ -49,7 +63,7 @@ export class Page {
       this.#failure = { error };
       return true;
     }
-    return this.#spansMore().catch(() => true);
+    return (await this.#source.span(this.#firstOffset ?? 0).catch(() => Infinity)) > this.#limit;
   }
 
   async writeTo(write: (text: string) => Promise<void>): Promise<void> {
@@ -62,32 +76,51 @@ export class Page {
     await this.#texts.return(undefined);
   }
 
-  async *#read(batches: AsyncIterable<RecordBatch>, linesOf: (batch: RecordBatch) => string): AsyncGenerator<string> {
-    let left = this.#options.limit;
+  async *#read(pieces: AsyncIterable<Piece>): AsyncGenerator<string> {
+    let left = this.#limit;
     try {
-      for await (const batch of batches) {
-        this.#firstOffset ??= batch.firstOffset;
-        this.#hasMore = batch.length > left;
-        for (const part of partsOf(batch.first(left))) yield linesOf(part);
-        left -= batch.length;
-        this.#passedBytes += batch.frameBytes;
+      for await (const piece of pieces) {
+        this.#firstOffset ??= piece.first;
+        this.#hasMore = piece.length > left;
+        yield* piece.texts(left);
+        left -= piece.length;
+        this.#passedBytes += piece.bytes ?? 0;
       }
     } catch (error) {
-      if (left > 0) throw error;
+      if (left > 0 || this.#limit === 0) throw error;
       // The page is whole: the error is for whoever asks for the next.
       this.#hasMore = true;
     }
   }
+}
 
-  /** Whether the range has more offsets than the page has room for records. */
-  async #spansMore(): Promise<boolean> {
-    const { to, reverse, limit } = this.#options;
-    const first = this.#firstOffset ?? 0;
-    const end = typeof to === 'number' ? to : undefined;
-    const { firstOffset, durableOffset } = await rangeOf(this.#stream, first);
-    if (reverse === true) return first - Math.max(firstOffset - 1, end ?? -1) > limit;
-    return Math.min(durableOffset, end ?? Infinity) - first > limit;
-  }
+export function streamSource(
+  stream: Stream,
+  options: ReadOptions,
+  watch: StartWatch,
+  linesOf: (batch: RecordBatch) => string,
+): PageSource {
+  return {
+    async *read(limit) {
+      // Lines are text of their own: nothing of a batch outlives it.
+      for await (const batch of stream.readWatched({ ...options, limit, reuse: true }, watch)) {
+        yield {
+          first: batch.firstOffset,
+          length: batch.length,
+          bytes: batch.frameBytes,
+          *texts(count) {
+            for (const part of partsOf(batch.first(count))) yield linesOf(part);
+          },
+        };
+      }
+    },
+    async span(first) {
+      const end = typeof options.to === 'number' ? options.to : undefined;
+      const { firstOffset, durableOffset } = await rangeOf(stream, first);
+      if (options.reverse === true) return first - Math.max(firstOffset - 1, end ?? -1);
+      return Math.min(durableOffset, end ?? Infinity) - first;
+    },
+  };
 }
 
 /** Batches that are not too large to be turned into text at once. */

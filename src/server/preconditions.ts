@@ -1,8 +1,8 @@
 /**
  * `If-Match` and `If-None-Match` (RFC 9110, section 13). Only the server's own files have entity tags, so elsewhere no
- * tag matches. `*` matches if what the path names exists: the consumer, the record, the stream, or else the store.
+ * tag matches. `*` matches if what the path names exists: the consumer, record, stream or feed, or else the store.
  */
-import { streamOf } from './context.ts';
+import { feedOf, streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { badRequest } from './problem.ts';
 
@@ -11,8 +11,9 @@ const NO_TAGS = 'records and streams have no entity tags; to append at a known o
 
 /** For a route that neither creates what its path names nor looks it up. A missing stream stays a 404. */
 export async function routePasses(exchange: Exchange): Promise<boolean> {
-  const { stream } = exchange.parameters;
+  const { stream, feed } = exchange.parameters;
   if (stream !== undefined && isConditional(exchange)) await streamOf(exchange.context.store, stream);
+  if (feed !== undefined && isConditional(exchange)) await feedOf(exchange.context.store, feed);
   return passes(exchange);
 }
 

@@ -12,7 +12,7 @@ import { type End, type Place, readEnd, readPlace } from '../units/place.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkedHistory, tokenOf } from './history.ts';
-import { Page } from './page.ts';
+import { Page, streamSource } from './page.ts';
 import { passes } from './preconditions.ts';
 import { previewLinesOf } from './preview-lines.ts';
 import { badRequest, HttpError } from './problem.ts';
@@ -36,7 +36,7 @@ const LOST_OFFSET_SIGN = /(:\d\d.*?|gmt|utc) (?=[01]?\d(?::?\d\d)?(?: \d{4}| utc
 /** `GET /v1/streams/{stream}/records`. The first batch is read before the answer begins: so errors have a status. */
 export async function readRange(exchange: Exchange): Promise<void> {
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
-  const limit = exchange.queryNumber('limit', LIMIT_DEFAULT, 0, Number.MAX_SAFE_INTEGER);
+  const limit = pageLimitOf(exchange);
   const options = { limit, ...rangeOptionsOf(exchange), signal: exchange.gone };
   let gap: readonly [from: number, to: number] | undefined;
   const skipped = (from: number, to: number): void => {
@@ -46,11 +46,24 @@ export async function readRange(exchange: Exchange): Promise<void> {
   const history = token === undefined ? undefined : await checkedHistory(exchange, stream, token, boundaryOf(options));
   const preview = exchange.queryNumber('preview', 0, 0, PREVIEW_BYTES_MAX);
   const linesOf = preview === 0 ? jsonLinesOf : (batch: RecordBatch) => previewLinesOf(batch, preview);
-  const page = new Page(stream, { ...options, skipped }, { started: (start) => history?.checkStart(start) }, linesOf);
+  const source = streamSource(stream, { ...options, skipped }, { started: (at) => history?.checkStart(at) }, linesOf);
+  const page = new Page(source, limit);
+  await sendPage(exchange, page, () => gap && { 'millrace-skipped': `from=${gap[0]}, to=${gap[1]}` });
+}
+
+export function pageLimitOf(exchange: Exchange): number {
+  return exchange.queryNumber('limit', LIMIT_DEFAULT, 0, Number.MAX_SAFE_INTEGER);
+}
+
+/** `headers` is called once the beginning of the page has been read. */
+export async function sendPage(
+  exchange: Exchange,
+  page: Page,
+  headers?: () => Record<string, string> | undefined,
+): Promise<void> {
   try {
     const more = String(await page.readAhead());
-    const headers = { 'millrace-more': more, ...(gap && { 'millrace-skipped': `from=${gap[0]}, to=${gap[1]}` }) };
-    if (!exchange.begin(LINES_MEDIA_TYPE, headers)) return;
+    if (!exchange.begin(LINES_MEDIA_TYPE, { 'millrace-more': more, ...headers?.() })) return;
     await page.writeTo((text) => exchange.write(text));
   } finally {
     await page.close();
@@ -80,15 +93,21 @@ function rangeOptionsOf(exchange: Exchange): ReadOptions {
 
 /** What the query says of the range: `from`, or `consumer` for behind the offset that it has stored, and `to`. */
 export function readOptionsOf(exchange: Exchange, fallback: ReadFrom): ReadOptions {
+  const consumer = consumerOf(exchange);
+  const onTrimmed = exchange.queryChoice('onTrimmed', 'error', ['error', 'skip']);
+  const start = consumer ?? placeOf(exchange, 'from', readPlace)?.from;
+  const end = placeOf(exchange, 'to', readEnd);
+  return { from: start ?? fallback, ...(end && { to: end.to }), onTrimmed };
+}
+
+/** The start that the query gives by `consumer`. */
+export function consumerOf(exchange: Exchange): { readonly reference: string } | undefined {
   const from = exchange.query('from');
   const consumer = exchange.query('consumer');
   if (from !== undefined && consumer !== undefined) {
     throw badRequest(400, 'query parameters from and consumer must not be used together');
   }
-  const onTrimmed = exchange.queryChoice('onTrimmed', 'error', ['error', 'skip']);
-  const start = consumer === undefined ? placeOf(exchange, 'from', readPlace)?.from : { reference: consumer };
-  const end = placeOf(exchange, 'to', readEnd);
-  return { from: start ?? fallback, ...(end && { to: end.to }), onTrimmed };
+  return consumer === undefined ? undefined : { reference: consumer };
 }
 
 /** A time that looks like seconds is answered all the same, since programs may mean it. */

@@ -11,6 +11,9 @@ import {
   patchConsumers,
   putConsumer,
 } from './consumers.ts';
+import { followFeed } from './feed-follow.ts';
+import { readFeedRange } from './feed-read.ts';
+import { deleteFeed, getFeed, listFeeds, putFeed } from './feeds.ts';
 import { follow } from './follow.ts';
 import { HISTORY_HEADER } from './history.ts';
 import { getOverview } from './overview.ts';
@@ -21,6 +24,9 @@ import { deleteStream, getStream, listStreams, patchStream, putStream, trimStrea
 
 const STREAM = '/v1/streams/{stream}';
 const CONSUMER = `${STREAM}/consumers/{consumer}`;
+const FEED = '/v1/feeds/{feed}';
+const FEED_CONSUMER = `${FEED}/consumers/{consumer}`;
+const FEED_RANGE = ['from', 'to', 'consumer', 'limit'];
 const PLACE = ['from', 'to', 'consumer', 'onTrimmed', 'limit'];
 const RANGE = [...PLACE, 'reverse', 'before', 'preview'];
 const HISTORY = [HISTORY_HEADER];
@@ -77,4 +83,15 @@ export const ROUTES: readonly Route[] = [
   checking(guarded('putConsumer', 'PUT', CONSUMER, putConsumer, ['durable'])),
   checking(guarded('deleteConsumer', 'DELETE', CONSUMER, deleteConsumer, ['durable'])),
   guarded('getPublisher', 'GET', `${STREAM}/publishers/{publisher}`, getPublisher),
+  guarded('listFeeds', 'GET', '/v1/feeds', listFeeds),
+  taking(HISTORY, guarded('getFeed', 'GET', FEED, getFeed)),
+  checking(guarded('putFeed', 'PUT', FEED, putFeed)),
+  guarded('deleteFeed', 'DELETE', FEED, deleteFeed),
+  taking(HISTORY, guarded('readFeedRecords', 'GET', `${FEED}/records`, readFeedRange, FEED_RANGE)),
+  taking(HISTORY, guarded('followFeed', 'GET', `${FEED}/follow`, followFeed, FEED_RANGE)),
+  guarded('listFeedConsumers', 'GET', `${FEED}/consumers`, listConsumers),
+  guarded('patchFeedConsumers', 'PATCH', `${FEED}/consumers`, patchConsumers),
+  checking(guarded('getFeedConsumer', 'GET', FEED_CONSUMER, getConsumer)),
+  checking(guarded('putFeedConsumer', 'PUT', FEED_CONSUMER, putConsumer, ['durable'])),
+  checking(guarded('deleteFeedConsumer', 'DELETE', FEED_CONSUMER, deleteConsumer, ['durable'])),
 ];

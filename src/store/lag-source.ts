@@ -1,25 +1,35 @@
-/** The consumers of all streams, for the lag metric. Opens no stream, which would push others out of memory. */
+/** The consumers of streams and feeds, for the lag metric. Opens no stream, which would push others out of memory. */
 import { READ_COST } from '../base/loop-share.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
+import { definitionOf, isIndexName } from '../record/feed-definition.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import { lagToNewestRecord } from '../stream/consumer-lag.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { type ConsumerOffset, lagsOf, trackedOffsets } from '../tracking/consumers.ts';
 import { StreamTracker } from '../tracking/tracker.ts';
+import type { OpenFeeds } from './open-feeds.ts';
 import type { OpenStreams } from './open-streams.ts';
 import type { ExternalConsumers } from './stats/external-consumers.ts';
 import type { LagSource } from './stats/lag-gauge.ts';
 import { streamPages } from './stream-listing.ts';
 
-export function lagSource(context: StreamContext, streams: OpenStreams, external: ExternalConsumers): LagSource {
+export function lagSource(
+  context: StreamContext,
+  streams: OpenStreams,
+  feeds: OpenFeeds,
+  external: ExternalConsumers,
+): LagSource {
   return {
     async *all() {
       for await (const page of candidates(context, external)) {
         for (const stream of page) {
           await context.loopShare.pause(READ_COST);
           context.closing.throwIfAborted();
-          const consumers = await consumersOf(context, streams, external, stream).catch(unlessOutage);
+          const finding = isIndexName(stream.name)
+            ? feedConsumersOf(feeds, stream)
+            : consumersOf(context, streams, external, stream);
+          const consumers = await finding.catch(unlessOutage);
           if (consumers.length > 0) yield [stream.name, consumers];
         }
       }
@@ -27,6 +37,8 @@ export function lagSource(context: StreamContext, streams: OpenStreams, external
     *atHand() {
       for (const open of streams.recent()) {
         const { tracker, streamId, name, firstOffset, epoch } = open;
+        // The lag in a feed takes a read.
+        if (isIndexName(name)) continue;
         // Where key compaction removes records, only a read finds the newest.
         if (!(tracker instanceof StreamTracker) || open.handle.config.cleanup === 'compact') continue;
         // `open.nextOffset` includes appends that are not durable yet. Segments end where memory begins.
@@ -63,6 +75,11 @@ async function consumersOf(
 ): Promise<ConsumerOffset[]> {
   const tracked = await trackedOffsets(context, stream.streamId, await streams.trackerOf(stream));
   return lagToNewestRecord(context, stream, external.added(stream.streamId, lagsOf(tracked), tracked.nextOffset));
+}
+
+async function feedConsumersOf(feeds: OpenFeeds, index: StreamDescription): Promise<ConsumerOffset[]> {
+  const { name, isUnfinished } = definitionOf(index);
+  return isUnfinished ? [] : (await feeds.open(name, {})).offsets();
 }
 
 /** A stream that was deleted meanwhile, or is corrupt, must not hide the others. */

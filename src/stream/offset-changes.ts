@@ -3,6 +3,7 @@ import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkReference } from '../tracking/reference.ts';
 import { beyondLast, checkOffset } from '../errors/offset-checks.ts';
+import { Feed } from './feed/feed.ts';
 import type { Stream } from './stream.ts';
 
 export interface OffsetChanges {
@@ -13,10 +14,11 @@ export interface OffsetChanges {
 }
 
 /** Checks every name and offset before it applies any. Resolves when the changes are durable. */
-export async function changeOffsets(stream: Stream, changes: OffsetChanges): Promise<void> {
+export async function changeOffsets(source: Stream | Feed, changes: OffsetChanges): Promise<void> {
+  const stream = trackingStreamOf(source);
   const set = new Map(Object.entries(changes.set));
   const deleted = new Set(changes.delete);
-  const { nextOffset } = await stream.info();
+  const nextOffset = source instanceof Feed ? (await source.info()).nextPosition : (await source.info()).nextOffset;
   for (const [reference, offset] of set) {
     checkReference(reference);
     checkOffset(offset);
@@ -32,4 +34,9 @@ export async function changeOffsets(stream: Stream, changes: OffsetChanges): Pro
   // Deletions go first to make room in a stream that is at its limit of consumers.
   for (const reference of deleted) await stream.deleteOffset(reference, { durable: true });
   for (const [reference, offset] of set) await stream.storeOffset(reference, offset, { durable: true });
+}
+
+/** The stream that keeps the consumers of `source`. */
+export function trackingStreamOf(source: Stream | Feed): Stream {
+  return source instanceof Feed ? source.target : source;
 }

@@ -1,5 +1,5 @@
 /** The frames that recovery found. A ring holds millions, so only their places are kept, outside the heap. */
-import { type FrameHeader, readFrameHeader } from '../record/frame-reader.ts';
+import { type FrameHeader, isFeedPage, readFrameHeader } from '../record/frame-reader.ts';
 import { numberAt } from '../record/run-columns.ts';
 
 /** A frame of the log that is in no segment yet. */
@@ -32,7 +32,7 @@ export class RecoveredFrames implements Iterable<RecoveredFrame> {
     this.#places[2 * this.length] = slotSequence;
     this.#places[2 * this.length + 1] = at;
     this.length += 1;
-    this.records += header.recordCount;
+    if (!isFeedPage(header)) this.records += header.recordCount;
   }
 
   *[Symbol.iterator](): Generator<RecoveredFrame> {

@@ -12,6 +12,7 @@ const COMMANDS = [
   'ls',
   'info',
   'offsets',
+  'feeds',
   'configure',
   'trim',
   'verify',

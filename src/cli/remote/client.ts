@@ -19,7 +19,7 @@ export interface HistoryToken {
 }
 
 export interface Call {
-  readonly method?: 'POST' | 'PUT' | 'PATCH';
+  readonly method?: 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   /** Percent-encoded, from `/v1` on. */
   readonly path: string;
   readonly query?: Readonly<Record<string, string | number | undefined>>;
@@ -72,6 +72,12 @@ export class Client {
     const answer = await this.#objectOf(await this.#send(call), call);
     if (field in answer) return answer as T;
     throw notMillrace(this.url, `expected a JSON object with "${field}"`);
+  }
+
+  /** For a call whose answer has no body. */
+  async noContent(call: Call): Promise<void> {
+    const { statusCode } = (await this.#send(call)).resume();
+    if (statusCode !== 204) throw notMillrace(this.url, 'expected the status 204');
   }
 
   /** The lines of the answer as they arrive. Throws behind the last whole one if the answer breaks off. */

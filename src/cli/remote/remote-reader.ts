@@ -42,7 +42,7 @@ export class RemoteReader {
   /** Where a backward read resumes: unlike `from`, this is no error at the start of the stream. */
   #before: number | undefined;
 
-  /** `path` is that of the stream. */
+  /** `path` is that of the stream, or of a feed, whose positions then stand for offsets. */
   constructor(client: Client, path: string, request: LinesRequest, history: HistoryToken) {
     this.#client = client;
     this.#path = path;
@@ -53,7 +53,10 @@ export class RemoteReader {
   }
 
   /** `info` is the stream as it is now. No page is empty. */
-  pages({ durableOffset, records }: StreamInfo): AsyncGenerator<WireRecord[]> {
+  pages({
+    durableOffset,
+    records,
+  }: Pick<StreamInfo, 'durableOffset'> & Partial<StreamInfo>): AsyncGenerator<WireRecord[]> {
     if (this.#request.reverse === true) return this.#read();
     // A place that moves must not be looked up again after an outage.
     if (this.#from === 'next' || (this.#from === 'last' && records === 0)) this.#from = durableOffset;
@@ -134,10 +137,11 @@ export class RemoteReader {
     const records: WireRecord[] = [];
     for (const line of lines) {
       const fields = objectIn(line) as WireRecord['fields'];
-      if (!Number.isSafeInteger(fields.offset)) throw notMillrace(this.#client.url, 'expected a record');
-      if (this.#request.reverse === true) this.#before = fields.offset;
-      else this.#from = fields.offset + 1;
-      if (fields.offset < this.#end) records.push({ line, fields });
+      const place = fields.position ?? fields.offset;
+      if (!Number.isSafeInteger(place)) throw notMillrace(this.#client.url, 'expected a record');
+      if (this.#request.reverse === true) this.#before = place;
+      else this.#from = place + 1;
+      if (place < this.#end) records.push({ line, fields });
     }
     this.#left -= records.length;
     const last = records.at(-1);

@@ -1,18 +1,29 @@
 /** A store behind its HTTP server. */
+import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { Committed } from '../../lines/batch-body.ts';
 import type { Kept } from '../../lines/bounded-appender.ts';
 import type { StreamInfo } from '../../read/stream-info.ts';
+import type { FeedDescription } from '../../record/feed-definition.ts';
 import type { PackedValues } from '../../record/packed-values.ts';
 import type { RecordInput } from '../../record/record-input.ts';
 import type { RecordSpool } from '../../record/record-spool.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import type { ListStreamsOptions } from '../../store/stream-listing.ts';
+import type { FeedInfo } from '../../stream/feed/feed.ts';
 import type { OffsetChanges } from '../../stream/offset-changes.ts';
 import type { StreamOptions } from '../../stream/stream-options.ts';
 import type { ConsumerOffset } from '../../tracking/consumers.ts';
 import type { ReadRecords } from '../confirm-settings.ts';
-import type { AccessedRecord, Lines, LinesRequest, RecordRange, StoreAccess, StreamAccess } from '../store-access.ts';
+import type {
+  AccessedRecord,
+  FeedAccess,
+  Lines,
+  LinesRequest,
+  RecordRange,
+  StoreAccess,
+  StreamAccess,
+} from '../store-access.ts';
 import { type Call, Client, type HistoryToken } from './client.ts';
 import { readOnlyServer, RequestFailure, UnknownOutcome } from './failures.ts';
 import { RemoteAppender } from './remote-appender.ts';
@@ -33,6 +44,7 @@ interface Configured {
 }
 
 const STREAMS = '/v1/streams';
+const FEEDS = '/v1/feeds';
 /** The most that the server lists with details. */
 const PAGE_STREAMS = 100;
 
@@ -72,6 +84,26 @@ export class RemoteStore implements StoreAccess {
       left -= streams.length;
       after = next;
     } while (after !== undefined && left > 0);
+  }
+
+  async feeds(): Promise<FeedDescription[]> {
+    return (await this.#client.json<{ feeds: FeedDescription[] }>({ path: FEEDS }, 'feeds')).feeds;
+  }
+
+  async feed(name: string, signal?: AbortSignal): Promise<FeedAccess> {
+    const path = pathOf(name, FEEDS);
+    return remoteFeed(this.#client, path, await this.#client.json<FeedDescription>({ path, signal }, 'prefix'));
+  }
+
+  async declareFeed(name: string, prefix: string): Promise<FeedAccess> {
+    const path = pathOf(name, FEEDS);
+    await change(this.#client, { method: 'PUT', path, body: { prefix } }, 'prefix');
+    return remoteFeed(this.#client, path, { name, prefix });
+  }
+
+  async deleteFeed(name: string): Promise<boolean> {
+    const deleting = outcomeOf(this.#client.noContent({ method: 'DELETE', path: pathOf(name, FEEDS) }));
+    return (await unlessGone(deleting, false)) !== false;
   }
 
   commitBatch(body: Buffer): Promise<Committed> {
@@ -140,20 +172,12 @@ class RemoteStream implements StreamAccess {
     yield* new RemoteReader(this.#client, this.#path, request, history).pages(info);
   }
 
-  async offsets(): Promise<ConsumerOffset[]> {
-    const path = `${this.#path}/consumers`;
-    return (await this.#client.json<{ consumers: ConsumerOffset[] }>({ path }, 'consumers')).consumers;
+  offsets(): Promise<ConsumerOffset[]> {
+    return offsetsAt(this.#client, this.#path);
   }
 
-  /** The names travel in the body: in a path, a proxy might resolve one such as `../x` to another resource. */
-  async changeOffsets(body: OffsetChanges): Promise<void> {
-    try {
-      await change(this.#client, { method: 'PATCH', path: `${this.#path}/consumers`, body }, 'consumers');
-    } catch (error) {
-      if (!(error instanceof RequestFailure) || error.status !== 413) throw error;
-      const advice = 'nothing was changed: split --set and --delete over several commands';
-      throw new MillraceError(error.code, `${error.message}; ${advice}`);
-    }
+  changeOffsets(changes: OffsetChanges): Promise<void> {
+    return changeOffsetsAt(this.#client, this.#path, changes);
   }
 
   async trim(before: number): Promise<void> {
@@ -166,21 +190,61 @@ class RemoteStream implements StreamAccess {
   }
 }
 
-async function change<T extends object = Record<string, unknown>>(
+function remoteFeed(client: Client, path: string, { name, prefix }: FeedDescription): FeedAccess {
+  const info = async (reading: Pick<Call, 'signal' | 'history'> = {}): Promise<FeedInfo> => {
+    const { nextPosition, storedBytes } = await client.json<FeedInfo>({ path, ...reading }, 'nextPosition');
+    return { name, prefix, nextPosition, storedBytes };
+  };
+  return {
+    prefix,
+    info,
+    offsets: () => offsetsAt(client, path),
+    changeOffsets: (changes) => changeOffsetsAt(client, path, changes),
+    async *lines(request) {
+      const history: HistoryToken = { token: undefined };
+      const { nextPosition } = await info({ signal: request.followUntil, history });
+      const pages = new RemoteReader(client, path, request, history).pages({ durableOffset: nextPosition });
+      for await (const page of pages) yield { text: linesOf(page, request.json), records: page.length };
+    },
+  };
+}
+
+/** `source` is the path of a stream or a feed. */
+async function offsetsAt(client: Client, source: string): Promise<ConsumerOffset[]> {
+  const path = `${source}/consumers`;
+  return (await client.json<{ consumers: ConsumerOffset[] }>({ path }, 'consumers')).consumers;
+}
+
+/** The names travel in the body: in a path, a proxy might resolve one such as `../x` to another resource. */
+async function changeOffsetsAt(client: Client, source: string, body: OffsetChanges): Promise<void> {
+  try {
+    await change(client, { method: 'PATCH', path: `${source}/consumers`, body }, 'consumers');
+  } catch (error) {
+    if (!(error instanceof RequestFailure) || error.status !== 413) throw error;
+    const advice = 'nothing was changed: split --set and --delete over several commands';
+    throw new MillraceError(error.code, `${error.message}; ${advice}`);
+  }
+}
+
+function change<T extends object = Record<string, unknown>>(
   client: Client,
   call: Call,
   field: keyof T & string,
 ): Promise<T> {
+  return outcomeOf(client.json<T>(call, field));
+}
+
+async function outcomeOf<T>(changing: Promise<T>): Promise<T> {
   try {
-    return await client.json<T>(call, field);
+    return await changing;
   } catch (error) {
     if (!(error instanceof UnknownOutcome)) throw error;
     throw new MillraceError(error.code, `${error.message}; the change may or may not have been applied`);
   }
 }
 
-function pathOf(name: string): string {
-  return `${STREAMS}/${encodeURIComponent(name)}`;
+function pathOf(name: string, collection: string = STREAMS): string {
+  return `${collection}/${encodeURIComponent(name)}`;
 }
 
 function infoOf({ consumers: _consumers, ...info }: Described): StreamInfo {

@@ -7,6 +7,8 @@ export interface WireRecord {
   /** Its JSON, which is also what `read --json` prints. */
   readonly line: string;
   readonly fields: {
+    /** Only in a feed. */
+    readonly position?: number;
     readonly offset: number;
     readonly timestamp: number;
     readonly key: Content;

@@ -176,7 +176,12 @@ export async function verifyBackup(
     withTarget(target, 'read', async (place) => {
       const head = await chooseBackup(place, backup);
       const state = await readState(place.objects, head);
-      return verifyObjects(place.objects, head.storeId, factsOf(state).objects, options);
+      const { objects, indexIds } = factsOf(state);
+      return verifyObjects(place.objects, head.storeId, objects, {
+        signal: options.signal,
+        progress: options.progress,
+        indexIds,
+      });
     }),
   );
 }

@@ -1,9 +1,11 @@
 /** Reads every committed object and holds it against its checksums and against what the coordinator says of it. */
 import { inSlices, visit } from '../../base/slices.ts';
+import { selectStreams } from '../../coordinator/select-streams.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import type { Coordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
+import { INDEX_NAME_PREFIX } from '../../record/feed-definition.ts';
 import { verifySegment } from '../../segment/verify.ts';
 import { namedRuns } from './describe-object.ts';
 
@@ -56,6 +58,13 @@ export interface VerifyOptions {
   readonly progress?: (doneBytes: number, totalBytes: number) => void;
 }
 
+interface Checking {
+  readonly signal?: VerifyOptions['signal'];
+  readonly progress?: VerifyOptions['progress'];
+  /** The indexes of feeds, whose pages are checked but are no user records. */
+  readonly indexIds?: ReadonlySet<number>;
+}
+
 /** An object as it was committed. */
 type CommittedObject = Pick<ObjectDescription, 'key' | 'bytes' | 'checksum'>;
 
@@ -64,14 +73,16 @@ export async function verifyStore(
   coordinator: Coordinator,
   objects: ObjectStore,
   storeId: Uint8Array,
-  options: VerifyOptions,
+  { signal, progress }: VerifyOptions,
   uncache: (key: string) => void = () => undefined,
 ): Promise<VerifyReport> {
   const inManifest = (await coordinator.verify()).map((problem) => ({ where: 'manifest', problem }));
   const committed = await coordinator.listObjects({ state: 'committed' });
   // After the listing, as objects enter the cache before they are committed.
   await inSlices(visit(committed, 0.1, ({ key }) => uncache(key)));
-  const report = await verifyObjects(objects, storeId, committed, options, async (key) =>
+  const indexes = await selectStreams(coordinator, { prefix: INDEX_NAME_PREFIX });
+  const indexIds = new Set(indexes.map(({ streamId }) => streamId));
+  const report = await verifyObjects(objects, storeId, committed, { signal, progress, indexIds }, async (key) =>
     // Compaction may have replaced the object while it was read.
     (await isCommitted(coordinator, key)) ? { held: await heldBy(coordinator, key) } : undefined,
   );
@@ -83,7 +94,7 @@ export async function verifyObjects(
   objects: ObjectStore,
   storeId: Uint8Array,
   committed: readonly CommittedObject[],
-  { signal, progress }: VerifyOptions,
+  { signal, progress, indexIds = new Set() }: Checking,
   judge: (key: string) => Promise<Pick<VerifyProblem, 'held'> | undefined> = () => Promise.resolve({}),
 ): Promise<VerifyReport> {
   const problems: VerifyProblem[] = [];
@@ -92,7 +103,7 @@ export async function verifyObjects(
   let done = 0;
   for (const object of committed) {
     throwIfAborted(signal);
-    const found = await verifyObject(objects, storeId, object, counts, signal);
+    const found = await verifyObject(objects, storeId, object, counts, { signal, indexIds });
     throwIfAborted(signal);
     const known = found.length > 0 ? await judge(object.key) : undefined;
     if (known !== undefined) {
@@ -110,14 +121,18 @@ async function verifyObject(
   storeId: Uint8Array,
   { key, bytes, checksum }: CommittedObject,
   counts: { chunks: number; records: number },
-  signal: AbortSignal | undefined,
+  { signal, indexIds }: Checking,
 ): Promise<Pick<VerifyProblem, 'problem' | 'unchecked'>[]> {
   try {
     const size = await objects.size(key);
     if (size !== bytes)
       return [{ problem: size === undefined ? 'it is missing' : `expected ${bytes} bytes, found ${size}` }];
     const source = { size, read: (position: number, length: number) => objects.read(key, position, length, signal) };
-    const report = await verifySegment(source, { objectKey: key, storeId, checksum: BigInt(`0x${checksum}`) });
+    const report = await verifySegment(
+      source,
+      { objectKey: key, storeId, checksum: BigInt(`0x${checksum}`) },
+      indexIds,
+    );
     counts.chunks += report.chunks;
     counts.records += report.records;
     return report.problems.map((problem) => ({ problem: describe(problem, key) }));

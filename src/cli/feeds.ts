@@ -1,0 +1,101 @@
+/** `millrace feeds`: lists, shows, declares and deletes feeds. */
+import { type Command, Option } from 'commander';
+import { checkFeedName, prefixOf } from '../store/feed-rules.ts';
+import { checked } from './arguments.ts';
+import { usageError } from './failure.ts';
+import { examples } from './help.ts';
+import { note, print, printJson } from './output.ts';
+import { objectsOption } from './place.ts';
+import { existingFeed, type FeedAccess, noFeed, type StoreAccess, unflushedOfFeed } from './store-access.ts';
+import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
+import { bytes, pairs, table } from './text.ts';
+import { noteOn } from './unflushed-note.ts';
+
+interface FeedsOptions extends StoreOptions {
+  readonly prefix?: string;
+  readonly delete?: true;
+}
+
+export function feedsCommand(): Command {
+  return storeCommand('feeds')
+    .summary('list, show, declare or delete feeds')
+    .description(
+      'Lists the feeds of a store, or shows one. A feed gives the records of all streams whose names start with a ' +
+        'prefix, in commit order: see read --feed and offsets --feed. --prefix and --delete require exclusive access ' +
+        'to the directory, or a URL. Releases without feeds refuse a store that has one.',
+    )
+    .argument('[feed]', 'name of the feed', parseFeedName)
+    .option('--prefix <text>', "declare the feed, creating the store if needed; '' matches all streams", parsePrefix)
+    .addOption(
+      new Option('--delete', "delete the feed and its consumers' positions, but no records").conflicts('prefix'),
+    )
+    .addOption(objectsOption())
+    .addOption(ignoredInlineOption())
+    .option('--json', 'print a JSON object')
+    .addHelpText(
+      'after',
+      examples(
+        'millrace feeds ./data',
+        'millrace feeds ./data orders --prefix order-',
+        'millrace feeds http://127.0.0.1:6455 orders --delete',
+      ),
+    )
+    .action((store: StoreLocation, name: string | undefined, options: FeedsOptions) => feeds(store, name, options));
+}
+
+function parseFeedName(text: string): string {
+  checked(() => checkFeedName(text));
+  return text;
+}
+
+function parsePrefix(prefix: string): string {
+  checked(() => prefixOf({ prefix }));
+  return prefix;
+}
+
+async function feeds(location: StoreLocation, name: string | undefined, options: FeedsOptions): Promise<void> {
+  const { prefix, json = false } = options;
+  const mode = options.delete === true ? 'write' : prefix === undefined ? 'read' : 'create';
+  if (name === undefined && mode !== 'read') throw usageError('--prefix and --delete require the name of a feed');
+  const store = await accessStore(location, mode, withoutInline(options));
+  try {
+    if (name === undefined) await list(store, json);
+    else if (options.delete === true) await remove(store, name, json);
+    else if (prefix !== undefined) await show(location, await store.declareFeed(name, prefix), 0, json);
+    else {
+      const feed = await existingFeed(store, name);
+      await show(location, feed, await unflushedOfFeed(store, feed), json);
+    }
+  } finally {
+    await store.close();
+  }
+}
+
+async function list(store: StoreAccess, json: boolean): Promise<void> {
+  const found = await store.feeds();
+  const rows = found.map(({ name, prefix }) => [name, JSON.stringify(prefix)]);
+  if (json) await printJson({ feeds: found });
+  else await print(rows.length === 0 ? 'no feeds\n' : table(['feed', 'prefix'], rows));
+}
+
+async function remove(store: StoreAccess, name: string, json: boolean): Promise<void> {
+  if (!(await store.deleteFeed(name))) throw noFeed(name);
+  if (json) await printJson({ feed: name, deleted: true });
+  else await print(`feed ${name} is deleted\n`);
+}
+
+async function show(location: StoreLocation, feed: FeedAccess, unflushedRecords: number, json: boolean): Promise<void> {
+  const info = await feed.info();
+  if (json) return printJson({ ...info, unflushedRecords });
+  await print(
+    pairs([
+      ['feed', info.name],
+      ['prefix', JSON.stringify(info.prefix)],
+      ['next position', info.nextPosition],
+      ['index size', bytes(info.storedBytes)],
+    ]),
+  );
+  const text = noteOn(location, info.name, unflushedRecords);
+  if (text !== undefined) note(text, json);
+}

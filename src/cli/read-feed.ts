@@ -1,0 +1,49 @@
+/** `millrace read --feed`: the records of a feed on standard output. */
+import { isMillraceError } from '../errors/millrace-error.ts';
+import type { End, Place } from '../units/place.ts';
+import { usageError } from './failure.ts';
+import { note, print } from './output.ts';
+import { existingFeed, unflushedOfFeed } from './store-access.ts';
+import type { StoreOptions } from './store-command.ts';
+import { accessStore, type StoreLocation } from './store-location.ts';
+import { noteOn } from './unflushed-note.ts';
+
+interface ReadFeedOptions extends StoreOptions {
+  readonly from?: Place;
+  readonly to?: End;
+  readonly limit?: number;
+}
+
+export async function readFeed(
+  location: StoreLocation,
+  name: string,
+  options: ReadFeedOptions,
+  until?: AbortSignal,
+): Promise<void> {
+  const { limit = Number.MAX_SAFE_INTEGER, json = false } = options;
+  const from = options.from?.from ?? 'first';
+  const to = options.to?.to ?? Number.MAX_SAFE_INTEGER;
+  if (from === 'last' || typeof from === 'object')
+    throw usageError('--from of a feed must be first, next or a position');
+  if (typeof to === 'object') throw usageError('--to of a feed must be a position');
+  const store = await accessStore(location, 'read', options);
+  try {
+    const feed = await existingFeed(store, name, until);
+    const noteUnflushed = async (): Promise<void> => {
+      const text = noteOn(location, name, await unflushedOfFeed(store, feed));
+      if (text !== undefined && (await feed.info()).nextPosition < to) note(text, json);
+    };
+    if (until !== undefined) await noteUnflushed();
+    let printed = 0;
+    for await (const { text, records } of feed.lines({ from, to, limit, json, ...(until && { followUntil: until }) })) {
+      await print(text);
+      printed += records;
+    }
+    if (printed < limit) await noteUnflushed();
+  } catch (error) {
+    // Ctrl-C is how following ends.
+    if (until?.aborted !== true || !isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;
+  } finally {
+    await store.close();
+  }
+}
