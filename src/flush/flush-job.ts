@@ -106,7 +106,7 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
           (snapshot === undefined && !isTrimmed ? runWriter.writeNow(streamId, piece, compression) : undefined) ??
           (await runWriter.write(streamId, piece, compression, snapshot?.entries, isTrimmed));
         if (run === undefined) continue;
-        if (piece.frames.some(isFeedPage)) pages += run.records;
+        if (piece.frames.some(({ header }) => isFeedPage(header))) pages += run.records;
         const localOffset = piece.frames[0]?.firstOffset ?? piece.nextOffset;
         runs.push(flushedRun(run, snapshot !== undefined, localOffset));
       }

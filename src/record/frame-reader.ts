@@ -120,6 +120,6 @@ export function frameTimestamps(
 }
 
 /** For a frame of a ring or a WAL, where only the pages of feeds are sparse. */
-export function isFeedPage({ flags }: Pick<FrameHeader, 'flags'>): boolean {
+export function isFeedPage({ flags }: FrameHeader): boolean {
   return (flags & FRAME_FLAG.sparse) !== 0;
 }

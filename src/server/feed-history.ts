@@ -47,11 +47,11 @@ export async function checkedFeedToken(
 
 /** Whether the feed has the record `last` right before `to`; `undefined` if there is nothing to compare. */
 async function endsWith(exchange: Exchange, feed: Feed, to: number, last?: string): Promise<boolean | undefined> {
+  if (last === undefined) return undefined;
   if (to > (await feed.info()).nextPosition) {
     // A read-only store may not have seen yet what the writer's has shown.
     return exchange.context.store.stats().appends === undefined ? undefined : false;
   }
-  if (last === undefined) return undefined;
   for await (const record of feed.read({ from: to - 1, to, signal: exchange.gone })) {
     return last === String(record.timestamp) || last === fingerprintOf(record.timestamp, feedLineOf(record));
   }

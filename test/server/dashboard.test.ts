@@ -164,7 +164,7 @@ suite('dashboard: consumers and times', { skip: reason }, () => {
     const client = await filled(t);
     await (await client.store.feed('all', { prefix: 'orders' })).storeOffset('totals', 0);
     const { page } = await openPage(t, `${client.server.url}/#/consumers`);
-    await page.getByRole('cell', { name: 'feed/all' }).waitFor();
+    await page.getByRole('cell', { name: 'all (feed)' }).waitFor();
     assert.deepEqual(await page.locator('#lags a').allTextContents(), ['orders']);
   });
 

@@ -16,8 +16,13 @@ export class Follower {
     this.#blocks = blocksOf(response);
   }
 
-  static async start(client: ServedStore, query: string = '', headers: Record<string, string> = {}): Promise<Follower> {
-    const request = client.start('GET', FOLLOW + query, headers);
+  static async start(
+    client: ServedStore,
+    query: string = '',
+    headers: Record<string, string> = {},
+    path: string = FOLLOW,
+  ): Promise<Follower> {
+    const request = client.start('GET', path + query, headers);
     const response = responseOf(request);
     request.end();
     assert.equal((await response).headers['content-type'], 'text/event-stream');

@@ -1,4 +1,4 @@
-/** The consumers of all streams, those furthest behind first. */
+/** The consumers of all streams and feeds, those furthest behind first. */
 import { getJson } from './api.js';
 import { byId, element, setBar, setRows, setText } from './dom.js';
 import { count, time } from './format.js';
@@ -30,7 +30,7 @@ export class ConsumersView {
     );
     byId('lags-empty').hidden = consumers.length > 0 || !isSurveyed;
     const largest = consumers[0]?.lag || 1;
-    const keyOf = ({ stream, reference }) => JSON.stringify([stream, reference]);
+    const keyOf = ({ stream, feed, reference }) => JSON.stringify([stream, feed, reference]);
     setRows(byId('lags'), consumers, keyOf, makeRow, (row, { offset, lag }) => {
       setText(row.children[2], offset < 0 ? 'none' : count(offset));
       setText(row.children[3].firstElementChild, count(lag));
@@ -39,9 +39,8 @@ export class ConsumersView {
   }
 }
 
-function makeRow({ stream, reference }) {
-  // A feed is listed as `feed/` and its name, and has no page.
-  const source = stream.includes('/') ? stream : element('a', { href: addressOf(stream) }, stream);
+function makeRow({ stream, feed, reference }) {
+  const source = feed === undefined ? element('a', { href: addressOf(stream) }, stream) : `${feed} (feed)`;
   return element(
     'tr',
     {},

@@ -176,7 +176,8 @@ export async function verifyBackup(
     withTarget(target, 'read', async (place) => {
       const head = await chooseBackup(place, backup);
       const state = await readState(place.objects, head);
-      const { objects, indexIds } = factsOf(state);
+      const { objects } = factsOf(state);
+      const indexIds = new Set(state.feeds.keys());
       return verifyObjects(place.objects, head.storeId, objects, {
         signal: options.signal,
         progress: options.progress,

@@ -6,6 +6,7 @@ import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Timers } from '../../base/timers.ts';
 import type { Metric } from '../../metrics/exposition.ts';
+import { INDEX_NAME_PREFIX, isIndexName } from '../../record/feed-definition.ts';
 import type { ConsumerOffset } from '../../tracking/consumers.ts';
 
 export const LAG_SERIES_MAX = 1_000;
@@ -16,7 +17,7 @@ const REST_FACTOR = 20;
 const PATIENCE = 2_000;
 const SECOND = 1_000;
 
-/** A stream's name and its consumers. */
+/** The name of a stream, or of a feed's index, and its consumers. */
 export type StreamLags = readonly [string, readonly ConsumerOffset[]];
 
 export interface LagSource {
@@ -29,6 +30,8 @@ export interface LagSource {
 interface Lag extends ConsumerOffset {
   readonly stream: string;
 }
+
+type NamedLag = Lag | (ConsumerOffset & { readonly feed: string });
 
 export class LagGauge {
   readonly #source: LagSource;
@@ -60,23 +63,32 @@ export class LagGauge {
   }
 
   /** Largest first. What memory answers for is newer than the survey. */
-  largest(): Lag[] {
+  largest(): NamedLag[] {
     const current = new Map(this.#source.atHand());
     const lags = this.#largest.filter(({ stream }) => !current.has(stream));
     for (const stream of current) add(lags, stream);
-    return keepLargest(lags);
+    return keepLargest(lags).map(({ stream, ...lag }) =>
+      isIndexName(stream) ? { feed: stream.slice(INDEX_NAME_PREFIX.length), ...lag } : { stream, ...lag },
+    );
   }
 
   metrics(): Metric[] {
+    const samples = this.largest().map(({ reference, offset: _offset, lag, ...source }) => ({
+      labels: { ...source, consumer: reference },
+      value: lag,
+    }));
     return [
       {
         name: 'millrace_consumer_lag_records',
         type: 'gauge',
         help: `Offsets from a consumer's stored offset to the newest record; the ${LAG_SERIES_MAX} largest.`,
-        samples: this.largest().map(({ stream, reference, lag }) => ({
-          labels: { stream, consumer: reference },
-          value: lag,
-        })),
+        samples: samples.filter(({ labels }) => 'stream' in labels),
+      },
+      {
+        name: 'millrace_feed_consumer_lag_positions',
+        type: 'gauge',
+        help: "Positions from a consumer's next record to the end of its feed.",
+        samples: samples.filter(({ labels }) => 'feed' in labels),
       },
       {
         name: 'millrace_consumer_lag_timestamp_seconds',
