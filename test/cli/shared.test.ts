@@ -155,6 +155,21 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.deepEqual(await database.query(`SELECT FROM pg_namespace WHERE nspname = 'absent'`), []);
   });
 
+  test('a feed is declared, followed, tracked and deleted', async (t) => {
+    const place = placeOf('fed');
+    const output = (line: string): Promise<string> => host.succeed([...line.split(' '), ...place]);
+    assert.match((await host.run(['feeds', 'f', '--prefix', 's', ...place])).stderr, /created a new one/);
+    const follower = started(t, 'read', '--feed', 'f', '--follow', ...place);
+    await succeed(['ingest', 's', ...place], 'a\nb\n');
+    assert.deepEqual(await nextLines(follower, 2), ['a', 'b']);
+    assert.match(await output('offsets --feed f --set c=0'), /^c +0 +1$/m);
+    assert.doesNotMatch(await output('ls'), /feed/);
+    const ended = finished(follower);
+    await output('feeds f --delete');
+    assert.match((await ended).stderr, /STREAM_NOT_FOUND/);
+    assert.equal(await output('feeds'), 'no feeds\n');
+  });
+
   test('a rejected password is not printed', async () => {
     const { stdout, stderr } = await host.run(['serve', '--json', ...placeOf('absent', 'postgres:hunter2')]);
     assert.match(stderr, /ERR_MILLRACE_REFUSED/);

@@ -13,7 +13,7 @@ export type ProblemAnswer = Partial<Problem> & { readonly kept?: unknown };
 
 /** Any other missing route is more likely a wrong path in the URL. */
 const UNKNOWN_TARGET =
-  /^((unknown|there is no) query parameter|there is nothing at \/v1\/batch:|(there is nothing at|no route for) \/v1\/feeds[/:])/;
+  /^((unknown|there is no) query parameter|(there is nothing at|no route for) \/v1\/(batch:|feeds[/:]))/;
 /** Commands check their input, so such a field is never the user's mistake. */
 const UNKNOWN_FIELD = /^(a stream has no option |line \d+: it has a field )/;
 

@@ -101,9 +101,10 @@ export class RemoteStore implements StoreAccess {
     return remoteFeed(this.#client, path, { name, prefix });
   }
 
-  async deleteFeed(name: string): Promise<boolean> {
+  deleteFeed(name: string): Promise<boolean> {
     const deleting = outcomeOf(this.#client.noContent({ method: 'DELETE', path: pathOf(name, FEEDS) }));
-    return (await unlessGone(deleting, false)) !== false;
+    const deleted = deleting.then(() => true);
+    return unlessGone(deleted, false);
   }
 
   commitBatch(body: Buffer): Promise<Committed> {
