@@ -46,7 +46,7 @@ export class WindowLoader implements ChunkTaker<Part> {
     this.check = check;
     this.#context = context;
     this.#held = held;
-    this.#chunks = new ScatteredChunks(context.segments, this);
+    this.#chunks = new ScatteredChunks<Part>(context.segments, this);
   }
 
   /** Returns the strands that are still in the window. */
