@@ -1,5 +1,6 @@
 /** `millrace feeds`: lists, shows, declares and deletes feeds. */
 import { type Command, Option } from 'commander';
+import { isMillraceError } from '../errors/millrace-error.ts';
 import { checkFeedName, prefixOf } from '../store/feed-rules.ts';
 import { checked } from './arguments.ts';
 import { usageError } from './failure.ts';
@@ -67,9 +68,14 @@ async function feeds(location: StoreLocation, name: string | undefined, options:
       const feed = await existingFeed(store, name);
       await show(location, feed, await unflushedOfFeed(store, feed), json);
     }
+    return;
+  } catch (error) {
+    const isSchemaOld = isMillraceError(error, 'ERR_MILLRACE_REFUSED') && 'needed' in error.details;
+    if (!isSchemaOld || location !== undefined || mode !== 'create' || options.upgrades === true) throw error;
   } finally {
     await store.close();
   }
+  await feeds(location, name, { ...options, upgrades: true });
 }
 
 async function list(store: StoreAccess, json: boolean): Promise<void> {

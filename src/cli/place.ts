@@ -15,6 +15,8 @@ import { s3Parameters } from './s3-parameters.ts';
 export interface PlaceOptions {
   readonly coordinator?: string | undefined;
   readonly objects?: string | undefined;
+  /** No flag: a command sets it once it has found that it needs a newer schema. */
+  readonly upgrades?: boolean;
 }
 
 /** A store, as the command line names it. */
@@ -71,11 +73,11 @@ export async function openPlace(
 }
 
 /**
- * Creates a missing store only if there is a `made` to call then. Upgrades a schema only for `diskless.inline`, because
- * other processes may still run older code.
+ * Creates a missing store only if there is a `made` to call then. Upgrades a schema only for `diskless.inline` or a
+ * feed, because other processes may still run older code.
  */
 export async function openShared(
-  { coordinator = '', objects = '' }: PlaceOptions,
+  { coordinator = '', objects = '', upgrades = false }: PlaceOptions,
   options: Partial<OpenOptions>,
   made?: (schema: string) => void,
 ): Promise<Store> {
@@ -87,7 +89,7 @@ export async function openShared(
       objects: await objectsAt(objects),
     });
   try {
-    return await attempt(false);
+    return await attempt(upgrades);
   } catch (error) {
     const { schema, version } = isMillraceError(error, 'ERR_MILLRACE_REFUSED') ? error.details : ({} as ErrorDetails);
     const mayMigrate = version === 0 ? made !== undefined : version !== undefined && options.diskless?.inline === true;

@@ -23,8 +23,8 @@ const SHELL_ADVICE: Readonly<Record<Topic, string>> = {
   credentials: 'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE',
   schemaMissing: 'check the parameter schema of --coordinator',
   schemaOld:
-    'serve and ingest create a schema; without --inline, commands never migrate it, so open an old one ' +
-    'from a program with migrate: true',
+    'serve and ingest create a schema; without --inline or feeds --prefix, commands never migrate it, ' +
+    'so open an old one from a program with migrate: true',
   connections: 'raise max_connections, or try again later',
 };
 

@@ -6,7 +6,7 @@ import { after, before, suite, test, type TestContext } from 'node:test';
 import { noteFailures } from '../../src/cli/failure-notes.ts';
 import { problemLine } from '../../src/cli/verify.ts';
 import { checkPostgresOptions } from '../../src/coordinator/postgres/options.ts';
-import { INLINE_VERSION, SCHEMA_VERSION } from '../../src/coordinator/postgres/schema-version.ts';
+import { FEEDS_VERSION, INLINE_VERSION, SCHEMA_VERSION } from '../../src/coordinator/postgres/schema-version.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { BoundedAppender } from '../../src/lines/bounded-appender.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
@@ -153,6 +153,15 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     }
     assert.match((await runCli(['batch', '--inline', ...placeOf('absent')], BATCH)).stderr, /holds no store/);
     assert.deepEqual(await database.query(`SELECT FROM pg_namespace WHERE nspname = 'absent'`), []);
+  });
+
+  test('declaring a feed upgrades an existing schema, and listing feeds does not', async () => {
+    const place = placeOf('upgraded');
+    await runCli(['ingest', ...place, 's'], 'a\n');
+    await host.succeed(['feeds', ...place]);
+    assert.equal(await versionOf('upgraded'), SCHEMA_VERSION);
+    await host.succeed(['feeds', 'f', '--prefix', 's', ...place]);
+    assert.equal(await versionOf('upgraded'), FEEDS_VERSION);
   });
 
   test('a feed is declared, followed, tracked and deleted', async (t) => {
