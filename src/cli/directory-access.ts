@@ -3,6 +3,7 @@ import { commitBatchBody } from '../lines/batch-body.ts';
 import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
 import { jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
+import type { RecordBatch } from '../record/record-batch.ts';
 import type { Store } from '../store/store.ts';
 import { type ListStreamsOptions, streamPages } from '../store/stream-listing.ts';
 import type { Feed } from '../stream/feed/feed.ts';
@@ -16,7 +17,15 @@ import { refuseMisplaced } from './misplaced-objects.ts';
 import { openExisting, openOrMake } from './open-existing.ts';
 import { note } from './output.ts';
 import { objectsGiven, openShared } from './place.ts';
-import type { FeedAccess, FeedLinesRequest, Lines, LinesRequest, StoreAccess, StreamAccess } from './store-access.ts';
+import type {
+  FeedAccess,
+  FeedLinesRequest,
+  Lines,
+  LinesRequest,
+  RecordRange,
+  StoreAccess,
+  StreamAccess,
+} from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 
 /** `create` writes too, and makes the store where there is none. */
@@ -81,7 +90,7 @@ function accessOf(stream: Stream): StreamAccess {
     changeOffsets: (changes) => changeOffsets(stream, changes),
     read: (range) => stream.read(range),
     lines: (request) => lines(stream, request),
-    pages: (range) => stream.readBatches({ ...range, reuse: true }),
+    pages: (range) => pages(stream, range),
   };
 }
 
@@ -94,6 +103,16 @@ async function* list(store: Store, options: ListStreamsOptions): AsyncGenerator<
       if (stream !== undefined) streams.push(await stream.info());
     }
     yield streams;
+  }
+}
+
+/** Without an end, a reader that is slower than the writers would never finish. */
+async function* pages(stream: Stream, range: RecordRange): AsyncGenerator<RecordBatch> {
+  const isLast = range.from === 'last';
+  const end = isLast ? Infinity : (await stream.info()).durableOffset;
+  for await (const batch of stream.readBatches({ ...range, limit: isLast ? 1 : Infinity, reuse: true })) {
+    yield batch.first(batch.countBefore(end));
+    if (batch.nextOffset >= end) return;
   }
 }
 

@@ -104,5 +104,6 @@ async function* sources(store: StoreAccess, { name, isPrefix, range }: Selection
 /** One offset cannot be expected to lie in every stream. */
 function within(range: RecordRange, { firstOffset, durableOffset }: StreamInfo): RecordRange {
   if (typeof range.from !== 'number') return range;
-  return { ...range, from: range.from <= firstOffset ? 'first' : Math.min(range.from, durableOffset) };
+  if (range.from > durableOffset) return { from: 'first', to: 0 };
+  return range.from <= firstOffset ? { ...range, from: 'first' } : range;
 }
