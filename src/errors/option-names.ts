@@ -22,6 +22,15 @@ export function checkOptionNames(
   }
 }
 
+/** As `{ ...options }`, but keeps those of `names` that are inherited, as the getters of a class are. */
+export function copyOptions<T extends object>(options: T, names: Iterable<string>): T {
+  const copy = { ...options };
+  for (const name of names as Iterable<keyof T>) {
+    if (name in options && !(name in copy)) copy[name] = options[name];
+  }
+  return copy;
+}
+
 /** Never the value, which may be secret. */
 function nameOf(value: unknown): string {
   if (value === null) return 'null';

@@ -90,7 +90,7 @@ export interface BatchReadOptions extends ReadOptions {
   readonly reuse?: boolean;
 }
 
-const NAMES: ReadonlySet<string> = new Set([
+export const READ_OPTIONS: ReadonlySet<string> = new Set([
   'from',
   'to',
   'reverse',
@@ -100,13 +100,13 @@ const NAMES: ReadonlySet<string> = new Set([
   'onTrimmed',
   'skipped',
 ]);
-const BATCH_NAMES: ReadonlySet<string> = new Set([...NAMES, 'reuse']);
+const BATCH_NAMES: ReadonlySet<string> = new Set([...READ_OPTIONS, 'reuse']);
 const TO_NAMES: ReadonlySet<string> = new Set(['timestamp']);
 const PLACES: ReadonlySet<unknown> = new Set(['first', 'last', 'next']);
 
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option; offsets and references are judged by the stream. */
 export function checkReadOptions(options: ReadOptions): void {
-  check(options, NAMES);
+  check(options, READ_OPTIONS);
 }
 
 /** As `checkReadOptions`. */

@@ -1,5 +1,6 @@
 /** Records of the JSON view on their way into a stream. */
 import { flag, invalid } from '../errors/argument-checks.ts';
+import { copyOptions } from '../errors/option-names.ts';
 import { type AppendOptions, checkRecordObject, type RecordInput } from '../record/record-input.ts';
 import { copyRecord, plainRecord, snapshotKey, snapshotRecords } from '../record/record-snapshot.ts';
 
@@ -19,6 +20,8 @@ export interface JsonTombstone extends AppendOptions {
 
 type Input = JsonInput<unknown> | JsonTombstone;
 
+const MARKED_FIELDS: readonly string[] = ['tombstone', 'key', 'value', 'headers', 'timestamp'];
+
 /** Snapshots of the records, with their values as JSON text. */
 export function jsonInputs(records: readonly Input[]): RecordInput[] {
   return snapshotRecords(records, (record) => jsonInput(record, false));
@@ -27,7 +30,7 @@ export function jsonInputs(records: readonly Input[]): RecordInput[] {
 /** The snapshot of one record. `isPublished`: it has a publishing id. */
 export function jsonInput(record: Input, isPublished: boolean): RecordInput {
   const isObject = typeof record === 'object' && record !== null;
-  if (isObject && 'tombstone' in record) return markedInput(record, isPublished);
+  if (isObject && isMarked(record)) return markedInput(record, isPublished);
   if (isObject && !('value' in record)) {
     throw invalid('a JSON record must be an object with a value, such as { value: { id: 1 } }');
   }
@@ -38,8 +41,13 @@ export function jsonInput(record: Input, isPublished: boolean): RecordInput {
   return typeof key === 'object' ? copyRecord(input) : input;
 }
 
+/** The class of a record with a value may have a member of that name for its own ends. */
+function isMarked(record: Input): record is JsonTombstone {
+  return 'tombstone' in record && (!('value' in record) || Object.keys(record).includes('tombstone'));
+}
+
 function markedInput(record: JsonTombstone, isPublished: boolean): RecordInput {
-  const { tombstone, key, ...rest } = record as JsonTombstone & JsonInput<unknown>;
+  const { tombstone, key, ...rest } = copyOptions(record as JsonTombstone & JsonInput<unknown>, MARKED_FIELDS);
   if (!flag('tombstone', tombstone)) return jsonInput({ ...rest, key }, isPublished);
   checkRecordObject(rest, isPublished);
   if (rest.value !== undefined && rest.value !== null) throw invalid('a tombstone must not have a value');

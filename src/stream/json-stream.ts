@@ -3,14 +3,14 @@ import type { AppendCondition } from '../append/expected-offset.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { checkOptionNames } from '../errors/option-names.ts';
+import { checkOptionNames, copyOptions } from '../errors/option-names.ts';
 import { NO_HEADERS } from '../record/header-format.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
 import type { AppendOptions, RecordInput } from '../record/record-input.ts';
 import type { Publisher } from '../tracking/publisher.ts';
 import type { AppendControl } from './append-control.ts';
 import { endable } from '../read/endable.ts';
-import { checkReadOptions, type ReadOptions } from '../read/read-options.ts';
+import { checkReadOptions, READ_OPTIONS, type ReadOptions } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
 import { checkTombstoneKey, type JsonInput, jsonInputs, type JsonTombstone, textOf } from './json-input.ts';
 import { JsonPublisher } from './json-publisher.ts';
@@ -82,7 +82,7 @@ export class JsonStream<T> {
   ): Promise<number> {
     checkTombstoneKey(key);
     checkOptionNames(options, TOMBSTONE_OPTIONS, 'appendTombstone');
-    return this.#stream.append(null, { ...options, key });
+    return this.#stream.append(null, { ...copyOptions(options, TOMBSTONE_OPTIONS), key });
   }
 
   /** As `Stream.appendMany`, of tombstones and records with a value and, where given, a key, headers and timestamp. */
@@ -136,7 +136,7 @@ async function* parsedRecords<T>(read: Read, options?: ReadOptions): AsyncGenera
 }
 
 async function* validRecords<T>(read: Read, given: JsonReadOptions): AsyncGenerator<JsonRecord<T>, undefined> {
-  const { onInvalid = 'error', ...options } = given;
+  const { onInvalid = 'error', ...options } = copyOptions(given, [...READ_OPTIONS, 'onInvalid']);
   if (onInvalid !== 'error' && onInvalid !== 'skip' && typeof onInvalid !== 'function') {
     throw invalid("option onInvalid must be 'error', 'skip' or a function");
   }

@@ -153,3 +153,33 @@ test('onInvalid passes over records that are no JSON, which do not count towards
   await follower.return(undefined);
   assert.equal((await waiting).done, true);
 });
+
+/** As an instance of a class with getters: spreading it gives nothing. */
+function instance<const T extends object>(fields: T): T {
+  const getters = Object.entries(fields).map(([name, value]) => [name, { get: (): unknown => value }] as const);
+  return Object.create(Object.defineProperties({}, Object.fromEntries(getters))) as T;
+}
+
+test('a record keeps its value if its class has a member called tombstone', async (t) => {
+  const stream = await (await openStore(t)).stream('orders');
+  for (const tombstone of [true, false, () => true]) {
+    await stream.json().appendMany([instance({ key: 'k', value: 1, tombstone })]);
+  }
+  assert.deepEqual(
+    (await collect(stream.json().read())).map(({ value }) => value),
+    [1, 1, 1],
+  );
+});
+
+test('tombstones and onInvalid lose no field that is a getter', async (t) => {
+  const orders = (await (await openStore(t)).stream('orders')).json();
+  await orders.append(0);
+  await orders.appendTombstone('k', instance({ timestamp: 1 }));
+  await orders.appendMany([instance({ key: 'k', tombstone: true, timestamp: 2 })]);
+  const conflict = orders.appendTombstone('k', instance({ expectedOffset: 0 }));
+  await assert.rejects(conflict, { code: 'ERR_MILLRACE_OFFSET_CONFLICT' });
+  assert.deepEqual(
+    (await collect(orders.read(instance({ from: 1, onInvalid: 'skip' })))).map(({ timestamp }) => timestamp),
+    [1, 2],
+  );
+});
