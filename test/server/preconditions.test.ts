@@ -7,7 +7,7 @@ import { type Ask, served, type ServedStore } from './server-fixture.ts';
 const STREAM = '/v1/streams/s';
 const MATCH_ANY = { 'if-match': '*' };
 const MATCH_NONE = { 'if-none-match': '*' };
-const PARAMETERS: Readonly<Record<string, string>> = { stream: 's', offset: '0', file: 'app.js' };
+const PARAMETERS: Readonly<Record<string, string>> = { stream: 's', feed: 'f', offset: '0', file: 'app.js' };
 const BODIES: Readonly<Record<string, Ask>> = {
   putStream: { json: { cleanup: 'compact' } },
   patchStream: { json: { cleanup: 'compact' } },
@@ -16,6 +16,9 @@ const BODIES: Readonly<Record<string, Ask>> = {
   commitBatch: { json: { appends: [{ stream: 's', records: [{ value: 'c' }] }] } },
   patchConsumers: { json: { delete: ['billing'] } },
   putConsumer: { json: { offset: 1 } },
+  putFeed: { json: { prefix: '' } },
+  patchFeedConsumers: { json: { delete: ['billing'] } },
+  putFeedConsumer: { json: { offset: 1 } },
 };
 
 async function withStream(t: TestContext): Promise<ServedStore> {
@@ -28,12 +31,13 @@ async function withStream(t: TestContext): Promise<ServedStore> {
 
 async function statusOf(client: ServedStore, route: (typeof ROUTES)[number], headers: Ask['headers']): Promise<number> {
   const path = route.path.replaceAll(/\{(\w+)\}/g, (_, name: string) => PARAMETERS[name] ?? 'billing');
-  const query = route.operation === 'followStream' ? '?from=0&limit=1' : '';
+  const query = route.operation.startsWith('follow') ? '?from=0&limit=1' : '';
   return (await client.ask(route.method, path + query, { ...BODIES[route.operation], headers: { ...headers } })).status;
 }
 
 test('no route carries out a request whose precondition is false', async (t) => {
   const client = await withStream(t);
+  await (await client.store.feed('f', { prefix: '' })).storeOffset('billing', 0);
   const before = (await client.get(STREAM)).text;
   for (const route of ROUTES) {
     for (const tags of ['"0"', 'W/"0", "a,*,b"']) {
@@ -49,6 +53,7 @@ test('every route carries out a request whose preconditions hold', async (t) => 
   for (const route of ROUTES) {
     const stream = await client.store.stream('s');
     await stream.storeOffset('billing', await stream.appendMany(['a', 'b']));
+    await (await client.store.feed('f', { prefix: '' })).storeOffset('billing', 0);
     const status = await statusOf(client, route, { ...MATCH_ANY, 'if-none-match': '"0"' });
     assert.ok(status === 200 || status === 204, `${route.operation}: ${status}`);
     await client.store.deleteStream('s');

@@ -209,7 +209,14 @@ suite('state', () => {
     await orders.append('a sack of flour', { key: 'k' });
     await orders.storeOffset('billing', 0);
     await orders.publisher('p').append(1, 'x');
-    const names: Record<string, string> = { stream: 'orders', consumer: 'billing', publisher: 'p', offset: '0' };
+    await (await client.store.feed('f', { prefix: '' })).storeOffset('billing', 0);
+    const names: Record<string, string> = {
+      stream: 'orders',
+      feed: 'f',
+      consumer: 'billing',
+      publisher: 'p',
+      offset: '0',
+    };
     for (const { path, operation } of ROUTES.filter(({ method }) => method === 'GET')) {
       const place = path.replace('{file}', 'app.js').replaceAll(/\{(\w+)\}/g, (_, name: string) => names[name] ?? '');
       const { status, text, headers } = await client.ask('HEAD', place);
