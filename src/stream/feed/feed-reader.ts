@@ -66,10 +66,11 @@ class FeedCursor {
   }
 
   async *batches(): AsyncGenerator<FeedWindow> {
-    const { to, follow, signal } = this.#settings;
+    const { from, to, follow, signal } = this.#settings;
     const forget = follow ? interruptAtEnd(this.#context.closing, signal, this.#halt) : undefined;
     try {
-      this.#position = await this.#persist(() => this.#start());
+      // After an outage, the end would lie behind the records that were committed meanwhile.
+      this.#position = await this.#persist(() => this.#start(), follow && from !== 'next');
       for (let isAtEnd = false; this.#left > 0 && this.#position < to;) {
         if (isAtEnd && !follow) return;
         if (isAtEnd) await this.#persist(() => this.#waitForMore());
@@ -146,9 +147,9 @@ class FeedCursor {
   }
 
   /** Repeats `step` when an object was replaced and, for a follower, through outages. */
-  async #persist<Result>(step: () => Promise<Result>): Promise<Result> {
+  async #persist<Result>(step: () => Promise<Result>, waits: boolean = this.#settings.follow): Promise<Result> {
     const lostObjects = new LostObjects(this.#context.coordinator);
-    const patience = new Patience(this.#context.outages, this.#settings.follow, this.#halt);
+    const patience = new Patience(this.#context.outages, waits, this.#halt);
     for (;;) {
       try {
         this.#check();

@@ -244,6 +244,15 @@ test('only a follower waits through an outage', async (t) => {
   assert.deepEqual(await texts(feed.read({ follow: true, to: 3 })), numbered(3, ''));
 });
 
+test('a follower that cannot learn where the feed ends fails instead of starting later', async (t) => {
+  const { feed } = await setUp(t);
+  const down = (): never => {
+    throw new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'down');
+  };
+  t.mock.method(feed.target.readParts().context.tail, 'durableNextOffset', down, { times: 1 });
+  await assert.rejects(feed.read({ from: 'next', to: 0, follow: true }).next(), coded('ERR_MILLRACE_UNAVAILABLE'));
+});
+
 test('a waiting follower gets new records, and ends by return, signal, deletion or closing', async (t) => {
   const { store, feed, a } = await setUp(t);
   const controller = new AbortController();
