@@ -14,7 +14,7 @@ import type { WalStoreWriter } from './writer/store-writer.ts';
 
 const ENTRIES_AT_ONCE: number = 1_024 * PAGE_ENTRIES_MAX;
 
-/** `feed` is deferred. Resolves when it no longer is, and its index is durable. */
+/** `feed` is deferred. Resolves when it no longer is, and the entries so far are in segments. */
 export async function backfill(context: StreamContext, writer: WalStoreWriter, feed: TappedFeed): Promise<void> {
   const { coordinator } = context;
   const { lane } = writer;
@@ -49,6 +49,8 @@ export async function backfill(context: StreamContext, writer: WalStoreWriter, f
     feed.isDeferred = false;
     return true;
   });
+  // These pages share no block with their records: a salvage or a read-only store could find the records without them.
+  if (feed.index.nextOffset > 0) await writer.flushOwn();
 }
 
 async function writeAll(lane: Lane, feed: TappedFeed, entries: FeedEntries): Promise<void> {

@@ -246,3 +246,30 @@ test('a stream is never both in a feed and with a producer', async (t) => {
   assert.equal(await (await producer.stream('order-a')).append('a1'), 1);
   await producer.close();
 });
+
+test('a read-only store that finds a feed finds its older records', async (t) => {
+  const folder = new StoreFolder(t);
+  const store = await folder.open();
+  await (await store.stream('order-a')).append('a0');
+  await store.feed('orders', ORDERS);
+  assert.deepEqual(await contents(await folder.open({ readOnly: true })), ['0 order-a@0 a0']);
+});
+
+test('a backup from the middle of a declaration has the records and no feed', async (t) => {
+  const { folder, options, store, fail, recover } = await storeBehindOutages(t);
+  const [a] = await twoOrders(store);
+  await a.append('a0');
+  const reader = await folder.open({ ...options, readOnly: true });
+  fail();
+  const declared = store.feed('orders', ORDERS);
+  await flushRetried(store);
+  await a.append('a1');
+  const [target, dir] = [join(folder.parent, 'backup'), join(folder.parent, 'restored')];
+  await reader.backup(target);
+  await restore(target, dir);
+  const restored = await folder.open({ dir });
+  assert.deepEqual(await restored.feeds(), []);
+  assert.deepEqual(await texts((await restored.feed('orders', ORDERS)).read()), ['a0', 'a1']);
+  recover();
+  await declared;
+});

@@ -4,6 +4,7 @@ import { closeSync, cpSync, openSync, renameSync, rmSync, truncateSync, writeSyn
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Store } from '../../../src/index.ts';
+import { auditFeeds, fedOf, Sightings } from '../../support/feed-audit.ts';
 import { SINGLE_THREAD } from '../../support/single-thread.ts';
 import { coded, collect, numbered, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
@@ -192,4 +193,34 @@ test('a backward read goes on behind salvaged offsets that are in no segment yet
   const reads = [3, 2].map((from) => collect(stream.read({ reverse: true, from })));
   const offsets = (await Promise.all(reads)).map((records) => records.map(({ offset }) => offset).join());
   assert.deepEqual(offsets, ['3,1,0', '1,0']);
+});
+
+test('whichever block is damaged, a feed has the salvaged records of its streams at their positions', async (t) => {
+  const folder = new StoreFolder(t, SINGLE_THREAD);
+  const sightings = new Sightings();
+  await killedAfter(folder, async (store) => {
+    const [a, b] = [await store.stream('a'), await store.stream('b')];
+    await a.appendMany(['older', 'cut']);
+    const feed = await store.feed('all', { prefix: '' });
+    await b.append('b0');
+    await a.truncate({ after: 0 });
+    await a.append('a1');
+    await feed.storeOffset('totals', 3, { durable: true });
+    await b.append('b1');
+    for await (const record of feed.read()) sightings.add(fedOf(record));
+  });
+  for (let block = 1; block <= 5; block += 1) {
+    const dir = join(folder.parent, `damaged-${block}`);
+    cpSync(folder.dir, dir, { recursive: true });
+    for (const slot of [1, 2])
+      overwrite(join(dir, 'wal', `lane-000-slot-00${slot}.wal`), block * 4096 + 70, Buffer.alloc(8, 0xee));
+    const store = await folder.open({ dir, wal: WAL, salvage: true });
+    if (block < 5) assert.equal(store.stats().recovery?.damages.length, 1);
+    for (const record of (await auditFeeds(store)).get('all')!) sightings.add(record);
+    for (const name of ['a', 'b']) await (await store.stream(name)).append('later');
+    const unflushed = await auditFeeds(store);
+    await store.flush();
+    await store.compact({ force: true });
+    assert.deepEqual(await auditFeeds(store), unflushed);
+  }
 });
