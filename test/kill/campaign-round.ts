@@ -101,7 +101,8 @@ function walOptions({ random, workload, compression }: RoundOptions): WalOptions
 }
 
 function isProgress(report: TimedReport, moment: Moment): boolean {
-  return 'of' in moment ? report.type === 'compacted' && report.trait === moment.of : !isIntention(report);
+  if ('of' in moment) return moment.of === (report.type === 'compacted' ? report.trait : report.type);
+  return !isIntention(report) && report.type !== 'followed';
 }
 
 function workUntilKilled(options: RoundOptions): Promise<Death> {

@@ -27,6 +27,8 @@ export interface CampaignOptions {
   readonly killsPerStore?: number;
   /** Names of workloads, which take turns store by store. Default all, in an order that the seed decides. */
   readonly workloads?: readonly string[];
+  /** The workloads that the seed puts in order. Default all. */
+  readonly among?: readonly string[];
   /** Before and after one file operation after the other, from this one on. Default: at random moments. */
   readonly every?: number;
   /** No process is killed by the clock, so the same moments come on a machine of any speed. Default false. */
@@ -88,7 +90,7 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignFig
   const { weapon = chooseWeapon().weapon, killsPerStore, byProgress = false } = options;
   await loadChecksum();
   const random = new SeededRandom(seed);
-  const workloads = options.workloads ?? shuffled(Object.keys(WORKLOADS), random);
+  const workloads = options.workloads ?? shuffled(options.among ?? Object.keys(WORKLOADS), random);
   const end = performance.now() + 1_000 * seconds;
   const sweeps = new Map(workloads.map((name) => [name, everyMoment(every ?? 1)]));
   const transfers = { acknowledged: 0, refused: 0, large: 0 };

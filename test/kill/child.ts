@@ -13,6 +13,7 @@ import { openIn } from '../../src/store/open/open.ts';
 import { watchSteps } from '../support/job-steps.ts';
 import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
 import { Actors, type Cast } from './actors.ts';
+import { useFeeds } from './feeds.ts';
 import { own } from './owner.ts';
 import type { ProducerTask } from './producer.worker.ts';
 import { report } from './reports.ts';
@@ -31,7 +32,8 @@ export interface Task {
 export function play(cast: Cast): Promise<void>[] {
   const actors = new Actors(cast);
   const owners = ownedNames(cast.workload).map((name) => own(name, cast));
-  return [...cast.workload.actors.flatMap((name) => actors.start(name)), ...owners, ...produce(cast)];
+  const feeds = cast.workload.feeds === true ? useFeeds(cast) : [];
+  return [...cast.workload.actors.flatMap((name) => actors.start(name)), ...owners, ...produce(cast), ...feeds];
 }
 
 /** Threads with a lane of their own, which share the streams among them. */

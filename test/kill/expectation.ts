@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import type { Store, Stream } from '../../src/index.ts';
 import { audit, checkFates, type Fate, readBooks } from '../support/ledger.ts';
 import { PUBLISHER } from './actors.ts';
+import { FeedExpectation } from './feeds.ts';
 import { OwnedStream } from './owned-stream.ts';
 import type { Report } from './reports.ts';
 import { PublishingIds } from './publishing-ids.ts';
@@ -31,6 +32,7 @@ export type TransferFigures = Record<'acknowledged' | 'refused' | 'large', numbe
 
 export class Expectation {
   readonly #fates = new Map<string, Fate>();
+  readonly #feeds = new FeedExpectation();
   readonly #transfers: TransferFigures;
   readonly #streams = new Map<string, StreamExpectation>();
   readonly #owned: ReadonlyMap<string, OwnedStream>;
@@ -57,6 +59,10 @@ export class Expectation {
     if (report.type === 'open' || report.type === 'survived' || report.type === 'compacted') return;
     if (report.type === 'sample') {
       this.forget(report.starts);
+      return;
+    }
+    if ('feed' in report) {
+      this.#feeds.add(report);
       return;
     }
     if (report.type === 'step') {
@@ -112,6 +118,7 @@ export class Expectation {
     const found = new Map<string, Content>();
     for (const name of this.#shared) found.set(name, await this.#checkShared(store, name));
     for (const [name, owned] of this.#owned) found.set(name, await owned.check(store, name));
+    await this.#feeds.check(store);
     const transfers = audit(await readBooks(store));
     checkFates(transfers, this.#fates);
     // The first recovery decides for good.

@@ -3,12 +3,14 @@ import { readdirSync } from 'node:fs';
 import { test } from 'node:test';
 import { AFTER_EACH_STEP, runCampaign } from './campaign.ts';
 import { chooseWeapon, whyNoTracer } from './moment.ts';
-import { WORKLOADS } from './workloads.ts';
+import { workloadNamed, WORKLOADS } from './workloads.ts';
 import { SEED } from '../support/seed.ts';
 
+const WITH_FEEDS = Object.keys(WORKLOADS).filter((name) => workloadNamed(name).feeds === true);
+const OTHERS = Object.keys(WORKLOADS).filter((name) => !WITH_FEEDS.includes(name));
 /** Two of every workload; `npm run test:kill` goes on for longer. */
 const KILLS_PER_STORE = 2;
-const KILLS: number = KILLS_PER_STORE * Object.keys(WORKLOADS).length;
+const KILLS: number = KILLS_PER_STORE * OTHERS.length;
 
 test('a process killed at any moment loses nothing that it was told is durable', async (t) => {
   const { weapon, reason } = chooseWeapon();
@@ -18,6 +20,7 @@ test('a process killed at any moment loses nothing that it was told is durable',
     seed: SEED,
     seconds: Infinity,
     byProgress: true,
+    among: OTHERS,
     kills: KILLS,
     killsPerStore: KILLS_PER_STORE,
     weapon,
@@ -33,6 +36,14 @@ test('a process killed at any moment loses nothing that it was told is durable',
 
 test('a process killed while it compacts in small steps loses nothing', async () => {
   assert.ok((await runCampaign({ ...AFTER_EACH_STEP, seed: SEED })).records > 0);
+});
+
+test('after a kill, feeds have the records of their streams at the positions that followers saw', async () => {
+  for (const [index, workload] of WITH_FEEDS.entries()) {
+    const moments = [{ acknowledgements: 10, of: 'consumed' }] as const;
+    const options = { seed: SEED + index, seconds: Infinity, byProgress: true, kills: 2, killsPerStore: 2, moments };
+    assert.ok((await runCampaign({ ...options, workloads: [workload] })).records > 0);
+  }
 });
 
 const noTracer = whyNoTracer() ?? false;

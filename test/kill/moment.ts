@@ -21,8 +21,8 @@ export interface TimedMoment {
 export interface ProgressMoment {
   /** Killed once it has reported this many durable changes. */
   readonly acknowledgements: number;
-  /** Only compaction steps with this trait count. Default: every change does. */
-  readonly of?: StepTrait;
+  /** Only compaction steps with this trait count, or the batches of a feed's consumer. Default: every change does. */
+  readonly of?: StepTrait | 'consumed';
 }
 
 export type Moment = OperationMoment | TimedMoment | ProgressMoment;

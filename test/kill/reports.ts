@@ -1,5 +1,6 @@
 /** What the process that will be killed tells its parent, a line each: everything in it is durable. */
 import { writeSync } from 'node:fs';
+import type { Fed } from '../support/feed-audit.ts';
 import type { StepTrait } from '../support/job-steps.ts';
 import type { Fate } from '../support/ledger.ts';
 import type { Step } from './owned-stream.ts';
@@ -50,6 +51,10 @@ export type Report =
       readonly records: number;
       readonly large: boolean;
     }
+  /** A declaration or deletion may be done from now on, and is done. */
+  | { readonly type: 'changing feed' | 'changed feed'; readonly feed: string; readonly exists: boolean }
+  | { readonly type: 'followed'; readonly feed: string; readonly record: Fed }
+  | { readonly type: 'consumed'; readonly feed: string; readonly position: number }
   /** A step of a compaction job was committed. */
   | { readonly type: 'compacted'; readonly trait: StepTrait }
   /** Once a second, from processes that are asked for it. */
@@ -59,7 +64,7 @@ export type Report =
 
 /** Reports of what is only asked for: it may have happened, whenever the report was made. */
 export function isIntention({ type }: Report): boolean {
-  return ['open', 'storing', 'trimming', 'step', 'transferring'].includes(type);
+  return ['open', 'storing', 'trimming', 'step', 'transferring', 'changing feed'].includes(type);
 }
 
 /** A report, and when it was made: see `monotonicNow`. */

@@ -47,6 +47,8 @@ export interface Workload {
   readonly slotBytes?: number;
   /** A process that is to be killed compacts with small limits and outputs. Default false. */
   readonly smallJobs?: boolean;
+  /** Feeds are declared, followed, consumed and deleted all the while. Default false. */
+  readonly feeds?: boolean;
 }
 
 const APPENDS: readonly ActorName[] = ['append', 'append', 'append', 'group', 'group', 'group'];
@@ -55,6 +57,14 @@ const TELLERS: readonly ActorName[] = ['transfer', 'transfer', 'transfer', 'tran
 
 /** Steps of streams that grow, are trimmed at times, and rarely begin anew. */
 const GROWTH: readonly StepKind[] = [...Array.from({ length: 120 }, () => 'append' as const), 'trim', 'trim', 'delete'];
+
+const WITH_FEEDS: Workload = {
+  shared: 3,
+  actors: ['append', 'group', 'publish', 'compact'],
+  feeds: true,
+  rest: 60,
+  work: 500,
+};
 
 export const WORKLOADS: Readonly<Record<string, Workload>> = {
   everything: {
@@ -139,6 +149,13 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     smallJobs: true,
     rest: 200,
     work: 2_000,
+  },
+  feeds: { ...WITH_FEEDS, owned: { streams: 4, steps: ['append', 'append', 'append', 'truncate', 'trim', 'delete'] } },
+  'feeds with keys': { ...WITH_FEEDS, owned: { streams: 3, steps: ['append'], keyed: true }, work: 1_000 },
+  'feeds without a WAL': {
+    ...WITH_FEEDS,
+    owned: { streams: 3, steps: ['append', 'append', 'append', 'trim', 'delete'] },
+    diskless: true,
   },
 };
 

@@ -4,6 +4,7 @@ import { BATCH_BUGS } from './bugs/batches.ts';
 import { COMPACTION_BUGS } from './bugs/compaction.ts';
 import { COMPRESSION_BUGS } from './bugs/compression.ts';
 import { COORDINATOR_BUGS } from './bugs/coordinator.ts';
+import { FEED_BUGS } from './bugs/feeds.ts';
 import { FENCING_BUGS } from './bugs/fencing.ts';
 import { FLUSH_BUGS } from './bugs/flush.ts';
 import { KAFKA_COMMIT_BUGS } from './bugs/kafka-commits.ts';
@@ -35,6 +36,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...FENCING_BUGS,
   ...RESERVE_BUGS,
   ...BATCH_BUGS,
+  ...FEED_BUGS,
   ...KAFKA_COMMIT_BUGS,
   ...PUBLISHER_BUGS,
   ...POSTGRES_BUGS,

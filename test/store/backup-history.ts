@@ -3,7 +3,9 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type OpenOptions, restore, type Store } from '../../src/index.ts';
+import { auditFeeds } from '../support/feed-audit.ts';
 import { type StoreFolder, texts } from '../support/test-store.ts';
+import { KEYED } from './feed-history.ts';
 
 export interface StreamState {
   readonly values: readonly (string | undefined)[];
@@ -62,6 +64,7 @@ export class BackupHistory {
       await restore(target, dir);
       const store = await this.#folder.open({ ...options, dir });
       const { streams, offsets } = await this.#momentOf(store);
+      await auditFeeds(store);
       assert.deepEqual((await store.verify()).problems, []);
       await store.close();
       const steps = this.#moments
@@ -83,6 +86,7 @@ export class BackupHistory {
   async #momentOf(store: Store): Promise<Moment> {
     const moment = { streams: new Map<string, StreamState>(), offsets: new Map<string, number | undefined>() };
     for (const { name } of await store.streams()) {
+      if (name === KEYED) continue;
       const stream = await store.stream(name);
       const { firstOffset: first, metadata } = await stream.info();
       moment.streams.set(name, { values: await texts(stream.read()), first, metadata });

@@ -1,6 +1,6 @@
 /**
  * Random histories of a whole store against plain lists: appends with and without conditions, batches, reads in both
- * directions, cuts at both ends, metadata, deletions, flushes, merges, kills, and backups beside them.
+ * directions, cuts at both ends, metadata, deletions, flushes, merges, kills, and backups and feeds beside them.
  */
 import assert from 'node:assert/strict';
 import { cpSync, renameSync, rmSync } from 'node:fs';
@@ -15,6 +15,7 @@ import { SEED } from '../support/seed.ts';
 import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
 import { coded, collect, flushesSettled, numbered, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
 import { BackupHistory } from './backup-history.ts';
+import { FeedHistory, type FeedStep, feedStep, KEYED } from './feed-history.ts';
 
 const NAMES = ['a', 'b', 'c'];
 const CONSUMER = 'billing';
@@ -138,6 +139,7 @@ class Run {
   readonly #model = new Map<string, ModelStream>();
   readonly #diskless: boolean;
   readonly #backups: BackupHistory;
+  readonly #feeds: FeedHistory;
   #store: Store;
   #serial = 0;
 
@@ -146,6 +148,7 @@ class Run {
     this.#folder = folder;
     this.#store = store;
     this.#backups = new BackupHistory(folder, CONSUMER);
+    this.#feeds = new FeedHistory(diskless, () => (this.#serial += 1_000));
   }
 
   static async start(t: TestContext, diskless = false, environment = systemEnvironment): Promise<Run> {
@@ -153,7 +156,8 @@ class Run {
     return new Run(folder, await folder.open(optionsOf(SMALL_WAL, diskless)), diskless);
   }
 
-  async take(action: Step): Promise<void> {
+  async take(action: Step | FeedStep): Promise<void> {
+    if ('feed' in action) return this.#feeds.take(this.#store, action);
     this.#backups.nextStep();
     if (action.does === 'backup') this.#backups.start(this.#store, action.beside);
     else if (action.does === 'flush') await this.#store.flush();
@@ -166,6 +170,7 @@ class Run {
     else if (action.does === 'configure') await this.#configure(action);
     else if (action.does !== 'truncate' || !this.#diskless) await this.#cutOrRead(action);
     this.#changed();
+    await this.#feeds.check(this.#store);
   }
 
   /** Stops `steps` steps into jobs. Stream `c` goes through key compaction, which keeps its keyless records. */
@@ -278,6 +283,7 @@ class Run {
         model.stored = offset;
         batch.storeOffset(streams.get(name)!, CONSUMER, offset);
       }
+      this.#feeds.batched(planned.flatMap(({ records }) => records.map(({ value }) => value)));
       answer = batch.commit();
     } else {
       answer = Promise.all(
@@ -340,6 +346,7 @@ class Run {
   async #reopen(wal: (typeof GEOMETRIES)[number], killed: boolean): Promise<void> {
     const { dir, parent } = this.#folder;
     const copy = join(parent, 'copy');
+    await this.#feeds.stop();
     await this.#backups.check(optionsOf(SMALL_WAL, this.#diskless));
     if (killed) {
       await flushesSettled(this.#store);
@@ -354,8 +361,9 @@ class Run {
   }
 
   async #checkAll(): Promise<void> {
+    await this.#feeds.check(this.#store);
     assert.deepEqual(
-      (await this.#store.streams()).map((stream) => stream.name),
+      (await this.#store.streams()).map((stream) => stream.name).filter((name) => name !== KEYED),
       [...this.#model.keys()].sort(),
     );
     for (const [stream, model] of this.#model) {
@@ -386,6 +394,23 @@ for (const [kind, diskless, numRuns] of [
       await run.finish();
     });
     await fc.assert(property, { numRuns, endOnFailure: true });
+  });
+
+  test(`the feeds of ${kind} have the records of their streams in commit order, at lasting positions`, async (t) => {
+    const actions = fc.array(step, { minLength: 1, maxLength: 4 });
+    const rounds = fc.array(fc.tuple(feedStep, actions), { minLength: 6, maxLength: 9 });
+    const compressing = { ...SMALL_WAL, compression: 'always' };
+    const property = fc.asyncProperty(rounds, async (rounds) => {
+      const run = await Run.start(t, diskless);
+      for (const [round, [first, actions]] of rounds.entries()) {
+        if (round === 1) await run.take({ does: 'declare', feed: 'one', prefix: '', wait: false });
+        if (round === 3) await run.take({ does: 'kill', geometry: compressing });
+        for (const action of [...actions, first]) await run.take(action);
+        if (round % 4 === 3) for (const does of ['flush', 'merge'] as const) await run.take({ does });
+      }
+      await run.finish();
+    });
+    await fc.assert(property, { numRuns: diskless ? 2 : 4, endOnFailure: true });
   });
 }
 

@@ -135,9 +135,9 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'group of records spread over two blocks',
-    file: 'src/append/lane.ts',
-    source: `return !isAtomic || this.producer.reserve(alignUp(bytes, FRAME_ALIGNMENT)) >= 0;`,
-    replacement: `return !isAtomic || alignUp(bytes, FRAME_ALIGNMENT) > 0;`,
+    file: 'src/append/frame-appender.ts',
+    source: `this.#producer.reserve(Math.min(alignUp(bytes, FRAME_ALIGNMENT) + this.feedRoom(stream), most)) >= 0;`,
+    replacement: `most > 0;`,
     breaks: 'a crash keeps all of a group that fits a block, or nothing of it',
     caughtBy: test('append/lane', 'begins in the next slot when the rest of this one has no room for all of it'),
   },
