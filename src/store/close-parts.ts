@@ -16,7 +16,9 @@ export function closeParts(parts: StoreParts, order: CallOrder, upkeep?: Upkeep,
     // First: the others may be waiting for the flush.
     async () => writer && closeWriter(parts, order, writer),
     async () => upkeep?.stopCompaction(writer?.lane.failure),
-    async () => void (await Promise.all([janitor?.stop(isSound), parts.journals?.stop(isSound)])),
+    async () => {
+      await Promise.all([janitor?.stop(isSound), parts.journals?.stop(isSound)]);
+    },
     closePool,
     () => coordinator.close(),
     () => objects.close(),

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
-import type { EmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
+import { EmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { type Feed, MillraceError, type OpenOptions, restore, type Store } from '../../src/index.ts';
 import { systemEnvironment } from '../../src/store/config/environment.ts';
 import { JOURNAL_DUE } from '../../src/store/maintenance/journal-moves.ts';
@@ -36,7 +36,8 @@ function ticking(t: TestContext) {
 /** Stores that share a coordinator. The feed's index is stream 1. */
 async function shared(t: TestContext) {
   const { folder, tick } = ticking(t);
-  const coordinator = (await openMemoryCoordinator()).coordinator as EmbeddedCoordinator;
+  const { coordinator } = await openMemoryCoordinator();
+  assert.ok(coordinator instanceof EmbeddedCoordinator);
   Object.assign(coordinator, { close: async () => undefined, identity: async () => ({ database: 'one' }) });
   const open = (steer?: Steer, location = 'objects', more: Partial<OpenOptions> = {}): Promise<Store> => {
     const objects = steered(join(folder.parent, location), steer);
@@ -67,7 +68,9 @@ async function inflate(coordinator: EmbeddedCoordinator, commits: number, runs =
 }
 
 function atSegment(when: Parameters<Steer>[0], action: () => unknown): Steer {
-  return async (call, key) => void (call === when && key.startsWith('segments/') && (await action()));
+  return async (call, key) => {
+    if (call === when && key.startsWith('segments/')) await action();
+  };
 }
 
 suite('a feed without a WAL', () => {

@@ -9,7 +9,10 @@ import type { State } from './state.ts';
 export function* checkFeed(state: State, feed: FeedRow, found: string[]): Sliced<void> {
   const report = (problem: string): void => void found.push(`the journal of stream ${feed.streamId}: ${problem}`);
   const index = state.streams.get(feed.streamId);
-  if (index === undefined) return report('its index is missing');
+  if (index === undefined) {
+    report('its index is missing');
+    return;
+  }
   const add = (streamId: number, firstOffset: number, count: number, epoch: number): void => {
     const stream = state.streams.get(streamId);
     if (streamId >= state.nextStreamId) report(`stream ${streamId} was never created`);

@@ -63,7 +63,8 @@ export class JournalMoves {
   async moveAll(signal?: AbortSignal): Promise<void> {
     for (let attempt = 0; ; attempt += 1) {
       try {
-        return await this.#turns.take(() => this.#round(true, signal));
+        await this.#turns.take(() => this.#round(true, signal));
+        return;
       } catch (error) {
         if (attempt + 1 === ATTEMPTS_MAX || !isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')) throw error;
       }
