@@ -40,6 +40,8 @@ export interface StreamTail extends DurableEnds {
   trim(stream: StreamState, beforeOffset: number): Promise<void>;
   /** What truncates the stream, and resolves when that is durable. Throws in a store that cannot. */
   truncator(stream: StreamState): (truncation: Truncation) => Promise<void>;
+  /** Settles with those truncations of the streams that hide records already, but that a crash would still undo. */
+  whenTruncated?(streams: readonly { readonly streamId: number }[]): Promise<void> | undefined;
   /** Repeats for the stream's tracker a trim that happened while the stream was being opened. */
   catchUp(stream: StreamState): Promise<void>;
   deleted(stream: StreamDescription): void;

@@ -7,6 +7,7 @@ import { openIn, randomSurvival, SimulatedDisk, SimulatedEnvironment } from '../
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { auditFeeds, Sightings } from '../support/feed-audit.ts';
 import { SEED } from '../support/seed.ts';
+import { HeldWal } from './held-wal.ts';
 import { type Mode, SLOT_BYTES } from './steps.ts';
 import { optionsFor, settle } from './worker.ts';
 
@@ -64,13 +65,13 @@ for (const mode of ['local', 'diskless'] as const) {
   });
 }
 
-test('a feed misses no append that follows a failed change of the manifest', async () => {
+test('a feed misses no append when any one write finds the disk full, or a sync fails', async () => {
   for (let nth = 1, calls = 0; calls >= nth - 1; nth += 1) {
     const [disk, exists] = [new SimulatedDisk(), new Map<string, boolean>()];
     calls = 0;
     const arm = (): void => {
-      disk.onCall = ({ operation, path }) => {
-        if (!path.includes('/manifest/') || !/write|sync/i.test(operation) || (calls += 1) !== nth) return undefined;
+      disk.onCall = ({ operation }) => {
+        if (!/write|sync/i.test(operation) || (calls += 1) !== nth) return undefined;
         return { error: operation === 'write' ? 'ENOSPC' : 'EIO' };
       };
     };
@@ -78,5 +79,27 @@ test('a feed misses no append that follows a failed change of the manifest', asy
     assert.ok(calls > 0);
     disk.onCall = undefined;
     await using(disk, 'local', 2, (store) => check(store, exists));
+  }
+});
+
+test('a reader passes over truncated records only when a crash cannot bring them back', async () => {
+  for (const fails of [false, true]) {
+    const [fileSystem, wal] = [new SimulatedDisk(), new HeldWal()];
+    const environment = new SimulatedEnvironment({ fileSystem, schedule: wal.schedule });
+    const store = await openIn(environment, optionsFor('local', { slots: 2, slotBytes: SLOT_BYTES }));
+    const [feed, a, b] = [await store.feed('all', { prefix: '' }), await store.stream('a'), await store.stream('b')];
+    await Promise.all([a.appendMany(['a0', 'cut']), b.append('b0')]);
+    if (fails) fileSystem.onCall = ({ operation }) => (operation === 'write' ? { error: 'EIO' } : undefined);
+    const values: string[] = [];
+    const read = async () => {
+      for await (const { value } of feed.read()) values.push(String(value));
+    };
+    const calls: Promise<boolean>[] = [];
+    const start = (call: Promise<unknown>) => calls.push(call.then(() => false, isMillraceError));
+    const turns = Array.from({ length: 20 }, () => () => assert.ok(!values.includes('b0')));
+    await wal.backlog([() => start(a.truncate({ after: 0 })), ...turns, () => start(read()), ...turns]);
+    assert.deepEqual(await Promise.all(calls), [fails, fails]);
+    assert.deepEqual(values, fails ? [] : ['a0', 'b0']);
+    await store.close().catch(tolerate);
   }
 });

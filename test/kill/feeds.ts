@@ -112,9 +112,12 @@ export class FeedExpectation {
     const followed = this.#followed.splice(0);
     for (const record of [...followed, ...records.map(shortened)]) this.#sightings.add(record);
     const last = followed.at(-1)?.position ?? -1;
+    const seen = new Set(followed.map(({ position }) => position));
+    for (const { position } of records)
+      assert.ok(position > last || seen.has(position), `the follower skipped ${position}`);
     const lasting = (all: readonly Fed[]): number[] =>
       all.flatMap(({ stream, position }) => (stream.startsWith(PREFIXES.shared) && position <= last ? position : []));
-    assert.deepEqual(lasting(followed), lasting(records), 'the follower saw all records up to its last, and no others');
+    assert.deepEqual(lasting(followed), lasting(records), 'the follower saw only durable records');
     const turns = new Map<string | undefined, number>();
     for (const { value } of records.filter((record) => record.value.startsWith(RELAY))) {
       const [process, turn] = markOf(value).append.split('.');

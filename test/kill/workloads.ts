@@ -62,7 +62,7 @@ const WITH_FEEDS: Workload = {
   shared: 3,
   actors: ['append', 'group', 'publish', 'compact'],
   feeds: true,
-  rest: 60,
+  rest: 200,
   work: 500,
 };
 

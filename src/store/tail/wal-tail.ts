@@ -33,6 +33,8 @@ export class WalTail implements StreamTail {
   readonly #writer: WalStoreWriter;
   readonly #parts: WalTailParts;
   readonly #truncations = new Truncations();
+  /** By stream, the log position behind its last truncation, until that is durable. */
+  readonly #truncating = new Map<number, number>();
   /** The log position at which the ring was last found standing still. */
   #stalledAt = -1;
 
@@ -107,6 +109,13 @@ export class WalTail implements StreamTail {
     };
   }
 
+  whenTruncated(streams: readonly { readonly streamId: number }[]): Promise<void> | undefined {
+    if (this.#truncating.size === 0) return undefined;
+    const { lane } = this.#writer;
+    const end = streams.reduce((last, { streamId }) => Math.max(last, this.#truncating.get(streamId) ?? 0), 0);
+    return end > lane.durableEnd ? lane.whenDurable(end) : undefined;
+  }
+
   async catchUp(stream: StreamState): Promise<void> {
     const { manifest, trackers } = this.#writer;
     const { firstOffset } = await manifest.findRuns(stream.streamId, 0, ONE_RUN);
@@ -138,11 +147,13 @@ export class WalTail implements StreamTail {
     const placed = queued();
     await writer.laneFor(streamId).truncate(stream, nextOffset, (epoch) => {
       this.#truncations.add(streamId, { nextOffset, epoch });
+      this.#truncating.set(streamId, writer.lane.producer.logEnd);
       this.#parts.cuts.mark(streamId);
       this.#parts.followers.wake(streamId);
       writer.trackers.of(stream).cut(nextOffset, firstOffset);
       placed();
     });
+    if ((this.#truncating.get(streamId) ?? 0) <= writer.lane.durableEnd) this.#truncating.delete(streamId);
     if (config().deletionDeadline === undefined) return;
     // A trim of nothing stays pending, with its time, until the truncation is committed: that starts the deadline.
     await trimming.together(() => unlessGone(this.#trimUnflushed(stream, 0), undefined));

@@ -43,6 +43,8 @@ export class FeedWindow {
   async load(names: Map<number, string>, check: () => void): Promise<void> {
     const changes = this.#changes();
     const strands = await new WindowLoader(this.#context, this.held, check).load(this.plan.strands);
+    // Otherwise a crash could bring back records that the reader has passed over.
+    await this.#context.tail.whenTruncated?.(strands);
     await findNames(this.#context, strands, names);
     this.#names = this.plan.strands.map(({ streamId }) => names.get(streamId) ?? '');
     if (strands.every((strand) => !strand.isCut && strand.logStart <= strand.nextOffset(0))) this.#intactAt = changes;

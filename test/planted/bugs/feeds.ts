@@ -29,4 +29,12 @@ export const FEED_BUGS: readonly PlantedBug[] = [
     breaks: 'a crash leaves the whole feed or none',
     caughtBy: test('faults/feeds', 'each feed of a local store'),
   },
+  {
+    name: 'feed reader trusts a truncation that is not durable',
+    file: 'src/stream/feed/feed-window.ts',
+    source: 'await this.#context.tail.whenTruncated?.(strands);',
+    replacement: '',
+    breaks: 'no reader sees a later position before an earlier one',
+    caughtBy: test('faults/feeds', 'passes over truncated records'),
+  },
 ];
