@@ -1,0 +1,96 @@
+/** Feeds on the command line, and the reports of a store that has one. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { serve } from '../../src/server.ts';
+import { served } from '../server/server-fixture.ts';
+import { StoreFolder } from '../support/test-store.ts';
+import { CliHost, finished, nextLines } from './cli-process.ts';
+import { startCommand } from './remote/remote-fixture.ts';
+
+const host = new CliHost();
+after(() => host.end());
+
+async function output(...args: readonly string[]): Promise<string> {
+  const { code, stdout, stderr } = await host.run(args);
+  assert.equal(code, 0, stderr);
+  return stdout;
+}
+
+for (const place of ['directory', 'URL']) {
+  test(`a feed is declared, read, tracked and deleted through a ${place}`, async (t) => {
+    const { store, server, folder } = await served(t);
+    await (await store.stream('o-1')).appendMany(['a', 'b']);
+    await (await store.stream('o-2')).appendMany([{ value: 'c', timestamp: 5 }]);
+    if (place === 'directory') await store.close();
+    const at = place === 'URL' ? server.url : folder.dir;
+    assert.match(await output('feeds', at, 'f ?', '--prefix', 'o-'), /next position +3/);
+    assert.match(await output('feeds', at), /f \? +"o-"/);
+    const feed = [at, '--feed', 'f ?'];
+    assert.equal(await output('read', ...feed), 'a\nb\nc\n');
+    assert.equal(await output('read', ...feed, '--from', '1', '--to', '2', '--follow'), 'b\n');
+    const line = '{"position":2,"stream":"o-2","offset":0,"timestamp":5,"key":null,"value":"c"}\n';
+    assert.equal(await output('read', ...feed, '--from', '2', '--json'), line);
+    assert.match(await output('offsets', ...feed, '--set', 'c=0'), /position +lag\nc +0 +2/);
+    assert.match((await host.run(['read', ...feed, '--from', '4'])).stderr, /OFFSET_OUT_OF_RANGE/);
+    for (const wrong of ['--reverse', '--from=last', '--to=@2026-01-01']) {
+      assert.equal((await host.run(['read', ...feed, wrong])).code, 2, wrong);
+    }
+    assert.equal((await host.run(['feeds', at, '--prefix', 'o-'])).code, 2);
+    await output('feeds', at, 'f ?', '--delete');
+    assert.match((await host.run(['feeds', at, 'f ?', '--delete'])).stderr, /there is no feed/);
+    assert.match((await host.run(['read', ...feed])).stderr, /there is no feed/);
+  });
+}
+
+test('a follower waits for a server that restarts, and fails if its feed was replaced', async (t) => {
+  const site = await served(t);
+  const { store } = site;
+  await store.feed('f', { prefix: '' });
+  await (await store.stream('s')).append('a');
+  const child = startCommand(t, 'read', site.server.url, '--feed', 'f', '--follow');
+  const restart = async (meanwhile: () => Promise<unknown>): Promise<void> => {
+    const port = Number(new URL(site.server.url).port);
+    await site.server.close();
+    await meanwhile();
+    site.server = await serve(store, { port });
+  };
+  assert.deepEqual(await nextLines(child, 1), ['a']);
+  await restart(async () => (await store.stream('t')).append('b'));
+  assert.deepEqual(await nextLines(child, 1), ['b']);
+  await restart(() => store.deleteFeed('f').then(() => store.feed('f', { prefix: '' })));
+  assert.match((await finished(child)).stderr, /STREAM_NOT_FOUND.*declared again/);
+});
+
+test('no report counts the index as a stream, or its pages as records', async (t) => {
+  const folder = new StoreFolder(t);
+  const store = await folder.open();
+  await store.feed('f', { prefix: '' });
+  for (const value of ['a', 'b', 'c']) await (await store.stream('s')).append(value);
+  const dir = folder.kill();
+  const [[flushed]] = (await Promise.all([once(store, 'flush'), store.flush()])) as [{ records: number }[], unknown];
+  const { flush, appends } = store.stats();
+  assert.deepEqual([flushed?.records, flush?.records, appends?.records], [3, 3, 3]);
+  for (const args of [
+    ['ls', dir],
+    ['feeds', dir, 'f'],
+    ['read', dir, '--feed', 'f'],
+  ]) {
+    assert.match((await host.run(args)).stderr, /\b3 newer records/, args[0]);
+  }
+  const target = join(folder.parent, 'backups');
+  for (const args of [
+    ['recover', dir],
+    ['backup', dir, target],
+    ['backups', target],
+    ['backups', target, '--verify'],
+    ['restore', target, join(folder.parent, 'restored')],
+    ['verify', dir],
+    ['ls', dir],
+  ]) {
+    const report = await output(...args, '--json');
+    assert.match(report, /"records": ?3\b/, args[0]);
+    assert.doesNotMatch(report, /"streams": ?2|feed\//, args[0]);
+  }
+});

@@ -1,0 +1,136 @@
+/** Feeds over HTTP. */
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import type { OpenOptions } from '../../src/index.ts';
+import { serve, type ServeOptions } from '../../src/server.ts';
+import { atEnd } from '../support/at-end.ts';
+import { Follower } from './follower.ts';
+import { linesOf, served, ServedStore } from './server-fixture.ts';
+
+const FEED = '/v1/feeds/orders';
+const DECLARATION = { json: { prefix: 'order-' } };
+
+async function append({ store }: ServedStore, ...values: readonly string[]): Promise<void> {
+  for (const [index, value] of values.entries()) await (await store.stream(`order-${index % 2}`)).append(value);
+}
+
+async function shop(t: TestContext, options?: ServeOptions, storeOptions?: Partial<OpenOptions>): Promise<ServedStore> {
+  const client = await served(t, options, storeOptions);
+  assert.equal((await client.ask('PUT', FEED, DECLARATION)).status, 201);
+  await append(client, 'a', 'b', 'c');
+  return client;
+}
+
+async function another(t: TestContext, { folder }: ServedStore, options: Partial<OpenOptions>): Promise<ServedStore> {
+  const store = await folder.open(options);
+  const server = await serve(store, { port: 0 });
+  atEnd(t, () => server.close());
+  return new ServedStore(folder, {}, store, server);
+}
+
+function follow(client: ServedStore, query: string, lastId: string = ''): Promise<Follower> {
+  return Follower.start(client, query, { 'last-event-id': lastId, accept: 'text/event-stream' }, `${FEED}/follow`);
+}
+
+test('a feed is declared, listed and deleted, but not through a read-only server', async (t) => {
+  const client = await shop(t);
+  assert.equal((await client.ask('PUT', FEED, DECLARATION)).status, 200);
+  assert.equal((await client.ask('PUT', FEED, { ...DECLARATION, headers: { 'if-none-match': '*' } })).status, 412);
+  for (const json of [{}, { prefix: 1 }, { prefix: 'other' }, { prefix: 'a/b' }, { prefix: 'order-', more: 1 }]) {
+    assert.equal((await client.ask('PUT', FEED, { json })).status, 400, JSON.stringify(json));
+  }
+  assert.deepEqual((await client.get('/v1/feeds')).json(), { feeds: [{ name: 'orders', prefix: 'order-' }] });
+  assert.equal((await client.get(FEED)).json()['nextPosition'], 3);
+  const { streams, total } = (await client.get('/v1/streams?contains=feed')).json();
+  assert.deepEqual([streams, total], [[], 2]);
+  assert.equal((await client.ask('DELETE', '/v1/streams/feed%2Forders')).status, 400);
+  await client.store.flush();
+  const reader = await another(t, client, { readOnly: true });
+  assert.equal((await reader.read(`${FEED}/records`)).length, 3);
+  assert.equal((await reader.ask('PUT', '/v1/feeds/new', DECLARATION)).status, 403);
+  assert.equal((await reader.ask('PUT', `${FEED}/consumers/c`, { json: { offset: 0 } })).status, 403);
+  assert.equal((await reader.ask('DELETE', FEED)).status, 403);
+  assert.equal((await client.ask('DELETE', FEED)).status, 204);
+  assert.equal((await client.ask('DELETE', FEED)).status, 404);
+  assert.equal((await client.get(FEED, { 'if-none-match': '*' })).status, 404);
+});
+
+test('pages say whether more follow, also beyond what is read ahead', async (t) => {
+  const client = await shop(t);
+  const page = async (query: string): Promise<unknown[]> => {
+    const { text, headers } = await client.get(`${FEED}/records?${query}`);
+    return [headers['millrace-more'], ...linesOf(text).map(({ position }) => position)];
+  };
+  assert.deepEqual(await page('limit=2'), ['true', 0, 1]);
+  assert.deepEqual(await page('from=1&limit=2'), ['false', 1, 2]);
+  assert.deepEqual(await page('to=1'), ['false', 0]);
+  assert.deepEqual(await page('from=next'), ['false']);
+  for (const route of ['records', 'follow']) {
+    for (const query of ['from=last', 'from=1.5', 'from=', 'to=@1', 'from=0&consumer=c', 'consumer=', 'reverse=true']) {
+      assert.equal((await client.get(`${FEED}/${route}?${query}`)).status, 400, query);
+    }
+    assert.equal((await client.get(`${FEED}/${route}?from=4`)).status, 416);
+  }
+  await append(client, ...Array<string>(10).fill('\0'.repeat(50_000)));
+  assert.deepEqual(await page('from=3&limit=9'), ['true', 3, 4, 5, 6, 7, 8, 9, 10, 11]);
+  assert.deepEqual(await page('from=4&limit=9'), ['false', 4, 5, 6, 7, 8, 9, 10, 11, 12]);
+});
+
+test('a follower resumes after a restart, but not in a feed that was declared again', async (t) => {
+  const client = await shop(t, { maxFollowers: 1 });
+  const { lastId } = await follow(client, '');
+  assert.equal((await client.get(`${FEED}/follow`)).status, 429);
+  await client.reopen();
+  await append(client, 'd');
+  const follower = await follow(client, '', lastId);
+  assert.match(String(await follower.next()), /^id: 3:.*\ndata: {"position":3,"stream":"order-0","offset":2,.*"d"}$/);
+  await append(client, 'e');
+  assert.match(String(await follower.next()), /^id: 4:/);
+  const token = (await client.get(`${FEED}/records`)).headers['millrace-history'];
+  await client.store.deleteFeed('orders');
+  assert.match(String(await follower.next()), /^event: problem\n.*STREAM_NOT_FOUND/);
+  await client.ask('PUT', FEED, DECLARATION);
+  assert.match(String(await (await follow(client, '', follower.lastId)).next()), /^event: problem\n.*declared again/);
+  assert.equal((await client.get(`${FEED}/records?from=1`, { 'millrace-history': token })).status, 404);
+  for (const id of ['x', '1:x'])
+    assert.equal((await client.get(`${FEED}/follow`, { 'last-event-id': id })).status, 400);
+});
+
+test('a follower resumes in an older copy of the store only behind a record that it has', async (t) => {
+  const client = await shop(t);
+  const copy = await another(t, client, { dir: client.folder.kill() });
+  await append(client, 'lost');
+  const { text } = await client.get(`${FEED}/follow?from=2&to=4`);
+  const ids = [...text.matchAll(/^id: (.*)$/gm)].map(([, id]) => id);
+  const resume = async (id?: string): Promise<number> =>
+    (await copy.get(`${FEED}/follow?limit=0`, { 'last-event-id': id })).status;
+  assert.deepEqual(await Promise.all(ids.map(resume)), [409, 200, 409]);
+  await append(copy, 'other');
+  assert.deepEqual(await Promise.all(ids.map(resume)), [409, 200, 409]);
+});
+
+for (const diskless of [false, true]) {
+  test(`positions are stored, and every report has the lag of the feed (diskless: ${diskless})`, async (t) => {
+    const client = await shop(t, {}, diskless ? { wal: false } : {});
+    const path = `${FEED}/consumers`;
+    assert.equal((await client.ask('PATCH', path, { json: { set: { x: 0, y: 3 } } })).status, 416);
+    assert.equal((await client.ask('PATCH', path, { json: { set: { y: 2 } } })).status, 200);
+    assert.equal((await client.ask('PUT', `${path}/y`, { json: { offset: 1 } })).status, 200);
+    assert.deepEqual((await client.get(`${path}/y`)).json(), { reference: 'y', offset: 1 });
+    assert.equal((await client.ask('DELETE', `${path}/y`)).status, 204);
+    const stored = { feed: 'orders', consumer: 'c', offset: 0 };
+    const batch = async (offset: object): Promise<number> =>
+      (await client.ask('POST', '/v1/batch', { json: { offsets: [offset] } })).status;
+    assert.equal(await batch({ ...stored, stream: 'order-0' }), 400);
+    assert.equal(await batch({ ...stored, feed: 'order-0' }), 404);
+    assert.equal(await batch(stored), 200);
+    await client.store.deleteStream('order-1');
+    assert.equal((await client.read(`${FEED}/records?consumer=c`))[0]?.['value'], 'c');
+    const consumer = { reference: 'c', offset: 0, lag: 1 };
+    assert.deepEqual((await client.get(path)).json(), { consumers: [consumer] });
+    assert.deepEqual((await client.get('/v1/consumers')).json()['consumers'], [{ feed: 'orders', ...consumer }]);
+    assert.deepEqual((await client.get('/metrics')).text.match(/^.*consumer=.*$/gm), [
+      'millrace_feed_consumer_lag_positions{feed="orders",consumer="c"} 1',
+    ]);
+  });
+}
