@@ -3,7 +3,7 @@ import type { WritableStreamState } from '../append/frame-appender.ts';
 import { required } from '../base/assert.ts';
 import { Turns } from '../base/turns.ts';
 import { ONE_RUN } from '../coordinator/coordinator.ts';
-import { hasFeeds } from '../coordinator/feeds.ts';
+import { type FeedCoordinator, hasFeeds } from '../coordinator/feeds.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { definitionOf, type FeedDefinition, type FeedDescription } from '../record/feed-definition.ts';
@@ -128,13 +128,18 @@ export class OpenFeeds {
   }
 
   #pagesOf(index: Stream): FeedIndex {
-    const { coordinator } = this.#context;
     const stored = storedIndex(index);
-    return this.#wal === undefined && hasFeeds(coordinator) ? new JournaledIndex(index, stored, coordinator) : stored;
+    return this.#wal === undefined ? new JournaledIndex(index, stored, this.#journals()) : stored;
+  }
+
+  /** Through a wrapper that hides them, a feed would seem to end where its journal begins. */
+  #journals(): FeedCoordinator {
+    const { coordinator } = this.#context;
+    if (hasFeeds(coordinator)) return coordinator;
+    throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', 'feeds need the embedded or the PostgreSQL coordinator');
   }
 
   async #declare(feed: FeedDescription): Promise<void> {
-    const { coordinator } = this.#context;
     this.#context.check();
     const { failure } = this.#context.writer();
     if (failure !== undefined) throw failure;
@@ -143,10 +148,7 @@ export class OpenFeeds {
       feed,
     );
     if (this.#wal !== undefined) return this.#declareInLog(this.#wal, feed);
-    if (!hasFeeds(coordinator)) {
-      throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', 'feeds need the embedded or the PostgreSQL coordinator');
-    }
-    await coordinator.declareFeed(feed.name, feed.prefix);
+    await this.#journals().declareFeed(feed.name, feed.prefix);
   }
 
   async #declareInLog(wal: WalStoreWriter, { name, prefix }: FeedDescription): Promise<void> {

@@ -46,6 +46,8 @@ export class HeldRecords {
   }
 
   add(slot: number, strand: number, offset: number, epoch: number, source: DataView, place: RecordPlace): void {
+    // After a flush, segments repeat what memory had. Counted twice, records would take more slabs than have addresses.
+    if (this.#addresses[slot] !== 0) return;
     const bytes = contentBytes(place);
     const at = this.#allocate(slot, ROW.content + bytes);
     const slab = this.#slab(slot);

@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs';
 import { test, type TestContext } from 'node:test';
 import fc from 'fast-check';
 import { type Feed, type FeedRecord, MillraceError, type Store, type Stream } from '../../../src/index.ts';
+import { Slicer } from '../../../src/base/slices.ts';
 import type { RunsAnswer } from '../../../src/coordinator/coordinator.ts';
 import { StandbyLag } from '../../../src/coordinator/postgres/standby-lag.ts';
 import { FeedWindow } from '../../../src/stream/feed/feed-window.ts';
@@ -325,6 +326,21 @@ for (const wal of [WAL, false] as const) {
     assert.deepEqual(await texts(feed.read({ from: 13_990, limit: 20 })), numbered(20, '', 13_990));
   });
 }
+
+test('a flush that empties memory half way through a large window changes no record', async (t) => {
+  const { store, feed, a } = await setUp(t);
+  const values = numbered(70_000, '');
+  await a.appendMany(values);
+  const visits = t.mock.method(feed.target.readParts().context.tail.unflushed, 'visit').mock;
+  let flushed: Promise<void> | undefined;
+  const isFarIn = (): boolean => visits.calls.some(({ arguments: [, from] }) => from > 50_000);
+  t.mock.method(Slicer.prototype, 'spend', () =>
+    flushed === undefined && isFarIn() ? (flushed = store.flush()) : undefined,
+  );
+  const read = await texts(feed.read());
+  assert.ok(flushed !== undefined);
+  assert.deepEqual([read.length, read.findIndex((value, at) => value !== values[at])], [values.length, -1]);
+});
 
 test('what a lagging standby lacks is an outage, not a removal', async (t) => {
   const { store, feed, streams } = await setUp(t);
