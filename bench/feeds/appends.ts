@@ -42,7 +42,7 @@ async function drive(store: Store, { records, make }: Call): Promise<number> {
 export async function appends(job: Job): Promise<Comparison[]> {
   const store = await openStore(job);
   // A merge would run during a later sample than the one that caused it.
-  await store.pauseCompaction();
+  store.pauseCompaction();
   const comparisons: Comparison[] = [];
   for (const call of callsOf(store, await openStreams(store, job.streams))) {
     const samples: [Sample[], Sample[], Sample[]] = [[], [], []];

@@ -56,7 +56,7 @@ export async function catchUp(job: Job): Promise<Comparison[]> {
   };
   for (const state of ['unflushed', 'flushed']) {
     const store = await openStore({ ...job, dir: join(job.dir, state) }, state === 'unflushed' ? LARGE_WAL : {});
-    await store.pauseCompaction();
+    store.pauseCompaction();
     const feed = await store.feed('orders', { prefix: PREFIX });
     const streams = await openStreams(store, job.streams);
     for (let first = 0; first < job.events; first += GROUP) {

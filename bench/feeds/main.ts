@@ -58,7 +58,10 @@ async function measure(job: Job): Promise<void> {
 
 async function measureShared(dir: string, jobs: readonly Job[]): Promise<void> {
   const programs = findPostgres();
-  if ('missing' in programs) return print(`\nshared stores are left out: ${programs.missing}`);
+  if ('missing' in programs) {
+    print(`\nshared stores are left out: ${programs.missing}`);
+    return;
+  }
   // The server keeps its data in the temporary directory, and may run as another user.
   process.env['TMPDIR'] = makeScratch(dir, 'millrace-feeds-');
   chmodSync(process.env['TMPDIR'], 0o711);
@@ -89,7 +92,10 @@ async function run(): Promise<void> {
       help: { type: 'boolean', short: 'h', default: false },
     },
   });
-  if (values.help) return print(HELP.trimEnd());
+  if (values.help) {
+    print(HELP.trimEnd());
+    return;
+  }
   const count = (name: 'streams' | 'events' | 'rounds'): number => parseCount(name, values[name]);
   const dir = resolve(values.dir);
   const plan = {

@@ -140,7 +140,9 @@ class FeedCursor {
   async #waitForMore(): Promise<void> {
     const { follower } = this.#halt;
     this.#watch ??= this.#feed.index.watch(() => follower.wake());
-    for (follower.look(); !(await this.#watch.has(this.#position)); follower.look()) {
+    for (;;) {
+      follower.look();
+      if (await this.#watch.has(this.#position)) return;
       await follower.sleep();
       this.#check();
     }

@@ -24,7 +24,7 @@ interface Setup {
 async function setUp(t: TestContext, count = 2, steer?: Steer): Promise<Setup> {
   const folder = new StoreFolder(t);
   const store = await folder.open({ wal: WAL, ...(steer && { objects: steered(`${folder.parent}/objects`, steer) }) });
-  await store.pauseCompaction();
+  store.pauseCompaction();
   const feed = await store.feed('all', { prefix: 's' });
   const streams = await Promise.all(numbered(count, 's').map((name) => store.stream(name)));
   return { folder, store, feed, streams, a: streams[0]!, b: streams[1]! };
@@ -128,7 +128,10 @@ for (const [name, remove] of Object.entries(REMOVALS)) {
       await store.flush();
       await interleave(streams, 50, 50);
       let removal: Promise<unknown> | undefined;
-      if (moment === 'during the lookup') steerLookups(t, feed, async () => void (await (removal ??= remove(setup))));
+      if (moment === 'during the lookup')
+        steerLookups(t, feed, async () => {
+          await (removal ??= remove(setup));
+        });
       const reader = feed.read({ limit: 90 });
       await reader.next();
       await (removal ?? remove(setup));
@@ -181,11 +184,11 @@ test('thousands of runs take few requests and no stream handles', async (t) => {
     objects: steered(`${folder.parent}/objects`, steer),
   });
   const feed = await reopened.feed('all');
-  const before = reopened.stats().streams;
+  const before = [...reopened.catalogue.recent()].length;
   reads = 0;
   assert.deepEqual(await texts(feed.read()), numbered(8_000, ''));
   assert.ok(reads > 0 && reads <= 20, `${reads} requests`);
-  assert.deepEqual(reopened.stats().streams, before);
+  assert.deepEqual([...reopened.catalogue.recent()].length, before);
 });
 
 test('a million trimmed positions take few lookups', async (t) => {
