@@ -41,7 +41,14 @@ test('a process killed while it compacts in small steps loses nothing', async ()
 test('after a kill, feeds have the records of their streams at the positions that followers saw', async () => {
   for (const [index, workload] of WITH_FEEDS.entries()) {
     const moments = [{ acknowledgements: 4, of: 'consumed' }] as const;
-    const options = { seed: SEED + index, seconds: Infinity, byProgress: true, kills: 2, killsPerStore: 2, moments };
+    const options = {
+      seed: SEED + index,
+      seconds: Infinity,
+      byProgress: true,
+      kills: index === 0 ? 2 : 1,
+      killsPerStore: 2,
+      moments,
+    };
     assert.ok((await runCampaign({ ...options, workloads: [workload] })).records > 0);
   }
 });

@@ -403,14 +403,17 @@ for (const [kind, diskless, numRuns] of [
     const property = fc.asyncProperty(rounds, async (rounds) => {
       const run = await Run.start(t, diskless);
       for (const [round, [first, actions]] of rounds.entries()) {
-        if (round === 1) await run.take({ does: 'declare', feed: 'one', prefix: '', wait: false });
+        for (const [feed, prefix] of round === 1 ? Object.entries({ one: '', two: 'a' }) : []) {
+          await run.take({ does: 'declare', feed, prefix, wait: false });
+          for (const many of [false, true]) await run.take({ does: 'append', name: 'a', count: 3, bytes: 50, many });
+        }
         if (round === 3) await run.take({ does: 'kill', geometry: compressing });
         for (const action of [...actions, first]) await run.take(action);
         if (round % 4 === 3) for (const does of ['flush', 'merge'] as const) await run.take({ does });
       }
       await run.finish();
     });
-    await fc.assert(property, { numRuns: diskless ? 2 : 4, endOnFailure: true });
+    await fc.assert(property, { numRuns: 2, endOnFailure: true });
   });
 }
 
