@@ -60,6 +60,8 @@ function withdraw(amount) {
 async function project(store) {
   const feed = await store.feed('accounts', { prefix: 'account-' });
   const view = (await store.stream('totals', { cleanup: 'compact' })).json();
+  // Asked first, so that a second instance which commits meanwhile causes a conflict.
+  const expectedOffset = (await view.info()).durableOffset;
   let totals = { Deposited: 0, Withdrawn: 0 };
   for await (const { value } of view.read({ from: 'last' })) totals = value;
   let last;
@@ -72,7 +74,7 @@ async function project(store) {
   // The totals and the position that they include are stored together or not at all.
   await store
     .batch()
-    .append(view, [{ key: 'bank', value: totals }])
+    .append(view, [{ key: 'bank', value: totals }], { expectedOffset })
     .storeOffset(feed, 'totals', last)
     .commit();
   return totals;
