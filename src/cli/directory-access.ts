@@ -1,4 +1,5 @@
 /** A store that the command opens itself. */
+import { unlessGone } from '../coordinator/unless-gone.ts';
 import { commitBatchBody } from '../lines/batch-body.ts';
 import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
 import { jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
@@ -100,7 +101,8 @@ async function* list(store: Store, options: ListStreamsOptions): AsyncGenerator<
     for (const { name } of page) {
       // One that its writer has deleted meanwhile is not there any more.
       const stream = await store.findStream(name);
-      if (stream !== undefined) streams.push(await stream.info());
+      const info = stream && (await unlessGone(stream.info(), undefined));
+      if (info !== undefined) streams.push(info);
     }
     yield streams;
   }

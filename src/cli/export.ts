@@ -12,6 +12,7 @@ import { usageError } from './failure.ts';
 import { examples } from './help.ts';
 import { note, print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';
+import { warnOfRange } from './range-warnings.ts';
 import type { StoreAccess } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
@@ -25,6 +26,10 @@ interface ExportOptions extends StoreOptions {
   readonly from?: Place;
   readonly to?: End;
 }
+
+const EXTENSIONS = { ndjson: /\.(ndjson|jsonl|json)$/i, parquet: /\.(parquet|parq|pq)$/i } as const;
+const OTHER_EXTENSIONS =
+  /\.([ct]sv|xlsx?|xml|ya?ml|avro|orc|arrow|feather|sql|sqlite|(duck)?db|t?gz|zstd?|bz2|xz|lz4|br|zip|tar)$/i;
 
 export function exportCommand(): Command {
   const formats = 'default: parquet if --output ends in .parquet, otherwise ndjson; parquet needs hyparquet-writer';
@@ -57,13 +62,11 @@ export function exportCommand(): Command {
     );
 }
 
-function selectionOf(stream: string | undefined, { prefix, from, to, json }: ExportOptions): Selection {
+function selectionOf(stream: string | undefined, { prefix, from, to }: ExportOptions): Selection {
   const name = stream ?? prefix;
   if (name === undefined || (stream !== undefined && prefix !== undefined)) {
     throw usageError('specify either a stream or --prefix');
   }
-  if (from?.reading !== undefined) warn(`--from is read as ${from.reading}`, json === true);
-  if (to?.reading !== undefined) warn(`--to is read as ${to.reading}`, json === true);
   return { name, isPrefix: stream === undefined, range: { from: from?.from ?? 'first', ...(to && { to: to.to }) } };
 }
 
@@ -71,6 +74,8 @@ async function exportRecords(location: StoreLocation, selection: Selection, opti
   const { output = '-', format = /\.parquet$/i.test(output) ? 'parquet' : 'ndjson', json = false } = options;
   const isTerminal = output === '-' && process.stdout.isTTY;
   if (isTerminal && format === 'parquet') throw usageError('Parquet is binary: specify --output, or redirect it');
+  warnOfRange(options);
+  warnOfExtension(output, format, json);
   const encoder = format === 'parquet' ? await parquetEncoder() : new NdjsonEncoder();
   const store = await accessStore(location, 'read', options);
   try {
@@ -79,14 +84,21 @@ async function exportRecords(location: StoreLocation, selection: Selection, opti
     const unflushed = noteOn(location, what, await unflushedRecords(store, selection));
     const copy = (write: Write): Promise<Exported> => copyRecords(store, selection, { encoder, write, isTerminal });
     const directories = [location ?? '', options.objects ?? ''].filter((path) => existsSync(path));
-    const { warning, ...exported } = await (output === '-' ? copy(print) : writeOutput(output, directories, copy));
+    const { warnings, ...exported } = await (output === '-' ? copy(print) : writeOutput(output, directories, copy));
     if (unflushed !== undefined) note(unflushed, json);
-    if (warning !== undefined) warn(warning, json);
+    for (const warning of warnings) warn(warning, json);
     if (exported.streams === 0) warn(`no stream's name starts with ${JSON.stringify(selection.name)}`, json);
     if (output !== '-') await (json ? printJson({ output, format, ...exported }) : print(summary(output, exported)));
   } finally {
     await store.close();
   }
+}
+
+function warnOfExtension(output: string, format: keyof typeof EXTENSIONS, json: boolean): void {
+  const [written, other] =
+    format === 'parquet' ? ['Parquet', EXTENSIONS.ndjson] : ['uncompressed NDJSON', EXTENSIONS.parquet];
+  const [extension] = other.exec(output) ?? OTHER_EXTENSIONS.exec(output) ?? [];
+  if (extension !== undefined) warn(`--output ends in ${extension}, but the file will hold ${written}`, json);
 }
 
 async function unflushedRecords(store: StoreAccess, { name, isPrefix }: Selection): Promise<number> {
@@ -97,7 +109,7 @@ async function unflushedRecords(store: StoreAccess, { name, isPrefix }: Selectio
   return total;
 }
 
-function summary(output: string, exported: Exported): string {
+function summary(output: string, exported: Omit<Exported, 'warnings'>): string {
   const what = `${counted(exported.records, 'record')} of ${counted(exported.streams, 'stream')}`;
   return `exported ${what} to ${printable(output)} (${bytes(exported.bytes)})\n`;
 }

@@ -1,11 +1,11 @@
 /** `millrace feeds`: lists, shows, declares and deletes feeds. */
 import { type Command, Option } from 'commander';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import { checkFeedName, prefixOf } from '../store/feed-rules.ts';
+import { checkFeedName, prefixOf, warnOfPattern } from '../store/feed-rules.ts';
 import { checked } from './arguments.ts';
 import { usageError } from './failure.ts';
 import { examples } from './help.ts';
-import { note, print, printJson } from './output.ts';
+import { note, print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingFeed, type FeedAccess, noFeed, type StoreAccess, unflushedOfFeed } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
@@ -59,6 +59,7 @@ async function feeds(location: StoreLocation, name: string | undefined, options:
   const { prefix, json = false } = options;
   const mode = options.delete === true ? 'write' : prefix === undefined ? 'read' : 'create';
   if (name === undefined && mode !== 'read') throw usageError('--prefix and --delete require the name of a feed');
+  if (prefix !== undefined) warnOfPattern(prefix, (text) => warn(text, json));
   const store = await accessStore(location, mode, withoutInline(options));
   try {
     if (name === undefined) await list(store, json);

@@ -3,12 +3,13 @@ import type { Command } from 'commander';
 import type { ConsumerOffset } from '../tracking/consumers.ts';
 import { parseReference, parseStoredOffset, parseStreamName, type StoredOffset } from './arguments.ts';
 import { examples } from './help.ts';
-import { print, printJson } from './output.ts';
+import { note, print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
-import { existingFeed, existingStream } from './store-access.ts';
+import { existingFeed, existingStream, unflushedOfFeed } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
 import { table } from './text.ts';
+import { noteOn } from './unflushed-note.ts';
 
 interface OffsetsOptions extends StoreOptions {
   readonly feed?: true;
@@ -61,6 +62,11 @@ async function offsets(location: StoreLocation, name: string, options: OffsetsOp
     const byConsumer = Object.fromEntries(set.map(({ reference, offset }) => [reference, offset]));
     if (changes) await source.changeOffsets({ set: byConsumer, delete: deleted });
     await printOffsets(name, await source.offsets(), options);
+    // A writer sees the WAL.
+    if (changes) return;
+    const unflushed = 'prefix' in source ? await unflushedOfFeed(store, source) : (await store.unflushed()).get(name);
+    const text = noteOn(location, name, unflushed ?? 0);
+    if (text !== undefined) note(text, options.json === true);
   } finally {
     await store.close();
   }

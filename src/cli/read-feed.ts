@@ -3,6 +3,7 @@ import { isMillraceError } from '../errors/millrace-error.ts';
 import type { End, Place } from '../units/place.ts';
 import { usageError } from './failure.ts';
 import { note, print } from './output.ts';
+import { warnOfRange } from './range-warnings.ts';
 import { existingFeed, unflushedOfFeed } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, type StoreLocation } from './store-location.ts';
@@ -26,6 +27,7 @@ export async function readFeed(
   if (from === 'last' || typeof from === 'object')
     throw usageError('--from of a feed must be first, next or a position');
   if (typeof to === 'object') throw usageError('--to of a feed must be a position');
+  warnOfRange(options);
   const store = await accessStore(location, 'read', options);
   try {
     const feed = await existingFeed(store, name, until);

@@ -9,6 +9,7 @@ import { interruptible } from './interruption.ts';
 import { lateRecordWarning } from './late-records.ts';
 import { note, print, warn } from './output.ts';
 import { objectsOption } from './place.ts';
+import { warnOfRange } from './range-warnings.ts';
 import { readFeed } from './read-feed.ts';
 import { existingStream } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
@@ -90,10 +91,9 @@ async function read(
   until?: AbortSignal,
 ): Promise<void> {
   const { reverse = false, limit, to: end } = options;
-  const { from, reading }: Place = options.from ?? { from: reverse ? 'last' : 'first' };
+  const { from }: Place = options.from ?? { from: reverse ? 'last' : 'first' };
   const json = options.json === true;
-  if (reading !== undefined) warn(`--from is read as ${reading}`, json);
-  if (end?.reading !== undefined) warn(`--to is read as ${end.reading}`, json);
+  warnOfRange(options);
   const store = await accessStore(location, 'read', options);
   const noteUnflushed = async (): Promise<void> => {
     const text = noteOn(location, name, (await store.unflushed()).get(name) ?? 0);

@@ -78,11 +78,15 @@ export interface Lines {
 export async function existingStream(store: StoreAccess, name: string, signal?: AbortSignal): Promise<StreamAccess> {
   const stream = await store.findStream(name, signal);
   if (stream !== undefined) return stream;
-  throw new MillraceError(
-    'ERR_MILLRACE_STREAM_NOT_FOUND',
-    `there is no stream ${JSON.stringify(name)}: "millrace ls" lists the streams`,
-    { details: { stream: name } },
-  );
+  // Only for the advice: an older server has no feeds.
+  const feed = await store.feed(name, signal).catch(() => undefined);
+  const advice =
+    feed === undefined
+      ? '"millrace ls" lists the streams'
+      : 'it is a feed, so use "millrace feeds", or --feed with read and offsets';
+  throw new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', `there is no stream ${JSON.stringify(name)}: ${advice}`, {
+    details: { stream: name },
+  });
 }
 
 export async function existingFeed(store: StoreAccess, name: string, signal?: AbortSignal): Promise<FeedAccess> {

@@ -60,7 +60,10 @@ export function eventTimeReader({ timestampUnit, names, warn }: EventTimeOptions
     const { 4: hours, 8: zone } = parts;
     if (hours !== undefined && zone === undefined && !warned.ofZone) {
       warned.ofZone = true;
-      warn(`line ${line}: ${quote(text)} has no time zone, and is read as UTC: add Z or an offset such as +01:00`);
+      warn(
+        `line ${line}: ${quote(text)} has no time zone, and is read as UTC, although --from and --to read such a time ` +
+          'as local: add Z or an offset such as +01:00',
+      );
     }
     return time;
   };

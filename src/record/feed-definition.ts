@@ -1,8 +1,8 @@
 /** A feed keeps its index in a stream of its own, whose name no user can give and whose metadata defines the feed. */
+import { INDEX_NAME_PREFIX } from '../errors/feed-names.ts';
 import { STREAM_CONFIG_DEFAULT, type StreamConfig, type StreamDescription } from './stream-config.ts';
 
-/** Stream names of users have no slash. */
-export const INDEX_NAME_PREFIX = 'feed/';
+export { INDEX_NAME_PREFIX };
 
 /** A feed as `store.feeds` lists it. */
 export interface FeedDescription {

@@ -28,6 +28,19 @@ export function prefixOf(options: FeedOptions): string | undefined {
   return prefix;
 }
 
+let lastPattern: string | undefined;
+
+/** Not twice in a row for one prefix, so that the command line can warn first, in its own format. */
+export function warnOfPattern(prefix: string, warn: (text: string) => void): void {
+  if (!prefix.endsWith('*') || prefix === lastPattern) return;
+  lastPattern = prefix;
+  const [given, meant] = [prefix, prefix.replace(/\*+$/, '')].map((text) => JSON.stringify(text));
+  warn(
+    `the prefix ${given} is not a pattern, so its * matches only a *: ` +
+      `if you meant ${meant}, delete the feed and declare it again`,
+  );
+}
+
 export function checkSamePrefix(feed: FeedDescription, prefix: string = feed.prefix): void {
   if (prefix === feed.prefix) return;
   const [name, actual, given] = [feed.name, feed.prefix, prefix].map((text) => JSON.stringify(text));

@@ -16,7 +16,14 @@ import { checkStreamName } from '../stream/name.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
 import type { Stream } from '../stream/stream.ts';
 import { backfill } from './feed-backfill.ts';
-import { checkFeedName, checkRoomForFeed, checkSamePrefix, type FeedOptions, prefixOf } from './feed-rules.ts';
+import {
+  checkFeedName,
+  checkRoomForFeed,
+  checkSamePrefix,
+  type FeedOptions,
+  prefixOf,
+  warnOfPattern,
+} from './feed-rules.ts';
 import type { OpenStreams } from './open-streams.ts';
 import type { WalStoreWriter } from './writer/store-writer.ts';
 
@@ -147,6 +154,7 @@ export class OpenFeeds {
       (await this.list()).filter(({ name }) => name !== feed.name),
       feed,
     );
+    warnOfPattern(feed.prefix, (text) => process.emitWarning(text, { code: 'MILLRACE_FEED_PREFIX' }));
     if (this.#wal !== undefined) return this.#declareInLog(this.#wal, feed);
     await this.#journals().declareFeed(feed.name, feed.prefix);
   }

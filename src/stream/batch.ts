@@ -3,6 +3,7 @@ import type { BatchAppend } from '../append/atomic-batch.ts';
 import { type AppendCondition, expectedOffsetOf } from '../append/expected-offset.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { invalid } from '../errors/argument-checks.ts';
+import { namingFeed } from '../errors/feed-names.ts';
 import { checkOffset } from '../errors/offset-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { RecordInput } from '../record/record-input.ts';
@@ -69,8 +70,8 @@ export class Batch {
   storeOffset(stream: Stream | JsonStream<unknown> | Feed, reference: string, offset: number): this {
     return this.#add(() => {
       checkReference(reference);
-      checkOffset(offset);
-      const state = this.#join(stream instanceof Feed ? stream.target : stream);
+      checkOffset(offset, stream instanceof Feed ? 'position' : 'offset');
+      const state = this.#join(stream instanceof Feed ? stream.target : stream, ', and feeds of its feed()');
       this.#offsets.set(state, (this.#offsets.get(state) ?? new Map<string, number>()).set(reference, offset));
     });
   }
@@ -106,6 +107,8 @@ export class Batch {
     const judge = this.#context.judge(appends, this.#offsets);
     try {
       return await this.#context.writer().appendBatch(appends, judge, false, signal);
+    } catch (error) {
+      throw namingFeed(error, [...this.#streams]);
     } finally {
       judge.ended?.();
     }
@@ -122,14 +125,14 @@ export class Batch {
     return this;
   }
 
-  #join(given: Stream | JsonStream<unknown>): TrackedStream {
+  #join(given: Stream | JsonStream<unknown>, others: string = ''): TrackedStream {
     const stream = given instanceof JsonStream ? given.target : given;
     if (stream instanceof Stream) {
       this.#streams.add(stream);
       const state = stream.stateIn(this.#context);
       if (state !== undefined) return state;
     }
-    throw invalid("a batch takes only streams of its own store's stream() or findStream()");
+    throw invalid(`a batch takes only streams of its own store's stream() or findStream()${others}`);
   }
 
   #checkOpen(): void {

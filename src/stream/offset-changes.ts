@@ -1,5 +1,6 @@
 /** Sets and deletes the offsets of several consumers, as the command line and HTTP do for an operator. */
 import { ADVICE } from '../errors/advice.ts';
+import { termsOf } from '../errors/feed-names.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkReference } from '../tracking/reference.ts';
 import { beyondLast, checkOffset } from '../errors/offset-checks.ts';
@@ -16,19 +17,20 @@ export interface OffsetChanges {
 /** Checks every name and offset before it applies any. Resolves when the changes are durable. */
 export async function changeOffsets(source: Stream | Feed, changes: OffsetChanges): Promise<void> {
   const stream = trackingStreamOf(source);
+  const { subject, place } = termsOf(stream.name);
   const set = new Map(Object.entries(changes.set));
   const deleted = new Set(changes.delete);
   const nextOffset = source instanceof Feed ? (await source.info()).nextPosition : (await source.info()).nextOffset;
   for (const [reference, offset] of set) {
     checkReference(reference);
-    checkOffset(offset);
+    checkOffset(offset, place);
     if (offset >= nextOffset) throw beyondLast(stream.name, offset, nextOffset - 1);
   }
   for (const reference of deleted) {
     if (set.delete(reference) || (await stream.hasOffset(reference))) continue;
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_REFERENCE',
-      `${stream.name} has no consumer ${JSON.stringify(reference)}: ${ADVICE.consumerMissing}`,
+      `${subject} has no consumer ${JSON.stringify(reference)}: ${ADVICE.consumerMissing}`,
     );
   }
   // Deletions go first to make room in a stream that is at its limit of consumers.

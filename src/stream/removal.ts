@@ -1,8 +1,8 @@
 /** Truncations and deletions, as the handle of a stream makes or meets them. */
+import { termsOf } from '../errors/feed-names.ts';
 import { checkOffset } from '../errors/offset-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
-import { isIndexName } from '../record/feed-definition.ts';
 import type { StreamConfig } from '../record/stream-config.ts';
 import type { PublisherHandles } from '../tracking/publisher-handles.ts';
 import type { AffectsOffset } from './call-order.ts';
@@ -48,6 +48,7 @@ export function truncateInTurn(
 
 /** For a call on the handle of a deleted stream. */
 export function wasDeleted(name: string): MillraceError {
-  const message = `${name} was deleted: call store.${isIndexName(name) ? 'feed' : 'stream'}() for a new handle`;
+  const { subject, kind } = termsOf(name);
+  const message = `${subject} was deleted: call store.${kind}() for a new handle`;
   return new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', message, { details: { stream: name } });
 }

@@ -94,3 +94,25 @@ test('no report counts the index as a stream, or its pages as records', async (t
     assert.doesNotMatch(report, /"streams": ?2|feed\//, args[0]);
   }
 });
+
+test('likely mistakes and unflushed records get one line on standard error', async (t) => {
+  const folder = new StoreFolder(t);
+  const store = await folder.open();
+  await store.feed('f', { prefix: '' });
+  await store.stream('empty');
+  await (await store.stream('s')).append('a');
+  const dir = folder.kill();
+  const says = async (expected: RegExp, command: string, ...args: readonly string[]): Promise<void> => {
+    const { stderr } = await host.run([command, dir, ...args]);
+    assert.match(stderr, expected);
+    assert.equal(stderr.split('\n').length, 2, stderr);
+  };
+  await says(/1 newer record of f/, 'offsets', '--feed', 'f');
+  await says(/1 newer record of s/, 'offsets', 's');
+  await says(/STREAM_NOT_FOUND.*it is a feed/, 'info', 'f');
+  await says(/ends in .gz.*uncompressed NDJSON/, 'export', 'empty', '-o', join(folder.parent, 'x.gz'));
+  await says(/--from is after --to/, 'export', 'empty', '--from=@2026-02-01', '--to=@2026-01-01');
+  await says(/not a pattern/, 'feeds', 'g', '--prefix', 's*');
+  await says(/--from is after --to/, 'read', 's', '--from=1', '--to=0');
+  await says(/--from is after --to/, 'read', '--feed', 'f', '--from=1', '--to=0');
+});

@@ -6,6 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { attachProducer, restore, type Store } from '../../src/index.ts';
 import { FEEDS_MAX, FEEDS_PER_STREAM_MAX, HEADERS_MAX } from '../../src/limits/limits.ts';
 import { checkRoomForFeed } from '../../src/store/feed-rules.ts';
+import { until } from '../support/child-processes.ts';
 import { storeBehindOutages } from '../support/full-ring.ts';
 import { coded, collect, numbered, openStore, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
@@ -272,4 +273,37 @@ test('a backup from the middle of a declaration has the records and no feed', as
   assert.deepEqual(await texts((await restored.feed('orders', ORDERS)).read()), ['a0', 'a1']);
   recover();
   await declared;
+});
+
+test('errors and warnings speak of feeds and positions', async (t) => {
+  const folder = new StoreFolder(t);
+  const store = await folder.open();
+  const warned = t.mock.method(process, 'emitWarning', () => undefined);
+  const feed = await store.feed('f', { prefix: 'order-*' });
+  assert.match(String(warned.mock.calls[0]?.arguments[0]), /not a pattern/);
+  await assert.rejects(collect(feed.read({ from: 99 })), /feed "f": position 99 .* next position is 0/);
+  for (const position of [-1, 99]) {
+    await assert.rejects(feed.storeOffset('c', position), /position/);
+    await assert.rejects(store.batch().storeOffset(feed, 'c', position).commit(), /position/);
+  }
+  await assert.rejects(
+    store
+      .batch()
+      .storeOffset('f' as never, 'c', 0)
+      .commit(),
+    /feeds/,
+  );
+  assert.throws(() => feed.read({ from: { timestamp: 0 } as never }), /cannot be read by time/);
+  const reader = await folder.open({ readOnly: true });
+  const other = await reader.feed('f');
+  await store.deleteFeed('f');
+  await until('the deletion', async () => (await reader.feeds()).length === 0);
+  for (const call of [
+    () => other.info(),
+    () => other.offsets(),
+    () => other.queryOffset('c'),
+    () => collect(other.read()),
+  ]) {
+    await assert.rejects(call, /feed "f" was deleted/, String(call));
+  }
 });

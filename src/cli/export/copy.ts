@@ -3,15 +3,10 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import type { StreamInfo } from '../../read/stream-info.ts';
 import { lateRecordWarning } from '../late-records.ts';
 import { startProgress } from '../progress.ts';
-import {
-  type AccessedRecord,
-  existingStream,
-  type RecordRange,
-  type StoreAccess,
-  type StreamAccess,
-} from '../store-access.ts';
+import { type AccessedRecord, existingStream, type RecordRange, type StoreAccess } from '../store-access.ts';
 import { counted } from '../text.ts';
 import type { Write } from './output-file.ts';
+import { deletedMeanwhile, remainingPages, type Source } from './remaining-pages.ts';
 import { bytesOf, type RowEncoder, rowOf } from './row.ts';
 
 export interface Selection {
@@ -32,24 +27,23 @@ export interface Exported {
   records: number;
   /** Of the output. */
   bytes: number;
-  /** About the first stream whose range leaves out a late record. */
-  warning?: string | undefined;
+  /** About what was removed meanwhile, and the first stream whose range leaves out a late record. */
+  readonly warnings: string[];
 }
 
-type Source = readonly [name: string, access: StreamAccess, range: RecordRange];
-
 export async function copyRecords(store: StoreAccess, selection: Selection, to: Destination): Promise<Exported> {
-  const exported: Exported = { streams: 0, records: 0, bytes: 0 };
+  const exported: Exported = { streams: 0, records: 0, bytes: 0, warnings: [] };
   const write: Write = (part) => {
     exported.bytes += part.length;
     return to.write(part);
   };
   const progress = to.isTerminal ? undefined : startProgress('export', await totalBytes(store, selection));
   let doneBytes = 0;
+  let late: string | undefined;
   try {
-    for await (const [stream, access, range] of sources(store, selection)) {
+    for await (const [stream, access, range] of sources(store, selection, exported.warnings)) {
       exported.streams += 1;
-      for await (const page of access.pages(range)) {
+      for await (const page of remainingPages([stream, access, range], selection.isPrefix, exported.warnings)) {
         for (const record of page) {
           const part = encode(stream, record, to.encoder);
           if (part !== undefined) await write(part);
@@ -58,8 +52,9 @@ export async function copyRecords(store: StoreAccess, selection: Selection, to: 
         }
         progress?.update(doneBytes, counted(exported.records, 'record'));
       }
-      exported.warning ??= await lateRecordWarning(access, stream, range);
+      late ??= await lateRecordWarning(access, stream, range);
     }
+    if (late !== undefined) exported.warnings.push(late);
     await write(to.encoder.end());
     return exported;
   } finally {
@@ -87,16 +82,20 @@ async function totalBytes(store: StoreAccess, { name, isPrefix, range }: Selecti
   return (await (await existingStream(store, name)).info()).userBytes;
 }
 
-async function* sources(store: StoreAccess, { name, isPrefix, range }: Selection): AsyncGenerator<Source> {
+async function* sources(
+  store: StoreAccess,
+  { name, isPrefix, range }: Selection,
+  warnings: string[],
+): AsyncGenerator<Source> {
   if (!isPrefix) {
     yield [name, await existingStream(store, name), range];
     return;
   }
   for await (const page of store.list({ prefix: name })) {
     for (const info of page) {
-      // It may have been deleted since it was listed.
       const stream = await store.findStream(info.name);
-      if (stream !== undefined) yield [info.name, stream, within(range, info)];
+      if (stream === undefined) warnings.push(deletedMeanwhile(info.name));
+      else yield [info.name, stream, within(range, info)];
     }
   }
 }

@@ -26,6 +26,8 @@ export interface ReadFeed {
   readonly index: FeedIndex;
   /** Throws once the store is closed or the feed deleted. */
   check(): void;
+  /** Throws `error` as users should see it. */
+  fail(error: unknown): never;
   storedPosition(reference: string): Promise<number | undefined>;
   /** Told that the reader is given records up to `nextPosition`. */
   reached(nextPosition: number): void;
@@ -76,6 +78,8 @@ class FeedCursor {
         if (isAtEnd) await this.#persist(() => this.#waitForMore());
         isAtEnd = yield* this.#serveWindow();
       }
+    } catch (error) {
+      this.#feed.fail(error);
     } finally {
       this.#watch?.close();
       forget?.();
@@ -109,7 +113,7 @@ class FeedCursor {
     if (from === 'first') return 0;
     if (from === 'next') return index.end();
     if (typeof from === 'object') return ((await this.#feed.storedPosition(from.reference)) ?? -1) + 1;
-    checkOffset(from);
+    checkOffset(from, 'position');
     const end = from === 0 ? 0 : await index.end();
     // Asked for a position that it has yet to replay, a standby reports an outage.
     if (from <= end || (await index.pages(from, 1)).nextPosition > from) return from;

@@ -1,7 +1,9 @@
 /** A feed as users hold it. */
 import { inspect } from 'node:util';
+import { namingFeed } from '../../errors/feed-names.ts';
 import { takeNoOptions } from '../../errors/ignored-options.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
+import { checkOffset } from '../../errors/offset-checks.ts';
 import type { FeedDescription } from '../../record/feed-definition.ts';
 import type { ConsumerOffset } from '../../tracking/consumers.ts';
 import { consumerOffsets } from '../../tracking/consumers.ts';
@@ -63,6 +65,7 @@ export class Feed {
       name: this.name,
       index: this.#index,
       check: (): void => void this.#target.readParts(),
+      fail: this.#fail,
       storedPosition: (reference: string) => this.queryOffset(reference),
       // Storing the position of a record that was read then takes no lookup.
       reached: (nextPosition: number): void => {
@@ -74,18 +77,19 @@ export class Feed {
   }
 
   /** Stores the position of the last record that a consumer is done with, as `Stream.storeOffset` does. */
-  storeOffset(reference: string, position: number, options: { readonly durable?: boolean } = {}): Promise<void> {
-    return this.#target.storeOffset(reference, position, options);
+  async storeOffset(reference: string, position: number, options: { readonly durable?: boolean } = {}): Promise<void> {
+    checkOffset(position, 'position');
+    return this.#target.storeOffset(reference, position, options).catch(this.#fail);
   }
 
   /** The position stored for a consumer; `undefined` when there is none. It outlasts the removal of any records. */
   queryOffset(reference: string): Promise<number | undefined> {
-    return this.#target.queryOffset(reference);
+    return this.#target.queryOffset(reference).catch(this.#fail);
   }
 
   /** Forgets a consumer. Returns false when there is none of that name. */
   deleteOffset(reference: string, options: { readonly durable?: boolean } = {}): Promise<boolean> {
-    return this.#target.deleteOffset(reference, options);
+    return this.#target.deleteOffset(reference, options).catch(this.#fail);
   }
 
   /**
@@ -94,8 +98,8 @@ export class Feed {
    */
   async offsets(): Promise<ConsumerOffset[]> {
     const { context, state } = this.#target.readParts();
-    const consumers = await consumerOffsets(context, state.streamId, context.trackers?.of(state));
-    const end = await this.#index.end();
+    const consumers = await consumerOffsets(context, state.streamId, context.trackers?.of(state)).catch(this.#fail);
+    const end = await this.#index.end().catch(this.#fail);
     const lags = new Map<number, number>();
     let next = -1;
     for (const position of Float64Array.from(consumers, ({ offset }) => offset).sort()) {
@@ -107,10 +111,14 @@ export class Feed {
 
   /** Its definition, its end and the size of its index. */
   async info(): Promise<FeedInfo> {
-    const nextPosition = await this.#index.end();
-    const { storedBytes } = await this.#context.coordinator.streamTotals(this.#target.streamId);
+    const nextPosition = await this.#index.end().catch(this.#fail);
+    const { storedBytes } = await this.#context.coordinator.streamTotals(this.#target.streamId).catch(this.#fail);
     return { name: this.name, prefix: this.prefix, nextPosition, storedBytes };
   }
+
+  readonly #fail = (error: unknown): never => {
+    throw namingFeed(error, [this.#target]);
+  };
 
   /** The first position from `from` on that has a record, or else `to`. A record that cannot be read counts as one. */
   async #firstRecord(from: number, to: number): Promise<number> {

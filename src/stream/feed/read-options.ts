@@ -48,6 +48,11 @@ const NAMES: ReadonlySet<string> = new Set(['from', 'to', 'limit', 'follow', 'si
 export function checkFeedReadOptions(options: FeedReadOptions): void {
   checkOptionNames(options, NAMES, 'feed.read');
   const { from = 'first' } = options as { readonly from?: unknown };
+  for (const place of [from, options.to]) {
+    if (place instanceof Date || (typeof place === 'object' && place !== null && 'timestamp' in place)) {
+      throw invalid('a feed cannot be read by time: use positions, or read one of its streams');
+    }
+  }
   const isReference = typeof from === 'object' && from !== null && 'reference' in from;
   if (!(from === 'first' || from === 'next' || typeof from === 'number' || isReference)) {
     throw invalid(`from of a feed must be 'first', 'next', a position or { reference }, not ${shown(from)}`);

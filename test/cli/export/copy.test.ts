@@ -4,7 +4,10 @@ import { test, type TestContext } from 'node:test';
 import { storeAccessOf } from '../../../src/cli/directory-access.ts';
 import { copyRecords } from '../../../src/cli/export/copy.ts';
 import type { RowEncoder } from '../../../src/cli/export/row.ts';
+import { RemoteStore } from '../../../src/cli/remote/remote-store.ts';
 import type { RecordRange } from '../../../src/cli/store-access.ts';
+import { served } from '../../server/server-fixture.ts';
+import { until } from '../../support/child-processes.ts';
 import { numbered, openStore } from '../../support/test-store.ts';
 
 const encoder: RowEncoder = {
@@ -34,3 +37,42 @@ test('an export ends where the stream did when its turn came', async (t) => {
 test('a short stream that grows gives no record before the start of the range', async (t) => {
   assert.equal(await exportedWhile(t, 'b', { from: 2 }), 'a2');
 });
+
+for (const place of ['directory', 'URL']) {
+  test(`an export through a ${place} goes on past what is removed meanwhile`, async (t) => {
+    const { store, server, folder } = await served(t, {}, { wal: {} });
+    // More than a reader and its socket hold.
+    const values = Array<Buffer>(800).fill(Buffer.alloc(50_000, 'x'));
+    for (const name of ['a', 'b', 'z']) await (await store.stream(name)).appendMany(values);
+    await (await store.stream('c')).append('c');
+    await store.flush();
+    const access =
+      place === 'URL'
+        ? new RemoteStore(server.url)
+        : storeAccessOf(await folder.open({ readOnly: true }), () => Promise.resolve(new Map()));
+    t.after(() => access.close());
+    const a = await store.stream('a');
+    const rows: string[] = [];
+    const write = async (part: Uint8Array): Promise<void> => {
+      const row = String(part);
+      rows.push(row);
+      if (row === 'a0') {
+        await a.append('late');
+        await store.flush();
+        await a.trim(798);
+        await until('the trim', async () => (await (await access.findStream('a'))?.info())?.firstOffset === 798);
+      } else if (row === 'b0' || row === 'z0') {
+        await store.deleteStream(row.charAt(0));
+        await until('the deletion', async () => (await access.findStream(row.charAt(0))) === undefined);
+      }
+    };
+    const copy = (name: string) =>
+      copyRecords(access, { name, isPrefix: name === '', range: { from: 0 } }, { encoder, write, isTerminal: true });
+    await assert.rejects(copy('z'), /"z" was deleted before the export/);
+    const { warnings } = await copy('');
+    const read = rows.indexOf('a798') - rows.indexOf('a0');
+    assert.match(warnings.join(), new RegExp(`offsets ${read} to 797 of "a".*"b" was deleted`));
+    assert.match(rows.join(' '), /a798 a799 b0 .*c0/);
+    await assert.rejects(copy('a'), /the first offset is 798/);
+  });
+}
