@@ -25,7 +25,10 @@ async function* pastTrims([name, access, range]: Source, isPrefix: boolean, warn
   const end = Math.min((await access.info()).durableOffset, typeof range.to === 'number' ? range.to : Infinity);
   for (let resumed: number | undefined; resumed === undefined || resumed < end;) {
     try {
-      if (resumed === undefined) return yield* access.pages(range);
+      if (resumed === undefined) {
+        yield* access.pages(range);
+        return;
+      }
       // `to` may be a time, so it cannot also keep the end where it was.
       for await (const page of access.pages({ ...range, from: resumed })) {
         const records = [...page];

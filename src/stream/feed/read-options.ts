@@ -1,4 +1,5 @@
 /** How a feed is read, and what a reader gets. */
+import { isDate } from 'node:util/types';
 import { checkSignal, flag, invalid, optional, shown } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import type { StreamRecord } from '../../record/record-batch.ts';
@@ -49,7 +50,7 @@ export function checkFeedReadOptions(options: FeedReadOptions): void {
   checkOptionNames(options, NAMES, 'feed.read');
   const { from = 'first' } = options as { readonly from?: unknown };
   for (const place of [from, options.to]) {
-    if (place instanceof Date || (typeof place === 'object' && place !== null && 'timestamp' in place)) {
+    if (isDate(place) || (typeof place === 'object' && place !== null && 'timestamp' in place)) {
       throw invalid('a feed cannot be read by time: use positions, or read one of its streams');
     }
   }
