@@ -39,7 +39,7 @@ export interface VerifyReport {
   readonly bytes: number;
   /** Chunks in them. */
   readonly chunks: number;
-  /** Records in them, which include removed ones that are still stored and the pages of feeds' indexes. */
+  /** User records in them, including removed ones that are still stored. */
   readonly records: number;
   /**
    * Size of the segments that may still hold records past their `deletionDeadline`; `compact` removes them. They are

@@ -75,6 +75,7 @@ const BORROWING: Calls = {
 };
 
 const REFUSED: Calls = {
+  declareFeed: (manifest) => manifest.declareFeed('all', ''),
   reserveObjects: (manifest) => manifest.reserveObjects(1),
   commitObject: (manifest, { key }) => manifest.commitObject(sampleCommit(key, [sampleRun(1, 20, 1)])),
   commitBatches: (manifest, { key }) =>
