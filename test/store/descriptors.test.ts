@@ -21,11 +21,16 @@ import { run } from '../support/child-processes.ts';
 import { coded, numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
 const CHILD: string = join(import.meta.dirname, 'descriptors-process.js');
-/** Node opens many of the unbundled modules at once: loaded in two parts, they fit the limit. */
+/** Node opens many of the unbundled modules at once: loaded in parts, they fit the limit. */
 const PRELOAD: readonly string[] = [
-  '--import',
-  new URL('../../src/store/writer/local-writer.js', import.meta.url).href,
-];
+  'append/lane',
+  'coordinator/embedded-coordinator',
+  'compaction/agent',
+  'store/writer/local-writer',
+  'stream/stream',
+  'store/open/open-writer',
+  'store/store',
+].flatMap((module) => ['--import', new URL(`../../src/${module}.js`, import.meta.url).href]);
 const NO_PAUSES: Timers = { ...systemTimers, sleep: () => Promise.resolve() };
 const OPENING: readonly string[] = ['open', 'create', 'list', 'syncDirectory'];
 const skip = process.platform === 'win32' ? 'Windows has no ulimit' : false;
