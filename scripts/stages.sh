@@ -8,8 +8,8 @@ trap 'exit 130' INT
 
 # Lines of a failed stage's output that the summary repeats.
 readonly LINES_AGAIN=80
-# Only ends a hang: a busy machine may take many times as long as an idle one.
-readonly STAGE_SECONDS_MAX=1800
+# Only ends a hang. The longest stage, the system suite, takes about 40 minutes on two slow cores.
+readonly STAGE_SECONDS_MAX=4800
 
 # stage NAME COMMAND...: runs the command once, under a heading, and reports how long it took.
 stage() {
@@ -21,7 +21,9 @@ stage() {
   if timeout --foreground --kill-after=10 "$STAGE_SECONDS_MAX" "$@" </dev/null > >(tee "$logs/$name") 2>&1; then
     ran+=("$name $((SECONDS - started))s")
   else
-    ran+=("$name FAILED $((SECONDS - started))s")
+    local outcome=FAILED
+    ((SECONDS - started < STAGE_SECONDS_MAX)) || outcome='TIMED OUT'
+    ran+=("$name $outcome $((SECONDS - started))s")
     failed+=("$name")
   fi
   printf '=== %s\n' "${ran[-1]}"
