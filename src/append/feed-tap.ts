@@ -10,6 +10,8 @@ import { FeedEntries } from '../record/feed-entries.ts';
 import { ENTRY_BYTES_MAX, type EntryRange, PAGE_ENTRIES_MAX, PAGE_FRAMING_BYTES } from '../record/feed-page.ts';
 import { pageAt, positionsIn, writePageFrame } from '../record/feed-page.ts';
 import { FrameMemory } from '../record/frame-writer.ts';
+import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
+import { blockPayloadMax } from '../ring/geometry.ts';
 import type { RingProducer } from '../ring/producer.ts';
 
 /** The most that a frame adds to its block for each feed of its stream. */
@@ -56,6 +58,7 @@ export class FeedTap {
   #entered: readonly TappedFeed[] = NO_FEEDS;
   /** Those with entries for the open block. */
   readonly #due: TappedFeed[] = [];
+  #hasWarned = false;
 
   constructor(ring: SharedArrayBuffer, producer: RingProducer, memtable: Memtable, clock: Clock) {
     this.#producer = producer;
@@ -93,6 +96,23 @@ export class FeedTap {
   /** What consecutive records of the stream add to their block at most, however many frames they take. */
   roomFor(stream: TappedStream): number {
     return this.isIdle ? 0 : FEED_ROOM * this.#feedsOf(stream).length;
+  }
+
+  /** Whether one block can take `bytes` of the stream's frames together with their entries. */
+  keepsWhole(stream: TappedStream, bytes: number): boolean {
+    return bytes + this.roomFor(stream) <= blockPayloadMax(this.#producer.geometry, BLOCK_HEADER_BYTES);
+  }
+
+  /** The room to reserve for an atomic group. One that a feed overfills is not refused, as no larger one is. */
+  blockFor(stream: TappedStream, bytes: number): number {
+    if (this.keepsWhole(stream, bytes)) return bytes + this.roomFor(stream);
+    if (!this.#hasWarned) {
+      this.#hasWarned = true;
+      const problem = `an append to ${JSON.stringify(stream.name)} may not fit in a slot with its feed entries`;
+      const message = `${problem}, so a crash may keep only its first records: raise wal.slotBytes, or use a batch`;
+      process.emitWarning(message, { code: 'MILLRACE_NOT_ATOMIC' });
+    }
+    return blockPayloadMax(this.#producer.geometry, BLOCK_HEADER_BYTES);
   }
 
   /** As the producer's `reserve` for the stream's next frame. It also sets aside the room for the frame's entries. */

@@ -5,8 +5,6 @@
 import { assert } from '../base/assert.ts';
 import { FRAME_BYTES_TARGET } from '../limits/limits.ts';
 import type { Memtable } from '../memtable/memtable.ts';
-import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
-import { blockPayloadMax } from '../ring/geometry.ts';
 import type { RingProducer } from '../ring/producer.ts';
 import { alignUp } from '../base/bytes.ts';
 import {
@@ -358,8 +356,8 @@ export class FrameAppender {
 
   /** Opens a block that takes `bytes` of the stream's frames, as far as any can; false when the ring is full. */
   makeRoom(stream: WritableStreamState, bytes: number): boolean {
-    const most = blockPayloadMax(this.#producer.geometry, BLOCK_HEADER_BYTES);
-    return this.#producer.reserve(Math.min(alignUp(bytes, FRAME_ALIGNMENT) + this.feedRoom(stream), most)) >= 0;
+    const framed = alignUp(bytes, FRAME_ALIGNMENT);
+    return this.#producer.reserve(this.#feeds?.blockFor(stream, framed) ?? framed) >= 0;
   }
 
   /** Completes the open frame's header. The producer calls for it before a block closes. */

@@ -3,6 +3,7 @@ import type { WritableStreamState } from '../append/frame-appender.ts';
 import { required } from '../base/assert.ts';
 import { Turns } from '../base/turns.ts';
 import { ONE_RUN } from '../coordinator/coordinator.ts';
+import { checkRoomForFeed } from '../coordinator/feed-limits.ts';
 import { type FeedCoordinator, hasFeeds } from '../coordinator/feeds.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -16,14 +17,7 @@ import { checkStreamName } from '../stream/name.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
 import type { Stream } from '../stream/stream.ts';
 import { backfill } from './feed-backfill.ts';
-import {
-  checkFeedName,
-  checkRoomForFeed,
-  checkSamePrefix,
-  type FeedOptions,
-  prefixOf,
-  warnOfPattern,
-} from './feed-rules.ts';
+import { checkFeedName, checkSamePrefix, type FeedOptions, prefixOf, warnOfPattern } from './feed-rules.ts';
 import type { OpenStreams } from './open-streams.ts';
 import type { WalStoreWriter } from './writer/store-writer.ts';
 

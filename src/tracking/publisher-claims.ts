@@ -177,8 +177,9 @@ export class PublisherClaims {
     return firstOffset;
   }
 
-  isAtomic({ maxRecordBytes, producer: { geometry }, clock }: Lane, records: GroupInput): boolean {
-    return groupRoom(groupOf(records, undefined), this.#publishing, { maxRecordBytes, geometry }, clock.now()).isAtomic;
+  isAtomic({ maxRecordBytes, producer: { geometry }, clock, feeds }: Lane, records: GroupInput): boolean {
+    const room = groupRoom(groupOf(records, undefined), this.#publishing, { maxRecordBytes, geometry }, clock.now());
+    return room.isAtomic && feeds.keepsWhole(this.#stream, room.bytes);
   }
 
   /** Returns what forgets the ids claimed so far. */

@@ -3,9 +3,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
+import { checkRoomForFeed } from '../../src/coordinator/feed-limits.ts';
 import { attachProducer, restore, type Store } from '../../src/index.ts';
 import { FEEDS_MAX, FEEDS_PER_STREAM_MAX, HEADERS_MAX } from '../../src/limits/limits.ts';
-import { checkRoomForFeed } from '../../src/store/feed-rules.ts';
+import { PackedRecords } from '../../src/record/packed-records.ts';
 import { until } from '../support/child-processes.ts';
 import { storeBehindOutages } from '../support/full-ring.ts';
 import { coded, collect, numbered, openStore, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
@@ -164,6 +165,28 @@ test('the largest record fits with the most feeds, and a batch that their entrie
   const most = numbered(FEEDS_MAX).map((name) => ({ name, prefix: `${name}-` }));
   checkRoomForFeed(most.slice(1), most[0]!);
   assert.throws(() => checkRoomForFeed(most, { name: 'x', prefix: 'x' }), coded('ERR_MILLRACE_TOO_MANY_STREAMS'));
+});
+
+test('a group that only its entries overfill is stored with a warning, and does not count as atomic', async (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
+  const store = await openStore(t);
+  const [a] = await twoOrders(store);
+  const halves = (bytes: number) => {
+    const records = new PackedRecords(Buffer.alloc(bytes));
+    for (let count = 0; count < 2; count += 1) records.add(0, -1, 0, bytes);
+    return records;
+  };
+  const publisher = a.publisher('p');
+  let bytes = SMALL_WAL.slotBytes / 2;
+  while (!publisher.isAtomic(halves(bytes))) bytes -= 4;
+  await publisher.appendPacked(0, halves(bytes));
+  for (const name of numbered(FEEDS_PER_STREAM_MAX, 'feed-')) await store.feed(name, ORDERS);
+  await publisher.appendPacked(2, halves(bytes - 400));
+  assert.deepEqual([mock.callCount(), publisher.isAtomic(halves(bytes - 400))], [0, true]);
+  for (const id of [4, 6]) await publisher.appendPacked(id, halves(bytes));
+  assert.deepEqual([mock.callCount(), publisher.isAtomic(halves(bytes))], [1, false]);
+  assert.deepEqual(mock.calls[0]?.arguments[1], { code: 'MILLRACE_NOT_ATOMIC' });
+  assert.equal((await contents(store, 'feed-0')).length, 8);
 });
 
 test('feeds are listed and deleted in call order, and are no streams', async (t) => {

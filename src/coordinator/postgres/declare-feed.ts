@@ -3,6 +3,7 @@ import { invalid } from '../../errors/argument-checks.ts';
 import { INDEX_NAME_PREFIX, indexConfig, indexNameOf } from '../../record/feed-definition.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
 import { JournalWriter, type OffsetSpan } from '../commands/journal-writer.ts';
+import { checkRoomForFeed } from '../feed-limits.ts';
 import type { Database } from './database.ts';
 import { appendPages } from './journals.ts';
 import type { Loader } from './loader.ts';
@@ -27,7 +28,12 @@ export async function declareFeed(
     await session.rows('SELECT $1, $2', [name, prefix]);
     await prepareSchema(session, schema, database.tables, migrate, FEEDS_VERSION);
   }, LONG_SILENCE);
-  const fill = (loader: Loader): Promise<void> => startJournal(loader, prefix);
+  const fill = async (loader: Loader): Promise<void> => {
+    // Only under the lock does the count include what other processes are declaring.
+    const existing = await loader.session.rows<{ prefix: string }>(`SELECT prefix FROM ${loader.tables.feeds}`);
+    checkRoomForFeed(existing, { name, prefix });
+    await startJournal(loader, prefix);
+  };
   return (await makeStream(database, indexNameOf(name), indexConfig(prefix), fill)).stream;
 }
 

@@ -7,6 +7,7 @@ import { type FeedCoordinator, hasFeeds } from '../../../src/coordinator/feeds.t
 import { FEEDS_MIGRATIONS } from '../../../src/coordinator/postgres/migrations.ts';
 import type { PostgresOptions } from '../../../src/coordinator/postgres/options.ts';
 import { tablesOf } from '../../../src/coordinator/postgres/tables.ts';
+import { FEEDS_PER_STREAM_MAX } from '../../../src/limits/limits.ts';
 import { readEntries } from '../../../src/record/feed-page.ts';
 import {
   commitRuns,
@@ -107,6 +108,22 @@ describe('feeds in PostgreSQL', { skip: 'missing' in programs && programs.missin
     assert.deepEqual(await journalOf(role, await declare(role, 'all', '')), ['1:0', '3:0']);
     assert.equal(await role.deleteStream(4), true);
     assert.deepEqual([(await first.stats()).streams, await first.verify()], [3, []]);
+  });
+
+  test('of two declarations that wait side by side, only one gets the last place', async (t) => {
+    const { join, hold, first } = await prepare(t);
+    const second = await join();
+    for (let count = 1; count < FEEDS_PER_STREAM_MAX; count += 1) await declare(first, `f${count}`);
+    const release = await hold('SELECT FROM streams WHERE stream_id = 1 FOR UPDATE');
+    const won = declare(first, 'won');
+    await waiting(1);
+    const lost = assert.rejects(declare(second, 'lost'), { code: 'ERR_MILLRACE_TOO_MANY_STREAMS' });
+    await waiting(2);
+    await release();
+    await lost;
+    assert.equal(await declare(second, 'won'), await won);
+    assert.equal((await second.streams({ prefix: 'feed/' })).length, FEEDS_PER_STREAM_MAX);
+    assert.deepEqual(await second.verify(), []);
   });
 
   test('a prepared commit that waited for the upgrade sees the feed', async (t) => {

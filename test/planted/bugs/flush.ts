@@ -136,8 +136,8 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   {
     name: 'group of records spread over two blocks',
     file: 'src/append/frame-appender.ts',
-    source: `this.#producer.reserve(Math.min(alignUp(bytes, FRAME_ALIGNMENT) + this.feedRoom(stream), most)) >= 0;`,
-    replacement: `most > 0;`,
+    source: `this.#producer.reserve(this.#feeds?.blockFor(stream, framed) ?? framed) >= 0;`,
+    replacement: `framed > 0;`,
     breaks: 'a crash keeps all of a group that fits a block, or nothing of it',
     caughtBy: test('append/lane', 'begins in the next slot when the rest of this one has no room for all of it'),
   },
