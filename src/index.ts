@@ -37,7 +37,7 @@ export type { Batch } from './stream/batch.ts';
 export type { AppendCondition } from './append/expected-offset.ts';
 export type { AppendControl } from './stream/append-control.ts';
 export type { BatchReadOptions, ReadFrom, ReadOptions, ReadTo } from './read/read-options.ts';
-export type { JsonInput, JsonTombstone } from './stream/json-input.ts';
+export { type JsonInput, TOMBSTONE } from './stream/json-input.ts';
 export type { JsonPublishedInput, JsonPublisher } from './stream/json-publisher.ts';
 export type { JsonReadOptions, JsonRecord, JsonStream } from './stream/json-stream.ts';
 export type { RecordHeader } from './record/header-format.ts';

@@ -20,6 +20,7 @@ async function runModule(source: string, ...args: string[]): Promise<string> {
 test('what the package exports is what is documented, and nothing else', () => {
   assert.deepEqual(Object.keys(millrace).sort(), [
     'MillraceError',
+    'TOMBSTONE',
     'attachProducer',
     'backups',
     'isMillraceError',
@@ -33,7 +34,7 @@ test('what the package exports is what is documented, and nothing else', () => {
 
 test('importing the package starts nothing: the process ends by itself', async () => {
   const source = `import * as millrace from 'millrace'; console.log(Object.keys(millrace).length);`;
-  assert.equal(await runModule(source), '9\n');
+  assert.equal(await runModule(source), '10\n');
 });
 
 test('a process with an open store ends by itself when its work is done, with everything durable', async (t) => {

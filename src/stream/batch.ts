@@ -14,7 +14,7 @@ import type { TrackedStream } from '../tracking/trackers.ts';
 import type { AppendControl } from './append-control.ts';
 import type { StreamContext } from './context.ts';
 import { Feed } from './feed/feed.ts';
-import { type JsonInput, jsonInputs, type JsonTombstone } from './json-input.ts';
+import { type JsonInput, jsonInputs } from './json-input.ts';
 import { JsonStream } from './json-stream.ts';
 import { Stream } from './stream.ts';
 
@@ -46,7 +46,7 @@ export class Batch {
    */
   append(stream: Stream, records: readonly RecordInput[], options?: AppendCondition): this;
   /** The same for the JSON view of a stream. */
-  append<T>(stream: JsonStream<T>, records: readonly (JsonInput<T> | JsonTombstone)[], options?: AppendCondition): this;
+  append<T>(stream: JsonStream<T>, records: readonly JsonInput<T>[], options?: AppendCondition): this;
   /** Both forms. */
   append(stream: Stream | JsonStream<unknown>, records: readonly unknown[], options: AppendCondition = {}): this {
     return this.#add(() => {

@@ -3,10 +3,10 @@ import { takeNoOptions } from '../errors/ignored-options.ts';
 import type { AppendOptions } from '../record/record-input.ts';
 import { checkPublishingId } from '../tracking/publisher-call.ts';
 import type { LastIdOptions, Published, Publisher } from '../tracking/publisher.ts';
-import { type JsonInput, jsonInput, type JsonTombstone, textOf } from './json-input.ts';
+import { type JsonInput, jsonInput, storedValue } from './json-input.ts';
 
 /** A record of `JsonPublisher.appendMany`, under its publishing id. */
-export type JsonPublishedInput<T> = (JsonInput<T> | JsonTombstone) & {
+export type JsonPublishedInput<T> = JsonInput<T> & {
   /** From 0, rising from record to record; gaps are allowed. */
   readonly publishingId: number;
 };
@@ -27,12 +27,12 @@ export class JsonPublisher<T> {
     this.#publisher = publisher;
   }
 
-  /** As `Publisher.append`. A `null` value is the JSON text `null`, not a tombstone. */
+  /** As `Publisher.append`. A `null` value is the JSON text `null`; `TOMBSTONE` writes a tombstone. */
   async append(publishingId: number, value: T, options?: AppendOptions): Promise<Published> {
     checkPublishingId(publishingId);
-    let text: string;
+    let text: string | null;
     try {
-      text = textOf(value);
+      text = storedValue(value, options);
     } catch (error) {
       // Otherwise the id would pass for a duplicate once a higher one is stored.
       this.#publisher.refused([publishingId], error);

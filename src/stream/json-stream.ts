@@ -3,7 +3,7 @@ import type { AppendCondition } from '../append/expected-offset.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { checkOptionNames, copyOptions } from '../errors/option-names.ts';
+import { copyOptions } from '../errors/option-names.ts';
 import { NO_HEADERS } from '../record/header-format.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
 import type { AppendOptions, RecordInput } from '../record/record-input.ts';
@@ -12,10 +12,8 @@ import type { AppendControl } from './append-control.ts';
 import { endable } from '../read/endable.ts';
 import { checkReadOptions, READ_OPTIONS, type ReadOptions } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
-import { checkTombstoneKey, type JsonInput, jsonInputs, type JsonTombstone, textOf } from './json-input.ts';
+import { type JsonInput, jsonInputs, storedValue } from './json-input.ts';
 import { JsonPublisher } from './json-publisher.ts';
-
-const TOMBSTONE_OPTIONS: ReadonlySet<string> = new Set(['headers', 'timestamp', 'expectedOffset', 'signal']);
 
 /** A record whose value was parsed. `null` values are tombstones. */
 export interface JsonRecord<T> extends Omit<StreamRecord, 'value' | 'key' | 'headers'> {
@@ -70,26 +68,13 @@ export class JsonStream<T> {
     return this.#stream;
   }
 
-  /** As `Stream.append`. A `null` value is the JSON text `null`, not a tombstone. */
+  /** As `Stream.append`. A `null` value is the JSON text `null`; `TOMBSTONE` writes a tombstone. */
   async append(value: T, options?: AppendOptions & AppendCondition & AppendControl): Promise<number> {
-    return this.#stream.append(textOf(value), options);
+    return this.#stream.append(storedValue(value, options), options);
   }
 
-  /** Appends a tombstone, which deletes the key from a compacted stream. Resolves with its offset once durable. */
-  async appendTombstone(
-    key: string | Uint8Array,
-    options: Omit<AppendOptions, 'key'> & AppendCondition & AppendControl = {},
-  ): Promise<number> {
-    checkTombstoneKey(key);
-    checkOptionNames(options, TOMBSTONE_OPTIONS, 'appendTombstone');
-    return this.#stream.append(null, { ...copyOptions(options, TOMBSTONE_OPTIONS), key });
-  }
-
-  /** As `Stream.appendMany`, of tombstones and records with a value and, where given, a key, headers and timestamp. */
-  async appendMany(
-    records: readonly (JsonInput<T> | JsonTombstone)[],
-    options?: AppendCondition & AppendControl,
-  ): Promise<number> {
+  /** As `Stream.appendMany`, of records with a value and, where given, a key, headers and a timestamp. */
+  async appendMany(records: readonly JsonInput<T>[], options?: AppendCondition & AppendControl): Promise<number> {
     return this.#stream.appendMany(jsonInputs(records), options);
   }
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import type { JsonReadOptions } from '../../src/index.ts';
+import { type JsonReadOptions, TOMBSTONE } from '../../src/index.ts';
 import { coded, collect, openStore } from '../support/test-store.ts';
 
 interface Order {
@@ -85,29 +85,29 @@ suite('signals', () => {
   });
 });
 
-const INVALID = { code: 'ERR_MILLRACE_INVALID_ARGUMENT' };
+const INVALID = { code: 'ERR_MILLRACE_INVALID_ARGUMENT' } as const;
 
 test('the JSON view writes tombstones in every kind of append, and null stays JSON', async (t) => {
   const store = await openStore(t);
   const stream = await store.stream('orders');
   const orders = stream.json<Order | null>();
   await orders.append(null, { key: 'a' });
-  assert.equal(await orders.appendTombstone('b', { expectedOffset: 1 }), 1);
-  await orders.appendMany([{ key: 'c', tombstone: true, timestamp: 5, headers: [['h', 'v']] }]);
+  assert.equal(await orders.append(TOMBSTONE, { key: 'b', expectedOffset: 1 }), 1);
+  await orders.appendMany([{ key: 'c', value: TOMBSTONE, timestamp: 5, headers: [['h', 'v']] }]);
   await store
     .batch()
-    .append(orders, [{ key: 'd', tombstone: true }])
+    .append(orders, [{ key: 'd', value: TOMBSTONE }])
     .commit();
-  await orders.publisher('p').appendMany([{ publishingId: 0, key: 'e', tombstone: true }]);
-  await assert.rejects(orders.appendTombstone('b', { expectedOffset: 1 }), { code: 'ERR_MILLRACE_OFFSET_CONFLICT' });
-  await assert.rejects(orders.appendTombstone(undefined as never), INVALID);
-  for (const fields of [{ key: null }, { value: 1 }, { tombstone: false }, { tombstone: 'no' }, { other: 1 }]) {
-    await assert.rejects(orders.appendMany([{ key: 'k', tombstone: true, ...fields } as never]), INVALID);
-  }
+  await orders.publisher('p').appendMany([{ publishingId: 0, key: 'e', value: TOMBSTONE }]);
+  await orders.publisher('p').append(1, TOMBSTONE, { key: 'f' });
+  await assert.rejects(orders.append(TOMBSTONE), INVALID);
+  await assert.rejects(orders.appendMany([{ value: TOMBSTONE }]), INVALID);
+  await assert.rejects(orders.append({ item: TOMBSTONE }, { key: 'k' }), coded(INVALID.code, 'the whole value'));
+  await assert.rejects(stream.append(TOMBSTONE, { key: 'k' }), INVALID);
   const records = await collect(stream.read());
   assert.deepEqual(
     records.map(({ key, value }) => `${String(key)}=${value?.toString() ?? ''}`),
-    ['a=null', 'b=', 'c=', 'd=', 'e='],
+    ['a=null', 'b=', 'c=', 'd=', 'e=', 'f='],
   );
   assert.deepEqual([records[2]?.timestamp, String(records[2]?.headers)], [5, 'h,v']);
 });
@@ -160,23 +160,21 @@ function instance<const T extends object>(fields: T): T {
   return Object.create(Object.defineProperties({}, Object.fromEntries(getters))) as T;
 }
 
-test('a record keeps its value if its class has a member called tombstone', async (t) => {
-  const stream = await (await openStore(t)).stream('orders');
-  for (const tombstone of [true, false, () => true]) {
-    await stream.json().appendMany([instance({ key: 'k', value: 1, tombstone })]);
-  }
-  assert.deepEqual(
-    (await collect(stream.json().read())).map(({ value }) => value),
-    [1, 1, 1],
-  );
+test('a wrapper that is typed from the view may read the value of every record', async (t) => {
+  const orders = (await (await openStore(t)).stream('orders')).json<Order>();
+  const wrapper: Pick<typeof orders, 'appendMany'> = {
+    appendMany: (records) => orders.appendMany(records.filter(({ value }) => value.item !== '')),
+  };
+  await wrapper.appendMany([{ value: { item: '' } }, { value: { item: 'rye' } }]);
+  assert.deepEqual((await orders.get(0))?.value, { item: 'rye' });
 });
 
 test('tombstones and onInvalid lose no field that is a getter', async (t) => {
   const orders = (await (await openStore(t)).stream('orders')).json();
   await orders.append(0);
-  await orders.appendTombstone('k', instance({ timestamp: 1 }));
-  await orders.appendMany([instance({ key: 'k', tombstone: true, timestamp: 2 })]);
-  const conflict = orders.appendTombstone('k', instance({ expectedOffset: 0 }));
+  await orders.append(TOMBSTONE, instance({ key: 'k', timestamp: 1 }));
+  await orders.appendMany([instance({ key: 'k', value: TOMBSTONE, timestamp: 2 })]);
+  const conflict = orders.append(TOMBSTONE, instance({ key: 'k', expectedOffset: 0 }));
   await assert.rejects(conflict, { code: 'ERR_MILLRACE_OFFSET_CONFLICT' });
   assert.deepEqual(
     (await collect(orders.read(instance({ from: 1, onInvalid: 'skip' })))).map(({ timestamp }) => timestamp),
