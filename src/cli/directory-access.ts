@@ -112,7 +112,7 @@ async function* list(store: Store, options: ListStreamsOptions): AsyncGenerator<
 async function* pages(stream: Stream, range: RecordRange): AsyncGenerator<RecordBatch> {
   const isLast = range.from === 'last';
   const end = isLast ? Infinity : (await stream.info()).durableOffset;
-  for await (const batch of stream.readBatches({ ...range, limit: isLast ? 1 : Infinity, reuse: true })) {
+  for await (const batch of stream.readWatched({ ...range, limit: isLast ? 1 : Infinity, reuse: true }, {})) {
     yield batch.first(batch.countBefore(end));
     if (batch.nextOffset >= end) return;
   }
@@ -123,7 +123,7 @@ async function* lines(stream: Stream, { json, followUntil, ...range }: LinesRequ
   const following = followUntil && { follow: true, signal: followUntil };
   const keepAlive = following && setInterval(() => undefined, KEEP_ALIVE_INTERVAL);
   try {
-    for await (const batch of stream.readBatches({ ...range, ...following, reuse: true })) {
+    for await (const batch of stream.readWatched({ ...range, ...following, reuse: true }, {})) {
       yield { text: linesOf(batch), records: batch.length };
     }
   } finally {

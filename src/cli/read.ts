@@ -1,12 +1,12 @@
 /** `millrace read`: records on standard output. */
 import { type Command, Option } from 'commander';
 import { isMillraceError } from '../errors/millrace-error.ts';
+import { lateRecordWarning } from '../read/late-records.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
 import type { End, Place } from '../units/place.ts';
 import { parseFrom, parseLimit, parseStreamName, parseTo } from './arguments.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
-import { lateRecordWarning } from './late-records.ts';
 import { note, print, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { warnOfRange } from './range-warnings.ts';
@@ -116,7 +116,7 @@ async function read(
       await print(text);
       printed += records;
     }
-    const late = reverse || printed === limit ? undefined : await lateRecordWarning(stream, name, request);
+    const late = printed === limit ? undefined : await lateRecordWarning(stream, name, request);
     if (late !== undefined) warn(late, json);
     const wantsNewest = reverse ? from !== 'first' && typeof from !== 'number' : printed < (limit ?? Infinity);
     const hasEnded = !reverse && end !== undefined && (until !== undefined || reaches(await stream.info(), end));

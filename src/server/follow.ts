@@ -19,7 +19,7 @@ import type { Exchange } from './exchange.ts';
 import { FollowPosition } from './follow-position.ts';
 import { checkedHistory, NO_HISTORY, tokenOf } from './history.ts';
 import { partsOf } from './page.ts';
-import { readOptionsOf } from './read.ts';
+import { readOptionsOf, warnOfLateRecords } from './read.ts';
 
 /** How long the start may take to be found, before the answer begins without it. */
 const START_WAIT = 1_000;
@@ -106,7 +106,8 @@ async function send(
   } as ReadOptions;
   const { batches, first, started } = startReading(stream, reading, position, tell);
   // What cannot be begun is refused with a status; what waits for its first record has begun.
-  await within(START_WAIT, started);
+  const checked = started.then(() => warnOfLateRecords(exchange, stream, options, position.next));
+  await within(START_WAIT, checked);
   const events = function* (batch: RecordBatch): Generator<string> {
     position.delivered();
     for (const part of partsOf(batch)) yield eventsOf(part, position);

@@ -6,7 +6,10 @@ import { KIB } from '../limits/limits.ts';
 import type { LineHeaders } from '../lines/json-content.ts';
 import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
+import type { CursorStart } from '../read/batch-cursor.ts';
+import { lateRecordWarning } from '../read/late-records.ts';
 import type { ReadFrom, ReadOptions } from '../read/read-options.ts';
+import type { Stream } from '../stream/stream.ts';
 import { DATE_LENGTH_MAX } from '../units/dates.ts';
 import { type End, type Place, readEnd, readPlace } from '../units/place.ts';
 import { streamOf } from './context.ts';
@@ -46,9 +49,27 @@ export async function readRange(exchange: Exchange): Promise<void> {
   const history = token === undefined ? undefined : await checkedHistory(exchange, stream, token, boundaryOf(options));
   const preview = exchange.queryNumber('preview', 0, 0, PREVIEW_BYTES_MAX);
   const linesOf = preview === 0 ? jsonLinesOf : (batch: RecordBatch) => previewLinesOf(batch, preview);
-  const source = streamSource(stream, { ...options, skipped }, { started: (at) => history?.checkStart(at) }, linesOf);
-  const page = new Page(source, limit);
-  await sendPage(exchange, page, () => gap && { 'millrace-skipped': `from=${gap[0]}, to=${gap[1]}` });
+  let startOffset: number | undefined;
+  const started = (start: CursorStart): void => {
+    history?.checkStart(start);
+    startOffset = start.offset;
+  };
+  const page = new Page(streamSource(stream, { ...options, skipped }, { started }, linesOf), limit);
+  await sendPage(exchange, page, async (hasMore) => {
+    if (!hasMore) await warnOfLateRecords(exchange, stream, options, startOffset);
+    return gap && { 'millrace-skipped': `from=${gap[0]}, to=${gap[1]}` };
+  });
+}
+
+export async function warnOfLateRecords(
+  exchange: Exchange,
+  stream: Stream,
+  range: ReadOptions,
+  startOffset: number | undefined,
+): Promise<void> {
+  // A header cannot hold every name.
+  const warning = await lateRecordWarning(stream, 'the stream', range, startOffset);
+  if (warning !== undefined && !exchange.response.headersSent) exchange.warn(warning);
 }
 
 export function pageLimitOf(exchange: Exchange): number {
@@ -59,11 +80,11 @@ export function pageLimitOf(exchange: Exchange): number {
 export async function sendPage(
   exchange: Exchange,
   page: Page,
-  headers?: () => Record<string, string> | undefined,
+  headers?: (hasMore: boolean) => Promise<Record<string, string> | undefined>,
 ): Promise<void> {
   try {
-    const more = String(await page.readAhead());
-    if (!exchange.begin(LINES_MEDIA_TYPE, { 'millrace-more': more, ...headers?.() })) return;
+    const hasMore = await page.readAhead();
+    if (!exchange.begin(LINES_MEDIA_TYPE, { 'millrace-more': String(hasMore), ...(await headers?.(hasMore)) })) return;
     await page.writeTo((text) => exchange.write(text));
   } finally {
     await page.close();

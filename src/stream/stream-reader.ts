@@ -8,6 +8,7 @@ import type { Halt } from '../read/halt.ts';
 import { Patience } from '../read/outages.ts';
 import type { StreamContext } from './context.ts';
 import type { BatchReadOptions } from '../read/read-options.ts';
+import { warningOfLateRecords } from './late-warning.ts';
 import { backwardPlaceOf, placeOf, type ReadStream, withEnd } from './stream-start.ts';
 
 /** Yields the records that `options` ask for, in batches that are never empty. */
@@ -29,10 +30,16 @@ export async function* readStream(
       start = await startOf(context, stream, options, halt);
     } while (start === undefined || truncations() !== before);
     stream.started?.(start);
-    if (options.reverse === true) yield* readBatchesBefore(context, stream, start, options, halt);
-    else if (typeof from === 'object' && 'reference' in from)
-      yield* resume(context, stream, from.reference, start, options, halt);
-    else yield* readBatchesFrom(context, stream, start, options, halt);
+    if (options.reverse === true) {
+      yield* readBatchesBefore(context, stream, start, options, halt);
+      return;
+    }
+    const batches =
+      typeof from === 'object' && 'reference' in from
+        ? resume(context, stream, from.reference, start, options, halt)
+        : readBatchesFrom(context, stream, start, options, halt);
+    const warns = start.endTimestamp !== undefined && stream.warnsOfLateRecords === true;
+    yield* warns ? warningOfLateRecords(context, stream, start, options, halt, batches) : batches;
   } finally {
     forget?.();
   }

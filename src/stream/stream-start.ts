@@ -31,6 +31,7 @@ export interface StartWatch {
 export interface ReadStream extends CursorTarget, StartWatch {
   /** As `StreamTail.assignedEnd`. */
   readonly assigned: StoredEnd;
+  readonly warnsOfLateRecords?: boolean;
   /** Throws when it can no longer be read. */
   check(): void;
   /** The offset stored for a consumer, overtaken or not. */

@@ -245,7 +245,7 @@ export class Stream {
     return this.#iterate(options);
   }
 
-  /** @internal As `readBatches`, for a reader that has to know where it starts. */
+  /** @internal As `readBatches`, for a reader that has to know where it starts, or warns of late records itself. */
   readWatched(options: BatchReadOptions, watch: StartWatch): AsyncGenerator<RecordBatch, undefined> {
     checkBatchReadOptions(options);
     return this.#iterate(options, watch);
@@ -254,7 +254,7 @@ export class Stream {
   #iterate(options: BatchReadOptions, watch?: StartWatch): BatchIterator {
     const { streamId, name } = this.#state;
     const stream: ReadStream = {
-      ...watch,
+      ...(watch ?? { warnsOfLateRecords: true }),
       streamId,
       name,
       assigned: this.#context.tail.assignedEnd(this.#state),

@@ -58,3 +58,20 @@ test('a wrong end is refused, and a doubtful one is remarked on', async (t) => {
     /^to looks like seconds/,
   );
 });
+
+test('the last page and a follow warn of a late record behind the time in to', async (t) => {
+  const client = await served(t);
+  const stream = await client.store.stream('注文');
+  await stream.appendMany([10, 11, 30, 15].map((time) => ({ value: 'x', timestamp: 1e12 + time })));
+  await Promise.all([stream.storeOffset('before', 0), stream.storeOffset('behind', 2)]);
+  const warning = async (route: string) => {
+    const { headers } = await client.get(`/v1/streams/${encodeURIComponent(stream.name)}/${route}&to=@${1e12 + 20}`);
+    return headers['millrace-warning'];
+  };
+  for (const route of ['records?from=1', 'records?consumer=before', 'follow?from=first']) {
+    assert.match(String(await warning(route)), /before offset 2,.*at offset 3/, route);
+  }
+  for (const query of ['limit=1', 'consumer=behind', 'reverse=true', `from=@${1e12 + 16}`]) {
+    assert.equal(await warning(`records?${query}`), undefined, query);
+  }
+});

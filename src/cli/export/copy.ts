@@ -1,7 +1,7 @@
 /** Takes the selected records through an encoder to the output. */
 import { MillraceError } from '../../errors/millrace-error.ts';
+import { lateRecordWarning } from '../../read/late-records.ts';
 import type { StreamInfo } from '../../read/stream-info.ts';
-import { lateRecordWarning } from '../late-records.ts';
 import { startProgress } from '../progress.ts';
 import { type AccessedRecord, existingStream, type RecordRange, type StoreAccess } from '../store-access.ts';
 import { counted } from '../text.ts';
