@@ -9,7 +9,7 @@ trap 'exit 130' INT
 # Lines of a failed stage's output that the summary repeats.
 readonly LINES_AGAIN=80
 # Only ends a hang. The longest stage, the system suite, takes about 40 minutes on two slow cores.
-readonly STAGE_SECONDS_MAX=4800
+readonly STAGE_SECONDS_MAX=3600
 
 # stage NAME COMMAND...: runs the command once, under a heading, and reports how long it took.
 stage() {

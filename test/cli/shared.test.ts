@@ -219,7 +219,7 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.match(stderr, /REFUSED: .*the owner of the schema and its tables must open the store once/);
   });
 
-  test('a server counts inline objects, and is not ready after lost commits', { timeout: 60_000 }, async (t) => {
+  test('a server counts inline objects, and is not ready after lost commits', async (t) => {
     const server = started(t, 'serve', '--port', '0', '--json', '--inline', ...placeOf('lost'));
     let notes = '';
     server.stderr.on('data', (text) => (notes += String(text)));
