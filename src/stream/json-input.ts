@@ -9,15 +9,18 @@ export interface JsonInput<T> extends AppendOptions {
   readonly value: T;
 }
 
+/** Bundles may hold several copies of the library that share one store. */
+const MARK = Symbol.for('millrace.tombstone');
+
 /**
  * As the value of a record with a key, it makes the JSON view write a tombstone. Its type is `never` so that it fits a
  * view of any type.
  */
-export const TOMBSTONE: never = Object.freeze({
-  toJSON(): never {
-    throw new TypeError('TOMBSTONE must be the whole value of a record');
-  },
-}) as never;
+export const TOMBSTONE: never = Object.defineProperty({ toJSON: refuseNested }, MARK, { value: true }) as never;
+
+function refuseNested(): never {
+  throw new TypeError('TOMBSTONE must be the whole value of a record');
+}
 
 /** Snapshots of the records, with their values as JSON text. */
 export function jsonInputs(records: readonly JsonInput<unknown>[]): RecordInput[] {
@@ -38,7 +41,7 @@ export function jsonInput(record: JsonInput<unknown>, isPublished: boolean): Rec
 
 /** What is stored for `value`. The key of `record` is read only for a tombstone. */
 export function storedValue(value: unknown, record: AppendOptions | undefined): string | null {
-  if (value !== (TOMBSTONE as unknown)) return textOf(value);
+  if (typeof value !== 'object' || value === null || !Object.hasOwn(value, MARK)) return textOf(value);
   if ((record?.key ?? null) === null) throw invalid('a tombstone must have the key that it deletes');
   return null;
 }

@@ -99,7 +99,8 @@ test('the JSON view writes tombstones in every kind of append, and null stays JS
     .append(orders, [{ key: 'd', value: TOMBSTONE }])
     .commit();
   await orders.publisher('p').appendMany([{ publishingId: 0, key: 'e', value: TOMBSTONE }]);
-  await orders.publisher('p').append(1, TOMBSTONE, { key: 'f' });
+  const copy = (await import(`${import.meta.resolve('../../src/stream/json-input.js')}?copy`)) as { TOMBSTONE: never };
+  await orders.publisher('p').append(1, copy.TOMBSTONE, { key: 'f' });
   await assert.rejects(orders.append(TOMBSTONE), INVALID);
   await assert.rejects(orders.appendMany([{ value: TOMBSTONE }]), INVALID);
   await assert.rejects(orders.append({ item: TOMBSTONE }, { key: 'k' }), coded(INVALID.code, 'the whole value'));
