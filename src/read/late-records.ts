@@ -31,23 +31,32 @@ export async function lateRecordWarning(
   const since = typeof from === 'object' && 'timestamp' in from ? timestampOf(from.timestamp) : -Infinity;
   const until = timestampOf(to.timestamp);
   let end: number | undefined;
-  let bytes = 0;
+  let [records, bytes] = [0, 0];
   try {
-    for await (const { offset, timestamp, value } of stream.read({ from: to, limit: RECORDS_CHECKED })) {
-      if (timestamp >= until && offset >= startOffset) end ??= offset;
-      else if (end !== undefined && timestamp >= since) {
+    for await (const { offset, timestamp, value } of towardsEnd(stream, to, startOffset)) {
+      if (timestamp >= until) end ??= offset;
+      else if (end === undefined) continue;
+      else if (timestamp >= since) {
         return (
           `the timestamps of ${name} do not ascend: the range ends before offset ${end}, which leaves out the ` +
           `earlier time at offset ${offset}; to get such records, use a later end or none, and filter by time`
         );
       }
-      if ((bytes += value?.length ?? 0) > VALUE_BYTES_CHECKED) break;
+      if (++records === RECORDS_CHECKED || (bytes += value?.length ?? 0) > VALUE_BYTES_CHECKED) break;
     }
   } catch (error) {
     // What lies behind the range must not fail it.
     if (!isMillraceError(error)) throw error;
   }
   return undefined;
+}
+
+/** The search by time finds the end of the range, unless a record in front of its start has such a time too. */
+async function* towardsEnd(stream: TimedRecords, to: ReadFrom, startOffset: number): AsyncGenerator<TimedRecord> {
+  for await (const record of stream.read({ from: to, limit: RECORDS_CHECKED })) {
+    if (record.offset < startOffset) return yield* stream.read({ from: startOffset, limit: Number.MAX_SAFE_INTEGER });
+    yield record;
+  }
 }
 
 function lowestOffset(from: ReadFrom = 'first'): number | undefined {

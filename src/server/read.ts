@@ -5,7 +5,7 @@ import { quote } from '../errors/quote.ts';
 import { KIB } from '../limits/limits.ts';
 import type { LineHeaders } from '../lines/json-content.ts';
 import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
-import type { RecordBatch } from '../record/record-batch.ts';
+import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
 import type { CursorStart } from '../read/batch-cursor.ts';
 import { lateRecordWarning } from '../read/late-records.ts';
 import type { ReadFrom, ReadOptions } from '../read/read-options.ts';
@@ -67,8 +67,9 @@ export async function warnOfLateRecords(
   range: ReadOptions,
   startOffset: number | undefined,
 ): Promise<void> {
+  const read = (part: ReadOptions): AsyncIterable<StreamRecord> => stream.read({ ...part, signal: exchange.gone });
   // A header cannot hold every name.
-  const warning = await lateRecordWarning(stream, 'the stream', range, startOffset);
+  const warning = await lateRecordWarning({ read }, 'the stream', range, startOffset);
   if (warning !== undefined && !exchange.response.headersSent) exchange.warn(warning);
 }
 

@@ -26,11 +26,8 @@ export async function* warningOfLateRecords(
   // Going on from the last batch saves a second search by time.
   const behind: CursorStart = { offset, epoch, firstOffset, timestamp, exact: false };
   const read = async function* ({ limit }: { readonly limit: number }): AsyncGenerator<StreamRecord> {
-    let left = limit;
-    for await (const batch of readBatchesFrom(source, { streamId, name }, behind, { limit }, halt)) {
-      yield* batch.first(left);
-      if ((left -= batch.length) <= 0) return;
-    }
+    const reading = { ...options, limit, follow: false, onTrimmed: 'error' } as const;
+    for await (const batch of readBatchesFrom(source, { streamId, name }, behind, reading, halt)) yield* batch;
   };
   const warning = await lateRecordWarning({ read }, name, options, offset);
   if (warning === undefined || warnedStores.has(source)) return;

@@ -75,3 +75,11 @@ test('the last page and a follow warn of a late record behind the time in to', a
     assert.equal(await warning(`records?${query}`), undefined, query);
   }
 });
+
+test('a future time in front of the range does not hide a late record behind it', async (t) => {
+  const client = await served(t);
+  const times = [99, ...Array<number>(2_500).fill(10), 30, 15];
+  await (await client.store.stream('orders')).appendMany(times.map((time) => ({ value: 'x', timestamp: 1e12 + time })));
+  const { headers } = await client.get(`${PATH}?from=1400&to=@${1e12 + 20}&limit=2000`);
+  assert.match(String(headers['millrace-warning']), /before offset 2501,.*at offset 2502/);
+});
