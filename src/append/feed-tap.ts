@@ -109,7 +109,7 @@ export class FeedTap {
     if (!this.#hasWarned) {
       this.#hasWarned = true;
       const problem = `an append to ${JSON.stringify(stream.name)} may not fit in a slot with its feed entries`;
-      const message = `${problem}, so a crash may keep only its first records: raise wal.slotBytes, or use a batch`;
+      const message = `${problem}, so a crash may keep only its first records: raise wal.slotBytes`;
       process.emitWarning(message, { code: 'MILLRACE_NOT_ATOMIC' });
     }
     return blockPayloadMax(this.#producer.geometry, BLOCK_HEADER_BYTES);

@@ -54,7 +54,10 @@ export async function lateRecordWarning(
 /** The search by time finds the end of the range, unless a record in front of its start has such a time too. */
 async function* towardsEnd(stream: TimedRecords, to: ReadFrom, startOffset: number): AsyncGenerator<TimedRecord> {
   for await (const record of stream.read({ from: to, limit: RECORDS_CHECKED })) {
-    if (record.offset < startOffset) return yield* stream.read({ from: startOffset, limit: Number.MAX_SAFE_INTEGER });
+    if (record.offset < startOffset) {
+      yield* stream.read({ from: startOffset, limit: Number.MAX_SAFE_INTEGER });
+      return;
+    }
     yield record;
   }
 }
