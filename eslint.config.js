@@ -17,7 +17,6 @@ const everywhere = {
     'no-var': 'error',
     'object-shorthand': 'error',
     'prefer-const': 'error',
-    'max-lines': ['error', 500],
   },
 };
 

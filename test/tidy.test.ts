@@ -72,7 +72,7 @@ suite('exports', () => {
 });
 
 suite('sizes', () => {
-  test('files are short enough', () => expectNone(fileLengthViolations(scripts)));
+  test('worker entries are short enough', () => expectNone(fileLengthViolations(scripts)));
   test('functions of the engine are short enough', () => expectNone(functionLengthViolations(machinery)));
   test('lines are short enough', () => expectNone(lineLengthViolations(scripts)));
 });

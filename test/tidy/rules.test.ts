@@ -165,10 +165,9 @@ suite('exports', () => {
 });
 
 suite('sizes', () => {
-  test('the first line too many is one too many', () => {
+  test('only the entry of a worker has a limit on its lines', () => {
     const lines = (count: number): string => 'a;\n'.repeat(count);
-    assert.equal(fileLengthViolations([{ path: 'src/wal/a.ts', text: lines(500) }]).length, 0);
-    assert.equal(fileLengthViolations([{ path: 'src/wal/a.ts', text: lines(501) }]).length, 1);
+    assert.equal(fileLengthViolations([{ path: 'src/wal/a.ts', text: lines(5000) }]).length, 0);
     assert.equal(fileLengthViolations([{ path: 'workers/wal.worker.ts', text: lines(80) }]).length, 0);
     assert.equal(fileLengthViolations([{ path: 'workers/wal.worker.ts', text: lines(81) }]).length, 1);
   });

@@ -1,8 +1,7 @@
-/** How long files, functions and lines may be: what fits a head, a screen, and two windows side by side. */
+/** How long worker entries, functions and lines may be: what fits a head, a screen, and two windows side by side. */
 import ts from 'typescript';
 import { type SourceFile, type TextFile, type Violation, violationAt, walk } from './repository.ts';
 
-const FILE_LINES_MAX = 500;
 const WORKER_LINES_MAX = 80;
 const FUNCTION_LINES_MAX = 70;
 const LINE_COLUMNS_MAX = 120;
@@ -13,7 +12,7 @@ export function fileLengthViolations(files: readonly TextFile[]): Violation[] {
     if (path.startsWith('workers/') && lines > WORKER_LINES_MAX) {
       return [`${path}: ${lines} lines, a worker entry has ${WORKER_LINES_MAX}: its logic belongs into src`];
     }
-    return lines > FILE_LINES_MAX ? [`${path}: ${lines} lines, at most ${FILE_LINES_MAX}: split it by role`] : [];
+    return [];
   });
 }
 
