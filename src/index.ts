@@ -16,7 +16,7 @@ export type { OpenOptions, WalOptions } from './store/config/options.ts';
 export type { WalCompression, WalCompressionStats } from './wal/compression-state.ts';
 export type { DisklessOptions } from './store/config/diskless-options.ts';
 export type { CompactRequest, CompactSummary } from './compaction/agent.ts';
-export type { CompactionOptions } from './compaction/settings.ts';
+export type { CompactionOptions } from './compaction/common/settings.ts';
 export type { StoreStats } from './store/stats/stats.ts';
 export type { DescribedObject } from './store/maintenance/describe-object.ts';
 export type { OrphanOptions, OrphanReport } from './store/maintenance/orphans.ts';

@@ -1,7 +1,7 @@
 /** The planners' view of a state in memory: as production loads it, without a round trip for each object. */
-import type { CompactionSettings } from '../../src/compaction/settings.ts';
-import type { CompactionView, ObjectFacts } from '../../src/compaction/view.ts';
-import { runFacts } from '../../src/compaction/view-loader.ts';
+import type { CompactionSettings } from '../../src/compaction/common/settings.ts';
+import type { CompactionView, ObjectFacts } from '../../src/compaction/view/view.ts';
+import { runFacts } from '../../src/compaction/view/view-loader.ts';
 import { runsOfObject } from '../../src/coordinator/queries/object-queries.ts';
 import type { ObjectRow } from '../../src/coordinator/state/rows.ts';
 import { keyOf, type State } from '../../src/coordinator/state/state.ts';

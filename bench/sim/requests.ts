@@ -2,8 +2,8 @@
  * Requests that the production code sends to S3: how the writer cuts an object into parts, how a rewrite reads its
  * inputs, and how a reader gets at a run. Pure, from sizes alone.
  */
-import { AHEAD_READ_BYTES, planJob, readRequests, spanOf } from '../../src/compaction/job-memory.ts';
-import type { Layout } from '../../src/compaction/layout.ts';
+import { AHEAD_READ_BYTES, planJob, readRequests, spanOf } from '../../src/compaction/rewrite/job-memory.ts';
+import type { Layout } from '../../src/compaction/rewrite/layout.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { planParts, writerMemoryOf } from '../../src/object/s3/options.ts';
 import type { RequestCounts } from './prices.ts';

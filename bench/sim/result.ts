@@ -1,5 +1,5 @@
 /** What a run of the simulation found, as it is written to a file. */
-import { compactionSettings } from '../../src/compaction/settings.ts';
+import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import { type Figures, figuresOf } from './cost.ts';
 import { Fleet, WORKER_BYTES_PER_SECOND } from './fleet.ts';
 import { type JobCounts, type Sample } from './measures.ts';

@@ -3,8 +3,8 @@
  * record stays when none of the later records up to the end of the job's part has its key.
  */
 import { required } from '../../src/base/assert.ts';
-import type { Layout, LayoutParent, LayoutRun } from '../../src/compaction/layout.ts';
-import { cleanBytesOf } from '../../src/compaction/view.ts';
+import type { Layout, LayoutParent, LayoutRun } from '../../src/compaction/rewrite/layout.ts';
+import { cleanBytesOf } from '../../src/compaction/common/sizes.ts';
 import type { FoundRun } from '../../src/coordinator/coordinator.ts';
 import type { Job, JobOutput, JobRun } from '../../src/coordinator/job.ts';
 import { CHUNK_HEADER_BYTES } from '../../src/segment/chunk-format.ts';

@@ -1,5 +1,5 @@
 import type { State } from '../../src/coordinator/state/state.ts';
-import { COMPACTED_GENERATION } from '../../src/compaction/stream-class.ts';
+import { COMPACTED_GENERATION } from '../../src/compaction/common/stream-class.ts';
 import type { Sample } from './measures.ts';
 
 /** Later generations are counted with the last. */

@@ -1,5 +1,5 @@
 /** The defaults, and what they are compared with. */
-import type { CompactionOptions } from '../../src/compaction/settings.ts';
+import type { CompactionOptions } from '../../src/compaction/common/settings.ts';
 import { MIB } from '../../src/limits/limits.ts';
 
 export interface Variant {

@@ -7,7 +7,7 @@ import type { CommitRun } from '../../src/coordinator/coordinator.ts';
 import { CHUNK_RAW_BYTES_TARGET, GIB, MIB } from '../../src/limits/limits.ts';
 import { type StreamConfig, STREAM_CONFIG_DEFAULT } from '../../src/record/stream-config.ts';
 import { SEGMENT_HEADER_BYTES } from '../../src/segment/format.ts';
-import { cleanBytesOf } from '../../src/compaction/view.ts';
+import { cleanBytesOf } from '../../src/compaction/common/sizes.ts';
 
 export interface WorkloadOptions {
   /** User bytes a second of the whole fleet, as they are stored: compressed. */

@@ -4,7 +4,7 @@ import { checkSignal, flag, invalid, shown } from '../errors/argument-checks.ts'
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { isIndexName } from '../record/feed-definition.ts';
-import type { Round } from './round.ts';
+import type { Round } from './job/round.ts';
 
 const REQUEST_OPTIONS: ReadonlySet<string> = new Set(['stream', 'force', 'signal']);
 

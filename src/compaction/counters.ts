@@ -1,7 +1,7 @@
 /** What compaction has done since the store was opened: `stats().compaction`. */
 import { JOB_KINDS, type JobKind } from '../coordinator/job.ts';
-import type { JobReport } from './job-run.ts';
-import type { Survey } from './survey.ts';
+import type { JobReport } from './job/job-run.ts';
+import type { Survey } from './view/survey.ts';
 
 export interface CompactionCounters {
   /** Jobs committed, by kind. */

@@ -8,9 +8,9 @@ import { hasInline, type InlineEntry, type InlineTotals } from '../coordinator/i
 import type { JobPlan } from '../coordinator/job.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
-import type { JobReport } from './job-run.ts';
-import { culpritOf } from './resting-inputs.ts';
-import { codedError, type Round } from './round.ts';
+import type { JobReport } from './job/job-run.ts';
+import { culpritOf } from './job/resting-inputs.ts';
+import { codedError, type Round } from './job/round.ts';
 
 /** A merge takes no more once it has one of these. Its commit holds up appends to its streams, so it is small. */
 const ENOUGH: InlineTotals = { objects: 256, runs: 4096, bytes: 4 * MIB };

@@ -4,10 +4,10 @@
  */
 import { inSlices, Slicer } from '../base/slices.ts';
 import type { JobPlan } from '../coordinator/job.ts';
-import type { PlanRequest } from './plan-groups.ts';
-import { planFreeingKeys, planFreeingRewrites } from './plan-reclaim.ts';
-import type { Room } from './plan-share.ts';
-import type { ObjectFacts } from './view.ts';
+import type { PlanRequest } from './plan/plan-groups.ts';
+import { planFreeingKeys, planFreeingRewrites } from './plan/plan-reclaim.ts';
+import type { Room } from './plan/plan-share.ts';
+import type { ObjectFacts } from './view/view.ts';
 
 /** How the agent carries out a plan. Neither call rejects. */
 export interface ReclaimJobs {

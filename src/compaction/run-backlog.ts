@@ -3,9 +3,9 @@
  * Beyond twice the bound a flush may wait until merges have removed as many runs as it brings.
  */
 import type { Coordinator } from '../coordinator/coordinator.ts';
-import { type JobLimits, runBound } from './job-limits.ts';
-import type { Sleep } from './pace.ts';
-import type { CompactionSettings } from './settings.ts';
+import { type JobLimits, runBound } from './common/job-limits.ts';
+import type { Sleep } from './common/pace.ts';
+import type { CompactionSettings } from './common/settings.ts';
 
 export interface BacklogParts {
   readonly coordinator: Pick<Coordinator, 'stats'>;

@@ -1,5 +1,5 @@
 /** How the objects of a store lie: what the dashboard shows of generations. */
-import { COMPACTED_GENERATION } from '../compaction/stream-class.ts';
+import { COMPACTED_GENERATION } from '../compaction/common/stream-class.ts';
 import type { Store } from '../store/store.ts';
 
 /** Milliseconds for which the look at all objects is good: there may be many, and several pages may be open. */

@@ -1,6 +1,6 @@
 /** The streams that are open here: one handle for all who ask, for as long as anything refers to it. */
 import { finishesWithin } from '../base/bounded-wait.ts';
-import type { CompactionSettings } from '../compaction/settings.ts';
+import type { CompactionSettings } from '../compaction/common/settings.ts';
 import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';

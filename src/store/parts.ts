@@ -4,7 +4,7 @@ import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
 import type { CompactionAgent } from '../compaction/agent.ts';
-import type { Room } from '../compaction/plan-share.ts';
+import type { Room } from '../compaction/plan/plan-share.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import type { CallTimer } from '../coordinator/timed-coordinator.ts';
 import type { CacheCounters } from '../object/caching-object-store.ts';

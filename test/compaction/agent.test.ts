@@ -1,9 +1,9 @@
 /** The agent: leases, concurrency, rates, pauses, and several agents on one store. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import type { CompactionRunner } from '../../src/compaction/rewrite-job.ts';
-import { compactionSettings } from '../../src/compaction/settings.ts';
-import { CLEANER_INTERVAL } from '../../src/compaction/deadlines.ts';
+import type { CompactionRunner } from '../../src/compaction/rewrite/rewrite-job.ts';
+import { compactionSettings } from '../../src/compaction/common/settings.ts';
+import { CLEANER_INTERVAL } from '../../src/compaction/view/deadlines.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { coded } from '../support/test-store.ts';
 import { DAY, keyed, HOUR, MINUTE, plain, World } from './world.ts';

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
-import type { PlacedParent, StreamParents } from '../../src/compaction/layout.ts';
-import { CLASSES_MAX, combineClasses, OutputAssigner } from '../../src/compaction/output-assigner.ts';
-import { bucketOf, classOf } from '../../src/compaction/stream-class.ts';
+import type { PlacedParent, StreamParents } from '../../src/compaction/rewrite/layout.ts';
+import { CLASSES_MAX, combineClasses, OutputAssigner } from '../../src/compaction/job/output-assigner.ts';
+import { bucketOf, classOf } from '../../src/compaction/common/stream-class.ts';
 import type { FoundRun } from '../../src/coordinator/coordinator.ts';
 import { STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../src/record/stream-config.ts';
 import { DAY, HOUR } from './world.ts';

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { DateMarkers } from '../../src/compaction/date-markers.ts';
-import { dryRun } from '../../src/compaction/dry-run.ts';
-import { runPlan } from '../../src/compaction/job-run.ts';
-import type { Room } from '../../src/compaction/plan-share.ts';
-import type { RunStep, SteppedJob } from '../../src/compaction/stepped-job.ts';
+import { DateMarkers } from '../../src/compaction/common/date-markers.ts';
+import { dryRun } from '../../src/compaction/job/dry-run.ts';
+import { runPlan } from '../../src/compaction/job/job-run.ts';
+import type { Room } from '../../src/compaction/plan/plan-share.ts';
+import type { RunStep, SteppedJob } from '../../src/compaction/job/stepped-job.ts';
 import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { DAY, HOUR, START, World } from './world.ts';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Slicer } from '../../src/base/slices.ts';
-import { DeadRecords } from '../../src/compaction/dead-records.ts';
-import { runPlan } from '../../src/compaction/job-run.ts';
+import { DeadRecords } from '../../src/compaction/view/dead-records.ts';
+import { runPlan } from '../../src/compaction/job/job-run.ts';
 import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
 import { SegmentAccess } from '../../src/read/segment-access.ts';

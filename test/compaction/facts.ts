@@ -1,6 +1,6 @@
 /** Facts about objects for tests of the planners. */
-import { type StreamPart, StreamParts } from '../../src/compaction/stream-parts.ts';
-import type { CompactionView, ObjectFacts } from '../../src/compaction/view.ts';
+import { type StreamPart, StreamParts } from '../../src/compaction/view/stream-parts.ts';
+import type { CompactionView, ObjectFacts } from '../../src/compaction/view/view.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { START } from './world.ts';
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
-import { HASHES_END, KeyIndex } from '../../src/compaction/key-index.ts';
-import { type KeyedRecord, selectLatest } from '../../src/compaction/key-selection.ts';
+import { HASHES_END, KeyIndex } from '../../src/compaction/rewrite/key-index.ts';
+import { type KeyedRecord, selectLatest } from '../../src/compaction/rewrite/key-selection.ts';
 import { anyShare } from '../support/any-share.ts';
 
 interface Row {

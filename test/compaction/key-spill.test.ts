@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { SeededRandom } from '../../src/base/random.ts';
-import type { KeyHash } from '../../src/compaction/key-index.ts';
+import type { KeyHash } from '../../src/compaction/rewrite/key-index.ts';
 import type { DiskCall, DiskFault } from '../../src/testing/disk/calls.ts';
 import type { Survival } from '../../src/testing/disk/power-loss.ts';
 import { type DiskSnapshot, SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';

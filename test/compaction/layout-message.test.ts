@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
-import type { LayoutOutput, LayoutParent, LayoutRun } from '../../src/compaction/layout.ts';
-import { jobOutput, packLayout, unpackLayout } from '../../src/compaction/layout-message.ts';
+import type { LayoutOutput, LayoutParent, LayoutRun } from '../../src/compaction/rewrite/layout.ts';
+import { jobOutput, packLayout, unpackLayout } from '../../src/compaction/rewrite/layout-message.ts';
 import { packRun, RUN_COLUMNS } from '../../src/record/run-columns.ts';
 
 const natural = fc.maxSafeNat();

@@ -3,14 +3,20 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
-import { BufferAccount, InputSource, WindowMemory } from '../../src/compaction/input-source.ts';
+import { BufferAccount, InputSource, WindowMemory } from '../../src/compaction/rewrite/input-source.ts';
 import { isInPages } from '../../src/base/page-memory.ts';
-import { type ByteRange, planWindows } from '../../src/compaction/input-windows.ts';
-import { planJob, readRequests, RUN_READ_BYTES, type Wave, windowsBytesOf } from '../../src/compaction/job-memory.ts';
-import { KEY_INDEXES, keyIndexBytes } from '../../src/compaction/key-index.ts';
-import type { Layout, LayoutRun } from '../../src/compaction/layout.ts';
-import { packLayout, unpackLayout } from '../../src/compaction/layout-message.ts';
-import { compactionSettings } from '../../src/compaction/settings.ts';
+import { type ByteRange, planWindows } from '../../src/compaction/rewrite/input-windows.ts';
+import {
+  planJob,
+  readRequests,
+  RUN_READ_BYTES,
+  type Wave,
+  windowsBytesOf,
+} from '../../src/compaction/rewrite/job-memory.ts';
+import { KEY_INDEXES, keyIndexBytes } from '../../src/compaction/rewrite/key-index.ts';
+import type { Layout, LayoutRun } from '../../src/compaction/rewrite/layout.ts';
+import { packLayout, unpackLayout } from '../../src/compaction/rewrite/layout-message.ts';
+import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import type { ObjectStore } from '../../src/object/object-store.ts';
 import { writerMemoryOf } from '../../src/object/s3/options.ts';

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
-import type { JobLimits } from '../../src/compaction/job-limits.ts';
+import type { JobLimits } from '../../src/compaction/common/job-limits.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from '../../src/record/tracking-format.ts';
 import { DAY, latestOf, type Part, type SeenRecord, World, type WrittenRecord } from './world.ts';

@@ -1,8 +1,8 @@
 /** What the executor makes of objects, case by case. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { runPlan } from '../../src/compaction/job-run.ts';
-import { compactionSettings } from '../../src/compaction/settings.ts';
+import { runPlan } from '../../src/compaction/job/job-run.ts';
+import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import type { FoundRun } from '../../src/coordinator/coordinator.ts';
 import type { JobPlan } from '../../src/coordinator/job.ts';
 import { CHUNK_RAW_BYTES_TARGET } from '../../src/limits/limits.ts';

@@ -5,11 +5,11 @@
  */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { planJobs } from '../../src/compaction/plan.ts';
-import { type CompactionSettings, compactionSettings } from '../../src/compaction/settings.ts';
-import { outputsFor } from '../../src/compaction/sizes.ts';
-import { bucketOf, classOf } from '../../src/compaction/stream-class.ts';
-import type { ObjectFacts } from '../../src/compaction/view.ts';
+import { planJobs } from '../../src/compaction/plan/plan.ts';
+import { type CompactionSettings, compactionSettings } from '../../src/compaction/common/settings.ts';
+import { outputsFor } from '../../src/compaction/common/sizes.ts';
+import { bucketOf, classOf } from '../../src/compaction/common/stream-class.ts';
+import type { ObjectFacts } from '../../src/compaction/view/view.ts';
 import type { JobPlan } from '../../src/coordinator/job.ts';
 import { GIB, MIB } from '../../src/limits/limits.ts';
 import { STREAM_CONFIG_DEFAULT } from '../../src/record/stream-config.ts';

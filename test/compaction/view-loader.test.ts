@@ -1,9 +1,9 @@
 /** The planners' view of a real coordinator: what it says, and how little it asks for. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { compactionSettings } from '../../src/compaction/settings.ts';
-import { dirtyRatioOf, type ObjectFacts } from '../../src/compaction/view.ts';
-import { ViewLoader } from '../../src/compaction/view-loader.ts';
+import { compactionSettings } from '../../src/compaction/common/settings.ts';
+import { dirtyRatioOf, type ObjectFacts } from '../../src/compaction/view/view.ts';
+import { ViewLoader } from '../../src/compaction/view/view-loader.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
 import { keyed, plain, World } from './world.ts';
 import { faultyCoordinator, Steps } from './faults.ts';

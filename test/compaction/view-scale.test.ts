@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { compactionSettings } from '../../src/compaction/settings.ts';
-import { ViewLoader } from '../../src/compaction/view-loader.ts';
+import { compactionSettings } from '../../src/compaction/common/settings.ts';
+import { ViewLoader } from '../../src/compaction/view/view-loader.ts';
 import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import { CHANGED_STREAMS_MAX } from '../../src/coordinator/complete/configs.ts';
 import { SegmentAccess } from '../../src/read/segment-access.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { SeededRandom } from '../../src/base/random.ts';
-import type { JobLimits } from '../../src/compaction/job-limits.ts';
+import type { JobLimits } from '../../src/compaction/common/job-limits.ts';
 import type { OpenOptions, Store } from '../../src/index.ts';
 import type { JobPool } from '../../src/store/config/environment.ts';
 import {

@@ -1,6 +1,6 @@
 /** A stream gets a short deadline and is deleted at once. Only background work erases it. */
 import assert from 'node:assert/strict';
-import type { CompactionOptions } from '../../src/compaction/settings.ts';
+import type { CompactionOptions } from '../../src/compaction/common/settings.ts';
 import { SHORT_DEADLINE } from '../../src/coordinator/object-deadline.ts';
 import type { Store, Stream } from '../../src/index.ts';
 import { texts } from '../support/test-store.ts';

@@ -1,8 +1,8 @@
 /** Shows that a test has reached the jobs of large stores. A store's own events and counters do not tell them apart. */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import { PILED_UP } from '../../src/compaction/plan-runs.ts';
-import { SteppedJob } from '../../src/compaction/stepped-job.ts';
+import { PILED_UP } from '../../src/compaction/plan/plan-runs.ts';
+import { SteppedJob } from '../../src/compaction/job/stepped-job.ts';
 
 export const STEP_TRAITS = ['unfinished job', 'sweep', 'unfinished sweep', 'piled-up runs'] as const;
 export type StepTrait = (typeof STEP_TRAITS)[number];

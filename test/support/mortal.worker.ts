@@ -5,7 +5,7 @@
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
-import type { RewriteJob } from '../../src/compaction/rewrite-job.ts';
+import type { RewriteJob } from '../../src/compaction/rewrite/rewrite-job.ts';
 import type { FlushJob } from '../../src/flush/flush-job.ts';
 
 export const MORTALITY = 'MILLRACE_MORTALITY';

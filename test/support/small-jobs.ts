@@ -1,4 +1,4 @@
-import type { JobLimits } from '../../src/compaction/job-limits.ts';
+import type { JobLimits } from '../../src/compaction/common/job-limits.ts';
 
 /** With these, a few streams and flushes need steps, sweeps, merges of piled-up runs and waits for them. */
 export const SMALL_JOB_LIMITS: Partial<JobLimits> = {

@@ -34,6 +34,11 @@ const STORE_ORDER: readonly string[] = [
   'open',
 ];
 
+/** Likewise for `src/compaction`. `rewrite` runs on a worker, so it ranks below all that needs the coordinator. */
+const COMPACTION_ORDER: readonly string[] = ['common', 'rewrite', 'view', 'plan', 'job', 'feeds', '.'];
+
+const INNER_ORDERS: Readonly<Record<string, readonly string[]>> = { store: STORE_ORDER, compaction: COMPACTION_ORDER };
+
 /** The ground and what the package offers are one layer each: its folders may know each other, but form no cycle. */
 const RANKS_OF_ONE_LAYER: readonly number[] = [0, RANKS.findIndex((folders) => folders.includes('index'))];
 
@@ -95,7 +100,7 @@ function whyNotFile(from: string, to: string): string | undefined {
 }
 
 function whyNotRank(from: string, to: string): string | undefined {
-  if (folderOf(from) === folderOf(to)) return folderOf(from) === 'store' ? whyNotInStore(from, to) : undefined;
+  if (folderOf(from) === folderOf(to)) return whyNotWithin(folderOf(from), from, to);
   const fromRank = rankOf(folderOf(from));
   const toRank = rankOf(folderOf(to));
   if (toRank < fromRank) return undefined;
@@ -104,12 +109,14 @@ function whyNotRank(from: string, to: string): string | undefined {
   return `folders of rank ${fromRank} may not know each other; a higher rank joins them`;
 }
 
-function whyNotInStore(from: string, to: string): string | undefined {
+function whyNotWithin(parent: string, from: string, to: string): string | undefined {
+  const order = INNER_ORDERS[parent];
+  if (order === undefined) return undefined;
   const [importer = '', imported = ''] = [from, to].map((path) => path.split('/').slice(2, -1).at(0) ?? '.');
-  const unknown = [importer, imported].find((folder) => !STORE_ORDER.includes(folder));
-  if (unknown !== undefined) return `store/${unknown} has no rank`;
-  if (STORE_ORDER.indexOf(imported) <= STORE_ORDER.indexOf(importer)) return undefined;
-  return `store/${importer} may not import store/${imported}, which ranks higher`;
+  const unknown = [importer, imported].find((folder) => !order.includes(folder));
+  if (unknown !== undefined) return `${parent}/${unknown} has no rank`;
+  if (order.indexOf(imported) <= order.indexOf(importer)) return undefined;
+  return `${parent}/${importer} may not import ${parent}/${imported}, which ranks higher`;
 }
 
 function rankOf(folder: string): number {

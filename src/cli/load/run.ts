@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { NodeFileSystem } from '../../base/node-file-system.ts';
 import { hasLog } from '../../store/directory/identity.ts';
 import { openOrMake } from '../open-existing.ts';
-import type { CompactionOptions } from '../../compaction/settings.ts';
+import type { CompactionOptions } from '../../compaction/common/settings.ts';
 import type { OpenOptions } from '../../store/config/options.ts';
 import type { Store } from '../../store/store.ts';
 import type { Stream } from '../../stream/stream.ts';

@@ -12,7 +12,7 @@ import { GAP } from '../../record/feed-entries.ts';
 import { readEntries } from '../../record/feed-page.ts';
 import type { RecordBatch } from '../../record/record-batch.ts';
 import type { SegmentFooter } from '../../segment/footer.ts';
-import { sideBySide } from '../view-poll.ts';
+import { sideBySide } from '../view/view-poll.ts';
 
 /** How the store's thread reads segments. */
 export interface RunAccess {

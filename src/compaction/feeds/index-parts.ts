@@ -4,10 +4,10 @@ import { PAGE_RUNS } from '../../coordinator/complete/run-pages.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
-import { runName } from '../tracking-runs.ts';
-import { sideBySide } from '../view-poll.ts';
+import { runName } from '../common/tracking-runs.ts';
+import { sideBySide } from '../view/view-poll.ts';
 import { addEntries, chunkFrom, type Entry, isUnreadable, judgeEntries, type Judging } from './entry-judge.ts';
-import type { DeadEntries } from './page-rewriter.ts';
+import type { DeadEntries } from '../rewrite/page-rewriter.ts';
 
 /** All runs that the index has in some objects. */
 export interface IndexPart {

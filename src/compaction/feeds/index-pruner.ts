@@ -11,15 +11,15 @@ import { unlessAborted } from '../../errors/aborted.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { MIB } from '../../limits/limits.ts';
 import { INDEX_NAME_PREFIX } from '../../record/feed-definition.ts';
-import type { JobLimits } from '../job-limits.ts';
-import type { JobReport } from '../job-run.ts';
-import { culpritOf } from '../resting-inputs.ts';
-import { codedError, type Round } from '../round.ts';
-import type { CompactionSettings } from '../settings.ts';
-import type { CompactionView } from '../view.ts';
+import type { JobLimits } from '../common/job-limits.ts';
+import type { JobReport } from '../job/job-run.ts';
+import { culpritOf } from '../job/resting-inputs.ts';
+import { codedError, type Round } from '../job/round.ts';
+import type { CompactionSettings } from '../common/settings.ts';
+import type { CompactionView } from '../view/view.ts';
 import type { Judging, RunAccess } from './entry-judge.ts';
 import { findDeadEntries, type IndexPart, indexParts, sampleIndex } from './index-parts.ts';
-import type { DeadEntries } from './page-rewriter.ts';
+import type { DeadEntries } from '../rewrite/page-rewriter.ts';
 
 export interface PrunerParts {
   readonly coordinator: CompleteCoordinator;

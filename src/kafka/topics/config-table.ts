@@ -1,5 +1,5 @@
 /** Kafka's topic configs: their types, their defaults here, and the values that the engine cannot honour. */
-import type { CompactionSettings } from '../../compaction/settings.ts';
+import type { CompactionSettings } from '../../compaction/common/settings.ts';
 import type { BrokerContext } from '../api.ts';
 import { KafkaError } from '../errors.ts';
 import { type Configs, listOf, settingsOf } from './stream-settings.ts';

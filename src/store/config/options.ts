@@ -12,7 +12,11 @@ import {
   SLOTS_MAX,
   SLOTS_MIN,
 } from '../../limits/limits.ts';
-import { type CompactionOptions, type CompactionSettings, compactionSettings } from '../../compaction/settings.ts';
+import {
+  type CompactionOptions,
+  type CompactionSettings,
+  compactionSettings,
+} from '../../compaction/common/settings.ts';
 import { describeDirectory } from '../../object/directory-component.ts';
 import type { ObjectStoreComponent } from '../../object/object-store.ts';
 import { type DisklessOptions, type DisklessSettings, disklessSettings } from './diskless-options.ts';

@@ -5,7 +5,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { Turns } from '../../base/turns.ts';
 import { inSlices, Slicer, visit } from '../../base/slices.ts';
-import { DateMarkers } from '../../compaction/date-markers.ts';
+import { DateMarkers } from '../../compaction/common/date-markers.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import type { ConfigChanges } from '../../coordinator/complete/configs.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';

@@ -10,7 +10,7 @@ import type { Announcer } from '../../base/channels.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Timers } from '../../base/timers.ts';
 import { Turns } from '../../base/turns.ts';
-import type { Room } from '../../compaction/plan-share.ts';
+import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import type { FeedCoordinator, FeedJournal, JournalSize } from '../../coordinator/feeds.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';

@@ -1,8 +1,8 @@
 /** What is still stored although its deletion deadline has passed. */
 import { Slicer } from '../../base/slices.ts';
-import { deadlineOf } from '../../compaction/deadlines.ts';
-import type { CompactionSettings } from '../../compaction/settings.ts';
-import { ViewLoader } from '../../compaction/view-loader.ts';
+import { deadlineOf } from '../../compaction/view/deadlines.ts';
+import type { CompactionSettings } from '../../compaction/common/settings.ts';
+import { ViewLoader } from '../../compaction/view/view-loader.ts';
 import { describeStreams, expiredPrefix, type RecordSource } from './retained.ts';
 
 const STREAMS_AT_ONCE = 1024;

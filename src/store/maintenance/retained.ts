@@ -1,5 +1,5 @@
 /** Where a stream's log would start if its retention were applied here, and not by the coordinator. */
-import { type DateMarker, DateMarkers, FUTURE_MAX, provesStored } from '../../compaction/date-markers.ts';
+import { type DateMarker, DateMarkers, FUTURE_MAX, provesStored } from '../../compaction/common/date-markers.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { type Coordinator, type FoundRun, ONE_RUN } from '../../coordinator/coordinator.ts';
 import { selectStreams } from '../../coordinator/select-streams.ts';

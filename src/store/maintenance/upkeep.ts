@@ -3,7 +3,7 @@ import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Timers } from '../../base/timers.ts';
 import type { CompactionAgent, CompactRequest, CompactSummary } from '../../compaction/agent.ts';
-import type { Room } from '../../compaction/plan-share.ts';
+import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { MIB } from '../../limits/limits.ts';

@@ -1,5 +1,5 @@
 /** Ties a store's collector to the changes that make garbage, and to the room on its disk. */
-import type { Room } from '../../compaction/plan-share.ts';
+import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import type { Coordinator, ObjectCommit } from '../../coordinator/coordinator.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';

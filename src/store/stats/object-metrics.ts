@@ -1,5 +1,5 @@
 /** Metrics of objects, requests and compaction: what a bucket costs, and whether the store keeps up. */
-import type { Survey } from '../../compaction/survey.ts';
+import type { Survey } from '../../compaction/view/survey.ts';
 import type { Sample } from '../../metrics/exposition.ts';
 import { histogramSamples } from '../../metrics/latency-histogram.ts';
 import type { RequestTally } from '../../object/request-tally.ts';

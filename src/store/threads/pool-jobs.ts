@@ -9,8 +9,8 @@ import { closeIdleFiles } from '../../base/descriptors.ts';
 import { NodeFileSystem } from '../../base/node-file-system.ts';
 import { systemRandom } from '../../base/random.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
-import type { RewriteEnvironment } from '../../compaction/rewrite.ts';
-import type { RewriteJob, RewriteResult } from '../../compaction/rewrite-job.ts';
+import type { RewriteEnvironment } from '../../compaction/rewrite/rewrite.ts';
+import type { RewriteJob, RewriteResult } from '../../compaction/rewrite/rewrite-job.ts';
 import { packError } from '../../errors/millrace-error.ts';
 import { asOutOfMemory } from '../../errors/out-of-memory.ts';
 import { type FlushJob, runFlushJob } from '../../flush/flush-job.ts';
@@ -56,7 +56,7 @@ async function runJob(job: PoolJob): Promise<PoolResult> {
   }
   const objects = await storeOf(job.objects);
   if (job.type === 'flush') return packSegment(await runFlushJob(job, objects));
-  const { runRewriteJob } = await import('../../compaction/rewrite.ts');
+  const { runRewriteJob } = await import('../../compaction/rewrite/rewrite.ts');
   return runRewriteJob(job, objects, environment);
 }
 

@@ -2,7 +2,7 @@
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import type { CopyJob, CopyRunner } from '../../backup/copy-job.ts';
 import { type Clock, systemClock } from '../../base/clock.ts';
-import type { CompactionRunner, RewriteJob, RewriteResult } from '../../compaction/rewrite-job.ts';
+import type { CompactionRunner, RewriteJob, RewriteResult } from '../../compaction/rewrite/rewrite-job.ts';
 import type { FlushedSegment, FlushJob } from '../../flush/flush-job.ts';
 import type { PackedSegment } from '../../flush/segment-message.ts';
 import type { JobAnswer, JobRunner } from '../../flush/job-runner.ts';

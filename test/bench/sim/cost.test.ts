@@ -6,7 +6,7 @@ import { survivors } from '../../../bench/sim/rewrite-model.ts';
 import { parsePrices, parseSimOptions } from '../../../bench/sim/options.ts';
 import { MIX, makeStreams, WORKLOAD_DEFAULT } from '../../../bench/sim/workload.ts';
 import { DeadlineWatch } from '../../../bench/sim/deadlines.ts';
-import type { LayoutRun } from '../../../src/compaction/layout.ts';
+import type { LayoutRun } from '../../../src/compaction/rewrite/layout.ts';
 import { MIB } from '../../../src/limits/limits.ts';
 import { PART_BYTES_DEFAULT } from '../../../src/object/s3/options.ts';
 

@@ -2,10 +2,10 @@
 import type { CompactionAgent, CompactionAgentOptions } from '../../../src/compaction/agent.ts';
 import type { RunAccess } from '../../../src/compaction/feeds/entry-judge.ts';
 import { IndexPruner } from '../../../src/compaction/feeds/index-pruner.ts';
-import { JOB_LIMITS } from '../../../src/compaction/job-limits.ts';
-import { runPlan } from '../../../src/compaction/job-run.ts';
-import type { Round } from '../../../src/compaction/round.ts';
-import type { CompactionOptions } from '../../../src/compaction/settings.ts';
+import { JOB_LIMITS } from '../../../src/compaction/common/job-limits.ts';
+import { runPlan } from '../../../src/compaction/job/job-run.ts';
+import type { Round } from '../../../src/compaction/job/round.ts';
+import type { CompactionOptions } from '../../../src/compaction/common/settings.ts';
 import { SegmentAccess } from '../../../src/read/segment-access.ts';
 import { indexConfig, indexNameOf } from '../../../src/record/feed-definition.ts';
 import { FeedEntries, GAP } from '../../../src/record/feed-entries.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { SeededRandom } from '../../../src/base/random.ts';
-import type { CompactionRunner } from '../../../src/compaction/rewrite-job.ts';
+import type { CompactionRunner } from '../../../src/compaction/rewrite/rewrite-job.ts';
 import { TRACKING_ENTRY } from '../../../src/record/tracking-format.ts';
 import { DAY, HOUR, keyed, plain } from '../world.ts';
 import { IndexedWorld, inTurn, type Row } from './indexed-world.ts';

@@ -1,8 +1,8 @@
 /** Bugs of compaction: what it may leave out, and what it must not. */
 import { type PlantedBug, test } from '../bug.ts';
 
-const REWRITER = 'src/compaction/run-rewriter.ts';
-const SELECTION = 'src/compaction/key-selection.ts';
+const REWRITER = 'src/compaction/rewrite/run-rewriter.ts';
+const SELECTION = 'src/compaction/rewrite/key-selection.ts';
 
 export const COMPACTION_BUGS: readonly PlantedBug[] = [
   {
@@ -39,7 +39,7 @@ export const COMPACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'keys with one hash taken for one key',
-    file: 'src/compaction/key-index.ts',
+    file: 'src/compaction/rewrite/key-index.ts',
     source: `if (bytesEqual(this.#arena.subarray(at, at + held.length), held)) return slot;`,
     replacement: `if (at >= 0 || bytesEqual(this.#arena, held)) return slot;`,
     breaks: 'key compaction keeps the latest record of each key',

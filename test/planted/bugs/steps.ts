@@ -31,7 +31,7 @@ export const STEP_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'job step takes the whole stream for swept',
-    file: 'src/compaction/stepped-job.ts',
+    file: 'src/compaction/job/stepped-job.ts',
     source: `sweptTo: this.#sweptTo }`,
     replacement: `sweptTo: Number.MAX_SAFE_INTEGER }`,
     breaks: 'a deleted key does not come back',

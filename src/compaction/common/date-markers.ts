@@ -1,0 +1,146 @@
+/**
+ * Keeps the age of records whose timestamps lie in the future and so tell nothing.
+ *
+ * The commit time of a segment proves how long its records have been stored, but a rewrite renews it. So a job first
+ * saves it in a **date marker** among the coordinator's consumer offsets, which says that the stream's records up to
+ * that offset were stored by the time in its reference. It shares the prefix of eviction markers, which listings of
+ * consumers leave out.
+ */
+import type { Clock } from '../../base/clock.ts';
+import { type Sliced, visit } from '../../base/slices.ts';
+import { type Coordinator, type FoundRun, ONE_RUN } from '../../coordinator/coordinator.ts';
+import type { Job } from '../../coordinator/job.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
+import { DATE_MARKER_PREFIX, isDateMarker } from '../../record/tracking-eviction.ts';
+
+/** A time further ahead than this tells nothing about age. */
+export const FUTURE_MAX: number = 24 * 3_600_000;
+/** Into how many periods `maxAge` is divided, each with one marker at most. A deletion deadline asks for more. */
+const PERIODS = { least: 32, most: 1024 };
+
+export interface DateMarker {
+  readonly time: number;
+  /** A truncation gives the offsets to other records. */
+  readonly epoch: number;
+  readonly offset: number;
+}
+
+type DatedStream = Pick<StreamDescription, 'streamId' | 'config'>;
+
+/** The runs of one stream that hold future timestamps. */
+export interface FutureRuns {
+  readonly config: StreamConfig;
+  readonly runs: FoundRun[];
+}
+
+/** Of the streams with `retention.maxAge`. */
+export function* futureRunsOf({ inputs, streams }: Job, now: number): Sliced<FutureRuns[]> {
+  const byStream = new Map<number, FoundRun[]>();
+  for (const { runs } of inputs) {
+    yield* visit(runs, 0.05, (run) => {
+      if (run.records === 0 || run.lastTimestamp <= now + FUTURE_MAX) return;
+      if (!byStream.has(run.streamId)) byStream.set(run.streamId, []);
+      byStream.get(run.streamId)?.push(run);
+    });
+  }
+  const found: FutureRuns[] = [];
+  yield* visit(byStream.size > 0 ? streams : [], 0.25, ({ stream: { streamId, config } }) => {
+    const runs = byStream.get(streamId);
+    if (runs !== undefined && config.retention.maxAge !== undefined) found.push({ config, runs });
+  });
+  return found;
+}
+
+/** The last marker of each period, and of all that are past `maxAge`. Leaving one out only makes records younger. */
+function thinOut(markers: readonly DateMarker[], config: StreamConfig, now: number): DateMarker[] {
+  const { maxAge = Infinity } = config.retention;
+  const { deletionDeadline = Infinity } = config;
+  const period = Math.max(maxAge / PERIODS.most, Math.min(maxAge / PERIODS.least, deletionDeadline / 8));
+  const byPeriod = new Map<number, DateMarker>();
+  let covered = -1;
+  for (const marker of markers.toSorted((left, right) => left.time - right.time)) {
+    if (marker.offset <= covered) continue;
+    covered = marker.offset;
+    byPeriod.set(marker.time < now - maxAge ? -1 : Math.floor(marker.time / period), marker);
+  }
+  return [...byPeriod.values()];
+}
+
+/** Whether the records below `endOffset` were certainly stored before `time`. */
+export function provesStored(markers: readonly DateMarker[], epoch: number, endOffset: number, time: number): boolean {
+  return markers.some((marker) => marker.time < time && marker.epoch === epoch && marker.offset >= endOffset - 1);
+}
+
+/** For one job, or one look at a stream. */
+export class DateMarkers {
+  readonly #coordinator: Coordinator;
+  readonly #commits = new Map<string, Promise<number>>();
+
+  constructor(coordinator: Coordinator) {
+    this.#coordinator = coordinator;
+  }
+
+  /** `Infinity` for a segment that was replaced meanwhile. */
+  committedAt(objectKey: string): Promise<number> {
+    const time =
+      this.#commits.get(objectKey) ??
+      this.#coordinator
+        .listObjects({ after: objectKey.slice(0, -1), limit: 1 })
+        .then(([object]) => (object?.key === objectKey ? object.committedAt : Infinity));
+    this.#commits.set(objectKey, time);
+    return time;
+  }
+
+  async read(streamId: number): Promise<DateMarker[]> {
+    const { offsets } = await this.#coordinator.trackedOffsets(streamId);
+    return [...offsets].flatMap(([reference, offset]) => {
+      if (!isDateMarker(reference)) return [];
+      const [time = NaN, epoch = NaN] = reference.slice(DATE_MARKER_PREFIX.length).split('/').map(Number);
+      return [{ time, epoch, offset }];
+    });
+  }
+
+  /** A refusal, as on a full disk or for a deleted stream, must not stop the job: the records then age from its end. */
+  async save(future: FutureRuns, now: number): Promise<void> {
+    await this.#save(future, now).catch((error: unknown) => {
+      if (!isMillraceError(error) || error.code === 'ERR_MILLRACE_UNAVAILABLE') throw error;
+    });
+  }
+
+  async #save({ config, runs }: FutureRuns, now: number): Promise<void> {
+    if ((await this.#coordinator.hasRoomForDates?.()) !== true) return;
+    const last = runs.reduce((latest, run) => (run.endOffset > latest.endOffset ? run : latest));
+    const { streamId } = last;
+    const { epoch, runs: current } = await this.#coordinator.findRuns(streamId, last.endOffset - 1, ONE_RUN);
+    // Truncated since the claim: the offsets may be those of newer records.
+    if (current[0]?.objectKey !== last.objectKey) return;
+    const markers: DateMarker[] = [];
+    for (const { objectKey, endOffset } of runs) {
+      const time = Math.ceil(await this.committedAt(objectKey));
+      if (time < Infinity) markers.push({ time, epoch, offset: endOffset - 1 });
+    }
+    await this.#add({ streamId, config }, epoch, markers, now);
+  }
+
+  /** Dates all records of the stream now, unless those below `endOffset` have a marker: commit times may be ahead. */
+  async ensure(stream: DatedStream, epoch: number, endOffset: number, clock: Clock): Promise<void> {
+    if (provesStored(await this.read(stream.streamId), epoch, endOffset, clock.now() + FUTURE_MAX)) return;
+    const { nextOffset } = await this.#coordinator.streamTotals(stream.streamId);
+    const now = clock.now();
+    await this.#add(stream, epoch, [{ time: Math.ceil(now), epoch, offset: nextOffset - 1 }], now);
+  }
+
+  async #add({ streamId, config }: DatedStream, epoch: number, added: DateMarker[], now: number): Promise<void> {
+    const stored = (await this.read(streamId)).filter((marker) => marker.epoch <= epoch);
+    const kept = thinOut([...stored.filter((marker) => marker.epoch === epoch), ...added], config, now);
+    const changes = new Map<string, number | undefined>();
+    for (const marker of stored) if (!kept.includes(marker)) changes.set(referenceOf(marker), undefined);
+    for (const marker of kept) if (!stored.includes(marker)) changes.set(referenceOf(marker), marker.offset);
+    if (changes.size > 0) await this.#coordinator.storeOffsets(streamId, changes);
+  }
+}
+
+function referenceOf({ time, epoch }: DateMarker): string {
+  return `${DATE_MARKER_PREFIX}${time}/${epoch}`;
+}

@@ -1,0 +1,278 @@
+/** The life of one job: claimed, kept alive, run, committed; or given up, with nothing left behind. */
+import type { Clock } from '../../base/clock.ts';
+import { inSlices, Slicer } from '../../base/slices.ts';
+import type { Coordinator, FoundRun } from '../../coordinator/coordinator.ts';
+import type { CommitJob, Job, JobPlan } from '../../coordinator/job.ts';
+import { inlineOf } from '../../coordinator/inline-objects.ts';
+import { isInlineKey } from '../../coordinator/object-key.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
+import { DateMarkers, futureRunsOf } from '../common/date-markers.ts';
+import type { DeadEntries } from '../rewrite/page-rewriter.ts';
+import type { Layout, PackedLayout } from '../rewrite/layout.ts';
+import { jobOutput, packLayout } from '../rewrite/layout-message.ts';
+import { planLayout } from './layout-planner.ts';
+import type { Sleep } from '../common/pace.ts';
+import type { CompactionRunner, RewriteCounters, RewriteJob, RewriteResult } from '../rewrite/rewrite-job.ts';
+import type { CompactionSettings } from '../common/settings.ts';
+import { COMPACTED_GENERATION } from '../common/stream-class.ts';
+import { neededTracking } from '../common/tracking-runs.ts';
+import { sideBySide } from '../view/view-poll.ts';
+
+export interface JobEnvironment {
+  readonly coordinator: Coordinator;
+  readonly runner: CompactionRunner;
+  readonly objects: ObjectStoreDescriptor;
+  readonly storeId: Uint8Array;
+  readonly clock: Clock;
+  readonly sleep: Sleep;
+  readonly settings: CompactionSettings;
+  /** Who claims, for people that look at the jobs of a store. */
+  readonly worker: string;
+  /** Where keys go that do not fit in memory. Default the system's temporary directory. */
+  readonly spillDirectory?: string | undefined;
+  /** What to leave out of a feed's index. Default nothing. */
+  readonly deadEntries?: DeadEntries | undefined;
+  /** Gives the job up. */
+  readonly signal: AbortSignal;
+  /** Told the live bytes that the claim has given the job. */
+  readonly claimed?: (bytes: number) => void;
+}
+
+/** What a job has done; `undefined` when its inputs were no longer to be had. */
+export interface JobReport {
+  readonly plan: JobPlan;
+  readonly inputs: number;
+  readonly outputs: number;
+  readonly result: { readonly counters: Readonly<RewriteCounters> };
+  /** How many fewer runs its outputs have than its inputs gave it. */
+  readonly runsRemoved: number;
+  /** For a sweep: as in the layout, and the outputs that are not key-compacted. */
+  readonly completeTo: number;
+  readonly uncompactedKeys: readonly string[];
+}
+
+/** Attempts of a commit whose answer was lost. */
+const COMMIT_ATTEMPTS = 8;
+const COMMIT_PAUSE = 200;
+
+export async function runPlan(plan: JobPlan, environment: JobEnvironment): Promise<JobReport | undefined> {
+  const { coordinator, worker, settings } = environment;
+  const job = await coordinator.claimJob(worker, plan, settings.lease);
+  if (job === undefined) return undefined;
+  environment.claimed?.(job.inputs.reduce((sum, { runs }) => runs.reduce((of, run) => of + run.byteLength, sum), 0));
+  return new JobRun(plan, job, environment).run();
+}
+
+class JobRun {
+  readonly #plan: JobPlan;
+  #job: Job;
+  readonly #environment: JobEnvironment;
+  readonly #cancel: SharedArrayBuffer = new SharedArrayBuffer(4);
+  readonly #ended: AbortController = new AbortController();
+  readonly #slicer: Slicer = new Slicer();
+  #lost = false;
+  #keys: readonly string[] = [];
+
+  constructor(plan: JobPlan, job: Job, environment: JobEnvironment) {
+    this.#plan = plan;
+    this.#job = job;
+    this.#environment = environment;
+  }
+
+  async run(): Promise<JobReport | undefined> {
+    const heartbeat = this.#keepAlive();
+    const { signal } = this.#environment;
+    const cancel = (): void => {
+      Atomics.store(new Int32Array(this.#cancel), 0, 1);
+    };
+    signal.addEventListener('abort', cancel);
+    try {
+      if (signal.aborted) cancel();
+      const inputRuns = this.#job.inputs.reduce((sum, { runs }) => sum + runs.length, 0);
+      await this.#saveDates();
+      const { layout, dropped, completeTo } = await this.#layOut();
+      const result = await this.#rewrite(layout);
+      this.#throwIfLost();
+      const { jobId, token } = this.#job;
+      const outputs = result.outputs.map((output) => jobOutput(layout, this.#keys.indexOf(output.key), output));
+      await this.#slicer.spend(inputRuns);
+      const { range } = this.#plan;
+      await this.#commit({ jobId, token, outputs, dropped, ...(range && { range }) });
+      return {
+        plan: this.#plan,
+        inputs: this.#job.inputs.length,
+        outputs: outputs.length,
+        result: { counters: result.counters },
+        runsRemoved: outputs.reduce((left, { runs }) => left - runs.length, inputRuns),
+        completeTo,
+        uncompactedKeys: outputs.filter(({ generation }) => generation < COMPACTED_GENERATION).map(({ key }) => key),
+      };
+    } catch (error) {
+      await this.#giveUp();
+      if (isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND') && (await this.#hasDeadInput())) return undefined;
+      throw this.#lost ? leaseLost(this.#job, error) : error;
+    } finally {
+      signal.removeEventListener('abort', cancel);
+      this.#ended.abort();
+      await heartbeat;
+    }
+  }
+
+  /** A deadline or a full disk deletes an input that died during the job: that is no damage. */
+  async #hasDeadInput(): Promise<boolean> {
+    const keys = this.#job.inputs.map(({ key }) => key);
+    const classes = await this.#environment.coordinator.classifyKeys(keys).catch(() => []);
+    return classes.some((keyClass) => keyClass !== 'committed');
+  }
+
+  async #saveDates(): Promise<void> {
+    const { coordinator, clock, settings, signal } = this.#environment;
+    // The earlier of the two clocks, as for expiry.
+    const now = Math.min(clock.now(), this.#job.leaseUntil - settings.lease);
+    const markers = new DateMarkers(coordinator);
+    await sideBySide(await inSlices(futureRunsOf(this.#job, now), this.#slicer), async (future) => {
+      if (signal.aborted) throw new MillraceError('ERR_MILLRACE_ABORTED', 'the job was cancelled');
+      await markers.save(future, now);
+      await this.#slicer.spend(40 + future.runs.length);
+    });
+  }
+
+  /** From here on the runs of the inputs are in the layout alone: there are many, and they would stay to the end. */
+  async #layOut(): Promise<Omit<Layout, 'outputs'> & { readonly layout: PackedLayout }> {
+    const needed = await this.#neededTracking();
+    const layout = await inSlices(planLayout(this.#job, needed, this.#environment.settings), this.#slicer);
+    this.#job = { ...this.#job, streams: [], inputs: this.#job.inputs.map((input) => ({ ...input, runs: [] })) };
+    return { layout: packLayout(layout), dropped: layout.dropped, completeTo: layout.completeTo };
+  }
+
+  /**
+   * Of the streams with tracking, or with runs in front of the log start, in the inputs. Asked for after the claim:
+   * from then on it can only become less.
+   */
+  async #neededTracking(): Promise<Map<number, readonly FoundRun[]>> {
+    const { coordinator } = this.#environment;
+    const logStarts = new Map(this.#job.streams.map(({ stream, firstOffset }) => [stream.streamId, firstOffset]));
+    const concerned = new Set<number>();
+    for (const { runs } of this.#job.inputs) {
+      for (const run of runs) {
+        const isHeld = run.firstOffset < (logStarts.get(run.streamId) ?? 0);
+        if (isHeld || run.trackingBytes > 0 || run.trackingSnapshot) concerned.add(run.streamId);
+      }
+    }
+    const needed = new Map<number, readonly FoundRun[]>();
+    const inputKeys = new Set(this.#plan.inputKeys);
+    for (const streamId of concerned) {
+      const runs = await neededTracking(coordinator, streamId);
+      needed.set(
+        streamId,
+        runs.filter(({ objectKey }, index) => index === 0 || inputKeys.has(objectKey)),
+      );
+      await this.#slicer.spend(8 + runs.length);
+    }
+    return needed;
+  }
+
+  async #rewrite(layout: PackedLayout): Promise<RewriteResult> {
+    const { coordinator, runner, objects, storeId, settings, spillDirectory } = this.#environment;
+    const { inputKeys } = this.#plan;
+    const isInline = inputKeys.some(isInlineKey);
+    // Inline objects are merged several times a second, and the totals cost a scan of the tables.
+    const now = isInline ? this.#job.leaseUntil - settings.lease : (await coordinator.stats()).now;
+    if (layout.outputs.length > 0) {
+      this.#keys = (await coordinator.reserveObjects(layout.outputs.length)).keys;
+    }
+    const rewrite: RewriteJob = {
+      type: 'rewrite',
+      kind: this.#job.kind,
+      objects,
+      storeId,
+      createdAt: now,
+      inputs: this.#job.inputs.map(({ key, bytes, checksum }) => ({ key, bytes, checksum })),
+      contents: isInline ? await inlineOf(coordinator).readInline(inputKeys) : undefined,
+      layout,
+      keys: this.#keys,
+      deadEntries: this.#environment.deadEntries,
+      tombstonesBefore: now - settings.tombstoneRetention,
+      dropsFuture: this.#job.hints['compacted'] === true,
+      bytesPerSecond: settings.bytesPerSecond / settings.maxConcurrentJobs,
+      memoryBytes: settings.jobBytes,
+      spillDirectory,
+      spills: this.#plan.hints['spills'] !== false,
+      cancel: this.#cancel,
+    };
+    this.#throwIfLost();
+    return runner.rewrite(rewrite);
+  }
+
+  /** A lost answer is asked for again: the commit is idempotent by job. */
+  async #commit(commit: CommitJob): Promise<void> {
+    const { coordinator, sleep } = this.#environment;
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        await coordinator.commitJob(commit);
+        return;
+      } catch (error) {
+        const inDoubt = isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE');
+        if (!inDoubt || attempt === COMMIT_ATTEMPTS) throw error;
+      }
+      await sleep(COMMIT_PAUSE * attempt);
+    }
+  }
+
+  /**
+   * Renews the lease until the job has ended. A renewal that fails is tried again at the next heartbeat, as long as the
+   * lease may still hold; by this thread's own clock, which is the stricter one of the two.
+   */
+  async #keepAlive(): Promise<void> {
+    const { coordinator, settings, clock, sleep } = this.#environment;
+    const { signal } = this.#ended;
+    const { jobId, token } = this.#job;
+    let renewedAt = clock.monotonic();
+    while (!signal.aborted) {
+      await sleep(settings.heartbeat, signal);
+      if (signal.aborted) return;
+      const askedAt = clock.monotonic();
+      let held: boolean | undefined;
+      try {
+        held = await coordinator.renewJob(jobId, token, settings.lease);
+      } catch {
+        held = undefined;
+      }
+      if (held === true) renewedAt = askedAt;
+      if (held === false || clock.monotonic() - renewedAt >= settings.lease) {
+        this.#lose();
+        return;
+      }
+    }
+  }
+
+  #lose(): void {
+    if (this.#ended.signal.aborted) return;
+    this.#lost = true;
+    Atomics.store(new Int32Array(this.#cancel), 0, 1);
+  }
+
+  #throwIfLost(): void {
+    if (this.#lost) throw leaseLost(this.#job, undefined);
+  }
+
+  /** The outputs become garbage, and the inputs free. What cannot be said now, the coordinator concludes from time. */
+  async #giveUp(): Promise<void> {
+    const { coordinator } = this.#environment;
+    try {
+      for (const key of this.#keys) await coordinator.abortObject(key);
+      await coordinator.releaseJob(this.#job.jobId, this.#job.token);
+    } catch {
+      // Reservation and lease end by themselves; the error that led here is the one to report.
+    }
+  }
+}
+
+function leaseLost({ jobId }: Job, cause: unknown): MillraceError {
+  if (isMillraceError(cause, 'ERR_MILLRACE_LEASE_LOST')) return cause;
+  return new MillraceError('ERR_MILLRACE_LEASE_LOST', `job ${jobId} lost its lease: its outputs are removed`, {
+    details: { jobId },
+    cause,
+  });
+}

@@ -1,0 +1,197 @@
+/** Decides where everything of a claimed job goes, before a byte is read. Pure. */
+import { required } from '../../base/assert.ts';
+import { atOnce, type Sliced } from '../../base/slices.ts';
+import type { FoundRun, RunReference } from '../../coordinator/coordinator.ts';
+import type { Job, JobStream } from '../../coordinator/job.ts';
+import { isInlineKey } from '../../coordinator/object-key.ts';
+import type { Mutable } from '../../record/run-columns.ts';
+import { JOB_LIMITS } from '../common/job-limits.ts';
+import type { Layout, LayoutParent, LayoutRun, PlacedParent, StreamParents } from '../rewrite/layout.ts';
+import { OutputAssigner } from './output-assigner.ts';
+import { PILED_UP } from '../plan/plan-runs.ts';
+import type { CompactionSettings } from '../common/settings.ts';
+import { largeRunBytes } from '../common/sizes.ts';
+import {
+  classOf,
+  COMPACTED_GENERATION,
+  compactedClass,
+  jointGeneration,
+  largeClass,
+  mergesOf,
+  TOMBSTONE_FREE_GENERATION,
+} from '../common/stream-class.ts';
+import { runName } from '../common/tracking-runs.ts';
+
+type LayoutSettings = Pick<CompactionSettings, 'targetBytes' | 'maxBytes' | 'expiryBucket'>;
+type NeededRuns = ReadonlyMap<number, readonly FoundRun[]>;
+
+/** Parents that become one run. */
+interface Group {
+  readonly output: number;
+  readonly parents: PlacedParent[];
+}
+
+/**
+ * `needed`: by stream, the oldest run whose tracking is still needed, and such runs of the inputs. The hint
+ * `joinRuns: false` keeps input runs apart, for streams that have runs between them which cover no offset. The hint
+ * `compacted: true` says that no older record of the inputs' keys exists, and `sweptTo` that none lies below that
+ * offset.
+ */
+export function* planLayout(job: Job, needed: NeededRuns, settings: LayoutSettings): Sliced<Layout> {
+  const streams = yield* parentsByStream(job, settings);
+  const assigner = new OutputAssigner(streams, settings);
+  const runs: LayoutRun[][] = [];
+  const generations: number[] = [];
+  const dropped: RunReference[] = [];
+  for (const stream of streams) {
+    yield 2 + stream.parents.length / 2;
+    const tracking = needed.get(stream.streamId);
+    const names = tracking === undefined ? undefined : new Set(tracking.map(runName));
+    for (const { output, parents } of groupsOf(stream, assigner, job.hints['joinRuns'] !== false)) {
+      const run = layOutRun(stream, parents, tracking?.[0], names);
+      if (run === undefined) {
+        for (const { run: parent } of parents)
+          dropped.push({ objectKey: parent.objectKey, byteOffset: parent.byteOffset });
+        continue;
+      }
+      (runs[output] ??= []).push(run);
+      for (const parent of parents) {
+        const generation = generationOf(job, parent);
+        generations[output] = jointGeneration(generations[output] ?? generation, generation);
+      }
+    }
+  }
+  // Outputs of which everything was dropped leave holes in the numbering.
+  const outputs = [...runs.keys()].flatMap((index) => {
+    const contents = runs[index];
+    return contents === undefined ? [] : [{ generation: generations[index] ?? 0, runs: contents }];
+  });
+  const completeTo = streams[0]?.parents.findLast(({ keys }) => keys === 'complete')?.run.endOffset ?? 0;
+  return { outputs, dropped, completeTo };
+}
+
+/** As `planLayout`, in one piece. */
+export function layOut(job: Job, needed: NeededRuns, settings: LayoutSettings): Layout {
+  return atOnce(planLayout(job, needed, settings));
+}
+
+function* parentsByStream(job: Job, settings: LayoutSettings): Sliced<StreamParents[]> {
+  const found = new Map<number, Mutable<PlacedParent>[]>();
+  for (const { stream } of job.streams) found.set(stream.streamId, []);
+  for (const { runs, generation } of job.inputs) {
+    for (const run of runs) found.get(run.streamId)?.push({ run, generation, className: '', keys: 'all', stretch: 0 });
+    yield runs.length / 2;
+  }
+  const streams: StreamParents[] = [];
+  for (const stream of job.streams) {
+    const parents = ordered(found.get(stream.stream.streamId) ?? [], stream);
+    streams.push(classify(job, stream, parents, settings));
+    yield 1 + parents.length / 2;
+  }
+  return streams;
+}
+
+function classify(
+  { kind, hints }: Job,
+  { stream: { streamId, config }, firstOffset }: JobStream,
+  parents: readonly Mutable<PlacedParent>[],
+  settings: LayoutSettings,
+): StreamParents {
+  const lastTimestamp = parents.reduce((latest, { run }) => Math.max(latest, run.lastTimestamp), 0);
+  const bytes = parents.reduce((sum, { run }) => sum + run.byteLength, 0);
+  const ownClass = classOf(config, lastTimestamp, settings.expiryBucket);
+  const className = hints['reason'] === PILED_UP && bytes >= largeRunBytes(settings) ? largeClass(ownClass) : ownClass;
+  const records = parents.reduce((sum, { run }) => sum + run.records, 0);
+  const { sweptTo } = hints;
+  // A sweep exceeds the limit only with an object that does so alone.
+  const fits = records <= JOB_LIMITS.keyedRecords || sweptTo !== undefined;
+  const keyed = kind === 'keyCompaction' && config.cleanup === 'compact' && fits;
+  let beginning = Math.max(firstOffset, Number(sweptTo ?? 0));
+  for (const parent of parents) {
+    const { run, generation } = parent;
+    // The unbroken beginning: each run starts where the last one ended, the first one at the log start or below.
+    const complete = run.firstOffset <= beginning || hints['compacted'] === true;
+    beginning = complete ? Math.max(beginning, run.endOffset) : -1;
+    const compacted = generation >= COMPACTED_GENERATION || (keyed && complete);
+    parent.className = compacted ? compactedClass(className) : className;
+    if (keyed) parent.keys = complete ? 'complete' : 'latest';
+  }
+  return { streamId, compression: config.compression, firstOffset, parents };
+}
+
+function ordered(parents: Mutable<PlacedParent>[], { stretches }: JobStream): Mutable<PlacedParent>[] {
+  if (stretches === undefined) return parents.sort((left, right) => inStreamOrder(left.run, right.run));
+  const named = new Map(parents.map((parent) => [runName(parent.run), parent]));
+  return stretches.flatMap((runs, stretch) =>
+    runs.map((run) =>
+      Object.assign(required(named.get(runName(run)), 'stretches hold the runs of the job'), { stretch }),
+    ),
+  );
+}
+
+/** Runs that cover nothing share their offset with the run behind them. */
+function inStreamOrder(left: FoundRun, right: FoundRun): number {
+  const byOffset = left.firstOffset - right.firstOffset || left.nextOffset - right.nextOffset;
+  if (byOffset !== 0) return byOffset;
+  return left.objectKey === right.objectKey
+    ? left.byteOffset - right.byteOffset
+    : left.objectKey < right.objectKey
+      ? -1
+      : 1;
+}
+
+function groupsOf({ parents }: StreamParents, assigner: OutputAssigner, join: boolean): Group[] {
+  const groups: Group[] = [];
+  for (const parent of parents) {
+    const output = assigner.place(parent);
+    const last = groups.at(-1);
+    const before = last?.parents.at(-1);
+    const follows =
+      before !== undefined &&
+      last?.output === output &&
+      before.run.endOffset === parent.run.firstOffset &&
+      before.stretch === parent.stretch &&
+      before.keys === parent.keys;
+    if (join && follows) last?.parents.push(parent);
+    else groups.push({ output, parents: [parent] });
+  }
+  return groups;
+}
+
+/**
+ * `undefined` when nothing of the parents is needed. `oldest` is the first run with needed tracking, `names` are all of
+ * them: most streams have none, and then no run has to be named.
+ */
+function layOutRun(
+  { streamId, compression, firstOffset: logStart }: StreamParents,
+  group: readonly PlacedParent[],
+  oldest: FoundRun | undefined,
+  names: ReadonlySet<string> | undefined,
+): LayoutRun | undefined {
+  const first = (group[0] as PlacedParent).run;
+  const end = (group.at(-1) as PlacedParent).run.endOffset;
+  // Few are copied: a job may have tens of thousands.
+  const parents = group.map(({ run }): LayoutParent => {
+    return names?.has(runName(run)) === true ? { tracking: true, ...run } : run;
+  });
+  const oldestName = oldest && runName(oldest);
+  const snapshot = oldestName !== undefined && group.some(({ run }) => runName(run) === oldestName);
+  // A run that stays in front, kept for its tracking, has to be followed without a gap: then nothing is cut off.
+  const inFront = oldest === undefined || snapshot || oldest.firstOffset > first.firstOffset;
+  const visibleFrom = Math.max(first.firstOffset, Math.min(logStart, end));
+  const firstOffset = inFront ? visibleFrom : first.firstOffset;
+  const tracking = snapshot || parents.some((parent) => parent.tracking === true);
+  if (firstOffset === end && !tracking) return undefined;
+  const { keys } = group[0] as PlacedParent;
+  return { streamId, firstOffset, nextOffset: end, visibleFrom, compression, snapshot, keys, parents };
+}
+
+/** Generation 0 is for objects of appends alone. Merged inline objects are what one flush could have written. */
+function generationOf({ kind, hints }: Job, { run, generation, keys }: PlacedParent): number {
+  if (isInlineKey(run.objectKey)) return 0;
+  // With the hint also for streams that no longer compact keys: their tombstones would make the output due again.
+  if (keys === 'complete' || hints['compacted'] === true) return TOMBSTONE_FREE_GENERATION;
+  // The count of merges must not carry into what a generation says about keys.
+  const counts = kind === 'merge' && mergesOf(generation + 1) > 0;
+  return counts ? generation + 1 : Math.max(1, generation);
+}

@@ -1,0 +1,71 @@
+/** Objects whose jobs have failed: they rest, longer each time, so that one damaged object does not stop all others. */
+import type { Clock } from '../../base/clock.ts';
+import type { JobPlan } from '../../coordinator/job.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { CompactionView } from '../view/view.ts';
+import { backoff } from '../../base/backoff.ts';
+import { lru } from '../../base/lru.ts';
+
+const REST_FIRST = 1_000;
+const REST_MAX = 3_600_000;
+/** Objects remembered: the oldest are forgotten, and tried again early. */
+const REMEMBERED_MAX = 10_000;
+
+interface Rest {
+  readonly failures: number;
+  /** By the monotonic clock. */
+  readonly until: number;
+}
+
+export class RestingInputs {
+  readonly #clock: Clock;
+  readonly #rests = lru<string, Rest>(REMEMBERED_MAX);
+  readonly #conflicts = lru<string, true>(REMEMBERED_MAX);
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** The view with resting objects out of the planners' reach. */
+  without(view: CompactionView): CompactionView {
+    const now = this.#clock.monotonic();
+    return {
+      ...view,
+      objects: view.objects.map((object) => (this.isResting(object.key, now) ? { ...object, claimed: true } : object)),
+    };
+  }
+
+  isResting(key: string, now: number = this.#clock.monotonic()): boolean {
+    return (this.#rests.peek(key)?.until ?? 0) > now;
+  }
+
+  /** A commit with these inputs was refused: runs between theirs, in other objects, may have been overlooked. */
+  hadConflict({ inputKeys }: JobPlan): boolean {
+    return inputKeys.some((key) => this.#conflicts.has(key));
+  }
+
+  failed({ inputKeys }: JobPlan, error: unknown): void {
+    if (isMillraceError(error, 'ERR_MILLRACE_CONFLICT')) {
+      for (const key of inputKeys) this.#conflicts.set(key, true);
+    }
+    const culprit = culpritOf(error);
+    const known = inputKeys.filter((key) => key === culprit);
+    for (const key of known.length > 0 ? known : inputKeys) {
+      const failures = this.#rests.get(key)?.failures ?? 0;
+      const until = this.#clock.monotonic() + backoff(failures, REST_FIRST, REST_MAX);
+      this.#rests.set(key, { failures: failures + 1, until });
+    }
+  }
+
+  succeeded({ inputKeys }: JobPlan): void {
+    for (const key of inputKeys) {
+      this.#rests.delete(key);
+      this.#conflicts.delete(key);
+    }
+  }
+}
+
+/** The key of the object that an error names, if any. */
+export function culpritOf(error: unknown): unknown {
+  return isMillraceError(error) ? (error.details['objectKey'] ?? error.details['key']) : undefined;
+}

@@ -1,0 +1,60 @@
+/** Runs the jobs of one round, a few at a time. */
+import { Turns } from '../../base/turns.ts';
+import type { JobPlan } from '../../coordinator/job.ts';
+import { isMillraceError, type MillraceError, packError, unpackError } from '../../errors/millrace-error.ts';
+import { type JobLimits, WHOLE_JOB_LIMITS } from '../common/job-limits.ts';
+import type { JobReport } from './job-run.ts';
+import { liveRunsOf } from '../plan/plan-groups.ts';
+import type { SteppedJob } from './stepped-job.ts';
+
+/** Jobs that take more runs at once take turns: each run takes kilobytes of heap, here and in the worker. */
+const LARGE_JOB_RUNS: number = WHOLE_JOB_LIMITS.stepRuns / 2;
+
+export interface Round {
+  readonly planned: number;
+  /** One for each step that was committed. */
+  readonly reports: readonly JobReport[];
+  readonly errors: readonly MillraceError[];
+}
+
+export interface RoundOptions {
+  readonly lanes: number;
+  readonly limits: JobLimits;
+  readonly signal: AbortSignal;
+  readonly run: (step: JobPlan) => Promise<JobReport | undefined>;
+  /** Once it says so, a job leaves its further steps to another round. */
+  readonly isOver: () => boolean;
+}
+
+export async function runJobs(jobs: readonly SteppedJob[], options: RoundOptions): Promise<Round> {
+  const { lanes, limits, signal, run, isOver } = options;
+  const reports: JobReport[] = [];
+  const errors: MillraceError[] = [];
+  const work = async (job: SteppedJob): Promise<void> => {
+    try {
+      while (!signal.aborted && !job.hasEnded) {
+        const report = await job.advance(run, signal);
+        if (report !== undefined) reports.push(report);
+        if (isOver()) return;
+      }
+    } catch (error) {
+      errors.push(codedError(error));
+    }
+  };
+  const large = new Turns();
+  const queue = jobs.values();
+  await Promise.all(
+    Array.from({ length: Math.min(jobs.length, lanes) }, async () => {
+      for (const job of queue) {
+        const isLarge = !limits.hasSteps && liveRunsOf(job.inputs) > LARGE_JOB_RUNS;
+        await (isLarge ? large.take(() => work(job)) : work(job));
+      }
+    }),
+  );
+  return { planned: jobs.length, reports, errors };
+}
+
+/** A broken invariant or a dead worker ends `compact` like any other failure of a job. */
+export function codedError(error: unknown): MillraceError {
+  return isMillraceError(error) ? error : unpackError(packError(error, 'ERR_MILLRACE_WORKER_DIED'));
+}

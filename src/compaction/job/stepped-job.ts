@@ -1,0 +1,96 @@
+/** A plan under way. Each of its steps is claimed and committed by itself, so an interruption loses one at most. */
+import { inSlices, Slicer } from '../../base/slices.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import type { JobPlan, StreamRange } from '../../coordinator/job.ts';
+import type { JobReport } from './job-run.ts';
+import type { KeySweep, Plan } from '../plan/plan-groups.ts';
+import { cutSteps, fitsOneStep, InputRuns, type StepLimits } from './step-planner.ts';
+import type { ObjectFacts } from '../view/view.ts';
+
+/** Resolves with `undefined` when the inputs were not to be had. */
+export type RunStep = (step: JobPlan) => Promise<JobReport | undefined>;
+
+const ALL_STREAMS: StreamRange = { from: 0, to: Number.MAX_SAFE_INTEGER };
+
+export class SteppedJob {
+  readonly plan: Plan;
+  readonly inputs: readonly ObjectFacts[];
+  readonly #coordinator: CompleteCoordinator;
+  readonly #limits: StepLimits;
+  /** Those still to run, last first. */
+  #steps: JobPlan[] | undefined;
+  /** Of a sweep: where its new records lie now, and up to which offset they have replaced older ones. */
+  #window: readonly string[];
+  #sweptTo = 0;
+
+  constructor(plan: Plan, inputs: readonly ObjectFacts[], coordinator: CompleteCoordinator, limits: StepLimits) {
+    this.plan = plan;
+    this.inputs = inputs;
+    this.#coordinator = coordinator;
+    this.#limits = limits;
+    this.#window = plan.sweep?.window ?? [];
+  }
+
+  /** Whether it has run its last step, has failed, or has lost its inputs to another job. */
+  get hasEnded(): boolean {
+    return this.#steps?.length === 0;
+  }
+
+  /** The objects that other jobs are to leave alone. Those that a sweep has left may hold other streams. */
+  get keys(): readonly string[] {
+    if (this.plan.sweep === undefined || this.#steps === undefined) return this.plan.inputKeys;
+    return [...this.#steps.flatMap(({ inputKeys }) => inputKeys), ...this.#window];
+  }
+
+  /** Runs the next step. */
+  async advance(run: RunStep, signal: AbortSignal): Promise<JobReport | undefined> {
+    const known = this.#steps;
+    this.#steps = [];
+    const steps = known ?? (await this.#cut(signal)).reverse();
+    const next = steps.pop();
+    if (next === undefined) return undefined;
+    const step = this.plan.sweep === undefined ? next : this.#withWindow(next);
+    let report = await run(step);
+    if (report === undefined && known !== undefined) {
+      // In a long job, inputs expire or are rewritten for a deadline before their turn.
+      const classes = await this.#coordinator.classifyKeys(step.inputKeys);
+      const inputKeys = step.inputKeys.filter((_, index) => classes[index] === 'committed');
+      if (inputKeys.length === 0) this.#steps = steps;
+      else if (inputKeys.length < classes.length) report = await run({ ...step, inputKeys });
+    }
+    if (report === undefined) return undefined;
+    if (this.plan.sweep !== undefined) {
+      this.#window = report.uncompactedKeys;
+      this.#sweptTo = Math.max(this.#sweptTo, report.completeTo);
+    }
+    this.#steps = steps;
+    return report;
+  }
+
+  #withWindow(step: JobPlan): JobPlan {
+    const hints = { ...step.hints, sweptTo: this.#sweptTo };
+    return { ...step, inputKeys: [...step.inputKeys, ...this.#window], hints };
+  }
+
+  async #cut(signal: AbortSignal): Promise<JobPlan[]> {
+    const { sweep, kind, inputKeys, hints } = this.plan;
+    const plan = { kind, inputKeys, hints };
+    if (!this.#limits.hasSteps) return [plan];
+    if (sweep !== undefined) return sweepSteps(plan, sweep);
+    if (fitsOneStep(this.inputs, this.#limits)) return [{ ...plan, range: ALL_STREAMS }];
+    const slicer = new Slicer();
+    const inputs: InputRuns[] = [];
+    for (const object of this.inputs) {
+      if (signal.aborted) return [];
+      const input = new InputRuns(object);
+      for await (const runs of this.#coordinator.runPages(object.key, slicer)) input.add(runs);
+      inputs.push(input);
+    }
+    return inSlices(cutSteps(plan, inputs, this.#limits), slicer);
+  }
+}
+
+function sweepSteps(plan: JobPlan, { streamId, compacted }: KeySweep): JobPlan[] {
+  const range = { from: streamId, to: streamId + 1 };
+  return (compacted.length === 0 ? [[]] : compacted).map((inputKeys) => ({ ...plan, inputKeys, range }));
+}

@@ -1,0 +1,77 @@
+/** The keyed streams of a view, one at a time, and how much of each one step can take. Pure. */
+import type { Sliced } from '../../base/slices.ts';
+import { type JobLimits, jobRunsMax } from '../common/job-limits.ts';
+import { COMPACTED_GENERATION } from '../common/stream-class.ts';
+import { inStreamOrder } from '../common/stream-order.ts';
+import type { StreamPart } from '../view/stream-parts.ts';
+import type { CompactionView, ObjectFacts } from '../view/view.ts';
+
+export interface PlacedPart {
+  readonly object: ObjectFacts;
+  readonly part: StreamPart;
+}
+
+export function isCompacted({ generation }: ObjectFacts): boolean {
+  return generation >= COMPACTED_GENERATION;
+}
+
+/** Visits each stream that one of `wanted` holds, with all its parts in the order of offsets, claimed ones too. */
+export function* visitStreams(
+  view: CompactionView,
+  wanted: readonly ObjectFacts[],
+  visit: (parts: readonly PlacedPart[], streamId: number) => void,
+): Sliced<void> {
+  if (wanted.length === 0) return;
+  const objects = new Set(wanted);
+  for (const entries of inStreamOrder(view.objects, ({ keyedParts }) => keyedParts)) {
+    yield 1 + entries.length / 2;
+    const found = entries.find(({ source }) => objects.has(source));
+    if (found === undefined) continue;
+    const parts = entries.map(({ source, from }) => ({ object: source, part: source.keyedParts.at(from) }));
+    parts.sort(
+      ({ part: left }, { part: right }) => left.firstOffset - right.firstOffset || left.endOffset - right.endOffset,
+    );
+    visit(parts, found.streamId);
+  }
+}
+
+/** Parts may interleave. These are the numbers of parts after which nothing of the offsets so far lies elsewhere. */
+function wholeCounts(parts: readonly PlacedPart[]): number[] {
+  const counts: number[] = [];
+  let end = 0;
+  for (const [index, { part }] of parts.entries()) {
+    end = Math.max(end, part.endOffset);
+    if ((parts[index + 1]?.part.firstOffset ?? end) >= end) counts.push(index + 1);
+  }
+  return counts;
+}
+
+/** The longest beginning without a gap whose parts are all accepted. They are asked about in order. */
+export function prefixOf(parts: readonly PlacedPart[], accepts: (part: PlacedPart) => boolean): readonly PlacedPart[] {
+  const refused = parts.findIndex((part) => !accepts(part));
+  if (refused < 0) return parts;
+  return parts.slice(0, wholeCounts(parts).findLast((count) => count <= refused) ?? 0);
+}
+
+/** The longest beginning without a gap that takes at most `share` of a step. */
+export function fittingPrefix(parts: readonly PlacedPart[], limits: JobLimits, share: number): readonly PlacedPart[] {
+  const sum = { inputs: 0, runs: 0, records: 0, bytes: 0 };
+  return prefixOf(parts, ({ object, part }) => {
+    sum.inputs += 1;
+    sum.runs += object.liveRuns;
+    sum.records += part.records;
+    sum.bytes += part.bytes;
+    const used = Math.max(
+      sum.inputs / limits.streamInputs,
+      sum.records / limits.keyedRecords,
+      sum.bytes / limits.keyedBytes,
+    );
+    return used <= share && (sum.inputs === 1 || sum.runs <= jobRunsMax(limits));
+  });
+}
+
+/** The beginning that fills half of a step, or else the shortest one without a gap. */
+export function halfStepOf(parts: readonly PlacedPart[], limits: JobLimits): readonly PlacedPart[] {
+  const fitting = fittingPrefix(parts, limits, 1 / 2);
+  return fitting.length > 0 ? fitting : parts.slice(0, wholeCounts(parts)[0]);
+}

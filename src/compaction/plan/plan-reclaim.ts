@@ -1,0 +1,57 @@
+/** Jobs that may free space on a full disk, the most promising first. Pure. */
+import { PAGE_BYTES } from '../../base/bytes.ts';
+import type { Sliced } from '../../base/slices.ts';
+import type { JobPlan } from '../../coordinator/job.ts';
+import { JOB_LIMITS } from '../common/job-limits.ts';
+import { isCompacted } from './keyed-streams.ts';
+import type { PlanRequest } from './plan-groups.ts';
+import { planKeyCompaction } from './plan-keys.ts';
+import type { ObjectFacts } from '../view/view.ts';
+
+/** What the manifest's log takes for a run that a job writes, for one that it ends, and for the rest of a step. */
+export const LOGGED_BYTES: Readonly<Record<'output' | 'input' | 'step', number>> = {
+  output: 56,
+  input: 10,
+  step: PAGE_BYTES,
+};
+
+/** Rewrites that are expected to fit in `roomBytes`: several small ones as one job, and then each by itself. */
+export function* planFreeingRewrites(request: PlanRequest, roomBytes: number): Sliced<JobPlan[]> {
+  const { view, settings, limits = JOB_LIMITS } = request;
+  const gainful = view.objects
+    .filter((object) => !object.claimed && costOf(object) < Math.min(object.bytes, roomBytes))
+    .sort((left, right) => costOf(left) / left.bytes - costOf(right) / right.bytes);
+  yield view.objects.length;
+  const group: string[] = [];
+  let bytes = LOGGED_BYTES.step;
+  let runs = 0;
+  for (const object of gainful.slice(0, settings.maxInputs)) {
+    bytes += costOf(object);
+    runs += object.liveRuns;
+    if (bytes > roomBytes || runs > limits.stepRuns) break;
+    group.push(object.key);
+  }
+  const groups = [...(group.length > 1 ? [group] : []), ...gainful.map(({ key }) => [key])];
+  return groups.map((keys) => reclaiming('rewrite', keys));
+}
+
+/** Key compaction of whole streams, and then of each object by itself, which copies less of other streams. */
+export function* planFreeingKeys(request: PlanRequest): Sliced<JobPlan[]> {
+  const { view, limits = JOB_LIMITS } = request;
+  const available = view.objects.filter(({ claimed }) => !claimed);
+  const plans = yield* planKeyCompaction({ ...request, force: true, limits, available });
+  // The steps of a sweep read each other's outputs, so they cannot be measured beforehand.
+  const whole = plans.map(({ sweep, inputKeys }) => sweep?.window ?? inputKeys);
+  const planned = new Set(whole.flat());
+  const dirty = available.filter((object) => object.keyedParts.length > 0 && !isCompacted(object));
+  const single = dirty.filter(({ key }) => request.streamId === undefined || planned.has(key));
+  return [...whole, ...single.map(({ key }) => [key])].map((keys) => reclaiming('keyCompaction', keys));
+}
+
+function costOf({ cleanBytes, liveRuns }: ObjectFacts): number {
+  return cleanBytes + liveRuns * (LOGGED_BYTES.output + LOGGED_BYTES.input);
+}
+
+function reclaiming(kind: JobPlan['kind'], inputKeys: readonly string[]): JobPlan {
+  return { kind, inputKeys, hints: { reason: 'full disk', spills: false } };
+}

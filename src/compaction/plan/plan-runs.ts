@@ -1,0 +1,71 @@
+/**
+ * Merges for the sake of metadata. A flush adds a run for each of its streams, however few bytes they have. When the
+ * store has more runs than its bound, all objects of small runs up to some generation are merged, which leaves one run
+ * of each stream in them. That generation is the lowest that helps, so old data is copied ever more rarely.
+ */
+import type { JobPlan } from '../../coordinator/job.ts';
+import { runBound } from '../common/job-limits.ts';
+import { liveBytesOf, liveRunsOf, planOf, type PlanContext } from './plan-groups.ts';
+import { mayMergeAgain } from './plan-merge.ts';
+import { largeRunBytes } from '../common/sizes.ts';
+import { COMPACTED_GENERATION, mergesOf } from '../common/stream-class.ts';
+import type { ObjectFacts } from '../view/view.ts';
+
+export const PILED_UP = 'piled-up runs';
+/** A merge removes at least this share of the bound; a forced one, of its own runs. */
+const GAIN_SHARE = 1 / 6;
+
+export function planPiledRuns(context: PlanContext): JobPlan[] {
+  const { view, settings, limits, force, available, isAgeGiven = false, areGenerationsGiven = false } = context;
+  if (!limits.hasSteps) return [];
+  const ripeBy = isAgeGiven && !force ? view.now - settings.minFirstGenerationAge : Infinity;
+  const ripe = available.filter(({ generation, committedAt }) => generation > 0 || committedAt <= ripeBy);
+  const small = ripe.filter(({ liveBytes, liveRuns }) => liveBytes < liveRuns * largeRunBytes(settings));
+  if (force) {
+    const inputs = small.filter((object) => mayMergeAgain(object, settings));
+    const runs = liveRunsOf(inputs);
+    const gain = gainOf(inputs, context) - runsBetween(inputs, context, ripeBy);
+    if (runs > limits.stepRuns && gain >= runs * GAIN_SHARE) return [mergeOf(inputs)];
+  }
+  const bound = runBound(view.streams, liveBytesOf(view.objects), limits);
+  if (liveRunsOf(ripe) <= bound) return [];
+  const wanted = bound * GAIN_SHARE + runsBetween(small, context, ripeBy);
+  const allowed = small.filter((object) => !areGenerationsGiven || mayMergeAgain(object, settings));
+  // Runs of higher generations may lie between those of the inputs. The outputs then rise until they meet them.
+  for (const highest of Uint16Array.from(new Set(allowed.map(({ generation }) => generation))).sort()) {
+    const inputs = allowed.filter(({ generation }) => generation <= highest);
+    // Tiny outputs could rise for ever, since they never meet the objects that may not be merged again.
+    const rising = inputs.filter(({ generation }) => mergesOf(generation) < settings.maxGenerations);
+    const gain = Math.max(gainOf(rising, context), gainOf(inputs, context) - liveRunsOf(small) + liveRunsOf(allowed));
+    if (gain >= wanted) return [mergeOf(inputs)];
+  }
+  return [];
+}
+
+/** The oldest data comes first, so that a job which has to divide its inputs keeps neighbours together. */
+function mergeOf(inputs: ObjectFacts[]): JobPlan {
+  inputs.sort((left, right) => right.generation - left.generation);
+  return planOf('merge', PILED_UP, inputs, { continues: true });
+}
+
+/** The least number of runs that a merge removes if no others lie between them. Each output may divide a stream. */
+function gainOf(inputs: readonly ObjectFacts[], { view, settings }: PlanContext): number {
+  const compacted = liveRunsOf(inputs.filter(({ generation }) => generation >= COMPACTED_GENERATION));
+  const joined = Math.max(0, compacted - view.streams) + Math.max(0, liveRunsOf(inputs) - compacted - view.streams);
+  return joined - (2 * liveBytesOf(inputs)) / settings.targetBytes;
+}
+
+/**
+ * Runs that may lie between those of `objects`, where each prevents a join. Later flushes do so only if another round
+ * has merged still later ones, which shows in a merge that joins nothing.
+ */
+function runsBetween(
+  objects: readonly ObjectFacts[],
+  { view, requestedAt = Infinity, hasMergedInVain = false }: PlanContext,
+  ripeBy: number,
+): number {
+  const taken = new Set(objects);
+  const isLater = ({ generation, committedAt }: ObjectFacts): boolean =>
+    !hasMergedInVain && generation === 0 && committedAt > Math.min(ripeBy, requestedAt);
+  return liveRunsOf(view.objects.filter((object) => !taken.has(object) && !isLater(object)));
+}

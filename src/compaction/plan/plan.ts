@@ -1,0 +1,55 @@
+/**
+ * Decides what is to be done: pure, from a view of the objects to jobs, most urgent first. No object is in two of them.
+ */
+import { atOnce, type Sliced } from '../../base/slices.ts';
+import { JOB_LIMITS } from '../common/job-limits.ts';
+import type { Plan, Planner, PlanRequest } from './plan-groups.ts';
+import { planKeyCompaction, planKeyDeadlines } from './plan-keys.ts';
+import { planMerges } from './plan-merge.ts';
+import { planAged, planDeadlines, planDirty, planForced, planTracking } from './plan-rewrite.ts';
+import { planPiledRuns } from './plan-runs.ts';
+import { planTombstones } from './plan-tombstones.ts';
+import { holdsStream, type ObjectFacts } from '../view/view.ts';
+
+/** Deadlines are promises: they even take objects from a merge that has steps left. */
+const DEADLINE_PLANNERS: readonly Planner[] = [planKeyDeadlines, planDeadlines];
+
+/** In the order of urgency. Jobs that free space come before merges, which need space. */
+const PLANNERS: readonly Planner[] = [
+  ...DEADLINE_PLANNERS,
+  planKeyCompaction,
+  planTombstones,
+  planDirty,
+  planPiledRuns,
+  planMerges,
+  planForced,
+  planTracking,
+  planAged,
+];
+
+/** Every job that is due. */
+export function* findJobs(request: PlanRequest): Sliced<Plan[]> {
+  const { view, streamId, force = false, requestedAt = Infinity, limits = JOB_LIMITS, busy } = request;
+  // Under steady appends, a call that took on later flushes would never end.
+  const isLater = ({ generation, committedAt }: ObjectFacts): boolean => generation === 0 && committedAt > requestedAt;
+  const isWanted = (object: ObjectFacts): boolean => streamId === undefined || holdsStream(object, streamId);
+  let free = view.objects.filter((object) => !object.claimed && !isLater(object) && isWanted(object));
+  let plans: Plan[] = [];
+  for (const [rank, planner] of PLANNERS.entries()) {
+    const yields = (key: string): boolean => busy?.get(key) === 'merge' && DEADLINE_PLANNERS.includes(planner);
+    const available = busy === undefined ? free : free.filter(({ key }) => !busy.has(key) || yields(key));
+    const planned = planner({ ...request, force, limits, available });
+    const found = Array.isArray(planned) ? planned : yield* planned;
+    yield available.length / 2;
+    if (found.length === 0) continue;
+    plans = plans.concat(found.map((plan) => ({ ...plan, rank })));
+    const taken = new Set(found.flatMap(({ inputKeys }) => inputKeys));
+    free = free.filter(({ key }) => !taken.has(key));
+  }
+  return plans;
+}
+
+/** As `findJobs`, in one piece. */
+export function planJobs(request: PlanRequest): Plan[] {
+  return atOnce(findJobs(request));
+}

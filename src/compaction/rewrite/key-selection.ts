@@ -1,0 +1,89 @@
+/**
+ * Decides which records of a stream key compaction keeps: of each key the latest, and every record without a key. One
+ * pass over the records spills what the index has no room for; without a spill it takes as many as the index needs.
+ * One more pass lets old tombstones go.
+ */
+import { assert } from '../../base/assert.ts';
+import { HASHES_END, type KeyIndex } from './key-index.ts';
+import { type KeySpill, partitionEnd } from './key-spill.ts';
+import { KeptRecords } from './kept-records.ts';
+
+/** A record with a key, as one pass sees it. Filled anew for each record. */
+export interface KeyedRecord {
+  /** Counts all records of the stream's runs in the job, visible or not. */
+  readonly ordinal: number;
+  readonly key: Uint8Array;
+  readonly isTombstone: boolean;
+  readonly timestamp: number;
+}
+
+/** Visits the readable records with keys, in the order of offsets. Called once for each pass. */
+export type KeyedPass = (visit: (record: KeyedRecord) => void) => Promise<void>;
+
+export interface KeySelectionOptions {
+  readonly index: KeyIndex;
+  /** Empty; closed by the selection. */
+  readonly spill?: KeySpill | undefined;
+  /** Records of the stream's runs in the job. */
+  readonly records: number;
+  /** Of the keys up to this ordinal no older record is outside the job. */
+  readonly completeUpTo: number;
+  /** Tombstones with an earlier timestamp go, where the job is complete. */
+  readonly tombstonesBefore: number;
+  /** A tombstone with a later timestamp has no usable age: it goes only with `dropsFuture`. Default none. */
+  readonly futureAfter?: number;
+  /** Those tombstones have had their time, and go now. Default false. */
+  readonly dropsFuture?: boolean | undefined;
+  /** Called during a pass for each tombstone that is left for a later job. */
+  readonly onTombstoneKept?: () => void;
+  /** Throws to end the selection. */
+  readonly checkCancelled?: () => void;
+}
+
+export async function selectLatest(pass: KeyedPass, options: KeySelectionOptions): Promise<KeptRecords> {
+  const kept = new KeptRecords(options.records);
+  const { tombstones, unplaced } = await dropReplaced(pass, kept, options).finally(() => options.spill?.close());
+  const { futureAfter = Infinity, dropsFuture = false } = options;
+  // Without its older records a tombstone hides nothing; those of an unplaced key are still there.
+  if (!tombstones || unplaced) return kept;
+  await pass((record) => {
+    if (!record.isTombstone || !kept.isKept(record.ordinal)) return;
+    const isFuture = record.timestamp > futureAfter;
+    const isOld = isFuture ? dropsFuture : record.timestamp < options.tombstonesBefore;
+    if (isOld && record.ordinal < options.completeUpTo) kept.drop(record.ordinal);
+    else options.onTombstoneKept?.();
+  });
+  return kept;
+}
+
+async function dropReplaced(
+  pass: KeyedPass,
+  kept: KeptRecords,
+  { index, spill, checkCancelled }: KeySelectionOptions,
+): Promise<{ readonly tombstones: boolean; readonly unplaced: boolean }> {
+  let tombstones = false;
+  let unplaced = false;
+  const replace = (before: number | undefined, ordinal: number): void => {
+    // A key for which there is no room keeps all its records: more than needed, and never wrong.
+    if (before === undefined) unplaced = true;
+    else if (before >= 0) kept.drop(before);
+    assert(before === undefined || before < ordinal, 'records come in the order of offsets');
+  };
+  const putRecord = ({ key, ordinal, isTombstone }: KeyedRecord): void => {
+    replace(index.put(key, ordinal), ordinal);
+    tombstones ||= isTombstone;
+  };
+  const putSpilled = (hash: number, held: Uint8Array, keyBytes: number, ordinal: number): void => {
+    replace(index.putHeld(hash, held, keyBytes, ordinal), ordinal);
+  };
+  index.begin(0, HASHES_END, spill);
+  await pass(putRecord);
+  for (let from = index.end; from < HASHES_END; from = index.end) {
+    checkCancelled?.();
+    index.begin(from, partitionEnd(from));
+    if (spill?.replay(from, putSpilled) === true) continue;
+    index.begin(from, HASHES_END);
+    await pass(putRecord);
+  }
+  return { tombstones, unplaced };
+}

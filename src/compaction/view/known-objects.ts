@@ -1,0 +1,121 @@
+/**
+ * Keeps the facts of every object. Reading them costs all of its runs, so a large object is read again only when an
+ * eighth of it has died or been reconfigured. Until then its facts may name streams that it no longer holds.
+ */
+import type { ConfigLookup } from '../../coordinator/complete/configs.ts';
+import { PAGE_RUNS } from '../../coordinator/complete/run-pages.ts';
+import type { FoundRun, ObjectDescription } from '../../coordinator/coordinator.ts';
+import { selectStreams } from '../../coordinator/select-streams.ts';
+import { unlessGone } from '../../coordinator/unless-gone.ts';
+import { STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
+import { findSorted } from './number-rows.ts';
+import { evidentFacts, type RunFacts, RunSums } from './run-facts.ts';
+import type { Poll } from './view-poll.ts';
+
+interface Known {
+  /** As it was when the facts were read. */
+  readonly object: ObjectDescription;
+  readonly facts: RunFacts;
+  /** Of runs whose class may have changed since; `Infinity` if the facts must not be used again. */
+  reconfiguredBytes: number;
+}
+
+const CHANGED_SHARE_MAX = 1 / 8;
+/** An object of at most this many runs is read again after any change. */
+const FEW_RUNS = 64;
+const PAGE = { maxRuns: PAGE_RUNS, maxBytes: Number.MAX_SAFE_INTEGER };
+/** Of reading an object, apart from its runs. */
+const OBJECT_WORK = 16;
+
+export class KnownObjects {
+  readonly #expiryBucket: number;
+  readonly #known = new Map<string, Known>();
+
+  constructor(expiryBucket: number) {
+    this.#expiryBucket = expiryBucket;
+  }
+
+  /** By object key. Facts stay the same instance until they are read again. */
+  async load(poll: Poll, needsStreams: boolean): Promise<Map<string, RunFacts>> {
+    const { objects, changed, slicer } = poll;
+    for (const key of this.#known.keys()) if (changed === 'all' || !objects.has(key)) this.#known.delete(key);
+    for (const [streamId, config] of changed === 'all' ? [] : changed) {
+      if (config !== undefined) await this.#reconfigure(poll, streamId, config);
+    }
+    const facts = new Map<string, RunFacts>();
+    for (const [key, object] of objects) {
+      let known = this.#known.get(key);
+      if (known === undefined || isOutdated(known, object) || (needsStreams && known.facts.streamIds === undefined)) {
+        const evident = needsStreams ? undefined : evidentFacts(object, poll.sharedConfig, this.#expiryBucket);
+        known = { object, facts: evident ?? (await this.#read(poll, key)), reconfiguredBytes: 0 };
+        this.#known.set(key, known);
+        await slicer.spend(OBJECT_WORK);
+      }
+      facts.set(key, known.facts);
+    }
+    return facts;
+  }
+
+  forget(keys: readonly string[]): void {
+    for (const key of keys) this.#known.delete(key);
+  }
+
+  async #read(poll: Poll, key: string): Promise<RunFacts> {
+    const sums = new RunSums();
+    for await (const runs of poll.coordinator.runPages(key, poll.slicer)) {
+      // A coordinator that ignores filters must not be asked for the streams of each object.
+      sums.add(runs, poll.known ?? (await configsOfRuns(poll, runs)), this.#expiryBucket);
+    }
+    return sums.facts();
+  }
+
+  async #reconfigure({ coordinator, slicer }: Poll, streamId: number, config: StreamConfig): Promise<void> {
+    const holders = [...this.#known.values()].filter(({ facts }) => mayHold(facts, streamId));
+    await slicer.spend(this.#known.size);
+    for (const known of holders) {
+      if (known.object.liveRuns <= FEW_RUNS || !isKeyedAs(known.facts, streamId, config))
+        known.reconfiguredBytes = Infinity;
+    }
+    if (holders.every(({ reconfiguredBytes }) => reconfiguredBytes === Infinity)) return;
+    for (let from: number | undefined = 0; from !== undefined;) {
+      const runs: readonly FoundRun[] =
+        (await unlessGone(coordinator.findRuns(streamId, from, PAGE), undefined))?.runs ?? [];
+      for (const { objectKey, byteLength } of runs) {
+        const known = this.#known.get(objectKey);
+        if (known !== undefined) known.reconfiguredBytes += byteLength;
+      }
+      await slicer.spend(OBJECT_WORK + 2 * runs.length);
+      from = runs[PAGE_RUNS - 1]?.endOffset;
+    }
+  }
+}
+
+function isOutdated({ object: then, reconfiguredBytes }: Known, now: ObjectDescription): boolean {
+  const kept = then.liveRuns <= FEW_RUNS ? 1 : 1 - CHANGED_SHARE_MAX;
+  return (
+    now.liveRuns < kept * then.liveRuns ||
+    now.liveBytes - reconfiguredBytes < kept * then.liveBytes ||
+    now.liveTrackingBytes < kept * then.liveTrackingBytes
+  );
+}
+
+function mayHold({ streamIds }: RunFacts, streamId: number): boolean {
+  if (streamIds === undefined) return true;
+  return findSorted(streamIds.length, (index) => streamIds[index] as number, streamId) !== undefined;
+}
+
+/** Deadlines depend on the keyed parts, so these follow a config at once. */
+function isKeyedAs({ keyedParts }: RunFacts, streamId: number, { cleanup, deletionDeadline }: StreamConfig): boolean {
+  const index = findSorted(keyedParts.length, (at) => keyedParts.streamIdAt(at), streamId);
+  if (index === undefined) return cleanup !== 'compact';
+  return cleanup === 'compact' && keyedParts.at(index).deletionDeadline === deletionDeadline;
+}
+
+async function configsOfRuns({ coordinator }: Poll, runs: readonly FoundRun[]): Promise<ConfigLookup> {
+  const streams = await selectStreams(coordinator, {
+    streamIds: runs.map(({ streamId }) => streamId),
+    configured: true,
+  });
+  const configs = new Map(streams.map(({ streamId, config }) => [streamId, config]));
+  return { get: (streamId) => configs.get(streamId) ?? STREAM_CONFIG_DEFAULT };
+}

@@ -1,0 +1,86 @@
+/** What the runs of one object amount to. Pure. */
+import type { ConfigLookup } from '../../coordinator/complete/configs.ts';
+import type { FoundRun, ObjectDescription } from '../../coordinator/coordinator.ts';
+import type { StreamConfig } from '../../record/stream-config.ts';
+import { NumberRows } from './number-rows.ts';
+import { classOf } from '../common/stream-class.ts';
+import { StreamParts } from './stream-parts.ts';
+import { cleanBytesOf } from '../common/sizes.ts';
+import type { ObjectFacts } from './view.ts';
+
+export interface RunFacts extends Pick<ObjectFacts, 'cleanBytes' | 'className' | 'keyedParts' | 'streamIds'> {
+  /** Chunks beyond the first of each run. */
+  readonly extraChunks: number;
+  /** The streams with a tracking snapshot here, ascending. Known whenever `streamIds` are. */
+  readonly snapshotIds: Uint32Array | undefined;
+}
+
+/** Sums runs up by class and, for keyed streams, by stream. */
+export class RunSums {
+  readonly #classes = new Map<string, number>();
+  readonly #keyedParts = new StreamParts();
+  readonly #streamIds = new NumberRows();
+  readonly #snapshotIds = new NumberRows();
+  #lastStreamId = 0;
+  #runs = 0;
+  #bytes = 0;
+  #chunks = 0;
+
+  /** Runs come in the order of their segment. */
+  add(runs: readonly FoundRun[], configs: ConfigLookup, expiryBucket: number): this {
+    this.#runs += runs.length;
+    for (const run of runs) {
+      this.#bytes += run.byteLength;
+      this.#chunks += run.chunks;
+      if (run.streamId !== this.#lastStreamId) this.#streamIds.add(run.streamId);
+      if (run.trackingSnapshot) this.#snapshotIds.add(run.streamId);
+      this.#lastStreamId = run.streamId;
+      const config = configs.get(run.streamId);
+      if (config === undefined) continue;
+      const className = classOf(config, run.lastTimestamp, expiryBucket);
+      this.#classes.set(className, (this.#classes.get(className) ?? 0) + run.byteLength);
+      if (config.cleanup === 'compact') this.#keyedParts.add(run, config.deletionDeadline);
+    }
+    return this;
+  }
+
+  facts(): RunFacts {
+    const [largest] = [...this.#classes].sort(([, left], [, right]) => right - left);
+    return {
+      cleanBytes: cleanBytesOf(this.#bytes, this.#runs, this.#chunks),
+      extraChunks: this.#chunks - this.#runs,
+      className: largest?.[0] ?? '',
+      keyedParts: this.#keyedParts,
+      streamIds: this.#streamIds.toUint32Array(),
+      snapshotIds: this.#snapshotIds.toUint32Array(),
+    };
+  }
+}
+
+export function runFacts(runs: readonly FoundRun[], configs: ConfigLookup, expiryBucket: number): RunFacts {
+  return new RunSums().add(runs, configs, expiryBucket).facts();
+}
+
+/**
+ * The facts of an object that can be told without its runs: all streams are alike, and its size leaves no room for a
+ * dead page even if every run has only one chunk. That holds for objects of very many small streams.
+ */
+export function evidentFacts(
+  { bytes, liveBytes, liveRuns, liveTrackingBytes, firstTimestamp, lastTimestamp }: ObjectDescription,
+  shared: StreamConfig | undefined,
+  expiryBucket: number,
+): RunFacts | undefined {
+  if (shared === undefined || shared.cleanup === 'compact') return undefined;
+  const className = classOf(shared, lastTimestamp, expiryBucket);
+  // A run of tracking alone has no timestamp.
+  if (className !== classOf(shared, liveTrackingBytes > 0 ? 0 : firstTimestamp, expiryBucket)) return undefined;
+  if (cleanBytesOf(liveBytes, liveRuns, liveRuns) !== bytes) return undefined;
+  return {
+    cleanBytes: bytes,
+    extraChunks: 0,
+    className,
+    keyedParts: new StreamParts(),
+    streamIds: undefined,
+    snapshotIds: undefined,
+  };
+}

@@ -1,0 +1,127 @@
+/** Finds the tracking that later snapshots replace. A run is asked about again only when its stream has a new one. */
+import { required } from '../../base/assert.ts';
+import type { ObjectDescription } from '../../coordinator/coordinator.ts';
+import { partition } from '../../segment/footer.ts';
+import { NumberRows } from './number-rows.ts';
+import type { RunFacts } from './run-facts.ts';
+import { neededTracking } from '../common/tracking-runs.ts';
+import type { Poll } from './view-poll.ts';
+
+/** `bytes` is 0 once the run is superseded. `neededIn` is the last view in which the coordinator named the run. */
+const COLUMN = { streamId: 0, byteOffset: 1, bytes: 2, neededIn: 3 };
+const FLAGS_PER_BLOCK = 4096;
+/** Of a call to the coordinator, apart from its runs. */
+const CALL_WORK = 8;
+
+interface Tracked {
+  /** The runs are read again with the object's facts. */
+  readonly facts: RunFacts;
+  readonly liveTrackingBytes: number;
+  /** Those with tracking. */
+  readonly runs: NumberRows;
+  neededBytes: number;
+  isChecked: boolean;
+}
+
+export class SupersededTracking {
+  #tracked = new Map<string, Tracked>();
+  /** The objects of the previous view. */
+  #seen: ReadonlyMap<string, unknown> = new Map();
+  #view = 0;
+  /** A flag for each stream that this view has asked about, in blocks of ids. */
+  readonly #asked = new Map<number, Uint8Array>();
+
+  /** Superseded bytes by object key. Unless it is to be `exact`, needed runs that died lately make the sum too low. */
+  async load(
+    poll: Poll,
+    objects: readonly ObjectDescription[],
+    facts: ReadonlyMap<string, RunFacts>,
+    exact: boolean,
+  ): Promise<Map<string, number>> {
+    const tracked = new Map<string, Tracked>();
+    for (const object of objects) {
+      const [before, now] = [this.#tracked.get(object.key), required(facts.get(object.key), 'every object has facts')];
+      const isCurrent = before?.facts === now && (!exact || before.liveTrackingBytes === object.liveTrackingBytes);
+      tracked.set(object.key, isCurrent ? before : await readTracked(poll, object, now));
+    }
+    this.#tracked = tracked;
+    this.#view += 1;
+    this.#asked.clear();
+    const snapshots: Uint32Array[] = [];
+    for (const [key, { snapshotIds }] of facts) {
+      if (snapshotIds !== undefined && snapshotIds.length > 0 && !this.#seen.has(key)) snapshots.push(snapshotIds);
+    }
+    const superseded = new Map<string, number>();
+    for (const { key, liveTrackingBytes } of objects) {
+      const object = required(tracked.get(key), 'its runs were read');
+      if (object.isChecked) for (const streamIds of snapshots) await this.#checkStreams(poll, object, streamIds);
+      else for (let row = 0; row < object.runs.length; row += 1) await this.#check(poll, object, row);
+      object.isChecked = true;
+      superseded.set(key, Math.max(0, liveTrackingBytes - object.neededBytes));
+    }
+    this.#seen = facts;
+    return superseded;
+  }
+
+  async #checkStreams(poll: Poll, object: Tracked, streamIds: Uint32Array): Promise<void> {
+    const { runs } = object;
+    if (object.neededBytes === 0) return;
+    const [first, last] = [runs.get(0, COLUMN.streamId), runs.get(runs.length - 1, COLUMN.streamId)];
+    const from = partition(0, streamIds.length, (index) => (streamIds[index] as number) < first);
+    await poll.slicer.spend(1);
+    for (const streamId of streamIds.subarray(from)) {
+      if (streamId > last) return;
+      let row = runs.find(COLUMN.streamId, streamId) ?? runs.length;
+      for (; row < runs.length && runs.get(row, COLUMN.streamId) === streamId; row += 1)
+        await this.#check(poll, object, row);
+      await poll.slicer.spend(1);
+    }
+  }
+
+  async #check(poll: Poll, object: Tracked, row: number): Promise<void> {
+    const { runs } = object;
+    await poll.slicer.spend(1);
+    if (runs.get(row, COLUMN.bytes) === 0) return;
+    const streamId = runs.get(row, COLUMN.streamId);
+    if (this.#isFirstQuestion(streamId)) await this.#markNeeded(poll, streamId);
+    if (runs.get(row, COLUMN.neededIn) === this.#view) return;
+    object.neededBytes -= runs.get(row, COLUMN.bytes);
+    runs.set(row, COLUMN.bytes, 0);
+  }
+
+  #isFirstQuestion(streamId: number): boolean {
+    const place = streamId % FLAGS_PER_BLOCK;
+    const flags = this.#asked.get(streamId - place) ?? new Uint8Array(FLAGS_PER_BLOCK);
+    if (flags[place] === 1) return false;
+    flags[place] = 1;
+    this.#asked.set(streamId - place, flags);
+    return true;
+  }
+
+  /** In all objects at once, so that the answer need not be kept. */
+  async #markNeeded({ coordinator, slicer }: Poll, streamId: number): Promise<void> {
+    const needed = await neededTracking(coordinator, streamId);
+    for (const { objectKey, byteOffset } of needed) {
+      const runs = this.#tracked.get(objectKey)?.runs;
+      const row = runs?.find(COLUMN.byteOffset, byteOffset);
+      if (row !== undefined) runs?.set(row, COLUMN.neededIn, this.#view);
+    }
+    await slicer.spend(CALL_WORK + 2 * needed.length);
+  }
+}
+
+async function readTracked(
+  poll: Poll,
+  { key, liveTrackingBytes }: ObjectDescription,
+  facts: RunFacts,
+): Promise<Tracked> {
+  const runs = new NumberRows();
+  let neededBytes = 0;
+  for await (const page of poll.coordinator.runPages(key, poll.slicer)) {
+    for (const { streamId, byteOffset, trackingBytes } of page) {
+      if (trackingBytes > 0) runs.add(streamId, byteOffset, trackingBytes, 0);
+      neededBytes += trackingBytes;
+    }
+  }
+  return { facts, liveTrackingBytes, runs, neededBytes, isChecked: false };
+}

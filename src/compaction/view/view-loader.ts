@@ -1,0 +1,127 @@
+/**
+ * Fills the planners' view from the coordinator, in slices. A poll costs one listing of the objects, and beyond that
+ * what has changed since the previous one.
+ */
+import { required } from '../../base/assert.ts';
+import { Slicer } from '../../base/slices.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import { CHANGED_STREAMS_MAX, type ConfigChanges } from '../../coordinator/complete/configs.ts';
+import type { ObjectDescription } from '../../coordinator/coordinator.ts';
+import { isInlineKey } from '../../coordinator/object-key.ts';
+import { unlessAborted } from '../../errors/aborted.ts';
+import { DeadRecords, type FooterReader } from './dead-records.ts';
+import { DeadRuns } from './dead-runs.ts';
+import { orphanedDeadlineOf, rewriteByOf } from './deadlines.ts';
+import { KnownObjects } from './known-objects.ts';
+import type { CompactionSettings } from '../common/settings.ts';
+import { SupersededTracking } from './superseded-tracking.ts';
+import { configsOf, type Poll } from './view-poll.ts';
+import { cleanBytesOf } from '../common/sizes.ts';
+import type { CompactionView, ObjectFacts } from './view.ts';
+
+export { runFacts } from './run-facts.ts';
+
+/** Footers that one background poll reads to date dead runs. */
+const FOOTERS_MAX = 256;
+const OBJECT_WORK = 4;
+
+/** Loads one view at a time. */
+export class ViewLoader {
+  readonly #coordinator: CompleteCoordinator;
+  readonly #settings: CompactionSettings;
+  readonly #readFooter: FooterReader | undefined;
+  readonly #showsInline: boolean;
+  readonly #configChanges: () => Promise<ConfigChanges>;
+  readonly #known: KnownObjects;
+  readonly #deadRecords = new DeadRecords();
+  readonly #deadRuns = new DeadRuns();
+  readonly #tracking = new SupersededTracking();
+  /** Configs have changed that no finished view has followed. The coordinator does not tell of them again. */
+  #isBehind = true;
+
+  /** Without `readFooter`, dead bytes are estimated from offsets alone. */
+  constructor(
+    coordinator: CompleteCoordinator,
+    settings: CompactionSettings,
+    readFooter?: FooterReader,
+    showsInline = false,
+  ) {
+    this.#showsInline = showsInline;
+    this.#coordinator = coordinator;
+    this.#settings = settings;
+    this.#readFooter = readFooter;
+    this.#configChanges = coordinator.watchConfigs();
+    this.#known = new KnownObjects(settings.expiryBucket);
+  }
+
+  /** `thorough`: read as many footers as it takes. `signal` ends the wait for them. `withStreams`: of every object. */
+  async load(force = false, thorough = false, signal?: AbortSignal, withStreams = false): Promise<CompactionView> {
+    const committed = await this.#coordinator.listObjects({ state: 'committed' });
+    const listed = this.#showsInline ? committed : withoutNewestInline(committed);
+    const { now, streams } = await this.#coordinator.stats();
+    const poll = await this.#poll(new Map(listed.map((object) => [object.key, object])), signal);
+    const deadParts = await this.#deadRecords.load(poll);
+    const deadRuns = await this.#deadRuns.load(poll, thorough ? Infinity : FOOTERS_MAX);
+    // All tracking of an object is at least what is superseded of it, so only these can be worth a job.
+    const tracked = listed.filter(({ liveTrackingBytes: bytes, liveBytes }) => {
+      return bytes > 0 && (force || bytes >= liveBytes * this.#settings.trackingRatio);
+    });
+    const facts = await this.#known.load(poll, withStreams || tracked.length > 0);
+    this.#isBehind = false;
+    const superseded = await this.#tracking.load(poll, tracked, facts, force);
+    const objects: ObjectFacts[] = [];
+    for (const object of listed) {
+      const { key, bytes, generation, committedAt, lastTimestamp, liveRuns, liveBytes } = object;
+      const { className, keyedParts, streamIds, extraChunks } = required(facts.get(key), 'every object has facts');
+      const parts = deadParts.get(key) ?? [];
+      const deadBytes = parts.reduce((sum, part) => sum + part.bytes, 0);
+      const dead = [deadRuns.get(key), ...parts.map(({ dates }) => dates)].filter((dates) => dates !== undefined);
+      objects.push({
+        key,
+        bytes,
+        generation,
+        committedAt,
+        lastTimestamp,
+        liveRuns,
+        liveBytes,
+        className,
+        keyedParts,
+        streamIds,
+        claimed: object.jobId !== undefined || isInlineKey(key),
+        rewriteBy: rewriteByOf(object, dead, now, this.#settings),
+        orphanedDeadline: orphanedDeadlineOf(object, dead),
+        cleanBytes: cleanBytesOf(liveBytes - deadBytes, liveRuns, liveRuns + extraChunks),
+        supersededBytes: superseded.get(key) ?? 0,
+      });
+      await poll.slicer.spend(OBJECT_WORK + parts.length);
+    }
+    objects.sort((left, right) => left.committedAt - right.committedAt);
+    return { now, objects, shortestDeadline: poll.shortestDeadline, streams };
+  }
+
+  /** The next view reads these objects again, however little of them has changed. */
+  forget(keys: readonly string[]): void {
+    this.#known.forget(keys);
+  }
+
+  async #poll(objects: Poll['objects'], signal: AbortSignal | undefined): Promise<Poll> {
+    const slicer = new Slicer();
+    await slicer.spend(OBJECT_WORK * objects.size);
+    const { changed, ...rules } = await this.#configChanges();
+    // An unreadable object must not stop the planning for all others; a job on it reports the error.
+    const footer: Poll['footer'] = (key, keep) =>
+      unlessAborted(signal, async () => this.#readFooter?.(key, keep)).catch(() => undefined);
+    const poll: Poll = { ...rules, coordinator: this.#coordinator, slicer, objects, footer, changed: 'all' };
+    const wasBehind = this.#isBehind;
+    this.#isBehind ||= changed === 'all' || changed.size > 0;
+    if (wasBehind || changed === 'all' || changed.size > CHANGED_STREAMS_MAX) return poll;
+    const configs = await configsOf(poll, [...changed]);
+    return { ...poll, changed: new Map([...changed].map((streamId) => [streamId, configs.get(streamId)])) };
+  }
+}
+
+/** Planners take no inline object, but must know of those whose runs may lie before the runs of other objects. */
+function withoutNewestInline(objects: readonly ObjectDescription[]): ObjectDescription[] {
+  const latest = objects.reduce((at, { key, committedAt }) => (isInlineKey(key) ? at : Math.max(at, committedAt)), 0);
+  return objects.filter(({ committedAt }) => committedAt <= latest);
+}

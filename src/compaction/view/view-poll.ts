@@ -1,0 +1,42 @@
+/** What the parts of the view share while one view is loaded. */
+import type { Slicer } from '../../base/slices.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import type { ConfigChanges } from '../../coordinator/complete/configs.ts';
+import type { ObjectDescription } from '../../coordinator/coordinator.ts';
+import { selectStreams } from '../../coordinator/select-streams.ts';
+import type { StreamConfig } from '../../record/stream-config.ts';
+import type { SegmentFooter } from '../../segment/footer.ts';
+
+export interface Poll extends Omit<ConfigChanges, 'changed'> {
+  readonly coordinator: CompleteCoordinator;
+  readonly slicer: Slicer;
+  /** The committed ones by key. They were listed before the configs were asked for. */
+  readonly objects: ReadonlyMap<string, ObjectDescription>;
+  /** The streams that were reconfigured since the previous view, with their configs unless they are deleted. */
+  readonly changed: ReadonlyMap<number, StreamConfig | undefined> | 'all';
+  /** `undefined` if it cannot be read just now. */
+  footer(objectKey: string, keep: boolean): Promise<SegmentFooter | undefined>;
+}
+
+/** On S3 a footer takes several round trips, and closing has five seconds for all of its work. */
+const FOOTERS_AT_ONCE = 16;
+
+/** Deleted streams are left out. Configs are those of the poll where it knows them: changes are told from these. */
+export async function configsOf(
+  { coordinator, known, slicer }: Pick<Poll, 'coordinator' | 'known' | 'slicer'>,
+  streamIds: readonly number[],
+): Promise<Map<number, StreamConfig>> {
+  const streams = streamIds.length === 0 ? [] : await selectStreams(coordinator, { streamIds });
+  await slicer.spend(2 * streamIds.length);
+  return new Map(streams.map(({ streamId, config }) => [streamId, known?.get(streamId) ?? config]));
+}
+
+/** For work that reads a footer. A failure is thrown when nothing runs any more. */
+export async function sideBySide<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
+  const queue = items.values();
+  const workers = Array.from({ length: Math.min(items.length, FOOTERS_AT_ONCE) }, async () => {
+    for (const item of queue) await work(item);
+  });
+  await Promise.allSettled(workers);
+  await Promise.all(workers);
+}
