@@ -22,7 +22,7 @@ import { JobCeiling } from './job/job-ceiling.ts';
 import { JOB_LIMITS, type JobLimits, WHOLE_JOB_LIMITS } from './common/job-limits.ts';
 import { type JobEnvironment, type JobReport, runPlan } from './job/job-run.ts';
 import { findJobs } from './plan/plan.ts';
-import { PILED_UP } from './plan/plan-runs.ts';
+import { needsOf } from './common/needs.ts';
 import { planShare, type Room, within } from './plan/plan-share.ts';
 import type { Plan, PlanRequest } from './plan/plan-groups.ts';
 import { QuietKeys } from './plan/quiet-keys.ts';
@@ -112,7 +112,13 @@ export class CompactionAgent {
     this.#ceiling = new JobCeiling(options.clock);
     this.#limits = options.coordinator.takesStreamRanges ? { ...JOB_LIMITS, ...options.limits } : WHOLE_JOB_LIMITS;
     this.#backlog = new RunBacklog({ ...options, limits: this.#limits, wake: () => this.#wakeForRuns() });
-    this.#indexes = new IndexPruner({ ...options, limits: this.#limits, failed: (error) => this.#countFailure(error) });
+    const segments = options.coordinator.takesStreamRanges ? options.segments : undefined;
+    this.#indexes = new IndexPruner({
+      ...options,
+      segments,
+      limits: this.#limits,
+      failed: (error) => this.#countFailure(error),
+    });
   }
 
   /** Looks for work from now on. */
@@ -142,7 +148,7 @@ export class CompactionAgent {
 
   /** Before a flush of so many runs is committed: what it is to wait for, if merges have fallen far behind. */
   admit(runs: number): Promise<void> | undefined {
-    return this.isEnabled && this.#limits.hasSteps ? this.#backlog.admit(runs) : undefined;
+    return this.isEnabled ? this.#backlog.admit(runs) : undefined;
   }
 
   /** So much waits inline. Whole merges of it start now, beside any round: a long job must not hold them up. */
@@ -343,7 +349,7 @@ export class CompactionAgent {
         if (this.counters.paused) continue;
         await this.#moveInline(true);
         const { reports } = await this.#turns.take(() => this.#round({}));
-        hasMore = reports.some(({ plan }) => this.#unfinished.length > 0 || plan.hints['continues'] === true);
+        hasMore = reports.some(({ plan }) => this.#unfinished.length > 0 || needsOf(plan).continues === true);
         failures = 0;
       } catch (error) {
         this.#countFailure(error);
@@ -389,7 +395,7 @@ export class CompactionAgent {
     const settings = this.#ceiling.lower(this.#settings);
     const readable = (settings.bytesPerSecond / settings.maxConcurrentJobs) * KEY_PASS_SECONDS;
     const keyedBytes = Math.min(this.#limits.keyedBytes, this.#ceiling.bytes, readable);
-    const limits = this.#limits.hasSteps ? { ...this.#limits, keyedBytes } : this.#limits;
+    const limits = this.#limits.sweeps ? { ...this.#limits, keyedBytes } : this.#limits;
     const { isAgeGiven, areGenerationsGiven } = this.#options;
     return { view, settings, limits, isAgeGiven, areGenerationsGiven };
   }
@@ -400,7 +406,7 @@ export class CompactionAgent {
     const limits = { ...this.#limits, maxBytes: settings.maxBytes };
     return plans.map((plan) => {
       const inputs = plan.inputKeys.flatMap((key) => objects.get(key) ?? []);
-      const freeBytes = plan.hints['reason'] === PILED_UP ? this.#options.freeBytes?.() : undefined;
+      const freeBytes = needsOf(plan).removesRuns === true ? this.#options.freeBytes?.() : undefined;
       const doubledBytes = (freeBytes ?? Infinity) * DOUBLED_SHARE;
       return new SteppedJob(plan, inputs, this.#options.coordinator, { ...limits, doubledBytes });
     });
@@ -438,7 +444,7 @@ export class CompactionAgent {
       throw error;
     } finally {
       // A sweep takes one stream out of objects that stay. A view that missed this would plan the sweep for ever.
-      if (plan.hints['sweptTo'] !== undefined) this.#views.forget(plan.inputKeys);
+      if (needsOf(plan).sweptTo !== undefined) this.#views.forget(plan.inputKeys);
       this.counters.running -= 1;
     }
   }
@@ -470,6 +476,6 @@ function byUrgency({ plan: left }: SteppedJob, { plan: right }: SteppedJob): num
 }
 
 function mergedInVain({ reports }: Round): boolean {
-  const merges = reports.filter(({ plan }) => plan.hints['reason'] === PILED_UP);
+  const merges = reports.filter(({ plan }) => needsOf(plan).removesRuns === true);
   return merges.length > 0 && merges.reduce((sum, { runsRemoved }) => sum + runsRemoved, 0) <= 0;
 }

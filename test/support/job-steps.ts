@@ -1,7 +1,6 @@
 /** Shows that a test has reached the jobs of large stores. A store's own events and counters do not tell them apart. */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import { PILED_UP } from '../../src/compaction/plan/plan-runs.ts';
 import { SteppedJob } from '../../src/compaction/job/stepped-job.ts';
 
 export const STEP_TRAITS = ['unfinished job', 'sweep', 'unfinished sweep', 'piled-up runs'] as const;
@@ -16,7 +15,7 @@ export function watchSteps(committed: (trait: StepTrait) => void): () => void {
     const { sweep, hints } = this.plan;
     if (sweep !== undefined) committed('sweep');
     if (!this.hasEnded) committed(sweep === undefined ? 'unfinished job' : 'unfinished sweep');
-    if (hints['reason'] === PILED_UP) committed('piled-up runs');
+    if (hints['removesRuns'] === true) committed('piled-up runs');
     return report;
   };
   return () => void (SteppedJob.prototype.advance = advance);

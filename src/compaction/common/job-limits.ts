@@ -13,8 +13,11 @@ export interface JobLimits {
   /** A store may have so many runs, and so many more for each stream. */
   readonly storeRuns: number;
   readonly streamRuns: number;
-  /** Without steps, a job takes whole objects and must itself stay within the limits of a step. */
-  readonly hasSteps: boolean;
+  /** Runs and objects of a job with several inputs. */
+  readonly jobRuns: number;
+  readonly jobInputs: number;
+  /** Whether key compaction can take one stream out of objects that it shares with others. */
+  readonly sweeps: boolean;
 }
 
 export const JOB_LIMITS: JobLimits = {
@@ -24,16 +27,20 @@ export const JOB_LIMITS: JobLimits = {
   keyedBytes: Infinity,
   storeRuns: 100_000,
   streamRuns: 6,
-  hasSteps: true,
+  jobRuns: Infinity,
+  jobInputs: Infinity,
+  sweeps: true,
 };
 
-/** For a coordinator that takes no ranges of streams. */
-export const WHOLE_JOB_LIMITS: JobLimits = { ...JOB_LIMITS, stepRuns: 65_536, hasSteps: false };
-
-/** The most runs of a job with several inputs. */
-export function jobRunsMax({ hasSteps, stepRuns }: JobLimits): number {
-  return hasSteps ? Infinity : stepRuns;
-}
+/** For a coordinator that takes no ranges of streams: a job is one step, and so the store's runs have no bound. */
+export const WHOLE_JOB_LIMITS: JobLimits = {
+  ...JOB_LIMITS,
+  stepRuns: 65_536,
+  storeRuns: Infinity,
+  jobRuns: 65_536,
+  jobInputs: JOB_LIMITS.streamInputs,
+  sweeps: false,
+};
 
 /** The most runs that a store has at rest. */
 export function runBound(streams: number, liveBytes: number, { storeRuns, streamRuns }: JobLimits): number {

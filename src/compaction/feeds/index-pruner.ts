@@ -73,8 +73,8 @@ export class IndexPruner {
 
   /** One pass over all feeds. Never rejects; `planned` counts what it left undone. */
   async prune(pruning: Pruning): Promise<Round> {
-    const { segments, limits } = this.#parts;
-    if (segments === undefined || !limits.hasSteps) return { planned: 0, reports: [], errors: [] };
+    const { segments } = this.#parts;
+    if (segments === undefined) return { planned: 0, reports: [], errors: [] };
     return new Pass(this.#parts, segments, pruning).run();
   }
 }

@@ -8,7 +8,7 @@ import type { Mutable } from '../../record/run-columns.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
 import type { Layout, LayoutParent, LayoutRun, PlacedParent, StreamParents } from '../rewrite/layout.ts';
 import { OutputAssigner } from './output-assigner.ts';
-import { PILED_UP } from '../plan/plan-runs.ts';
+import { needsOf } from '../common/needs.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { largeRunBytes } from '../common/sizes.ts';
 import {
@@ -31,12 +31,7 @@ interface Group {
   readonly parents: PlacedParent[];
 }
 
-/**
- * `needed`: by stream, the oldest run whose tracking is still needed, and such runs of the inputs. The hint
- * `joinRuns: false` keeps input runs apart, for streams that have runs between them which cover no offset. The hint
- * `compacted: true` says that no older record of the inputs' keys exists, and `sweptTo` that none lies below that
- * offset.
- */
+/** `needed`: by stream, the oldest run whose tracking is still needed, and such runs of the inputs. */
 export function* planLayout(job: Job, needed: NeededRuns, settings: LayoutSettings): Sliced<Layout> {
   const streams = yield* parentsByStream(job, settings);
   const assigner = new OutputAssigner(streams, settings);
@@ -47,7 +42,7 @@ export function* planLayout(job: Job, needed: NeededRuns, settings: LayoutSettin
     yield 2 + stream.parents.length / 2;
     const tracking = needed.get(stream.streamId);
     const names = tracking === undefined ? undefined : new Set(tracking.map(runName));
-    for (const { output, parents } of groupsOf(stream, assigner, job.hints['joinRuns'] !== false)) {
+    for (const { output, parents } of groupsOf(stream, assigner, needsOf(job).joinRuns !== false)) {
       const run = layOutRun(stream, parents, tracking?.[0], names);
       if (run === undefined) {
         for (const { run: parent } of parents)
@@ -92,7 +87,7 @@ function* parentsByStream(job: Job, settings: LayoutSettings): Sliced<StreamPare
 }
 
 function classify(
-  { kind, hints }: Job,
+  job: Job,
   { stream: { streamId, config }, firstOffset }: JobStream,
   parents: readonly Mutable<PlacedParent>[],
   settings: LayoutSettings,
@@ -100,17 +95,17 @@ function classify(
   const lastTimestamp = parents.reduce((latest, { run }) => Math.max(latest, run.lastTimestamp), 0);
   const bytes = parents.reduce((sum, { run }) => sum + run.byteLength, 0);
   const ownClass = classOf(config, lastTimestamp, settings.expiryBucket);
-  const className = hints['reason'] === PILED_UP && bytes >= largeRunBytes(settings) ? largeClass(ownClass) : ownClass;
+  const { removesRuns = false, sweptTo } = needsOf(job);
+  const className = removesRuns && bytes >= largeRunBytes(settings) ? largeClass(ownClass) : ownClass;
   const records = parents.reduce((sum, { run }) => sum + run.records, 0);
-  const { sweptTo } = hints;
   // A sweep exceeds the limit only with an object that does so alone.
   const fits = records <= JOB_LIMITS.keyedRecords || sweptTo !== undefined;
-  const keyed = kind === 'keyCompaction' && config.cleanup === 'compact' && fits;
-  let beginning = Math.max(firstOffset, Number(sweptTo ?? 0));
+  const keyed = job.kind === 'keyCompaction' && config.cleanup === 'compact' && fits;
+  let beginning = Math.max(firstOffset, sweptTo ?? 0);
   for (const parent of parents) {
     const { run, generation } = parent;
     // The unbroken beginning: each run starts where the last one ended, the first one at the log start or below.
-    const complete = run.firstOffset <= beginning || hints['compacted'] === true;
+    const complete = run.firstOffset <= beginning || needsOf(job).compacted === true;
     beginning = complete ? Math.max(beginning, run.endOffset) : -1;
     const compacted = generation >= COMPACTED_GENERATION || (keyed && complete);
     parent.className = compacted ? compactedClass(className) : className;
@@ -187,11 +182,11 @@ function layOutRun(
 }
 
 /** Generation 0 is for objects of appends alone. Merged inline objects are what one flush could have written. */
-function generationOf({ kind, hints }: Job, { run, generation, keys }: PlacedParent): number {
+function generationOf(job: Job, { run, generation, keys }: PlacedParent): number {
   if (isInlineKey(run.objectKey)) return 0;
   // With the hint also for streams that no longer compact keys: their tombstones would make the output due again.
-  if (keys === 'complete' || hints['compacted'] === true) return TOMBSTONE_FREE_GENERATION;
+  if (keys === 'complete' || needsOf(job).compacted === true) return TOMBSTONE_FREE_GENERATION;
   // The count of merges must not carry into what a generation says about keys.
-  const counts = kind === 'merge' && mergesOf(generation + 1) > 0;
+  const counts = job.kind === 'merge' && mergesOf(generation + 1) > 0;
   return counts ? generation + 1 : Math.max(1, generation);
 }

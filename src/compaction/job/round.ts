@@ -46,7 +46,7 @@ export async function runJobs(jobs: readonly SteppedJob[], options: RoundOptions
   await Promise.all(
     Array.from({ length: Math.min(jobs.length, lanes) }, async () => {
       for (const job of queue) {
-        const isLarge = !limits.hasSteps && liveRunsOf(job.inputs) > LARGE_JOB_RUNS;
+        const isLarge = Math.min(limits.stepRuns, liveRunsOf(job.inputs)) > LARGE_JOB_RUNS;
         await (isLarge ? large.take(() => work(job)) : work(job));
       }
     }),

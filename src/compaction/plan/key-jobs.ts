@@ -1,5 +1,5 @@
 /** Gathers the streams that are due for key compaction into jobs. Streams that share objects share a job. Pure. */
-import type { JobHints } from '../../coordinator/job.ts';
+import type { Needs } from '../common/needs.ts';
 import type { JobLimits } from '../common/job-limits.ts';
 import { fittingPrefix, halfStepOf, isCompacted, type PlacedPart, prefixOf } from './keyed-streams.ts';
 import { type KeySweep, liveRunsOf, type Plan, planOf } from './plan-groups.ts';
@@ -16,7 +16,7 @@ export class KeyJobs {
   readonly #limits: JobLimits;
   readonly #owners = new Map<ObjectFacts, KeyJob>();
   readonly #sweeps: KeyJob[] = [];
-  #hints: JobHints = {};
+  #needs: Needs = {};
 
   constructor(limits: JobLimits) {
     this.#limits = limits;
@@ -31,11 +31,11 @@ export class KeyJobs {
     const fitting = fittingPrefix(prefix, limits, 1);
     // Other streams of a shared job may bring in any of the parts.
     const mayShare = parts.reduce((sum, { part }) => sum + part.records, 0) <= limits.keyedRecords;
-    if (!limits.hasSteps || (mayShare && fitting.length === prefix.length)) {
+    if (!limits.sweeps || (mayShare && fitting.length === prefix.length)) {
       this.#share(fitting, dirtyBytes);
       return;
     }
-    this.#hints = { continues: true };
+    this.#needs = { continues: true };
     const clean = prefixOf(prefix, ({ object }) => isCompacted(object));
     const window = halfStepOf(prefix.slice(clean.length), limits);
     const swept = [...clean, ...window];
@@ -59,7 +59,7 @@ export class KeyJobs {
     return jobs.filter(isWorthwhile).flatMap(({ objects, sweep }) => {
       if (objects.some((object) => taken.has(object))) return [];
       for (const object of objects) taken.add(object);
-      return [{ ...planOf('keyCompaction', 'superseded keys', objects, this.#hints), ...(sweep && { sweep }) }];
+      return [{ ...planOf('keyCompaction', 'superseded keys', objects, this.#needs), ...(sweep && { sweep }) }];
     });
   }
 
@@ -84,9 +84,8 @@ export class KeyJobs {
   }
 
   #hasRoom({ objects }: KeyJob, joining: readonly ObjectFacts[]): boolean {
-    const { hasSteps, streamInputs, stepRuns } = this.#limits;
-    if (hasSteps) return true;
-    return objects.length + joining.length <= streamInputs && liveRunsOf([...objects, ...joining]) <= stepRuns;
+    const { jobInputs, jobRuns } = this.#limits;
+    return objects.length + joining.length <= jobInputs && liveRunsOf(objects) + liveRunsOf(joining) <= jobRuns;
   }
 }
 

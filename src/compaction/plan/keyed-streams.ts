@@ -1,6 +1,6 @@
 /** The keyed streams of a view, one at a time, and how much of each one step can take. Pure. */
 import type { Sliced } from '../../base/slices.ts';
-import { type JobLimits, jobRunsMax } from '../common/job-limits.ts';
+import type { JobLimits } from '../common/job-limits.ts';
 import { COMPACTED_GENERATION } from '../common/stream-class.ts';
 import { inStreamOrder } from '../common/stream-order.ts';
 import type { StreamPart } from '../view/stream-parts.ts';
@@ -66,7 +66,7 @@ export function fittingPrefix(parts: readonly PlacedPart[], limits: JobLimits, s
       sum.records / limits.keyedRecords,
       sum.bytes / limits.keyedBytes,
     );
-    return used <= share && (sum.inputs === 1 || sum.runs <= jobRunsMax(limits));
+    return used <= share && (sum.inputs === 1 || sum.runs <= limits.jobRuns);
   });
 }
 

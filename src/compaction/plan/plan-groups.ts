@@ -1,7 +1,8 @@
 /** What the planners share: their context, and the cutting of candidates into jobs. */
 import type { Sliced } from '../../base/slices.ts';
-import type { JobHints, JobPlan } from '../../coordinator/job.ts';
+import type { JobPlan } from '../../coordinator/job.ts';
 import type { JobLimits } from '../common/job-limits.ts';
+import type { Needs } from '../common/needs.ts';
 import type { QuietKeys } from './quiet-keys.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import type { CompactionView, ObjectFacts } from '../view/view.ts';
@@ -17,7 +18,6 @@ export interface KeySweep {
   readonly window: readonly string[];
 }
 
-/** The hint `continues` says that another job may be due as soon as this one ends. */
 export interface Plan extends JobPlan {
   /** Lower is more urgent, also among the plans of different rounds. */
   readonly rank?: number;
@@ -57,13 +57,14 @@ export interface PlanContext extends PlanRequest {
 
 export type Planner = (context: PlanContext) => Plan[] | Sliced<Plan[]>;
 
+/** The `reason` is for people: no code acts on it. */
 export function planOf(
   kind: JobPlan['kind'],
   reason: string,
   objects: readonly ObjectFacts[],
-  hints: JobHints = {},
+  needs: Needs = {},
 ): JobPlan {
-  return { kind, inputKeys: objects.map(({ key }) => key), hints: { reason, ...hints } };
+  return { kind, inputKeys: objects.map(({ key }) => key), hints: { reason, ...needs } };
 }
 
 export interface GroupLimits {

@@ -83,7 +83,7 @@ function isSettled({ generation, committedAt }: ObjectFacts, { force, view, sett
 /** Among many streams some are always due, and they must not have the compacted data of all others copied each time. */
 function isWorthwhile({ objects, dirtyBytes }: KeyJob, { settings, limits }: PlanContext): boolean {
   const compacted = objects.filter(isCompacted);
-  if (!limits.hasSteps || liveRunsOf(compacted) <= CHEAP_STEPS * limits.stepRuns) return true;
+  if (liveRunsOf(compacted) <= CHEAP_STEPS * limits.stepRuns) return true;
   return dirtyBytes >= (dirtyBytes + liveBytesOf(compacted)) * settings.dirtyRatio;
 }
 
@@ -95,9 +95,9 @@ function usablePrefix(
   const isUsable = ({ object }: PlacedPart): boolean => usable.has(object);
   const refused = parts.findIndex((part) => !isUsable(part));
   // Where inline and uploaded objects alternate, parts may overlap up to the present. The job then ends inside them.
-  const endsInside = limits.hasSteps && parts[refused]?.object.generation === 0;
+  const endsInside = limits.sweeps && parts[refused]?.object.generation === 0;
   const prefix = endsInside ? parts.slice(0, refused) : prefixOf(parts, isUsable);
-  return limits.hasSteps ? prefix : fittingPrefix(prefix, limits, 1);
+  return limits.sweeps ? prefix : fittingPrefix(prefix, limits, 1);
 }
 
 function bytesOf(parts: readonly PlacedPart[]): number {

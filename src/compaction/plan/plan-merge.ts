@@ -5,7 +5,6 @@
  * few of them.
  */
 import type { JobPlan } from '../../coordinator/job.ts';
-import { jobRunsMax } from '../common/job-limits.ts';
 import { groupsOf, liveBytesOf, planOf, type PlanContext } from './plan-groups.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { outputsFor } from '../common/sizes.ts';
@@ -29,7 +28,7 @@ function planFirstGeneration({ settings, view, force, limits }: PlanContext, sma
       view.now - object.committedAt >= age;
   const ripe = small.filter((object) => object.generation === 0 && (force || bornBy(minFirstGenerationAge)(object)));
   // Inputs share the memory for windows: more of them take more requests each, and save little.
-  return groupsOf(ripe, { maxInputs, maxBytes, maxRuns: jobRunsMax(limits), enoughBytes: targetBytes * ENOUGH })
+  return groupsOf(ripe, { maxInputs, maxBytes, maxRuns: limits.jobRuns, enoughBytes: targetBytes * ENOUGH })
     .filter((group) => {
       const full = group.length === maxInputs || liveBytesOf(group) >= targetBytes;
       const due = force || full || group.some(bornBy(maxFirstGenerationAge));

@@ -2,7 +2,6 @@
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import type { JobPlan } from '../../coordinator/job.ts';
 import { deadlineStart } from '../view/deadlines.ts';
-import { jobRunsMax } from '../common/job-limits.ts';
 import { hasWaited, groupsOf, planOf, type PlanContext } from './plan-groups.ts';
 import { dirtyRatioOf, type ObjectFacts } from '../view/view.ts';
 
@@ -62,7 +61,5 @@ function rewrites(
   kind: JobPlan['kind'],
   reason: string,
 ): JobPlan[] {
-  return groupsOf(due, { maxInputs, maxBytes, maxRuns: jobRunsMax(limits) }).map((group) =>
-    planOf(kind, reason, group),
-  );
+  return groupsOf(due, { maxInputs, maxBytes, maxRuns: limits.jobRuns }).map((group) => planOf(kind, reason, group));
 }

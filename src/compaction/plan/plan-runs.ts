@@ -11,13 +11,11 @@ import { largeRunBytes } from '../common/sizes.ts';
 import { COMPACTED_GENERATION, mergesOf } from '../common/stream-class.ts';
 import type { ObjectFacts } from '../view/view.ts';
 
-export const PILED_UP = 'piled-up runs';
 /** A merge removes at least this share of the bound; a forced one, of its own runs. */
 const GAIN_SHARE = 1 / 6;
 
 export function planPiledRuns(context: PlanContext): JobPlan[] {
   const { view, settings, limits, force, available, isAgeGiven = false, areGenerationsGiven = false } = context;
-  if (!limits.hasSteps) return [];
   const ripeBy = isAgeGiven && !force ? view.now - settings.minFirstGenerationAge : Infinity;
   const ripe = available.filter(({ generation, committedAt }) => generation > 0 || committedAt <= ripeBy);
   const small = ripe.filter(({ liveBytes, liveRuns }) => liveBytes < liveRuns * largeRunBytes(settings));
@@ -25,7 +23,7 @@ export function planPiledRuns(context: PlanContext): JobPlan[] {
     const inputs = small.filter((object) => mayMergeAgain(object, settings));
     const runs = liveRunsOf(inputs);
     const gain = gainOf(inputs, context) - runsBetween(inputs, context, ripeBy);
-    if (runs > limits.stepRuns && gain >= runs * GAIN_SHARE) return [mergeOf(inputs)];
+    if (runs > limits.stepRuns && runs <= limits.jobRuns && gain >= runs * GAIN_SHARE) return [mergeOf(inputs)];
   }
   const bound = runBound(view.streams, liveBytesOf(view.objects), limits);
   if (liveRunsOf(ripe) <= bound) return [];
@@ -45,7 +43,7 @@ export function planPiledRuns(context: PlanContext): JobPlan[] {
 /** The oldest data comes first, so that a job which has to divide its inputs keeps neighbours together. */
 function mergeOf(inputs: ObjectFacts[]): JobPlan {
   inputs.sort((left, right) => right.generation - left.generation);
-  return planOf('merge', PILED_UP, inputs, { continues: true });
+  return planOf('merge', 'piled-up runs', inputs, { continues: true, removesRuns: true });
 }
 
 /** The least number of runs that a merge removes if no others lie between them. Each output may divide a stream. */

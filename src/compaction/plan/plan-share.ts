@@ -29,15 +29,11 @@ export function* planShare(request: PlanRequest, budget: number): Sliced<{ plans
   let bytes = 0;
   for (const plan of yield* findJobs(within(request, budget))) {
     const inputs = plan.inputKeys.flatMap((key) => objects.get(key) ?? []);
-    const read = liveBytesOf(inputs);
+    const [read, runs] = [liveBytesOf(inputs), liveRunsOf(inputs)];
     if (bytes + read <= budget) {
       plans.push(plan);
       bytes += read;
-    } else if (
-      limits.hasSteps &&
-      plan.sweep === undefined &&
-      read * limits.stepRuns < (budget - bytes) * liveRunsOf(inputs)
-    ) {
+    } else if (runs <= limits.jobRuns && plan.sweep === undefined && read * limits.stepRuns < (budget - bytes) * runs) {
       return { plans: [...plans, plan], bytes: budget };
     }
   }

@@ -1,0 +1,21 @@
+/** What a plan needs of the code that runs it. It travels through the coordinator as the job's `hints`. */
+import type { JobPlan } from '../../coordinator/job.ts';
+
+export type Needs = Readonly<{
+  /** Another job may be due as soon as this one ends. */
+  continues?: boolean;
+  /** The job is to lower the number of runs. It may copy most of the store, and sets large runs apart. */
+  removesRuns?: boolean;
+  /** False keeps input runs apart, for streams that have runs between them which cover no offset. */
+  joinRuns?: boolean;
+  /** False forbids a temporary file for keys. */
+  spills?: boolean;
+  /** No older record of the inputs' keys exists. */
+  compacted?: boolean;
+  /** In a sweep, no older record of the inputs' keys lies below this offset. */
+  sweptTo?: number;
+}>;
+
+export function needsOf({ hints }: Pick<JobPlan, 'hints'>): Needs {
+  return hints as Needs;
+}
