@@ -6,6 +6,8 @@
 import { join } from 'node:path';
 import { ManualClock, SteadyTime } from '../../src/base/clock.ts';
 import { SeededRandom } from '../../src/base/random.ts';
+import { Background } from '../../src/base/background.ts';
+import { systemTimers } from '../../src/base/timers.ts';
 import { CompactionAgent } from '../../src/compaction/agent.ts';
 import { runRewriteJob } from '../../src/compaction/rewrite/rewrite.ts';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
@@ -22,6 +24,7 @@ import { TrackingState } from '../../src/record/tracking-state.ts';
 import { allocateDoorbell, Doorbell } from '../../src/ring/doorbell.ts';
 import { allocateRing } from '../../src/ring/geometry.ts';
 import { RingProducer } from '../../src/ring/producer.ts';
+import { Collector } from '../../src/store/maintenance/collector.ts';
 import { Janitor } from '../../src/store/maintenance/janitor.ts';
 import { Trimming } from '../../src/store/maintenance/trimming.ts';
 import { FrameAppender, type WritableStreamState } from '../../src/append/frame-appender.ts';
@@ -115,8 +118,11 @@ export class SimulatedStore {
     this.#flush = this.#makeFlush();
     this.tracker = this.#makeTracker();
     const trimming = this.#makeTrimming();
-    this.#janitor = new Janitor(this.coordinator, this.#objects, trimming, new SteadyTime(clock));
-    this.#agent = this.#makeAgent();
+    const background = new Background(clock, systemTimers);
+    const parts = { coordinator: this.coordinator, objects: this.#objects, trimming, background, shared: false };
+    const collector = new Collector(this.coordinator, this.#objects);
+    this.#janitor = new Janitor({ ...parts, collector, time: new SteadyTime(clock) });
+    this.#agent = this.#makeAgent(background);
   }
 
   append(value: Uint8Array, room: number): void {
@@ -220,9 +226,10 @@ export class SimulatedStore {
     });
   }
 
-  #makeAgent(): CompactionAgent {
+  #makeAgent(background: Background): CompactionAgent {
     const environment = { clock: this.clock, random: new SeededRandom(2), sleep };
     return new CompactionAgent({
+      background,
       coordinator: this.coordinator,
       runner: { rewrite: (job) => runRewriteJob(job, this.#objects, environment) },
       objects: NOWHERE,

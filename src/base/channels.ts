@@ -91,9 +91,11 @@ export interface ErrorMessage {
   readonly storeId: string;
   /**
    * `writer`: no more appends until the store is opened again. `compressor`: the WAL is written uncompressed until
-   * then. `flush`, `follow`, `compaction`, `deletion`: the attempt is repeated.
+   * then. `flush`, `follow`, `compaction`, `deletion`, and `background` for other tasks: the attempt is repeated.
    */
-  readonly where: 'writer' | 'compressor' | 'flush' | 'follow' | 'compaction' | 'deletion';
+  readonly where: 'writer' | 'compressor' | 'flush' | 'follow' | 'compaction' | 'deletion' | 'background';
+  /** The background task that failed, if one did. */
+  readonly task?: string;
   /** A `MillraceError`, but for mistakes of programming. */
   readonly error: unknown;
 }

@@ -1,9 +1,12 @@
 /** What compaction has done since the store was opened: `stats().compaction`. */
+import type { TaskStats } from '../base/background.ts';
 import { JOB_KINDS, type JobKind } from '../coordinator/job.ts';
 import type { JobReport } from './job/job-run.ts';
 import type { Survey } from './view/survey.ts';
 
-export interface CompactionCounters {
+export interface CompactionCounters extends JobCounters, TaskStats {}
+
+export interface JobCounters {
   /** Jobs committed, by kind. */
   readonly jobs: Record<JobKind, number>;
   /** Objects that jobs took, and objects that they made of them. */
@@ -18,21 +21,16 @@ export interface CompactionCounters {
   chunksWritten: number;
   /** Jobs under way. */
   running: number;
-  /** Attempts that failed; among them those that lost their lease, and those whose commit was refused. */
-  failures: number;
+  /** Attempts that lost their lease, and attempts whose commit was refused. */
   leasesLost: number;
   conflicts: number;
-  /** Code of the last failure. */
-  lastError: string | undefined;
   /** Nothing is started in the background: in this process, or in all as last heard of. */
   paused: boolean;
   /** What the last look for work found; `undefined` before the first. */
   survey: Survey | undefined;
-  /** Wall time of the last round that ended well, in milliseconds since the epoch. */
-  lastSuccessAt: number | undefined;
 }
 
-export function newCounters(): CompactionCounters {
+export function newCounters(): JobCounters {
   return {
     jobs: Object.fromEntries(JOB_KINDS.map((kind) => [kind, 0])) as Record<JobKind, number>,
     inputs: 0,
@@ -43,17 +41,14 @@ export function newCounters(): CompactionCounters {
     chunksPassed: 0,
     chunksWritten: 0,
     running: 0,
-    failures: 0,
     leasesLost: 0,
     conflicts: 0,
-    lastError: undefined,
     paused: false,
     survey: undefined,
-    lastSuccessAt: undefined,
   };
 }
 
-export function countJob(counters: CompactionCounters, { plan, inputs, outputs, result }: JobReport): void {
+export function countJob(counters: JobCounters, { plan, inputs, outputs, result }: JobReport): void {
   counters.jobs[plan.kind] += 1;
   counters.inputs += inputs;
   counters.outputs += outputs;

@@ -4,51 +4,74 @@
  */
 import { inSlices, Slicer } from '../base/slices.ts';
 import type { JobPlan } from '../coordinator/job.ts';
+import type { Driver } from './driver.ts';
+import type { Round } from './job/round.ts';
 import type { PlanRequest } from './plan/plan-groups.ts';
 import { planFreeingKeys, planFreeingRewrites } from './plan/plan-reclaim.ts';
 import type { Room } from './plan/plan-share.ts';
 import type { ObjectFacts } from './view/view.ts';
 
-/** How the agent carries out a plan. Neither call rejects. */
-export interface ReclaimJobs {
-  readonly compactsKeys: boolean;
+export interface Reclaiming {
+  readonly room: Room;
   readonly signal: AbortSignal;
-  /** The bytes that it would write; `undefined` if it cannot run. */
-  measure(plan: JobPlan): Promise<number | undefined>;
-  /** Whether it was committed. */
-  run(plan: JobPlan): Promise<boolean>;
+  readonly compactsKeys: boolean;
+  readonly streamId: number | undefined;
 }
 
+type Choice = Readonly<{ plan: JobPlan; name: string; bytes: number }>;
+
 export class Reclaimer {
+  readonly #driver: Driver;
   /** Bytes by job, so that a disk which stays full is not read again and again. */
   #measured = new Map<string, number>();
 
-  /** Runs the first job that fits and frees more than it writes. Resolves with whether there was one. */
-  async once(request: PlanRequest, room: Room, jobs: ReclaimJobs): Promise<boolean> {
-    const roomBytes = room.jobBytes();
-    if (roomBytes === 0) return false;
+  constructor(driver: Driver) {
+    this.#driver = driver;
+  }
+
+  /** Runs the first job that fits and frees more than it writes. If its loan is refused, a smaller one may get it. */
+  async once(reclaiming: Reclaiming, refusedBytes: number = Infinity): Promise<Round> {
+    const { room, signal, streamId } = reclaiming;
+    let job: Choice | undefined;
+    const round = await this.#driver.round({
+      signal,
+      planner: async (request) => {
+        job = await this.#choose({ ...request, streamId }, reclaiming, Math.min(room.jobBytes(), refusedBytes - 1));
+        return job === undefined ? [] : [job.plan];
+      },
+      lend: (run) => room.lend(run, job?.bytes ?? 0),
+    });
+    if (job === undefined) return round;
+    if (round.planned === 0) return this.once(reclaiming, job.bytes);
+    this.#measured.delete(job.name);
+    return round;
+  }
+
+  async #choose(
+    request: PlanRequest,
+    { room, signal, compactsKeys }: Reclaiming,
+    roomBytes: number,
+  ): Promise<Choice | undefined> {
+    if (roomBytes === 0) return undefined;
     const slicer = new Slicer();
     const objects = new Map(request.view.objects.map((object) => [object.key, object]));
     const current = new Map<string, number>();
-    for (const planner of jobs.compactsKeys ? [planFreeingRewrites, planFreeingKeys] : [planFreeingRewrites]) {
-      for (const plan of await inSlices(planner(request, roomBytes), slicer)) {
+    for (const planner of compactsKeys ? [planFreeingRewrites, planFreeingKeys] : [planFreeingRewrites]) {
+      for (const plan of await inSlices(planner(request, room.jobBytes()), slicer)) {
         await slicer.spend(4 * plan.inputKeys.length);
-        if (jobs.signal.aborted) return false;
+        if (signal.aborted) return undefined;
         const inputs = plan.inputKeys.flatMap((key) => objects.get(key) ?? []);
         const name = nameOf(plan, inputs);
-        const bytes = this.#measured.get(name) ?? (await jobs.measure(plan));
+        const bytes = this.#measured.get(name) ?? (await this.#driver.measure(plan, request, room, signal));
         if (bytes === undefined) continue;
         this.#measured.set(name, bytes);
         current.set(name, bytes);
-        if (bytes > roomBytes || bytes >= inputs.reduce((sum, input) => sum + input.bytes, 0)) continue;
-        const isCommitted = await room.lend(() => jobs.run(plan), bytes);
-        if (isCommitted === undefined) continue;
-        this.#measured.delete(name);
-        return isCommitted;
+        const freed = inputs.reduce((sum, input) => sum + input.bytes, 0);
+        if (bytes <= roomBytes && bytes < freed) return { plan, name, bytes };
       }
     }
     this.#measured = current;
-    return false;
+    return undefined;
   }
 }
 

@@ -14,6 +14,7 @@ export interface BacklogParts {
   readonly sleep: Sleep;
   /** Starts a round now. Returns whether flushes may wait for it. */
   readonly wake: () => boolean;
+  readonly failed: (error: unknown) => void;
 }
 
 export class RunBacklog {
@@ -31,7 +32,7 @@ export class RunBacklog {
   admit(runs: number): Promise<void> | undefined {
     const added = this.#added + runs;
     this.#added = added < this.#parts.limits.stepRuns ? added : 0;
-    const checked = this.#added === 0 ? this.#check(added).catch(() => undefined) : undefined;
+    const checked = this.#added === 0 ? this.#check(added).catch(this.#parts.failed) : undefined;
     return this.#parts.settings.maxFlushDelay > 0 ? checked : undefined;
   }
 

@@ -1,5 +1,6 @@
 /** What `open` has put together and a store works with. */
 import type { BackupSources } from './backup/backup.ts';
+import type { Background } from '../base/background.ts';
 import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
@@ -15,6 +16,7 @@ import type { RecoveryReport } from '../wal/recovery.ts';
 import type { Followers } from '../read/followers.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StoreLock } from './directory/lock.ts';
+import type { ClockTrust } from './maintenance/clock-trust.ts';
 import type { Collector } from './maintenance/collector.ts';
 import type { JournalMoves } from './maintenance/journal-moves.ts';
 import type { Settings } from './config/options.ts';
@@ -42,7 +44,9 @@ export interface StoreParts {
   /** What a backup is taken of; absent where a service keeps the metadata. */
   readonly backupSource: BackupSources | undefined;
   readonly clock: Clock;
+  readonly clockTrust: ClockTrust;
   readonly timers: Timers;
+  readonly background: Background;
   readonly followers: Followers;
   /** Absent in a read-only store. */
   readonly writer: StoreWriter | undefined;

@@ -7,14 +7,15 @@ import type { StoreWriter } from './writer/store-writer.ts';
 
 /** Every commit may have brought more than retention keeps. */
 export function trimmingOf(parts: StoreParts, writer: StoreWriter, removals: Removals): Trimming {
-  const { announcer, coordinator, clock, shared } = parts;
+  const { announcer, coordinator, clock, clockTrust, background, shared } = parts;
   const trimming = new Trimming({
     coordinator,
     clock,
+    clockTrust,
     hasTruncations: (streamId) => writer.lane.memtable.hasTruncations(streamId),
     trimmed: async (streamId, firstOffset, moved) => {
       if (moved) removals.happened(streamId);
-      if (moved && !shared) parts.compaction?.nudge().catch(() => undefined);
+      if (moved && !shared) parts.compaction?.nudge();
       await writer.trackers.trimmed(streamId, firstOffset);
       if (moved && announcer.isHeard('trim')) await tellTrim(announcer, coordinator, streamId, firstOffset);
     },
@@ -23,7 +24,7 @@ export function trimmingOf(parts: StoreParts, writer: StoreWriter, removals: Rem
   if (shared) return trimming;
   writer.onCommitted = () => {
     // What fails now is tried again by the janitor.
-    trimming.enforce().catch(() => undefined);
+    trimming.enforce().catch(background.task('housekeeping').failed);
   };
   return trimming;
 }

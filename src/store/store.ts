@@ -101,7 +101,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     emitMessages(this, parts.announcer);
     this.#steadyTime = new SteadyTime(parts.clock);
     this.#gauge = new CatalogueGauge(parts.coordinator, parts.settings.diskless?.inline === true);
-    this.#gauge.start(parts.timers);
+    this.#gauge.start(parts.background);
     const { segments } = parts;
     const removals = new Removals();
     this.#trimming = parts.writer && trimmingOf(parts, parts.writer, removals);
@@ -126,14 +126,11 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     Object.defineProperty(this, 'lagGauge', { value: lags });
     if (parts.wal !== undefined) parts.wal.producers.openStream = (...request) => this.#feeds.hand(...request);
     if (context.watcher !== undefined) {
-      const takeOverConfigs = (): Promise<void> => this.#streams.takeOverConfigs();
-      this.#refreshing = new Refreshing(parts.coordinator, parts.followers, removals, takeOverConfigs, context.watcher);
-      this.#refreshing.start(parts.timers);
+      this.#refreshing = new Refreshing({ ...parts, removals, watcher: context.watcher });
+      this.#refreshing.start(parts.background, () => this.#streams.takeOverConfigs());
     }
     if (this.#trimming !== undefined) {
-      parts.collector.onFailure = (error) =>
-        parts.announcer.tell('error', () => ({ where: 'deletion' as const, error }));
-      this.#janitor = new Janitor(parts.coordinator, parts.objects, this.#trimming, this.#steadyTime, parts);
+      this.#janitor = new Janitor({ ...parts, trimming: this.#trimming, time: this.#steadyTime });
       const compaction = required(parts.compaction, 'a writable store compacts');
       this.#upkeep = new Upkeep({ ...parts, trimming: this.#trimming, janitor: this.#janitor, compaction });
       this.#upkeep.start(parts.settings.compactInBackground);
@@ -441,8 +438,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   }
 
   async #close(): Promise<void> {
-    this.#refreshing?.stop();
-    this.#gauge.stop();
+    for (const name of ['refresh', 'settings', 'statistics'] as const) this.#parts.background.task(name).stop();
     this.#exitFlush.stop();
     this.#ending.abort(closed());
     const closing = closeParts(this.#parts, this.#context.order, this.#upkeep, this.#janitor);

@@ -148,7 +148,12 @@ suite('dead bytes', () => {
   test('are removed by a short-lived process in jobs that fit its budget, the urgent ones first', () => {
     const dirty = { generation: 3, bytes: GIB, cleanBytes: 100 * MIB, liveBytes: 100 * MIB };
     const urgent = object(HOUR, { ...dirty, rewriteBy: START });
-    const { plans, bytes } = atOnce(planShare({ view: viewOf([...many(8, DAY, dirty), urgent]), settings }, 150 * MIB));
+    const { plans, bytes } = atOnce(
+      planShare(
+        { view: viewOf([...many(8, DAY, dirty), urgent]), settings: { ...settings, maxBytes: 150 * MIB } },
+        150 * MIB,
+      ),
+    );
     assert.deepEqual([plans.map(({ inputKeys }) => inputKeys), bytes], [[[urgent.key]], 100 * MIB]);
   });
 });

@@ -4,6 +4,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { ManualClock } from '../../src/base/clock.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
+import { Background } from '../../src/base/background.ts';
+import { systemTimers, type Timers } from '../../src/base/timers.ts';
 import { CompactionAgent, type CompactionAgentOptions } from '../../src/compaction/agent.ts';
 import type { JobEnvironment } from '../../src/compaction/job/job-run.ts';
 import type { Sleep } from '../../src/compaction/common/pace.ts';
@@ -160,7 +162,18 @@ export class World {
   }
 
   agent(options: CompactionOptions = {}, environment: Partial<CompactionAgentOptions> = {}): CompactionAgent {
-    return new CompactionAgent({ ...this.jobEnvironment(), settings: compactionSettings(options), ...environment });
+    const after: Timers['after'] = (milliseconds, action) => {
+      const cancel = new AbortController();
+      void this.sleep(milliseconds, cancel.signal).then(() => cancel.signal.aborted || action());
+      return () => cancel.abort();
+    };
+    const background = new Background(this.clock, { ...systemTimers, after }, environment.announcer);
+    return new CompactionAgent({
+      ...this.jobEnvironment(),
+      background,
+      settings: compactionSettings(options),
+      ...environment,
+    });
   }
 
   jobEnvironment(): JobEnvironment {

@@ -27,7 +27,7 @@ export function* planShare(request: PlanRequest, budget: number): Sliced<{ plans
   const objects = new Map(view.objects.map((object) => [object.key, object]));
   const plans: Plan[] = [];
   let bytes = 0;
-  for (const plan of yield* findJobs(within(request, budget))) {
+  for (const plan of yield* findJobs(request)) {
     const inputs = plan.inputKeys.flatMap((key) => objects.get(key) ?? []);
     const [read, runs] = [liveBytesOf(inputs), liveRunsOf(inputs)];
     if (bytes + read <= budget) {
@@ -38,10 +38,4 @@ export function* planShare(request: PlanRequest, budget: number): Sliced<{ plans
     }
   }
   return { plans, bytes };
-}
-
-/** The request with no job or step of more than `budget` bytes, as far as its runs can be divided. */
-export function within(request: PlanRequest, budget: number): PlanRequest {
-  const { settings } = request;
-  return { ...request, settings: { ...settings, maxBytes: Math.min(settings.maxBytes, budget) } };
 }

@@ -1,4 +1,5 @@
 /** What recovery, both writers and compaction need to run jobs on the pool. */
+import type { Background } from '../../base/background.ts';
 import type { Announcer } from '../../base/channels.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { type FlushOptions, FlushScheduler } from '../../flush/scheduler.ts';
@@ -11,6 +12,7 @@ export interface JobContext {
   readonly settings: Settings;
   readonly storeId: Uint8Array;
   readonly announcer: Announcer;
+  readonly background: Background;
   readonly coordinator: CompleteCoordinator;
   readonly pool: JobPool;
   readonly objects: ObjectStoreDescriptor;

@@ -2,14 +2,13 @@
  * Applies `retention.maxAge` record by record. The coordinator expires only whole runs, and a merged run may span weeks
  * or hold a record from the far future.
  */
+import type { Background, Task } from '../../base/background.ts';
 import type { Clock } from '../../base/clock.ts';
-import { Turns } from '../../base/turns.ts';
 import { inSlices, Slicer, visit } from '../../base/slices.ts';
 import { DateMarkers } from '../../compaction/common/date-markers.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import type { ConfigChanges } from '../../coordinator/complete/configs.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
-import { ClockTrust } from './clock-trust.ts';
 import { expiredPrefix, type RecordSource, type RetainedFrom, type StoredPrefix } from './retained.ts';
 import type { Trimming } from './trimming.ts';
 
@@ -17,52 +16,47 @@ import type { Trimming } from './trimming.ts';
 const STREAMS_AT_ONCE = 32;
 
 export class Expiry {
+  readonly task: Task;
   readonly #source: RecordSource;
   readonly #trimming: Trimming;
   readonly #clock: Clock;
-  readonly #clockTrust: ClockTrust;
-  readonly #turns = new Turns();
   /** Of the streams that were looked at lately, the monotonic time of their next turn. */
   readonly #restsUntil = new Map<number, number>();
   readonly #configChanges: () => Promise<ConfigChanges>;
 
-  constructor(source: RecordSource, trimming: Trimming, clock: Clock) {
+  constructor(source: RecordSource, trimming: Trimming, background: Background) {
     this.#source = source;
     this.#configChanges = source.coordinator.watchConfigs();
     this.#trimming = trimming;
-    this.#clock = clock;
-    this.#clockTrust = new ClockTrust(clock);
+    this.#clock = background.clock;
+    this.task = background.task('expiry');
   }
 
   /** Trims the streams whose turn it is, or `all`. */
-  round(all: boolean): Promise<void> {
-    return this.#turns.take(async () => {
-      const { coordinator } = this.#source;
-      // Also when nothing is due: a jump counts from the look that notices it.
-      this.#clockTrust.check();
-      const monotonic = this.#clock.monotonic();
-      const expiring = await coordinator.expiringStreams(this.#clock);
-      await this.#endRests(expiring, monotonic);
-      const due: number[] = [];
-      await inSlices(
-        visit(expiring, 0.25, (streamId) => (all || !this.#restsUntil.has(streamId)) && due.push(streamId)),
-      );
-      if (due.length === 0) return;
-      // Neither a process nor a coordinator whose clock is ahead expires anything early.
-      const now = Math.min((await coordinator.stats()).now, this.#clock.now());
-      if (!this.#clockTrust.check()) return;
-      const slicer = new Slicer();
-      for await (const page of pagesOfStreams(coordinator, due)) {
-        for (let from = 0; from < page.length; from += STREAMS_AT_ONCE) {
-          const streams = page.slice(from, from + STREAMS_AT_ONCE);
-          const done = await this.#expire(streams, now);
-          for (const { streamId, config } of streams) {
-            if (done.has(streamId)) this.#restsUntil.set(streamId, monotonic + periodOf(config));
-          }
-          await slicer.spend(40 * streams.length);
+  async pass(all: boolean): Promise<void> {
+    const { coordinator } = this.#source;
+    // Also when nothing is due: a jump counts from the look that notices it.
+    this.#trimming.clockTrust.check();
+    const monotonic = this.#clock.monotonic();
+    const expiring = await coordinator.expiringStreams(this.#clock);
+    await this.#endRests(expiring, monotonic);
+    const due: number[] = [];
+    await inSlices(visit(expiring, 0.25, (streamId) => (all || !this.#restsUntil.has(streamId)) && due.push(streamId)));
+    if (due.length === 0) return;
+    // Neither a process nor a coordinator whose clock is ahead expires anything early.
+    const now = Math.min((await coordinator.stats()).now, this.#clock.now());
+    if (!this.#trimming.clockTrust.check()) return;
+    const slicer = new Slicer();
+    for await (const page of pagesOfStreams(coordinator, due)) {
+      for (let from = 0; from < page.length; from += STREAMS_AT_ONCE) {
+        const streams = page.slice(from, from + STREAMS_AT_ONCE);
+        const done = await this.#expire(streams, now);
+        for (const { streamId, config } of streams) {
+          if (done.has(streamId)) this.#restsUntil.set(streamId, monotonic + periodOf(config));
         }
+        await slicer.spend(40 * streams.length);
       }
-    });
+    }
   }
 
   /** A rest also ends with the run that was cut, and with a new config, which may have a shorter period. */

@@ -1,11 +1,10 @@
 /** Keeps house: trims by retention, ends what has expired, and deletes objects whose grace has passed. */
-import { finishesWithin } from '../../base/bounded-wait.ts';
+import type { Background, Task } from '../../base/background.ts';
 import type { SteadyTime } from '../../base/clock.ts';
-import type { Timers } from '../../base/timers.ts';
-import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { COORDINATOR_TIMES_DEFAULT, type Coordinator } from '../../coordinator/coordinator.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
-import { Collector, type CollectorCounters, DELETE_AT_ONCE } from './collector.ts';
+import { type Collector, type CollectorCounters, DELETE_AT_ONCE } from './collector.ts';
 import { DEADLINE_SHARE } from './garbage-plan.ts';
 import type { Trimming } from './trimming.ts';
 
@@ -21,146 +20,106 @@ const DELETE_AT_CLOSE = 100;
 const SWEEP_INTERVAL = 3_600_000;
 /** The reservation behind an object in the making ends before; what comes on top is for clocks that differ. */
 const UNFINISHED_AGE: number = 2 * COORDINATOR_TIMES_DEFAULT.reservationTtl;
+/** Not every server knows unfinished uploads, and the permission to list them is optional. */
+const NO_SWEEPS = ['ERR_MILLRACE_UNSUPPORTED', 'ERR_MILLRACE_REFUSED', 'ERR_MILLRACE_NOT_OWNER'] as const;
 
 export interface JanitorCounters extends CollectorCounters {
-  /** Rounds that failed. */
+  /** Failures of retention and deletion. */
   failures: number;
-  /** Coordinator time of the last round that ended well, in milliseconds since the epoch. */
+  /** Time of the last round that ended well, in milliseconds since the epoch. */
   lastSuccessAt: number | undefined;
 }
 
-export interface JanitorOptions {
-  /** Default one that gives every object the coordinator's whole grace. */
-  readonly collector?: Collector;
-  /** Other processes write to the store too. Default false. */
-  readonly shared?: boolean;
+export interface JanitorParts {
+  readonly coordinator: Coordinator;
+  readonly objects: ObjectStore;
+  readonly trimming: Trimming;
+  readonly time: SteadyTime;
+  readonly collector: Collector;
+  readonly background: Background;
+  /** Other processes write to the store too. */
+  readonly shared: boolean;
 }
 
 export class Janitor {
-  readonly #coordinator: Coordinator;
-  readonly #objects: ObjectStore;
-  readonly #trimming: Trimming;
-  readonly #time: SteadyTime;
-  readonly #collector: Collector;
-  readonly #shared: boolean;
-  readonly #stopping = new AbortController();
-  #timers: Timers | undefined;
+  readonly #parts: JanitorParts;
+  readonly #task: Task;
   #interval: number | undefined;
-  #stopTimer: (() => void) | undefined;
-  #running: Promise<void> | undefined;
-  #failures = 0;
-  #lastSuccessAt: number | undefined;
   /** Coordinator time of the last sweep. */
   #sweptAt = -Infinity;
 
-  constructor(
-    coordinator: CompleteCoordinator,
-    objects: ObjectStore,
-    trimming: Trimming,
-    time: SteadyTime,
-    options: JanitorOptions = {},
-  ) {
-    this.#coordinator = coordinator;
-    this.#objects = objects;
-    this.#trimming = trimming;
-    this.#time = time;
-    this.#collector = options.collector ?? new Collector(coordinator, objects);
-    this.#shared = options.shared ?? false;
+  constructor(parts: JanitorParts) {
+    this.#parts = parts;
+    this.#task = parts.background.task('housekeeping');
+    parts.collector.onFailure = (error) => this.#task.failed(error, 'deletion');
   }
 
   get counters(): JanitorCounters {
-    return { ...this.#collector.counters, failures: this.#failures, lastSuccessAt: this.#lastSuccessAt };
+    const { collector, background } = this.#parts;
+    const { failures, lastSuccessAt } = this.#task.stats;
+    return { ...collector.counters, failures: failures + background.task('expiry').stats.failures, lastSuccessAt };
   }
 
-  start(timers: Timers): void {
-    this.#timers = timers;
-    this.#collector.onDeadline = () => this.#schedule(timers);
-    this.#schedule(timers);
-    // Otherwise the first round learns the deadlines.
-    this.#collector.survey().catch(() => undefined);
+  start(): void {
+    this.#parts.collector.onDeadline = () => this.#schedule();
+    this.#schedule();
+    this.#parts.collector.survey().catch(this.#task.failed);
   }
 
   /**
    * Ends the rounds with a last one, unless it is to do without: where all processes are short, as those of a
-   * timetable, nothing would ever be deleted. Waits for retention that is at work, too. Takes two seconds at most,
-   * whatever hangs: what is under way then is for the next process.
+   * timetable, nothing would ever be deleted. Waits for retention that is at work, too.
    */
-  async stop(withLast = true): Promise<void> {
-    this.#collector.onDeadline = () => undefined;
-    this.#stopTimer?.();
-    this.#stopping.abort();
-    const timers = this.#timers;
-    if (timers === undefined) return;
-    if (!this.#shared) this.#collector.close();
-    const over = new AbortController();
-    const rounds = async (): Promise<void> => {
-      await this.#running;
-      // A failure is counted, and the next process makes another round.
-      if (withLast) await this.#round(() => this.#deleteAll(DELETE_AT_CLOSE, over.signal)).catch(() => undefined);
+  stop(withLast = true): Promise<void> {
+    const { background, collector, trimming, shared } = this.#parts;
+    this.#task.stop();
+    if (!shared) collector.close();
+    return background.finish(async (late) => {
+      await this.#task.attempt(async () => withLast && this.#round(DELETE_AT_CLOSE, true, late));
       // The last commits may have let retention go to work.
-      await this.#trimming.exclusively(() => Promise.resolve());
-      await this.#collector.hold();
-    };
-    await finishesWithin(rounds(), CLOSING_TIME, timers, { keepAlive: true }).finally(() => over.abort());
+      await trimming.exclusively(() => Promise.resolve());
+      await collector.hold();
+    }, CLOSING_TIME);
   }
 
   /** Deletes no object until the returned function is called. Resolves when no deletion is under way. */
   hold(): Promise<() => void> {
-    return this.#collector.hold();
+    return this.#parts.collector.hold();
   }
 
   /** One round, whatever the timer says. With the default grace, garbage under a deletion deadline does not wait. */
   round(): Promise<void> {
-    return this.#round(() => this.#deleteAll(DELETE_AT_ONCE));
+    return this.#task.run(() => this.#round(DELETE_AT_ONCE, true));
   }
 
-  #schedule(timers: Timers): void {
-    const interval = Math.max(INTERVAL_MIN, Math.min(INTERVAL, Math.floor(this.#collector.deadline * DEADLINE_SHARE)));
-    if (interval === this.#interval) return;
+  #schedule(): void {
+    const { deadline } = this.#parts.collector;
+    const interval = Math.max(INTERVAL_MIN, Math.min(INTERVAL, Math.floor(deadline * DEADLINE_SHARE)));
+    if (interval !== this.#interval) this.#task.every(interval, (signal) => this.#round(DELETE_AT_ONCE, false, signal));
     this.#interval = interval;
-    this.#stopTimer?.();
-    this.#stopTimer = timers.every(interval, () => {
-      // A round that fails is tried again at the next tick.
-      this.#running ??= this.#round(() => this.#deleteAll(DELETE_AT_ONCE, this.#stopping.signal, false))
-        .catch(() => undefined)
-        .finally(() => {
-          this.#running = undefined;
-        });
-    });
   }
 
-  async #deleteAll(atOnce: number, over?: AbortSignal, hurried: boolean = true): Promise<void> {
-    while (over?.aborted !== true) if ((await this.#collector.collect(atOnce, hurried)) < atOnce) return;
-  }
-
-  async #round(collect: () => Promise<unknown>): Promise<void> {
-    try {
-      try {
-        await this.#trimming.enforce();
-        await this.#coordinator.expire();
-      } finally {
-        // Also when those failed: on a full disk only deletion makes room for what they write.
-        await collect();
-      }
-      await this.#sweep();
-      this.#lastSuccessAt = (await this.#coordinator.stats()).now;
-    } catch (error) {
-      this.#failures += 1;
-      throw error;
-    }
+  async #round(atOnce: number, hurried: boolean, over?: AbortSignal): Promise<void> {
+    const { trimming, coordinator, collector } = this.#parts;
+    const retention = trimming.enforce().then(() => coordinator.expire());
+    await retention.catch(this.#task.failed);
+    // Also when that failed: on a full disk only deletion makes room for what it writes.
+    while (over?.aborted !== true) if ((await collector.collect(atOnce, hurried)) < atOnce) break;
+    await retention;
+    await this.#sweep();
   }
 
   /** Processes that were killed in the middle of a write leave temporary files, or parts of uploads. */
   async #sweep(): Promise<void> {
-    const { now } = await this.#coordinator.stats();
+    const { coordinator, objects, time, shared } = this.#parts;
+    const { now } = await coordinator.stats();
     // The coordinator's time is set back when a clock that was ahead has been corrected.
     if (Math.abs(now - this.#sweptAt) < SWEEP_INTERVAL) return;
     this.#sweptAt = now;
-    const isGone = async (key: string): Promise<boolean> => (await this.#coordinator.classifyKeys([key]))[0] === 'gone';
-    // Not every server knows unfinished uploads.
-    await this.#objects
-      .removeUnfinished(unfinishedBefore(now, this.#time), false, this.#shared ? isGone : undefined)
-      .catch(() => undefined);
+    const isGone = async (key: string): Promise<boolean> => (await coordinator.classifyKeys([key]))[0] === 'gone';
+    await objects
+      .removeUnfinished(unfinishedBefore(now, time), false, shared ? isGone : undefined)
+      .catch((error: unknown) => NO_SWEEPS.some((code) => isMillraceError(error, code)) || this.#task.failed(error));
   }
 }
 

@@ -5,11 +5,7 @@
 import { messageOf } from '../../base/any-error.ts';
 import { required } from '../../base/assert.ts';
 import { backoff } from '../../base/backoff.ts';
-import { finishesWithin } from '../../base/bounded-wait.ts';
-import type { Announcer } from '../../base/channels.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Timers } from '../../base/timers.ts';
-import { Turns } from '../../base/turns.ts';
+import type { Background, Task } from '../../base/background.ts';
 import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import type { FeedCoordinator, FeedJournal, JournalSize } from '../../coordinator/feeds.ts';
@@ -34,9 +30,7 @@ export interface JournalMoveParts {
   readonly coordinator: Coordinator & FeedCoordinator;
   readonly objects: ObjectStore;
   readonly storeId: Uint8Array;
-  readonly announcer: Announcer;
-  readonly clock: Clock;
-  readonly timers: Timers;
+  readonly background: Background;
   readonly room: Pick<Room, 'isFull'>;
   /** Rejects unless `objects` is the right place for an index. */
   readonly admit: () => Promise<void>;
@@ -44,51 +38,43 @@ export interface JournalMoveParts {
 
 export class JournalMoves {
   readonly #parts: JournalMoveParts;
-  readonly #turns = new Turns();
-  #stopTimer: (() => void) | undefined;
-  #isStopped = false;
+  readonly #task: Task;
   #hasWarned = false;
 
   constructor(parts: JournalMoveParts) {
     this.#parts = parts;
+    this.#task = parts.background.task('journals', 'compaction');
   }
 
   start(): void {
-    this.#stopTimer = this.#parts.timers.every(INTERVAL, () => {
-      if (this.#turns.isIdle) void this.#moveDue();
-    });
+    this.#task.every(INTERVAL, (signal) => this.#round(false, signal));
   }
 
   /** Moves what the journals hold now, however little. `signal` ends it between two steps. */
   async moveAll(signal?: AbortSignal): Promise<void> {
     for (let attempt = 0; ; attempt += 1) {
       try {
-        await this.#turns.take(() => this.#round(true, signal));
+        await this.#task.run(() => this.#round(true, signal));
         return;
       } catch (error) {
         if (attempt + 1 === ATTEMPTS_MAX || !isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')) throw error;
       }
-      await this.#parts.timers.sleep(backoff(attempt, RETRY_FIRST, RETRY_MAX));
+      await this.#parts.background.timers.sleep(backoff(attempt, RETRY_FIRST, RETRY_MAX));
     }
   }
 
   /** The last round is for stores whose processes all end before the interval. Takes two seconds at most. */
-  async stop(withLast: boolean): Promise<void> {
-    this.#stopTimer?.();
-    this.#isStopped = !withLast;
-    await finishesWithin(this.#moveDue(), CLOSING_TIME, this.#parts.timers, { keepAlive: true });
-    this.#isStopped = true;
-  }
-
-  /** What fails is tried again at the next tick. */
-  #moveDue(): Promise<void> {
-    return this.#turns.take(() => this.#round(false)).catch(() => undefined);
+  stop(withLast: boolean): Promise<void> {
+    this.#task.stop();
+    const last = (late: AbortSignal): Promise<void> =>
+      this.#task.attempt(async () => withLast && this.#round(false, late));
+    return this.#parts.background.finish(last, CLOSING_TIME);
   }
 
   /** One feed's failure does not hold up the others, unless it is an outage. */
   async #round(takesRest: boolean, signal?: AbortSignal): Promise<void> {
     const { coordinator, room } = this.#parts;
-    const isOver = (): boolean => this.#isStopped || signal?.aborted === true;
+    const isOver = (): boolean => (takesRest && this.#task.signal.aborted) || signal?.aborted === true;
     const errors: unknown[] = [];
     for (const size of isOver() ? [] : await coordinator.journalSizes()) {
       if (!takesRest && shareOfDue(size) < 1) continue;
@@ -104,7 +90,7 @@ export class JournalMoves {
         if (isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')) break;
       }
     }
-    if (errors.length > 0) throw errors[0];
+    if (errors.length > 0) throw errors.at(-1);
   }
 
   async #step(streamId: number, takesRest: boolean): Promise<void> {
@@ -119,10 +105,10 @@ export class JournalMoves {
   }
 
   async #store(streamId: number, journal: FeedJournal): Promise<void> {
-    const { coordinator, objects, storeId, clock } = this.#parts;
+    const { coordinator, objects, storeId, background } = this.#parts;
     const objectKey = required((await coordinator.reserveObjects(1)).keys[0], 'a key was reserved');
     try {
-      const facts = { storeId, objectKey, createdAt: Math.floor(clock.now()) };
+      const facts = { storeId, objectKey, createdAt: Math.floor(background.clock.now()) };
       await coordinator.commitObject(await writeJournalSegment(objects, facts, streamId, journal));
     } catch (error) {
       // This leaves alone a commit whose answer was lost. If it fails too, the reservation ends by itself.
@@ -132,8 +118,7 @@ export class JournalMoves {
   }
 
   #report(error: unknown, size: JournalSize): void {
-    if (this.#isStopped) return;
-    this.#parts.announcer.tell('error', () => ({ where: 'compaction' as const, error }));
+    this.#task.failed(error);
     if (this.#hasWarned || shareOfDue(size) < OVERDUE_FACTOR) return;
     this.#hasWarned = true;
     const problem = `the journal of a feed has grown to ${size.bytes} bytes, because millrace cannot move it`;

@@ -3,49 +3,37 @@
  * many in a row what is known here is stale, and readers are told instead of waiting for what they could not see.
  */
 import type { Coordinator } from '../../coordinator/coordinator.ts';
-import type { Timers } from '../../base/timers.ts';
+import type { Background } from '../../base/background.ts';
 import type { Followers } from '../../read/followers.ts';
 import type { Removals } from '../../read/removals.ts';
 import type { Watcher } from '../../read/watcher.ts';
 
 /** Milliseconds between looks. */
 const INTERVAL = 100;
-/** Rounds between looks at how streams are configured. */
-const CONFIG_ROUNDS = 50;
+/** Milliseconds between looks at how streams are configured. */
+const CONFIG_INTERVAL = 5_000;
 /** Failures in a row that readers do not notice: five seconds of them, where each comes at once. */
 const FAILURES_TOLERATED = 50;
 
+export interface RefreshingParts {
+  readonly coordinator: Pick<Coordinator, 'refresh'>;
+  readonly followers: Pick<Followers, 'wakeAll'>;
+  readonly removals: Removals;
+  readonly watcher?: Watcher | undefined;
+}
+
 export class Refreshing {
-  readonly #coordinator: Pick<Coordinator, 'refresh'>;
-  readonly #followers: Pick<Followers, 'wakeAll'>;
-  readonly #removals: Removals;
-  #stopTimer: (() => void) | undefined;
-  readonly #takeOverConfigs: () => Promise<void>;
-  readonly #watcher: Watcher | undefined;
-  #rounds = 0;
+  readonly #parts: RefreshingParts;
   #failures = 0;
   #error: unknown;
 
-  constructor(
-    coordinator: Pick<Coordinator, 'refresh'>,
-    followers: Pick<Followers, 'wakeAll'>,
-    removals: Removals,
-    takeOverConfigs: () => Promise<void> = () => Promise.resolve(),
-    watcher?: Watcher,
-  ) {
-    this.#coordinator = coordinator;
-    this.#followers = followers;
-    this.#removals = removals;
-    this.#takeOverConfigs = takeOverConfigs;
-    this.#watcher = watcher;
+  constructor(parts: RefreshingParts) {
+    this.#parts = parts;
   }
 
-  start(timers: Timers): void {
-    this.#stopTimer = timers.every(INTERVAL, () => void this.round());
-  }
-
-  stop(): void {
-    this.#stopTimer?.();
+  start(background: Background, takeOverConfigs: () => Promise<void>): void {
+    background.task('refresh').every(INTERVAL, () => this.#look());
+    background.task('settings').every(CONFIG_INTERVAL, takeOverConfigs);
   }
 
   /** Throws what keeps this process from seeing anything new. */
@@ -53,20 +41,18 @@ export class Refreshing {
     if (this.#failures >= FAILURES_TOLERATED) throw this.#error;
   }
 
-  /** One look, whatever the timer says. Never rejects. */
-  async round(): Promise<void> {
+  async #look(): Promise<void> {
+    const { coordinator, followers, removals, watcher } = this.#parts;
     try {
-      await this.#coordinator.refresh().finally(() => void this.#watcher?.look());
-      this.#removals.suspected();
-      this.#rounds += 1;
-      if (this.#rounds % CONFIG_ROUNDS === 0) await this.#takeOverConfigs();
+      await coordinator.refresh().finally(() => void watcher?.look());
+      removals.suspected();
       this.#failures = 0;
-      this.#error = undefined;
     } catch (error) {
       this.#failures += 1;
       this.#error = error;
       // Followers look again, and learn why there is nothing more to read.
-      if (this.#failures >= FAILURES_TOLERATED) this.#followers.wakeAll();
+      if (this.#failures >= FAILURES_TOLERATED) followers.wakeAll();
+      throw error;
     }
   }
 }

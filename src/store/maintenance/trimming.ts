@@ -15,6 +15,8 @@ import { GROUP_MAX, TRIM_WORK, TrimTurns } from './trim-turns.ts';
 export interface TrimmingHost {
   readonly coordinator: CompleteCoordinator;
   readonly clock: Clock;
+  /** The store's. Default one of its own. */
+  readonly clockTrust?: ClockTrust;
   /** Whether any stream, or this one, has a truncation in the ring that is in no segment yet. */
   readonly hasTruncations: (streamId?: number) => boolean;
   /** The log of the stream starts at `firstOffset` now, and not before unless `moved`. */
@@ -28,7 +30,7 @@ const DESCRIBED_MAX = 4_096;
 
 export class Trimming {
   readonly #host: TrimmingHost;
-  readonly #clockTrust: ClockTrust;
+  readonly clockTrust: ClockTrust;
   readonly #turns = new TrimTurns();
   /** Streams with a truncation under way, which may not be in the ring yet. */
   readonly #truncating = new Set<number>();
@@ -39,7 +41,7 @@ export class Trimming {
 
   constructor(host: TrimmingHost) {
     this.#host = host;
-    this.#clockTrust = new ClockTrust(host.clock);
+    this.clockTrust = host.clockTrust ?? new ClockTrust(host.clock);
   }
 
   /** Runs `work` after the trims and truncations under way, while no log start moves. */
@@ -130,7 +132,7 @@ export class Trimming {
   async #enforceAll(): Promise<void> {
     const { coordinator, hasTruncations } = this.#host;
     // Also when nothing is due: a jump counts from the look that notices it.
-    this.#clockTrust.check();
+    this.clockTrust.check();
     const due = await coordinator.dueStreams('runs');
     if (due.length === 0) return;
     const byAge = await this.#canJudgeAge();
@@ -181,7 +183,7 @@ export class Trimming {
    */
   async #canJudgeAge(): Promise<boolean> {
     const { coordinator, clock } = this.#host;
-    const isTrusted = this.#clockTrust.check();
+    const isTrusted = this.clockTrust.check();
     const { now } = await coordinator.stats();
     return isTrusted && now - clock.now() <= CLOCK_TOLERANCE;
   }

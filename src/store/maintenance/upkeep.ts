@@ -1,7 +1,5 @@
 /** Runs retention, compaction and garbage collection in their order: on timers, on request, and at close. */
-import { finishesWithin } from '../../base/bounded-wait.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Timers } from '../../base/timers.ts';
+import type { Background, Task } from '../../base/background.ts';
 import type { CompactionAgent, CompactRequest, CompactSummary } from '../../compaction/agent.ts';
 import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
@@ -13,7 +11,7 @@ import type { JournalMoves } from './journal-moves.ts';
 import type { RecordSource } from './retained.ts';
 import type { Trimming } from './trimming.ts';
 
-const EXPIRY_INTERVAL = 10_000;
+const INTERVAL = 10_000;
 /** How long closing works on what is due, and how long it then waits for the jobs to give up. */
 const CATCH_UP_TIME = 5_000;
 const GIVE_UP_TIME = 1_000;
@@ -21,8 +19,7 @@ const GIVE_UP_TIME = 1_000;
 const RESERVE_STEP_BYTES: number = 4 * MIB;
 
 export interface UpkeepParts extends RecordSource {
-  readonly clock: Clock;
-  readonly timers: Timers;
+  readonly background: Background;
   readonly trimming: Trimming;
   readonly janitor: Janitor;
   readonly room: Room;
@@ -33,30 +30,23 @@ export interface UpkeepParts extends RecordSource {
 export class Upkeep {
   readonly #parts: UpkeepParts;
   readonly #expiry: Expiry;
-  #stopTimer: (() => void) | undefined;
-  #isBusy = false;
+  /** Frees space on a full disk, and keeps the reserve at its size. */
+  readonly #space: Task;
 
   constructor(parts: UpkeepParts) {
     this.#parts = parts;
-    this.#expiry = new Expiry(parts, parts.trimming, parts.clock);
+    this.#expiry = new Expiry(parts, parts.trimming, parts.background);
+    this.#space = parts.background.task('space');
   }
 
   start(compactInBackground: boolean): void {
-    const { janitor, compaction, timers, room } = this.#parts;
-    janitor.start(timers);
-    this.#parts.journals?.start();
-    this.#stopTimer = timers.every(EXPIRY_INTERVAL, () => {
-      if (this.#isBusy) return;
-      this.#isBusy = true;
-      // A round that fails is tried again at the next tick.
-      void this.#expiry
-        .round(false)
-        .then(() => compaction.reclaim(room))
-        .then(() => this.#stopTimer && room.adjustReserve())
-        .catch(() => undefined)
-        .finally(() => {
-          this.#isBusy = false;
-        });
+    const { janitor, compaction, journals, room } = this.#parts;
+    janitor.start();
+    journals?.start();
+    this.#expiry.task.every(INTERVAL, () => this.#expiry.pass(false));
+    this.#space.every(INTERVAL, async (signal) => {
+      await compaction.reclaim(room).catch(this.#space.failed);
+      if (!signal.aborted) await room.adjustReserve();
     });
     if (compactInBackground) compaction.start();
   }
@@ -65,7 +55,7 @@ export class Upkeep {
   async compact(request: CompactRequest): Promise<CompactSummary> {
     const { janitor, compaction, room } = this.#parts;
     await janitor.round();
-    await this.#expiry.round(true);
+    await this.#expiry.task.run(() => this.#expiry.pass(true));
     const reclaimed = await compaction.reclaim(room, undefined, request);
     // Compaction goes on if this fails, and is the one to refuse an invalid request.
     const [moved] = await Promise.allSettled([
@@ -83,33 +73,18 @@ export class Upkeep {
    * round, nothing would ever be erased or merged. `writerEnd` is why the writer stopped.
    */
   async stopCompaction(writerEnd: MillraceError | undefined): Promise<void> {
-    await this.#lastJobs(writerEnd);
-    await this.#parts.room.adjustReserve(RESERVE_STEP_BYTES).catch(() => undefined);
-  }
-
-  async #lastJobs(writerEnd: MillraceError | undefined): Promise<void> {
-    const { compaction, timers, room } = this.#parts;
-    this.#stopTimer?.();
-    this.#stopTimer = undefined;
+    const { background, compaction, trimming, room } = this.#parts;
+    this.#expiry.task.stop();
+    this.#space.stop();
     await compaction.stop();
     const isClosed = writerEnd?.code === 'ERR_MILLRACE_CLOSED';
-    const isFull = (isClosed || isDiskFull(writerEnd)) && room.isFull();
-    if (!isFull && !(isClosed && compaction.isEnabled)) return;
-    const late = new AbortController();
-    const work = async (): Promise<void> => {
-      if (isFull) await compaction.reclaim(room, late.signal);
-      if (isClosed && compaction.isEnabled) await this.#catchUp(late.signal);
+    const lastPasses = async (late: AbortSignal): Promise<void> => {
+      if (isClosed || isDiskFull(writerEnd)) await compaction.reclaim(room, late).catch(this.#space.failed);
+      if (!isClosed || !compaction.isEnabled) return;
+      await this.#expiry.task.attempt(() => trimming.enforce().then(() => this.#expiry.pass(false)));
+      await compaction.catchUp(late);
     };
-    // What fails here is for the next process, and no reason to fail closing.
-    const ended = work().catch(() => undefined);
-    await finishesWithin(ended, CATCH_UP_TIME, timers, { keepAlive: true });
-    late.abort();
-    await finishesWithin(ended, GIVE_UP_TIME, timers, { keepAlive: true });
-  }
-
-  async #catchUp(signal: AbortSignal): Promise<void> {
-    await this.#parts.trimming.enforce();
-    await this.#expiry.round(false);
-    await this.#parts.compaction.catchUp(signal);
+    await background.finish(lastPasses, CATCH_UP_TIME, GIVE_UP_TIME);
+    await room.adjustReserve(RESERVE_STEP_BYTES).catch(this.#space.failed);
   }
 }

@@ -5,20 +5,20 @@ import { CompactionAgent } from '../../compaction/agent.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
 import type { JobContext } from '../config/job-context.ts';
-import { ClockTrust } from '../maintenance/clock-trust.ts';
+import type { ClockTrust } from '../maintenance/clock-trust.ts';
 
-export function makeCompactionAgent(parts: JobContext, segments: SegmentAccess): CompactionAgent {
-  const { environment, settings, storeId, announcer, coordinator, pool, objects } = parts;
-  const clockTrust = new ClockTrust(environment.clock);
+export function makeCompactionAgent(parts: JobContext, segments: SegmentAccess, trust: ClockTrust): CompactionAgent {
+  const { environment, settings, storeId, announcer, background, coordinator, pool, objects } = parts;
   return new CompactionAgent({
     coordinator,
     runner: pool,
     objects,
     storeId,
     announcer,
+    background,
     readFooter: (objectKey, keep) => segments.footer(objectKey, keep),
     segments,
-    trustsClock: () => clockTrust.check(),
+    trustsClock: () => trust.check(),
     clock: environment.clock,
     sleep: (milliseconds, signal) => environment.timers.sleep(milliseconds, signal),
     settings: settings.compaction,

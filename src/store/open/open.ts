@@ -1,6 +1,7 @@
 /** Assembles every kind of store, in the order that recovery needs: directory, coordinator, objects, pool, writer. */
 import { resolve } from 'node:path';
 import { assert, required } from '../../base/assert.ts';
+import { Background } from '../../base/background.ts';
 import { backoff } from '../../base/backoff.ts';
 import { Announcer } from '../../base/channels.ts';
 import { closeIdleFiles, isShortage, SHORTAGE_PATIENCE, shortageError } from '../../base/descriptors.ts';
@@ -20,6 +21,7 @@ import type { JobContext } from '../config/job-context.ts';
 import type { OpenOptions, Settings } from '../config/options.ts';
 import { prepareDirectory } from '../directory/birth.ts';
 import type { StorePaths } from '../directory/paths.ts';
+import { ClockTrust } from '../maintenance/clock-trust.ts';
 import { JournalMoves } from '../maintenance/journal-moves.ts';
 import { Store } from '../store.ts';
 import { cachingPool } from './caching-pool.ts';
@@ -157,10 +159,12 @@ function assemble(
     const pool =
       workers && (await guardedPool(workers, { fileSystem, coordinator, objects: descriptor, fence, guard }));
     const announcer = new Announcer(storeId);
+    const common = { settings, storeId, announcer, coordinator, background: new Background(clock, timers, announcer) };
+    const clockTrust = new ClockTrust(clock);
     const followers = new Followers();
-    const jobs = pool && { environment, settings, storeId, announcer, coordinator, pool, objects: descriptor };
+    const jobs = pool && { ...common, environment, pool, objects: descriptor };
     const segments = new SegmentAccess(objects, storeId, chunkCacheBytes, { blocks, isShared: local === undefined });
-    const compaction = jobs && makeCompactionAgent(jobs, segments);
+    const compaction = jobs && makeCompactionAgent(jobs, segments, clockTrust);
     const inline = jobs && (await openInline(jobs, location, compaction));
     const writing =
       jobs === undefined
@@ -173,10 +177,8 @@ function assemble(
       ...writing,
       collector: garbage.collector,
       room: garbage,
-      settings,
-      storeId,
-      announcer,
-      coordinator,
+      ...common,
+      clockTrust,
       objects,
       segments,
       usage: { timings, cache, pool: pool?.requests ?? {} },
@@ -197,13 +199,12 @@ function assemble(
 }
 
 function journalMovesOf(
-  { environment, settings, coordinator, storeId, announcer, pool }: JobContext & { readonly pool: GuardedPool },
+  { settings, coordinator, storeId, background, pool }: JobContext & { readonly pool: GuardedPool },
   { objects }: OpenedObjects,
   room: GarbageWatch,
 ): JournalMoves | undefined {
   if (settings.diskless === undefined || !hasFeeds(coordinator)) return undefined;
-  const { clock, timers } = environment;
-  return new JournalMoves({ coordinator, objects, storeId, announcer, clock, timers, room, admit: pool.admitMove });
+  return new JournalMoves({ coordinator, objects, storeId, background, room, admit: pool.admitMove });
 }
 
 async function openInline(

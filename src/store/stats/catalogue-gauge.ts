@@ -2,7 +2,7 @@
  * The coordinator's counts as they were last asked for: `stats()` and `metrics()` answer at once, the coordinator
  * cannot.
  */
-import type { Timers } from '../../base/timers.ts';
+import type { Background } from '../../base/background.ts';
 import type { Coordinator, CoordinatorStats } from '../../coordinator/coordinator.ts';
 import { inlineOf } from '../../coordinator/inline-objects.ts';
 import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
@@ -28,7 +28,6 @@ export class CatalogueGauge {
   #latest: CoordinatorStats = NOTHING;
   #inline: StoreStats['inline'];
   #lostCommits: MillraceError | undefined;
-  #stopTimer: (() => void) | undefined;
 
   constructor(coordinator: Coordinator, countsInline: boolean) {
     this.#countsInline = countsInline;
@@ -48,17 +47,14 @@ export class CatalogueGauge {
     return this.#lostCommits;
   }
 
-  start(timers: Timers): void {
-    this.#stopTimer = timers.every(INTERVAL, () => {
+  start(background: Background): void {
+    background.task('statistics').every(INTERVAL, () =>
       // A coordinator that cannot be reached leaves the counts as they were.
       this.refresh().catch((error: unknown) => {
         if (isMillraceError(error) && error.details.reason === 'rolled back') this.#lostCommits = error;
-      });
-    });
-  }
-
-  stop(): void {
-    this.#stopTimer?.();
+        throw error;
+      }),
+    );
   }
 
   async refresh(): Promise<void> {

@@ -6,7 +6,7 @@ import { NodeFileSystem } from '../../../src/base/node-file-system.ts';
 import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import { openEmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
 import { DirectoryObjectStore } from '../../../src/object/directory-object-store.ts';
-import { Janitor } from '../../../src/store/maintenance/janitor.ts';
+import { janitorOf } from './janitor-of.ts';
 import { removeOrphans } from '../../../src/store/maintenance/orphans.ts';
 import { Trimming } from '../../../src/store/maintenance/trimming.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -25,7 +25,7 @@ test('a jump of the clock ahead takes no object from its writer, and what nobody
   const objects = new DirectoryObjectStore({ root: `${directory.path}/objects`, fileSystem });
   const nothing = (): Promise<void> => Promise.resolve();
   const trimming = new Trimming({ coordinator, clock, hasTruncations: () => false, trimmed: nothing });
-  const janitor = new Janitor(coordinator, objects, trimming, time);
+  const janitor = janitorOf(coordinator, objects, trimming, time);
   const search = { coordinator, objects, storeId: STORE_ID, time };
 
   const writer = await objects.create('segments/0000000000000001-000000000000.seg');

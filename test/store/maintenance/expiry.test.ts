@@ -4,6 +4,8 @@ import { ManualClock } from '../../../src/base/clock.ts';
 import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import { DirectoryObjectStore } from '../../../src/object/directory-object-store.ts';
 import { SegmentAccess } from '../../../src/read/segment-access.ts';
+import { Background } from '../../../src/base/background.ts';
+import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
 import { Expiry } from '../../../src/store/maintenance/expiry.ts';
 import { Trimming } from '../../../src/store/maintenance/trimming.ts';
 import { commitRuns, makeStream, sampleRun } from '../../../src/testing/coordinator/samples.ts';
@@ -30,11 +32,11 @@ test("records expire while the coordinator's time is ahead, as on a disk too ful
   const trimming = new Trimming({ coordinator, clock, hasTruncations: () => false, trimmed: () => Promise.resolve() });
   // Whole runs expire without a read.
   const segments = new SegmentAccess(new DirectoryObjectStore({ root: '/store/objects', fileSystem }), STORE_ID, 0);
-  const expiry = new Expiry({ coordinator, segments }, trimming, clock);
-  await expiry.round(false);
+  const expiry = new Expiry({ coordinator, segments }, trimming, new Background(clock, new SimulatedTime()));
+  await expiry.pass(false);
   assert.equal((await coordinator.streamTotals(streamId)).firstOffset, 0, 'nothing proves the age of the first run');
   clock.advance(2 * HOUR);
-  await expiry.round(false);
+  await expiry.pass(false);
   assert.equal((await coordinator.streamTotals(streamId)).firstOffset, 20);
   await coordinator.close();
 });

@@ -8,11 +8,12 @@ import { SteadyTime } from '../../../src/base/clock.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { open } from '../../../src/index.ts';
 import type { ObjectStore } from '../../../src/object/object-store.ts';
-import { Janitor } from '../../../src/store/maintenance/janitor.ts';
+import type { Janitor } from '../../../src/store/maintenance/janitor.ts';
 import { Trimming } from '../../../src/store/maintenance/trimming.ts';
 import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
 import { HOUR, plain, World } from '../../compaction/world.ts';
 import { StoreFolder } from '../../support/test-store.ts';
+import { janitorOf } from './janitor-of.ts';
 
 const OBJECTS = 3;
 
@@ -24,7 +25,7 @@ interface House {
 }
 
 /** Objects whose grace is over, in an object store that deletes when it is told to. */
-async function house(): Promise<House> {
+async function house(time?: SimulatedTime): Promise<House> {
   const world = await World.open();
   const streamId = await world.stream('s');
   for (let index = 0; index < OBJECTS; index += 1) await world.append({ streamId, records: plain(2) });
@@ -41,7 +42,7 @@ async function house(): Promise<House> {
   const { coordinator, clock } = world;
   const nothing = (): Promise<void> => Promise.resolve();
   const trimming = new Trimming({ coordinator, clock, hasTruncations: () => false, trimmed: nothing });
-  return { janitor: new Janitor(coordinator, objects, trimming, new SteadyTime(clock)), world, deletions };
+  return { janitor: janitorOf(coordinator, objects, trimming, new SteadyTime(clock), time), world, deletions };
 }
 
 /** Lets deletions go, one after the other, until `work` has ended. */
@@ -104,7 +105,7 @@ suite('a process that ends before the first round', () => {
   test('makes a last round also after others', async () => {
     const made = await house();
     const { janitor, world } = made;
-    janitor.start(new SimulatedTime().process());
+    janitor.start();
     await deleteUntil(janitor.round(), made);
     const { clock, coordinator } = world;
     const streamId = await world.stream('another');
@@ -117,15 +118,15 @@ suite('a process that ends before the first round', () => {
 
   test('makes no round where the disk has failed', async () => {
     const { janitor } = await house();
-    janitor.start(new SimulatedTime().process());
+    janitor.start();
     await janitor.stop(false);
     assert.equal(janitor.counters.deleted, 0);
   });
 
   test('waits two seconds at most for an object store that does not answer', async () => {
-    const { janitor, deletions } = await house();
     const time = new SimulatedTime();
-    janitor.start(time.process());
+    const { janitor, deletions } = await house(time);
+    janitor.start();
     let stopped = false;
     const stopping = janitor.stop().then(() => (stopped = true));
     while (deletions.length === 0) await nextTurn();
@@ -172,7 +173,7 @@ test("sweeps go on after the coordinator's time was set back", async (t) => {
   const { coordinator, clock, memory } = await World.open();
   const sweep = t.mock.method(memory, 'removeUnfinished');
   const trimming = { enforce: () => Promise.resolve() } as unknown as Trimming;
-  const janitor = new Janitor(coordinator, memory, trimming, new SteadyTime(clock));
+  const janitor = janitorOf(coordinator, memory, trimming, new SteadyTime(clock));
   const stats = await coordinator.stats();
   const ahead = t.mock.method(coordinator, 'stats', () => Promise.resolve({ ...stats, now: stats.now + 9_000 * HOUR }));
   await janitor.round();
@@ -189,8 +190,10 @@ test('a round of the timer deletes all that is due, in steps', async () => {
   await coordinator.expire();
   clock.advance(HOUR);
   const trimming = { enforce: () => Promise.resolve() } as unknown as Trimming;
-  const janitor = new Janitor(coordinator, memory, trimming, new SteadyTime(clock));
-  janitor.start({ every: (_: number, tick: () => void) => (tick(), () => undefined) } as never);
+  const time = new SimulatedTime();
+  const janitor = janitorOf(coordinator, memory, trimming, new SteadyTime(clock), time);
+  janitor.start();
+  time.advance(10_000);
   while (janitor.counters.lastSuccessAt === undefined) await nextTurn();
   assert.equal(janitor.counters.deleted, 1_500);
 });

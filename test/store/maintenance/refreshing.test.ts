@@ -1,16 +1,33 @@
 /** A store that can no longer see what others commit says so. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { Background } from '../../../src/base/background.ts';
+import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
 import { Refreshing } from '../../../src/store/maintenance/refreshing.ts';
 import { Removals } from '../../../src/read/removals.ts';
 
+function started(refresh: () => Promise<void>, wakeAll: () => void, takeOverConfigs = () => Promise.resolve()) {
+  const time = new SimulatedTime();
+  const refreshing = new Refreshing({ coordinator: { refresh }, followers: { wakeAll }, removals: new Removals() });
+  refreshing.start(new Background(time, time), takeOverConfigs);
+  const tick = async () => {
+    time.advance(100);
+    await nextTurn();
+  };
+  return { refreshing, tick };
+}
+
 test('how streams are configured is looked up now and then', async () => {
   let looks = 0;
-  const coordinator = { refresh: () => Promise.resolve() };
-  const refreshing = new Refreshing(coordinator, { wakeAll: () => undefined }, new Removals(), async () => {
-    looks += 1;
-  });
-  for (let round = 0; round < 100; round += 1) await refreshing.round();
+  const { tick } = started(
+    () => Promise.resolve(),
+    () => undefined,
+    async () => {
+      looks += 1;
+    },
+  );
+  for (let round = 0; round < 100; round += 1) await tick();
   assert.equal(looks, 2);
 });
 
@@ -23,16 +40,16 @@ test('readers are told of the last of many failures in a row, woken for it, and 
   const wakeAll = (): void => {
     wakes += 1;
   };
-  const refreshing = new Refreshing({ refresh }, { wakeAll }, new Removals());
-  for (let round = 0; round < 49; round += 1) await refreshing.round();
+  const { refreshing, tick } = started(refresh, wakeAll);
+  for (let round = 0; round < 49; round += 1) await tick();
   refreshing.check();
   assert.equal(wakes, 0);
-  await refreshing.round();
+  await tick();
   assert.equal(wakes, 1);
   assert.throws(() => {
     refreshing.check();
   }, failure);
   failure = undefined;
-  await refreshing.round();
+  await tick();
   refreshing.check();
 });
