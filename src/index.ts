@@ -17,6 +17,7 @@ export type { WalCompression, WalCompressionStats } from './wal/compression-stat
 export type { DisklessOptions } from './store/config/diskless-options.ts';
 export type { CompactRequest, CompactSummary } from './compaction/agent.ts';
 export type { CompactionOptions } from './compaction/common/settings.ts';
+export type { TaskStats } from './base/background.ts';
 export type { StoreStats } from './store/stats/stats.ts';
 export type { DescribedObject } from './store/maintenance/describe-object.ts';
 export type { OrphanOptions, OrphanReport } from './store/maintenance/orphans.ts';

@@ -18,7 +18,8 @@ export interface TaskStats {
 }
 
 /** `docs/reference/diagnostics.md` says what each does. */
-type TaskName = 'compaction' | 'housekeeping' | 'expiry' | 'space' | 'journals' | 'refresh' | 'settings' | 'statistics';
+type TaskName =
+  'compaction' | 'housekeeping' | 'expiry' | 'space' | 'journals' | 'offsets' | 'refresh' | 'settings' | 'statistics';
 
 /** A pass that resolves with `'skipped'` is neither a success nor a failure. */
 type Pass = (signal: AbortSignal) => Promise<unknown>;

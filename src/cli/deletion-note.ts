@@ -3,6 +3,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { messageOf } from '../base/any-error.ts';
 import type { ErrorMessage } from '../base/channels.ts';
 import { isMillraceError, type MillraceError } from '../errors/millrace-error.ts';
+import { taskNotes } from './failure-notes.ts';
 import { note } from './output.ts';
 import { forShell } from './shell-words.ts';
 
@@ -26,12 +27,14 @@ export function judgeDeletion(what: string, error: MillraceError | undefined, js
 
 /**
  * Notes that the store is not the owner and, unless the command `judges` it itself, the first failure during `work`:
- * each round of housekeeping would repeat them.
+ * each round of housekeeping would repeat them. Other background failures are noted once a minute.
  */
 export async function notingDeletions<T>(json: boolean, work: () => Promise<T>, judges: boolean = false): Promise<T> {
   const noted = { ownership: false, failure: judges };
+  const noteTask = taskNotes(json, judges);
   const listen = (message: unknown): void => {
     const { where, error } = message as ErrorMessage;
+    if (where !== 'deletion') noteTask(message as ErrorMessage);
     const kind = isNotOwner(error) ? 'ownership' : 'failure';
     if (where !== 'deletion' || noted[kind]) return;
     noted[kind] = true;

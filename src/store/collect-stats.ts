@@ -42,6 +42,7 @@ export function statsOf(parts: StoreParts, { objects, housekeeping, orphans }: S
     cache: usage.cache && { ...usage.cache },
     coordinator: usage.timings.snapshot(),
     housekeeping: housekeeping && { ...housekeeping },
+    background: parts.background.stats(),
     ownership: writer && parts.collector.ownership,
     orphans: orphans && { orphans: orphans.orphans, orphanBytes: orphans.orphanBytes, deleted: orphans.deleted },
     recovery,

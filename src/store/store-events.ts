@@ -45,6 +45,8 @@ export interface StoreEvents {
    * `ERR_MILLRACE_NOT_OWNER`, also emitted right after `open`: the store deletes only what it has written itself.
    */
   deletionFailed: [error: unknown];
+  /** A background task failed, and will run again. Also emitted beside the two events above, if a task caused them. */
+  backgroundFailed: [error: unknown, task: string];
   /** Closed, and everything it held is released. */
   close: [];
 }
@@ -71,12 +73,13 @@ export function emitMessages(emitter: EventEmitter<StoreEvents>, announcer: Anno
   announcer.listener = {
     hears: (name) =>
       name === 'error'
-        ? Object.values(FAILURES).some((event) => emitter.listenerCount(event) > 0)
+        ? [...Object.values(FAILURES), 'backgroundFailed'].some((event) => emitter.listenerCount(event) > 0)
         : emitter.listenerCount(EVENTS[name] ?? '') > 0,
     tell: (name, message) => {
       const event = name === 'error' ? FAILURES[(message as ErrorMessage).where] : EVENTS[name];
       const argument = name === 'error' ? (message as ErrorMessage).error : message;
       if (event !== undefined) emitLater(emitter, event, argument);
+      if ('task' in message) emitLater(emitter, 'backgroundFailed', argument, message.task);
     },
   };
 }

@@ -122,7 +122,12 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     const external = new ExternalConsumers(context);
     // Not enumerable, and not among the methods: programs walk both.
     Object.defineProperties(this, { catalogue: { value: this.#streams }, externalConsumers: { value: external } });
-    const lags = new LagGauge(lagSource(context, this.#streams, this.#feeds, external), parts.clock, parts.timers);
+    const source = lagSource(context, this.#streams, this.#feeds, external);
+    const lags = new LagGauge(
+      { ...source, failed: parts.background.task('statistics').failed },
+      parts.clock,
+      parts.timers,
+    );
     Object.defineProperty(this, 'lagGauge', { value: lags });
     if (parts.wal !== undefined) parts.wal.producers.openStream = (...request) => this.#feeds.hand(...request);
     if (context.watcher !== undefined) {

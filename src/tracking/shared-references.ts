@@ -23,6 +23,8 @@ export interface SharedReferencesHost {
   readonly maxInterval: number;
   /** Calls back after some milliseconds, unless cancelled. */
   readonly later: (milliseconds: number, callback: () => void) => () => void;
+  /** A write that nobody waits for has failed, and will be repeated. */
+  readonly failed?: (error: unknown) => void;
   /** A publisher's record entered the open filling. `previousId`: the id before it, as far as this process knows. */
   readonly claim: (reference: string, previousId: number | undefined, publishingId: number, offset: number) => void;
   /** What `stats` or `isBuffering` say may have changed. */
@@ -366,7 +368,7 @@ export class SharedReferences implements StreamReferences {
     this.#cancelTimer = this.#host.later(wait, () => {
       this.#cancelTimer = undefined;
       // What did not arrive is tried again; refusals wait for whoever stores next.
-      this.#writeNow().catch(() => undefined);
+      this.#writeNow().catch((error: unknown) => this.#host.failed?.(error));
     });
   }
 }

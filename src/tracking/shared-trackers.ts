@@ -1,14 +1,13 @@
 /** Consumers and publishers of the open streams of a store without a WAL. */
+import type { Background } from '../base/background.ts';
 import type { BatchAppend, BatchJudge } from '../append/atomic-batch.ts';
-import type { Clock } from '../base/clock.ts';
-import type { Timers } from '../base/timers.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { SEGMENT_RUNS_MAX } from '../limits/limits.ts';
 import { SharedBatchJudge } from './shared-batch-judge.ts';
 import type { SharedFilling } from './shared-filling.ts';
 import { SharedReferences } from './shared-references.ts';
-import { type BatchOffsets, type TimeSource, type TrackedStream, Trackers } from './trackers.ts';
+import { type BatchOffsets, type TrackedStream, Trackers } from './trackers.ts';
 
 const NO_OFFSETS: BatchOffsets = new Map();
 /** Streams and offsets of one batch: its runs fit a segment, and its commit a manifest block. */
@@ -16,22 +15,17 @@ const BATCH_ENTRIES_MAX = SEGMENT_RUNS_MAX / 2;
 
 export class SharedTrackers extends Trackers<SharedReferences> {
   readonly #coordinator: CompleteCoordinator;
-  readonly #clock: Clock;
-  readonly #timers: Timers;
+  readonly #background: Background;
+  readonly #failed: (error: unknown) => void;
   readonly #maxInterval: number;
   readonly #filling: SharedFilling;
 
-  constructor(
-    coordinator: CompleteCoordinator,
-    { clock, timers }: TimeSource,
-    maxInterval: number,
-    filling: SharedFilling,
-  ) {
+  constructor(coordinator: CompleteCoordinator, background: Background, maxInterval: number, filling: SharedFilling) {
     super();
     this.#filling = filling;
     this.#coordinator = coordinator;
-    this.#clock = clock;
-    this.#timers = timers;
+    this.#background = background;
+    this.#failed = background.task('offsets').failed;
     this.#maxInterval = maxInterval;
   }
 
@@ -58,9 +52,10 @@ export class SharedTrackers extends Trackers<SharedReferences> {
     const { streamId } = stream;
     return new SharedReferences(streamId, {
       coordinator: this.#coordinator,
-      clock: this.#clock,
+      clock: this.#background.clock,
+      failed: this.#failed,
       maxInterval: this.#maxInterval,
-      later: (milliseconds, callback) => this.#timers.after(milliseconds, callback),
+      later: (milliseconds, callback) => this.#background.timers.after(milliseconds, callback),
       claim: (reference, previousId, publishingId, offset) => {
         this.#filling.claim(streamId, reference, previousId, publishingId, offset);
       },

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import { noteFailures } from '../../src/cli/failure-notes.ts';
+import { noteFailures, taskNotes } from '../../src/cli/failure-notes.ts';
 import { problemLine } from '../../src/cli/verify.ts';
 import { checkPostgresOptions } from '../../src/coordinator/postgres/options.ts';
 import { FEEDS_VERSION, INLINE_VERSION, SCHEMA_VERSION } from '../../src/coordinator/postgres/schema-version.ts';
@@ -88,8 +88,10 @@ test('each kind of failure is noted once a minute', (t) => {
   const { mock } = t.mock.method(process.stderr, 'write', () => true);
   const store = new EventEmitter<StoreEvents>();
   noteFailures(store, false);
+  const noteTask = taskNotes(false, false);
   for (let second = 0; second < 90; second += 1) {
-    for (const event of ['flushFailed', 'compactionFailed'] as const) store.emit(event, new Error('down'));
+    store.emit('flushFailed', new Error('down'));
+    noteTask({ storeId: '', where: 'compaction', task: 'compaction', error: new Error('down') });
     t.mock.timers.tick(1_000);
   }
   mock.restore();

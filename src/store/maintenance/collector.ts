@@ -122,7 +122,10 @@ export class Collector {
           if ((await this.#delete(DELETE_AT_ONCE, false, this.#isFailing)) === 0) return;
         }
       })
-      .catch(() => undefined);
+      .catch((error: unknown) => {
+        if (!this.#isFailing) this.onFailure(error);
+        this.#isFailing = true;
+      });
     return this.#prompted;
   }
 

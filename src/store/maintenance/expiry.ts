@@ -2,14 +2,17 @@
  * Applies `retention.maxAge` record by record. The coordinator expires only whole runs, and a merged run may span weeks
  * or hold a record from the far future.
  */
+import { messageOf } from '../../base/any-error.ts';
 import type { Background, Task } from '../../base/background.ts';
 import type { Clock } from '../../base/clock.ts';
 import { inSlices, Slicer, visit } from '../../base/slices.ts';
 import { DateMarkers } from '../../compaction/common/date-markers.ts';
+import { culpritOf } from '../../compaction/job/resting-inputs.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import type { ConfigChanges } from '../../coordinator/complete/configs.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
-import { expiredPrefix, type RecordSource, type RetainedFrom, type StoredPrefix } from './retained.ts';
+import { expiredPrefixes, type RecordSource, type RetainedFrom, type StoredPrefix } from './retained.ts';
 import type { Trimming } from './trimming.ts';
 
 /** Streams that are looked at side by side, and whose trims share a sync. */
@@ -22,6 +25,8 @@ export class Expiry {
   readonly #clock: Clock;
   /** Of the streams that were looked at lately, the monotonic time of their next turn. */
   readonly #restsUntil = new Map<number, number>();
+  /** What has failed in this pass. An outage or a bad segment is one failure, however many streams meet it. */
+  readonly #causes = new Set<unknown>();
   readonly #configChanges: () => Promise<ConfigChanges>;
 
   constructor(source: RecordSource, trimming: Trimming, background: Background) {
@@ -35,6 +40,7 @@ export class Expiry {
   /** Trims the streams whose turn it is, or `all`. */
   async pass(all: boolean): Promise<void> {
     const { coordinator } = this.#source;
+    this.#causes.clear();
     // Also when nothing is due: a jump counts from the look that notices it.
     this.#trimming.clockTrust.check();
     const monotonic = this.#clock.monotonic();
@@ -77,18 +83,32 @@ export class Expiry {
     const done = new Set<number>();
     const starts = new Map<number, RetainedFrom>();
     const dates = new DateMarkers(this.#source.coordinator);
-    await Promise.allSettled(
-      streams.map(async ({ streamId, config }) => {
-        const cutoff = now - (config.retention.maxAge ?? Infinity);
-        let young: StoredPrefix | undefined;
-        const start = await expiredPrefix(this.#source, streamId, cutoff, now, (future) => (young = future));
-        if (start !== undefined) starts.set(streamId, start);
-        if (young !== undefined) await dates.ensure({ streamId, config }, young.epoch, young.endOffset, this.#clock);
-        done.add(streamId);
-      }),
-    );
-    if (starts.size > 0) for (const streamId of await this.#trimming.trimUnlessTruncated(starts)) done.delete(streamId);
+    const look = async ({ streamId, config }: StreamDescription): Promise<void> => {
+      const cutoff = now - (config.retention.maxAge ?? Infinity);
+      let young: StoredPrefix | undefined;
+      // What lies in front of an unreadable chunk goes all the same.
+      for await (const start of expiredPrefixes(this.#source, streamId, cutoff, now, (future) => (young = future)))
+        starts.set(streamId, start);
+      if (young !== undefined) await dates.ensure({ streamId, config }, young.epoch, young.endOffset, this.#clock);
+      done.add(streamId);
+    };
+    const errors: unknown[] = [];
+    const failed = (error: unknown): void => void errors.push(error);
+    await Promise.all(streams.map((stream) => look(stream).catch(failed)));
+    if (starts.size > 0) for (const id of await this.#trimming.trimUnlessTruncated(starts, failed)) done.delete(id);
+    for (const error of errors) await this.#report(error);
     return done;
+  }
+
+  /** A stream that was deleted meanwhile, or an object that was replaced, is no failure. */
+  async #report(error: unknown): Promise<void> {
+    if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) return;
+    const key = culpritOf(error);
+    const cause = isMillraceError(error) && error.retryable ? error.code : (key ?? messageOf(error));
+    if (this.#causes.has(cause)) return;
+    this.#causes.add(cause);
+    const isMissing = isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND') && typeof key === 'string';
+    if (!isMissing || (await this.#source.coordinator.classifyKeys([key]))[0] === 'committed') this.task.failed(error);
   }
 }
 

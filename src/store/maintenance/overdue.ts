@@ -3,7 +3,7 @@ import { Slicer } from '../../base/slices.ts';
 import { deadlineOf } from '../../compaction/view/deadlines.ts';
 import type { CompactionSettings } from '../../compaction/common/settings.ts';
 import { ViewLoader } from '../../compaction/view/view-loader.ts';
-import { describeStreams, expiredPrefix, type RecordSource } from './retained.ts';
+import { describeStreams, expiredPrefixes, type RecordSource } from './retained.ts';
 
 const STREAMS_AT_ONCE = 1024;
 const STREAM_WORK = 16;
@@ -31,9 +31,11 @@ async function expiredObjects(source: RecordSource, now: number): Promise<Set<st
       await slicer.spend(STREAM_WORK);
       const life = (config.retention.maxAge ?? Infinity) + (config.deletionDeadline ?? Infinity);
       if (life === Infinity) continue;
-      // A segment that cannot be read is reported as a problem.
-      const prefix = await expiredPrefix(source, streamId, now - life, now).catch(() => undefined);
-      if (prefix !== undefined) expired.add(prefix.objectKey);
+      try {
+        for await (const { objectKey } of expiredPrefixes(source, streamId, now - life, now)) expired.add(objectKey);
+      } catch {
+        // A segment that cannot be read is reported as a problem.
+      }
     }
   }
   return expired;

@@ -36,16 +36,16 @@ export async function describeStreams(coordinator: Coordinator, streamIds: numbe
 }
 
 /**
- * The leading records that are older than `cutoff`; `undefined` without any. Those stamped in the far future count from
- * when they were stored, and go only to make way for an expired record behind them.
+ * Ever longer prefixes of records that are older than `cutoff`. Those stamped in the far future count from when they
+ * were stored, and go only to make way for an expired record behind them.
  */
-export async function expiredPrefix(
+export async function* expiredPrefixes(
   source: RecordSource,
   streamId: number,
   cutoff: number,
   now: number,
   onHeldUp?: (future: StoredPrefix) => void,
-): Promise<RetainedFrom | undefined> {
+): AsyncGenerator<RetainedFrom> {
   const dates = new DateMarkers(source.coordinator);
   let markers: DateMarker[] | undefined;
   const isOld = async ({ endOffset, epoch, objectKey }: StoredPrefix): Promise<boolean> => {
@@ -66,8 +66,8 @@ export async function expiredPrefix(
     }
     future = undefined;
     found = { offset: prefix.endOffset, epoch: prefix.epoch, objectKey: found?.objectKey ?? prefix.objectKey };
+    yield found;
   }
-  return found;
 }
 
 /** Records in a row that are all stamped before `cutoff` or all beyond `horizon`, up to the first that is neither. */

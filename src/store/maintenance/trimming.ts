@@ -85,7 +85,7 @@ export class Trimming {
    * Moves log starts, by stream id, to flushed offsets that were chosen earlier: together, so that they share a sync.
    * Returns the streams for which that failed, or a truncation came in between.
    */
-  trimUnlessTruncated(starts: ReadonlyMap<number, RetainedFrom>): Promise<number[]> {
+  trimUnlessTruncated(starts: ReadonlyMap<number, RetainedFrom>, failed: (error: unknown) => void): Promise<number[]> {
     const { coordinator } = this.#host;
     const trim = async (streamId: number, { offset, epoch }: RetainedFrom): Promise<number[]> => {
       if (this.#isTruncated(streamId) || (await coordinator.findRuns(streamId, 0, ONE_RUN)).epoch !== epoch)
@@ -94,7 +94,12 @@ export class Trimming {
       return [];
     };
     return this.#turns.alone(async () => {
-      const trims = [...starts].map(([streamId, start]) => trim(streamId, start).catch(() => [streamId]));
+      const trims = [...starts].map(([streamId, start]) =>
+        trim(streamId, start).catch((error: unknown) => {
+          failed(error);
+          return [streamId];
+        }),
+      );
       return (await Promise.all(trims)).flat();
     });
   }

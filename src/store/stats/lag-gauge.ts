@@ -25,6 +25,7 @@ export interface LagSource {
   all(): AsyncIterable<StreamLags>;
   /** Some streams that memory answers for. */
   atHand(): Iterable<StreamLags>;
+  failed?(error: unknown): void;
 }
 
 interface Lag extends ConsumerOffset {
@@ -108,8 +109,9 @@ export class LagGauge {
       this.#largest = keepLargest(lags);
       this.#surveyedAt = startedAt;
       this.#duration = this.#clock.monotonic() - begun;
-    } catch {
+    } catch (error) {
       // An outage leaves the lags as they were, and their timestamp tells of it.
+      this.#source.failed?.(error);
     }
     const ended = this.#clock.monotonic();
     // Time spent waiting out an outage must not be multiplied.

@@ -110,10 +110,15 @@ export const OBJECT_METRICS: readonly MetricRow[] = [
     name: 'millrace_last_success_timestamp_seconds',
     type: 'gauge',
     help: 'Time of the last successful pass of a background loop.',
-    value: ({ compaction, housekeeping }) => [
-      ...timeOf('compaction', compaction?.lastSuccessAt),
-      ...timeOf('housekeeping', housekeeping?.lastSuccessAt),
-    ],
+    value: ({ background = {} }) =>
+      Object.entries(background).flatMap(([loop, task]) => timeOf(loop, task.lastSuccessAt)),
+  },
+  {
+    name: 'millrace_background_failures_total',
+    type: 'counter',
+    help: 'Failures of a background loop.',
+    value: ({ background = {} }) =>
+      Object.entries(background).map(([loop, task]) => ({ labels: { loop }, value: task.failures })),
   },
 ];
 

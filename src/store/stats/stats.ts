@@ -1,4 +1,5 @@
 /** What `store.stats()` tells: plain data, safe to print or send. */
+import type { TaskStats } from '../../base/background.ts';
 import type { CompactionCounters } from '../../compaction/counters.ts';
 import type { CoordinatorStats } from '../../coordinator/coordinator.ts';
 import type { CoordinatorTimings } from '../../coordinator/timed-coordinator.ts';
@@ -83,6 +84,8 @@ export interface StoreStats {
   readonly coordinator: CoordinatorTimings;
   /** Deletion of what nobody needs any more, and retention; `undefined` in a read-only store. */
   readonly housekeeping: Readonly<JanitorCounters> | undefined;
+  /** The failures and the last success of each background task, by its name. */
+  readonly background?: Readonly<Record<string, Readonly<TaskStats>>>;
   /** Whether the store owns the location of its objects; `undefined` in a read-only store. */
   readonly ownership?: OwnershipStats | undefined;
   /** What the last search for objects unknown to the coordinator found; `undefined` before `removeOrphans`. */

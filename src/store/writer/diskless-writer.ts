@@ -64,7 +64,7 @@ export class DisklessWriter implements StoreWriter {
     // Only a batch that is larger goes beyond this: the memory behind it stays untouched until then.
     const words = new LaneWords(this.#ring);
     for (let index = 0; index < geometry.slots; index += 1) words.publishSlotLimit(index, diskless.slotBytes);
-    this.trackers = new SharedTrackers(coordinator, environment, settings.tracking.maxInterval, this.#filling);
+    this.trackers = new SharedTrackers(coordinator, options.background, settings.tracking.maxInterval, this.#filling);
     this.flush = this.#makeScheduler();
     const made: { durability?: CommitDurability } = {};
     this.lane = new Lane(

@@ -399,6 +399,7 @@ export class LocalWriter implements WalStoreWriter {
       flushInterval: settings.wal.flushInterval,
       lanes: () => [{ lane: LANE, geometry }, ...this.producers.lanes()],
       failure: () => this.lane.failure,
+      failed: this.#options.background.task('housekeeping').failed,
       seal: () => {
         if (this.lane.failure !== undefined) return;
         this.#endFilling();

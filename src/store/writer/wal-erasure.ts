@@ -39,6 +39,8 @@ export interface ErasureHost {
   /** All lanes that have files. */
   lanes(): readonly { readonly lane: number; readonly geometry: RingGeometry }[];
   failure(): MillraceError | undefined;
+  /** An erasure in the background has failed, and will be repeated. */
+  failed(error: unknown): void;
   /** Ends the fillings of all lanes, without waiting. */
   seal(): void;
   flushAll(): Promise<void>;
@@ -135,9 +137,11 @@ export class WalErasure {
   #eraseInBackground(): void {
     this.#cancelErasure?.();
     this.#cancelErasure = undefined;
-    this.#erase().catch(() => {
+    this.#erase().catch((error: unknown) => {
       // A failed write has stopped the writer, which reports it. Only a shortage of descriptors passes.
-      if (this.#host.failure() === undefined) this.#eraseLater();
+      if (this.#host.failure() !== undefined) return;
+      this.#host.failed(error);
+      this.#eraseLater();
     });
   }
 
