@@ -1,5 +1,5 @@
 /** How the objects of a store lie: what the dashboard shows of generations. */
-import { COMPACTED_GENERATION } from '../compaction/common/stream-class.ts';
+import { isCompacted } from '../compaction/common/generation.ts';
 import type { Store } from '../store/store.ts';
 
 /** Milliseconds for which the look at all objects is good: there may be many, and several pages may be open. */
@@ -48,5 +48,5 @@ export class Layout {
 }
 
 function newGeneration(generation: number): Generation {
-  return { generation, isCompacted: generation >= COMPACTED_GENERATION, objects: 0, bytes: 0, liveBytes: 0 };
+  return { generation, isCompacted: isCompacted({ generation }), objects: 0, bytes: 0, liveBytes: 0 };
 }

@@ -8,7 +8,7 @@ import { deadlineStart } from '../../src/compaction/view/deadlines.ts';
 import { JOB_LIMITS, type JobLimits, WHOLE_JOB_LIMITS } from '../../src/compaction/common/job-limits.ts';
 import { planShare } from '../../src/compaction/plan/plan-share.ts';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
-import { COMPACTED_GENERATION } from '../../src/compaction/common/stream-class.ts';
+import { COMPACTED_GENERATION } from '../../src/compaction/common/generation.ts';
 import type { StreamPart } from '../../src/compaction/view/stream-parts.ts';
 import type { ObjectFacts } from '../../src/compaction/view/view.ts';
 import type { JobPlan } from '../../src/coordinator/job.ts';

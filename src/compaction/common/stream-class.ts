@@ -4,25 +4,8 @@
  */
 import type { StreamConfig } from '../../record/stream-config.ts';
 
-/**
- * Outputs of key compaction count their generations from here: by the number alone planners know that every stream in
- * such an object was compacted from its log start up to the end of its runs there.
- */
-export const COMPACTED_GENERATION = 256;
-/** Compacted objects count from here instead when they are known to hold no tombstone that awaits its expiry. */
-export const TOMBSTONE_FREE_GENERATION = 512;
 /** A tombstone stamped further ahead of its job has no usable age. */
 export const TOMBSTONE_LEAD_MAX = 86_400_000;
-
-/** How often an object's data was merged, since its key compaction if it had one. */
-export function mergesOf(generation: number): number {
-  return generation % COMPACTED_GENERATION;
-}
-
-/** The generation of an object that holds data of both: free of tombstones only if both are. */
-export function jointGeneration(left: number, right: number): number {
-  return Math.min(left - mergesOf(left), right - mergesOf(right)) + Math.max(mergesOf(left), mergesOf(right));
-}
 
 /** Data that expires. `bucket` numbers intervals of `expiryBucket` since the epoch. */
 const EXPIRING = 'expires:';

@@ -15,7 +15,7 @@ import { planLayout } from './layout-planner.ts';
 import type { Sleep } from '../common/pace.ts';
 import type { CompactionRunner, RewriteCounters, RewriteJob, RewriteResult } from '../rewrite/rewrite-job.ts';
 import type { CompactionSettings } from '../common/settings.ts';
-import { COMPACTED_GENERATION } from '../common/stream-class.ts';
+import { isCompacted } from '../common/generation.ts';
 import { neededTracking } from '../common/tracking-runs.ts';
 import { sideBySide } from '../view/view-poll.ts';
 
@@ -106,7 +106,7 @@ class JobRun {
         result: { counters: result.counters },
         runsRemoved: outputs.reduce((left, { runs }) => left - runs.length, inputRuns),
         completeTo,
-        uncompactedKeys: outputs.filter(({ generation }) => generation < COMPACTED_GENERATION).map(({ key }) => key),
+        uncompactedKeys: outputs.filter((output) => !isCompacted(output)).map(({ key }) => key),
       };
     } catch (error) {
       await this.#giveUp();

@@ -11,15 +11,8 @@ import { OutputAssigner } from './output-assigner.ts';
 import { needsOf } from '../common/needs.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { largeRunBytes } from '../common/sizes.ts';
-import {
-  classOf,
-  COMPACTED_GENERATION,
-  compactedClass,
-  jointGeneration,
-  largeClass,
-  mergesOf,
-  TOMBSTONE_FREE_GENERATION,
-} from '../common/stream-class.ts';
+import { compactedGeneration, isCompacted, jointGeneration, mergesOf } from '../common/generation.ts';
+import { classOf, compactedClass, largeClass } from '../common/stream-class.ts';
 import { runName } from '../common/tracking-runs.ts';
 
 type LayoutSettings = Pick<CompactionSettings, 'targetBytes' | 'maxBytes' | 'expiryBucket'>;
@@ -103,12 +96,11 @@ function classify(
   const keyed = job.kind === 'keyCompaction' && config.cleanup === 'compact' && fits;
   let beginning = Math.max(firstOffset, sweptTo ?? 0);
   for (const parent of parents) {
-    const { run, generation } = parent;
+    const { run } = parent;
     // The unbroken beginning: each run starts where the last one ended, the first one at the log start or below.
     const complete = run.firstOffset <= beginning || needsOf(job).compacted === true;
     beginning = complete ? Math.max(beginning, run.endOffset) : -1;
-    const compacted = generation >= COMPACTED_GENERATION || (keyed && complete);
-    parent.className = compacted ? compactedClass(className) : className;
+    parent.className = isCompacted(parent) || (keyed && complete) ? compactedClass(className) : className;
     if (keyed) parent.keys = complete ? 'complete' : 'latest';
   }
   return { streamId, compression: config.compression, firstOffset, parents };
@@ -185,7 +177,7 @@ function layOutRun(
 function generationOf(job: Job, { run, generation, keys }: PlacedParent): number {
   if (isInlineKey(run.objectKey)) return 0;
   // With the hint also for streams that no longer compact keys: their tombstones would make the output due again.
-  if (keys === 'complete' || needsOf(job).compacted === true) return TOMBSTONE_FREE_GENERATION;
+  if (keys === 'complete' || needsOf(job).compacted === true) return compactedGeneration(0, false);
   // The count of merges must not carry into what a generation says about keys.
   const counts = job.kind === 'merge' && mergesOf(generation + 1) > 0;
   return counts ? generation + 1 : Math.max(1, generation);

@@ -1,7 +1,8 @@
 /** Gathers the streams that are due for key compaction into jobs. Streams that share objects share a job. Pure. */
 import type { Needs } from '../common/needs.ts';
 import type { JobLimits } from '../common/job-limits.ts';
-import { fittingPrefix, halfStepOf, isCompacted, type PlacedPart, prefixOf } from './keyed-streams.ts';
+import { isCompacted } from '../common/generation.ts';
+import { fittingPrefix, halfStepOf, type PlacedPart, prefixOf } from './keyed-streams.ts';
 import { type KeySweep, liveRunsOf, type Plan, planOf } from './plan-groups.ts';
 import type { ObjectFacts } from '../view/view.ts';
 

@@ -1,7 +1,6 @@
 /** The keyed streams of a view, one at a time, and how much of each one step can take. Pure. */
 import type { Sliced } from '../../base/slices.ts';
 import type { JobLimits } from '../common/job-limits.ts';
-import { COMPACTED_GENERATION } from '../common/stream-class.ts';
 import { inStreamOrder } from '../common/stream-order.ts';
 import type { StreamPart } from '../view/stream-parts.ts';
 import type { CompactionView, ObjectFacts } from '../view/view.ts';
@@ -9,10 +8,6 @@ import type { CompactionView, ObjectFacts } from '../view/view.ts';
 export interface PlacedPart {
   readonly object: ObjectFacts;
   readonly part: StreamPart;
-}
-
-export function isCompacted({ generation }: ObjectFacts): boolean {
-  return generation >= COMPACTED_GENERATION;
 }
 
 /** Visits each stream that one of `wanted` holds, with all its parts in the order of offsets, claimed ones too. */

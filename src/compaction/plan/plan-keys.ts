@@ -6,7 +6,8 @@
 import type { Sliced } from '../../base/slices.ts';
 import { deadlineOf, deadlineStart, keyDeadlineStart } from '../view/deadlines.ts';
 import { type KeyJob, KeyJobs } from './key-jobs.ts';
-import { fittingPrefix, isCompacted, type PlacedPart, prefixOf, visitStreams } from './keyed-streams.ts';
+import { isCompacted } from '../common/generation.ts';
+import { fittingPrefix, type PlacedPart, prefixOf, visitStreams } from './keyed-streams.ts';
 import { hasWaited, liveBytesOf, liveRunsOf, type Plan, type PlanContext } from './plan-groups.ts';
 import { hasOutlastedTombstones } from './plan-tombstones.ts';
 import type { ObjectFacts } from '../view/view.ts';

@@ -8,7 +8,7 @@ import type { JobPlan } from '../../coordinator/job.ts';
 import { groupsOf, liveBytesOf, planOf, type PlanContext } from './plan-groups.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { outputsFor } from '../common/sizes.ts';
-import { COMPACTED_GENERATION, mergesOf } from '../common/stream-class.ts';
+import { isCompacted, mergesOf } from '../common/generation.ts';
 import type { ObjectFacts } from '../view/view.ts';
 
 /** A first merge ends with this many times the target. Simulated fleets cost least so. */
@@ -53,7 +53,7 @@ function planLaterGenerations({ settings, force, limits }: PlanContext, small: r
     const merges = mergesOf(object.generation);
     if (object.generation === 0 || !mayMergeAgain(object, settings)) continue;
     // With force, generations mix: one merge then does what several would.
-    const name = `${object.generation >= COMPACTED_GENERATION} ${force ? '' : merges} ${object.className}`;
+    const name = `${isCompacted(object)} ${force ? '' : merges} ${object.className}`;
     const tier = tiers.get(name);
     if (tier === undefined) tiers.set(name, [object]);
     else tier.push(object);

@@ -8,7 +8,7 @@ import { runBound } from '../common/job-limits.ts';
 import { liveBytesOf, liveRunsOf, planOf, type PlanContext } from './plan-groups.ts';
 import { mayMergeAgain } from './plan-merge.ts';
 import { largeRunBytes } from '../common/sizes.ts';
-import { COMPACTED_GENERATION, mergesOf } from '../common/stream-class.ts';
+import { isCompacted, mergesOf } from '../common/generation.ts';
 import type { ObjectFacts } from '../view/view.ts';
 
 /** A merge removes at least this share of the bound; a forced one, of its own runs. */
@@ -48,7 +48,7 @@ function mergeOf(inputs: ObjectFacts[]): JobPlan {
 
 /** The least number of runs that a merge removes if no others lie between them. Each output may divide a stream. */
 function gainOf(inputs: readonly ObjectFacts[], { view, settings }: PlanContext): number {
-  const compacted = liveRunsOf(inputs.filter(({ generation }) => generation >= COMPACTED_GENERATION));
+  const compacted = liveRunsOf(inputs.filter(isCompacted));
   const joined = Math.max(0, compacted - view.streams) + Math.max(0, liveRunsOf(inputs) - compacted - view.streams);
   return joined - (2 * liveBytesOf(inputs)) / settings.targetBytes;
 }

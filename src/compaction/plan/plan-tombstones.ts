@@ -1,15 +1,15 @@
 /** Tombstones expire without appends: an output of key compaction that holds some is rewritten once they are old. */
 import type { Sliced } from '../../base/slices.ts';
 import type { JobPlan } from '../../coordinator/job.ts';
-import { isCompacted, visitStreams } from './keyed-streams.ts';
+import { visitStreams } from './keyed-streams.ts';
 import { planOf, type PlanContext } from './plan-groups.ts';
-import { COMPACTED_GENERATION, TOMBSTONE_FREE_GENERATION, TOMBSTONE_LEAD_MAX } from '../common/stream-class.ts';
+import { isCompacted, keepsTombstones } from '../common/generation.ts';
+import { TOMBSTONE_LEAD_MAX } from '../common/stream-class.ts';
 import type { ObjectFacts } from '../view/view.ts';
 
 /** A compacted object has no older record of its keys anywhere, so the job needs no other. */
 export function* planTombstones({ available, view, settings }: PlanContext): Sliced<JobPlan[]> {
-  const due = available.filter(({ generation, keyedParts, lastTimestamp, committedAt }) => {
-    if (generation < COMPACTED_GENERATION || generation >= TOMBSTONE_FREE_GENERATION) return false;
+  const due = available.filter(keepsTombstones).filter(({ keyedParts, lastTimestamp, committedAt }) => {
     const newest = Math.min(lastTimestamp, committedAt + TOMBSTONE_LEAD_MAX);
     return keyedParts.length > 0 && view.now > newest + settings.tombstoneRetention;
   });
@@ -26,5 +26,5 @@ export function* planTombstones({ available, view, settings }: PlanContext): Sli
 
 /** Whether an object awaits key compaction for so long that its tombstones, if it has any, have expired. */
 export function hasOutlastedTombstones(object: ObjectFacts, { view, settings }: PlanContext): boolean {
-  return object.generation < COMPACTED_GENERATION && view.now > object.committedAt + settings.tombstoneRetention;
+  return !isCompacted(object) && view.now > object.committedAt + settings.tombstoneRetention;
 }

@@ -9,7 +9,7 @@ import { type Mutable, numberAt, RUN_COLUMNS, unpackRun } from '../../record/run
 import type { Compression } from '../../record/stream-config.ts';
 import type { LayoutOutput, LayoutOutputs, LayoutParent, LayoutRun, PackedLayout, PackedOutput } from './layout.ts';
 import type { WrittenOutput } from './rewrite-job.ts';
-import { COMPACTED_GENERATION, jointGeneration } from '../common/stream-class.ts';
+import { compactedGeneration, jointGeneration } from '../common/generation.ts';
 
 const COMPRESSIONS: readonly Compression[] = ['none', 'lz4'];
 const KEYS: readonly LayoutRun['keys'][] = ['all', 'latest', 'complete'];
@@ -135,7 +135,7 @@ function mapParents<T>({ runs }: PackedLayout, run: number, make: (at: number) =
 export function jobOutput(packed: PackedLayout, number: number, written: WrittenOutput): JobOutput {
   const { generation: planned, runs: count, firstRun } = required(packed.outputs[number], 'an output of the layout');
   const { key, bytes, checksum, runs: numbers, hasTombstones } = written;
-  const generation = hasTombstones ? jointGeneration(planned, COMPACTED_GENERATION) : planned;
+  const generation = hasTombstones ? jointGeneration(planned, compactedGeneration(0, true)) : planned;
   assert(numbers.length === count * RUN_COLUMNS, 'an output has the runs of its layout');
   const runs = Array.from({ length: count }, (_, index): JobRun => {
     const run = unpackRun(numbers, index * RUN_COLUMNS) as Mutable<JobRun>;

@@ -3,7 +3,7 @@ import type { ObjectDescription } from '../../coordinator/coordinator.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import { mayBeDue, SHORT_DEADLINE } from '../../coordinator/object-deadline.ts';
 import type { CompactionSettings } from '../common/settings.ts';
-import { COMPACTED_GENERATION } from '../common/stream-class.ts';
+import { isCompacted } from '../common/generation.ts';
 import type { StreamPart } from './stream-parts.ts';
 import type { ObjectFacts } from './view.ts';
 
@@ -75,7 +75,7 @@ export function orphanedDeadlineOf(object: ObjectDescription, dead: readonly Dea
  * than its object, and its timestamp outlasts the merges that renew that.
  */
 function replacedBy({ generation, committedAt }: ObjectFacts, part: StreamPart): number {
-  if (generation >= COMPACTED_GENERATION || part.records === 0) return Infinity;
+  if (isCompacted({ generation }) || part.records === 0) return Infinity;
   return Math.min(committedAt, part.firstTimestamp) + (part.deletionDeadline ?? Infinity);
 }
 
@@ -96,6 +96,6 @@ export function keyDeadlineStart(
 
 /** The earliest deadline that the object carries; `Infinity` without any. */
 export function deadlineOf({ rewriteBy = Infinity, generation, committedAt, keyedParts }: ObjectFacts): number {
-  if (generation >= COMPACTED_GENERATION) return rewriteBy;
+  if (isCompacted({ generation })) return rewriteBy;
   return Math.min(rewriteBy, keyedParts.earliestDue, committedAt + keyedParts.shortestDeadline);
 }

@@ -1,7 +1,7 @@
 /** What an agent saw of the store's objects when it last looked for work: sizes, ages and dirt, for whoever watches. */
 import { MIB } from '../../limits/limits.ts';
 import { deadlineOf } from './deadlines.ts';
-import { COMPACTED_GENERATION } from '../common/stream-class.ts';
+import { isCompacted } from '../common/generation.ts';
 import { type CompactionView, dirtyRatioOf, type ObjectFacts } from './view.ts';
 
 export interface GenerationSurvey {
@@ -74,7 +74,7 @@ export function surveyOf({ now, objects }: CompactionView): Survey {
 }
 
 function nameOf(generation: number): string {
-  return generation >= COMPACTED_GENERATION ? 'compacted' : String(generation);
+  return isCompacted({ generation }) ? 'compacted' : String(generation);
 }
 
 function bounded(
