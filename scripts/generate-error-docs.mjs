@@ -1,5 +1,5 @@
 /**
- * `npm run docs`: writes docs/reference/errors.md from the comments in src/errors/codes.ts, so that a code and its
+ * `npm run docs`: writes docs/reference/errors.md from the comments in src/errors, so that a code and its
  * meaning are written once. With `--check` nothing is written; the exit code says whether the page is up to date.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -8,11 +8,12 @@ import ts from 'typescript';
 import { ROOT } from './paths.mjs';
 
 const SOURCE = 'src/errors/codes.ts';
+const WARNINGS_SOURCE = 'src/errors/warnings.ts';
 const PAGE = 'docs/reference/errors.md';
 
 const INTRODUCTION = `# Errors
 
-<!-- Written by \`npm run docs\` from ${SOURCE}: change the comments there. -->
+<!-- Written by \`npm run docs\` from ${SOURCE} and ${WARNINGS_SOURCE}: change the comments there. -->
 
 A failed call rejects with a \`MillraceError\`. Match on its \`code\`, which is stable. Messages may change. \`kind\` is
 one of the headings below, and \`retryable\` says whether the same call may succeed later without any repair.
@@ -21,21 +22,40 @@ one of the headings below, and \`retryable\` says whether the same call may succ
 \`isMillraceError(error, code?)\` also recognises errors of another copy of the package, and errors from worker threads.
 `;
 
-const file = ts.createSourceFile(SOURCE, readFileSync(join(ROOT, SOURCE), 'utf8'), ts.ScriptTarget.ES2023, true);
-const page = renderPage(readKinds(file), readCodes(file));
+const WARNINGS_INTRODUCTION = `
+## Warnings
+
+A problem that fails no call is reported as a process warning with a stable \`code\`. Node prints it on standard error.
+Receive warnings with \`process.on('warning', listener)\`, or hide one with \`node --disable-warning=CODE\`.
+
+An error that has no caller to reject can also be a warning, under its own code: a failed write of consumer offsets at
+exit, or a loss of ownership while nothing listens to \`error\` events. The other codes are:
+
+`;
+
+const file = parse(SOURCE);
+const page = renderPage(
+  readUnion(file, 'ErrorKind'),
+  readCodes(file),
+  readUnion(parse(WARNINGS_SOURCE), 'WarningCode'),
+);
 
 if (process.argv.includes('--check')) {
   const isCurrent = readFileSync(join(ROOT, PAGE), 'utf8') === page;
-  if (!isCurrent) console.error(`${PAGE} differs from ${SOURCE}: run npm run docs`);
+  if (!isCurrent) console.error(`${PAGE} differs from its sources: run npm run docs`);
   process.exitCode = isCurrent ? 0 : 1;
 } else {
   writeFileSync(join(ROOT, PAGE), page);
 }
 
-/** The members of the union `ErrorKind`, with their comments. */
-function readKinds(tree) {
-  const union = tree.statements.find((node) => ts.isTypeAliasDeclaration(node) && node.name.text === 'ErrorKind');
-  return union.type.types.map((member) => ({ kind: member.literal.text, meaning: commentBefore(tree, member) }));
+function parse(path) {
+  return ts.createSourceFile(path, readFileSync(join(ROOT, path), 'utf8'), ts.ScriptTarget.ES2023, true);
+}
+
+/** The members of a union type, with their comments. */
+function readUnion(tree, name) {
+  const union = tree.statements.find((node) => ts.isTypeAliasDeclaration(node) && node.name.text === name);
+  return union.type.types.map((member) => ({ name: member.literal.text, meaning: commentBefore(tree, member) }));
 }
 
 /** The properties of `ERROR_CODES`, with their comments. */
@@ -63,17 +83,18 @@ function commentBefore(tree, node) {
   const index = siblings.indexOf(node);
   const from = index === 0 ? node.parent.pos : siblings[index - 1].end;
   const comment = /\/\*\*(.*?)\*\//s.exec(tree.text.slice(from, node.getStart()));
-  if (comment === null) throw new Error(`${SOURCE}: ${node.getText()} has no comment to say what it means`);
+  if (comment === null) throw new Error(`${tree.fileName}: ${node.getText()} has no comment to say what it means`);
   const lines = comment[1].split('\n').map((line) => line.replace(/^\s*\*/, '').trim());
   return lines.join(' ').trim();
 }
 
-function renderPage(kinds, codes) {
-  const sections = kinds.map(({ kind, meaning }) => {
+function renderPage(kinds, codes, warnings) {
+  const sections = kinds.map(({ name: kind, meaning }) => {
     const rows = codes
       .filter((code) => code.kind === kind)
       .map(({ code, meaning, retryable }) => `- \`${code}\`${retryable ? ' (retryable)' : ''}: ${meaning}`);
     return `\n## ${kind}\n\n${meaning}\n\n${rows.join('\n')}\n`;
   });
-  return INTRODUCTION + sections.join('');
+  const rows = warnings.map(({ name, meaning }) => `- \`${name}\`: ${meaning}\n`);
+  return [INTRODUCTION, ...sections, WARNINGS_INTRODUCTION, ...rows].join('');
 }

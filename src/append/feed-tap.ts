@@ -4,6 +4,7 @@
  */
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
+import { warn } from '../errors/warnings.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import { type FeedDescription, isInFeed } from '../record/feed-definition.ts';
 import { FeedEntries } from '../record/feed-entries.ts';
@@ -110,7 +111,7 @@ export class FeedTap {
       this.#hasWarned = true;
       const problem = `an append to ${JSON.stringify(stream.name)} may not fit in a slot with its feed entries`;
       const message = `${problem}, so a crash may keep only its first records: raise wal.slotBytes`;
-      process.emitWarning(message, { code: 'MILLRACE_NOT_ATOMIC' });
+      warn('MILLRACE_NOT_ATOMIC', message);
     }
     return blockPayloadMax(this.#producer.geometry, BLOCK_HEADER_BYTES);
   }

@@ -3,6 +3,7 @@
  * Beyond twice the bound a flush may wait until merges have removed as many runs as it brings.
  */
 import type { Coordinator } from '../coordinator/coordinator.ts';
+import { warn } from '../errors/warnings.ts';
 import { type JobLimits, runBound } from './common/job-limits.ts';
 import type { Sleep } from './common/pace.ts';
 import type { CompactionSettings } from './common/settings.ts';
@@ -58,8 +59,6 @@ export class RunBacklog {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     const advice = 'if their number keeps growing, raise compaction.maxFlushDelay so that appends wait for merges';
-    process.emitWarning(`millrace has ${runs} runs, more than three times its bound: ${advice}`, {
-      code: 'MILLRACE_MERGES_BEHIND',
-    });
+    warn('MILLRACE_MERGES_BEHIND', `millrace has ${runs} runs, more than three times its bound: ${advice}`);
   }
 }

@@ -3,6 +3,7 @@ import type { Clock } from '../base/clock.ts';
 import { Turns } from '../base/turns.ts';
 import type { Sliced } from '../base/slices.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { warn } from '../errors/warnings.ts';
 import type { Ledger, Query } from './ledger.ts';
 import { loadManifest, readCurrent, type LoadedManifest } from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
@@ -126,7 +127,7 @@ export class FollowingLedger implements Ledger {
     } catch (error) {
       if (!isTight || !isMillraceError(error, 'ERR_MILLRACE_TOO_MANY_STREAMS')) throw error;
       const message = `reads wait while millrace reloads its manifest, because ${error.message}`;
-      if (!this.#hasWarned) process.emitWarning(message, { code: 'MILLRACE_HEAP_LOW' });
+      if (!this.#hasWarned) warn('MILLRACE_HEAP_LOW', message);
       this.#hasWarned = true;
       return false;
     }

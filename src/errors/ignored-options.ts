@@ -1,4 +1,5 @@
 /** Options that a call accepts without effect. Programs that pass them keep working, and get a process warning. */
+import { warn } from './warnings.ts';
 
 /** Option names come from callers, and may be made of data. */
 const WARNINGS_MAX = 100;
@@ -9,7 +10,7 @@ const warned = new Set<string>();
 export function warnIgnored(option: string, advice: string): void {
   if (warned.has(option) || warned.size >= WARNINGS_MAX) return;
   warned.add(option);
-  process.emitWarning(`millrace ignores ${option}: ${advice}`, { code: 'MILLRACE_IGNORED_OPTION' });
+  warn('MILLRACE_IGNORED_OPTION', `millrace ignores ${option}: ${advice}`);
 }
 
 /** Warns if `surplus`, an argument that `subject` does not take, is an options object. `map` passes other things. */

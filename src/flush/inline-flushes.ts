@@ -2,6 +2,7 @@
 import type { Clock } from '../base/clock.ts';
 import type { InlineCoordinator, InlineTotals, WithContent } from '../coordinator/inline-objects.ts';
 import { isInlineKey } from '../coordinator/object-key.ts';
+import { warn } from '../errors/warnings.ts';
 import { KIB, MIB } from '../limits/limits.ts';
 import { MemoryObjectStore } from '../object/memory-object-store.ts';
 import { blockBytes, payloadBytesAt } from '../ring/block-format.ts';
@@ -94,8 +95,6 @@ export class InlineFlushes {
     if (this.#hasRoom || this.#hasWarned) return;
     this.#hasWarned = true;
     const advice = 'appends go to the object store until compaction has moved them; check that it runs and succeeds';
-    process.emitWarning(`millrace has ${totals.objects} inline objects in PostgreSQL: ${advice}`, {
-      code: 'MILLRACE_INLINE_FULL',
-    });
+    warn('MILLRACE_INLINE_FULL', `millrace has ${totals.objects} inline objects in PostgreSQL: ${advice}`);
   }
 }

@@ -2,6 +2,7 @@
 import type { TlsOptions } from 'node:tls';
 import { checkFunction, flag, invalid, shown, whole } from '../errors/argument-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
+import { warn } from '../errors/warnings.ts';
 import { GIB, KIB, MIB } from '../limits/limits.ts';
 import { checkHost, checkToken } from '../server/options.ts';
 import { checkTls } from './network/tls-check.ts';
@@ -130,7 +131,7 @@ function callback<T>(name: string, given: ((argument: T) => void) | undefined): 
     try {
       given?.(argument);
     } catch (error) {
-      process.emitWarning(`option ${name} of serveKafka threw ${String(error)}`);
+      warn('MILLRACE_CALLBACK_FAILED', `option ${name} of serveKafka threw ${String(error)}`);
     }
   };
 }

@@ -7,6 +7,7 @@ import { checkRoomForFeed } from '../coordinator/feed-limits.ts';
 import { type FeedCoordinator, hasFeeds } from '../coordinator/feeds.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { warn } from '../errors/warnings.ts';
 import { definitionOf, type FeedDefinition, type FeedDescription } from '../record/feed-definition.ts';
 import { INDEX_NAME_PREFIX, indexConfig, indexNameOf, isInFeed } from '../record/feed-definition.ts';
 import type { StreamContext } from '../stream/context.ts';
@@ -148,7 +149,7 @@ export class OpenFeeds {
       (await this.list()).filter(({ name }) => name !== feed.name),
       feed,
     );
-    warnOfPattern(feed.prefix, (text) => process.emitWarning(text, { code: 'MILLRACE_FEED_PREFIX' }));
+    warnOfPattern(feed.prefix, (text) => warn('MILLRACE_FEED_PREFIX', text));
     if (this.#wal !== undefined) return this.#declareInLog(this.#wal, feed);
     await this.#journals().declareFeed(feed.name, feed.prefix);
   }

@@ -1,4 +1,5 @@
 /** The process warning for a time range that leaves out late records. */
+import { warn } from '../errors/warnings.ts';
 import { type BatchSource, type CursorStart, type CursorTarget, readBatchesFrom } from '../read/batch-cursor.ts';
 import type { Halt } from '../read/halt.ts';
 import { lateRecordWarning } from '../read/late-records.ts';
@@ -32,5 +33,5 @@ export async function* warningOfLateRecords(
   const warning = await lateRecordWarning({ read }, name, options, offset);
   if (warning === undefined || warnedStores.has(source)) return;
   warnedStores.add(source);
-  process.emitWarning(warning, { code: 'MILLRACE_LATE_RECORDS' });
+  warn('MILLRACE_LATE_RECORDS', warning);
 }

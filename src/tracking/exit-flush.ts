@@ -1,6 +1,7 @@
 /** Writes buffered consumer offsets when the program ends by itself without `close()`. */
 import type { Timers } from '../base/timers.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
+import { warn } from '../errors/warnings.ts';
 
 /** Listeners and unreferenced timers that store other offsets every time must not keep the process alive for ever. */
 const FLUSHES_MAX = 100;
@@ -37,7 +38,10 @@ export class ExitFlush {
 
   async #run(): Promise<void> {
     if (++this.#flushes > FLUSHES_MAX) {
-      process.emitWarning('millrace no longer writes consumer offsets at exit, as they keep changing: call close()');
+      warn(
+        'MILLRACE_OFFSETS_UNSAVED',
+        'millrace no longer writes consumer offsets at exit, as they keep changing: call close()',
+      );
       return;
     }
     this.#cancel = undefined;
@@ -47,7 +51,7 @@ export class ExitFlush {
       await this.#flush();
     } catch (error) {
       const message = `millrace could not write consumer offsets at an exit without close(): ${String(error)}`;
-      process.emitWarning(message, isMillraceError(error) ? { code: error.code } : {});
+      warn(isMillraceError(error) ? error.code : 'MILLRACE_OFFSETS_UNSAVED', message);
     } finally {
       release();
     }

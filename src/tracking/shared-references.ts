@@ -12,6 +12,7 @@ import type { TrackerStats } from './tracker.ts';
 import { TRACKING_MIN_INTERVAL } from './tracking-policy.ts';
 import type { ConsumerPosition, StreamReferences } from './stream-references.ts';
 import { Turns } from '../base/turns.ts';
+import { warn } from '../errors/warnings.ts';
 
 /** Refusals that nobody has asked for; the oldest is forgotten first. */
 const REFUSALS_REMEMBERED = 1_000;
@@ -259,7 +260,7 @@ export class SharedReferences implements StreamReferences {
       return mark;
     } catch (error) {
       const message = `the last id of publisher ${JSON.stringify(reference)} may be out of date`;
-      if (!this.#hasWarned) process.emitWarning(`${message}: ${String(error)}`, { code: 'MILLRACE_UNCONFIRMED_ID' });
+      if (!this.#hasWarned) warn('MILLRACE_UNCONFIRMED_ID', `${message}: ${String(error)}`);
       this.#hasWarned = true;
       return undefined;
     }

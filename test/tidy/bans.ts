@@ -44,8 +44,9 @@ const TEXT_BANS: readonly TextBan[] = [
 
 const CLOCK = /^src\/(base\/clock\.ts$|cli\/)/;
 const RANDOM = /^src\/(base\/random\.ts$|cli\/)/;
+const WARNINGS = /^src\/errors\/warnings\.ts$/;
 
-/** Bans on calls in the engine: one seed and one clock must be able to replay it. */
+/** Bans on calls in the engine: one seed and one clock must be able to replay it, and every warning has a code. */
 const CALL_BANS: readonly CallBan[] = [
   { callee: 'Date.now', instead: 'Clock.now of src/base/clock.ts', except: CLOCK },
   { callee: 'new Date', instead: 'Clock.now of src/base/clock.ts', except: CLOCK },
@@ -54,6 +55,8 @@ const CALL_BANS: readonly CallBan[] = [
   { callee: 'Math.random', instead: 'Random of src/base/random.ts', except: RANDOM },
   { callee: 'randomUUID', instead: 'Random of src/base/random.ts', except: RANDOM },
   { callee: 'randomBytes', instead: 'Random of src/base/random.ts', except: RANDOM },
+  { callee: 'process.emitWarning', instead: 'warn of src/errors/warnings.ts', except: WARNINGS },
+  { callee: 'emitWarning', instead: 'warn of src/errors/warnings.ts', except: WARNINGS },
 ];
 
 export function textBanViolations(files: readonly TextFile[]): Violation[] {

@@ -5,6 +5,7 @@
 import type { LRUCache } from 'lru-cache';
 import { lru } from '../../base/lru.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { warn } from '../../errors/warnings.ts';
 import type { BatchPart } from '../batches.ts';
 import type { BatchCommit, BatchCommitAnswer } from '../coordinator.ts';
 import type { Database } from './database.ts';
@@ -19,10 +20,10 @@ export async function limitedEncoding(database: Database): Promise<LimitedEncodi
   const text = `SELECT current_setting('server_encoding') AS encoding, current_database() AS name`;
   const [row] = await database.read((session) => session.rows<{ encoding: string; name: string }>(text));
   if (row === undefined || COMPLETE.includes(row.encoding)) return undefined;
-  process.emitWarning(
+  warn(
+    'MILLRACE_DATABASE_ENCODING',
     `database ${row.name} has the encoding ${row.encoding}, so millrace refuses names and metadata with other ` +
       'characters: move the store to a UTF8 database',
-    { code: 'MILLRACE_DATABASE_ENCODING' },
   );
   return new LimitedEncoding(database);
 }

@@ -29,6 +29,7 @@ import { storePaths } from '../directory/paths.ts';
 import { LANE } from '../recovery/open-log.ts';
 import { unlessAborted } from '../../errors/aborted.ts';
 import { checkProgress, invalid, optional } from '../../errors/argument-checks.ts';
+import { warn } from '../../errors/warnings.ts';
 import { CopyPool } from '../threads/pool.ts';
 import { verifyObjects, type VerifyReport } from '../maintenance/verify.ts';
 
@@ -137,7 +138,7 @@ export async function backUp(
       const report = await takeBackup(source, place, pool, options);
       if (report.walProblem !== undefined) {
         const message = `backup ${report.backup} may lack records that were only in the WAL: ${report.walProblem}`;
-        process.emitWarning(message, { code: 'MILLRACE_BACKUP_INCOMPLETE' });
+        warn('MILLRACE_BACKUP_INCOMPLETE', message);
       }
       return report;
     } finally {

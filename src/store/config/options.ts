@@ -29,6 +29,7 @@ import {
   shown,
   whole,
 } from '../../errors/argument-checks.ts';
+import { warn } from '../../errors/warnings.ts';
 import { TRACKING_SETTINGS_DEFAULT, type TrackingSettings } from '../../tracking/tracking-policy.ts';
 import { WAL_COMPRESSION_MODES, type WalCompression } from '../../wal/compression-state.ts';
 
@@ -267,10 +268,10 @@ function warnOfModule(objects: ObjectStoreComponent): void {
   const module: unknown = (objects as Partial<ObjectStoreComponent>).descriptor?.module;
   if ((typeof module === 'string' && URL.canParse(module)) || warnedOfModule.has(objects)) return;
   warnedOfModule.add(objects);
-  process.emitWarning(
+  warn(
+    'MILLRACE_INVALID_DESCRIPTOR',
     'option objects: descriptor.module must be an absolute URL as a string, such as import.meta.url, ' +
       `got ${shown(module)}. Flushes, compaction and backups fail if worker threads cannot import it.`,
-    { code: 'MILLRACE_INVALID_DESCRIPTOR' },
   );
 }
 

@@ -10,6 +10,7 @@ import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import type { FeedCoordinator, FeedJournal, JournalSize } from '../../coordinator/feeds.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
+import { warn } from '../../errors/warnings.ts';
 import { writeJournalSegment } from '../../flush/journal-segment.ts';
 import { KIB } from '../../limits/limits.ts';
 import { lostUploadAsOutage } from '../../object/object-errors.ts';
@@ -122,7 +123,7 @@ export class JournalMoves {
     if (this.#hasWarned || shareOfDue(size) < OVERDUE_FACTOR) return;
     this.#hasWarned = true;
     const problem = `the journal of a feed has grown to ${size.bytes} bytes, because millrace cannot move it`;
-    process.emitWarning(`${problem} to the object store: ${messageOf(error)}`, { code: 'MILLRACE_FEED_JOURNAL' });
+    warn('MILLRACE_FEED_JOURNAL', `${problem} to the object store: ${messageOf(error)}`);
   }
 }
 

@@ -1,5 +1,6 @@
 /** Somebody who has lost a store's directory may expect a new one to find the streams in the old location. */
 import { parseObjectKey } from '../../coordinator/object-key.ts';
+import { warn } from '../../errors/warnings.ts';
 import type { ObjectEntry, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { S3_MODULE } from '../../object/own-modules.ts';
 import { SEGMENTS_PROBED_MAX } from './blank-store.ts';
@@ -18,11 +19,11 @@ export async function warnOfForeignSegments(
   const key = await findForeignSegment(objects.list('segments/', signal), ownKeys).catch(() => undefined);
   if (key === undefined) return;
   const place = module === S3_MODULE ? `s3://${String(bucket)}/${String(prefix)}` : String(root);
-  process.emitWarning(
+  warn(
+    'MILLRACE_FOREIGN_SEGMENTS',
     `millrace has created an empty store, but ${place} holds another store's segments, such as ${key}. ` +
       "They cannot be read without that store's manifest: open its directory, restore a backup, " +
       'or give the new store a location of its own',
-    { code: 'MILLRACE_FOREIGN_SEGMENTS' },
   );
 }
 

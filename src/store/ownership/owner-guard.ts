@@ -13,6 +13,7 @@ import { Turns } from '../../base/turns.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import type { Coordinator, Reservation } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
+import { warn } from '../../errors/warnings.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
@@ -272,7 +273,7 @@ export class OwnerGuard implements DeletionRights {
     this.#isTold = error !== undefined;
     if (error === undefined) return;
     if (this.#announcer.isHeard('error')) this.#announcer.tell('error', () => ({ where: 'deletion' as const, error }));
-    else process.emitWarning(error.message, { code: error.code });
+    else warn(error.code, error.message);
   }
 
   async #claim(): Promise<void> {

@@ -4,6 +4,7 @@
  */
 import { alignUp } from '../../base/bytes.ts';
 import type { Coordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
+import { warn } from '../../errors/warnings.ts';
 import { MIB } from '../../limits/limits.ts';
 import { RESERVE_BYTES } from '../directory/reserve-file.ts';
 import type { Reserve } from './reserve.ts';
@@ -68,10 +69,10 @@ export class ReserveSize {
     await this.#reserve.growTo(bytes, this.#flushBytes + Math.min(this.#flushBytes, SPARE_BYTES_MAX));
     if (!this.#owesWarning || this.#reserve.bytes <= before || this.#isRoomy()) return;
     this.#owesWarning = false;
-    process.emitWarning(
+    warn(
+      'MILLRACE_RESERVE_GROWN',
       `millrace sets ${Math.ceil(this.#reserve.bytes / MIB)} MiB aside on a disk with less than 1 GiB free, so that ` +
         'it can free space when the disk is full: set growReserve to true to accept that, or to false to keep 1 MiB',
-      { code: 'MILLRACE_RESERVE_GROWN' },
     );
   }
 

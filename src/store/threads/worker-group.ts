@@ -6,6 +6,7 @@ import { setImmediate } from '../../base/event-loop.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { FOREGROUND_THREAD } from '../../base/thread-priority.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
+import { warn } from '../../errors/warnings.ts';
 import { hasPreloadsToHandOn, POOL_THREAD } from '../../thread/preloads.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { checkRoomForThread, threadsThatFit, workerOptions } from '../../thread/worker-options.ts';
@@ -167,10 +168,10 @@ export class WorkerGroup {
   #reportPreloads(): void {
     if (this.#preloadFailure?.isReported !== false) return;
     this.#preloadFailure.isReported = true;
-    process.emitWarning(
+    warn(
+      'MILLRACE_PRELOAD_SKIPPED',
       `a preload in NODE_OPTIONS failed in a millrace worker (${String(this.#preloadFailure.cause)}), so the workers ` +
         'skip all preloads, and any proxy that they install: check isMainThread in the preload',
-      { code: 'MILLRACE_PRELOAD_SKIPPED' },
     );
   }
 

@@ -1,0 +1,43 @@
+import type { ErrorCode } from './codes.ts';
+
+/** The stable codes of process warnings. `npm run docs` copies the comments into the error reference. */
+type WarningCode =
+  /** A [backup](../guides/backup.md) may lack records that were only in the WAL. */
+  | 'MILLRACE_BACKUP_INCOMPLETE'
+  /** A callback in the options of [`serveKafka`](kafka.md) threw. The listener carries on. */
+  | 'MILLRACE_CALLBACK_FAILED'
+  /** The encoding of the [database](postgres.md) cannot hold every character of names and metadata. */
+  | 'MILLRACE_DATABASE_ENCODING'
+  /** The journal of a [feed](feeds.md) keeps growing, because it cannot be moved to the object store. */
+  | 'MILLRACE_FEED_JOURNAL'
+  /** The prefix of a [feed](feeds.md) ends in `*`, which is not a wildcard. */
+  | 'MILLRACE_FEED_PREFIX'
+  /** A new store's [object location](s3.md) holds the segments of another store. */
+  | 'MILLRACE_FOREIGN_SEGMENTS'
+  /** Reads of a read-only store wait while it reloads its manifest, because the [heap](streams.md) is too small. */
+  | 'MILLRACE_HEAP_LOW'
+  /** An [option](api.md) has no effect. The message says why. */
+  | 'MILLRACE_IGNORED_OPTION'
+  /** [Inline objects](diskless.md) have reached their bound, so appends go to the object store. */
+  | 'MILLRACE_INLINE_FULL'
+  /** The `descriptor.module` of a [custom object store](../guides/custom-backends.md) is not an absolute URL. */
+  | 'MILLRACE_INVALID_DESCRIPTOR'
+  /** A [read](api.md) of a time range ended before a later record whose time is inside the range. */
+  | 'MILLRACE_LATE_RECORDS'
+  /** The store has more than three times its [bound on runs](compaction.md). */
+  | 'MILLRACE_MERGES_BEHIND'
+  /** An append may not fit in a slot with its [feed](feeds.md) entries, so a crash may keep only a part of it. */
+  | 'MILLRACE_NOT_ATOMIC'
+  /** [Consumer offsets](offset-tracking.md) were not written at an exit without `close()`. */
+  | 'MILLRACE_OFFSETS_UNSAVED'
+  /** A [preload](runtime.md) failed in a worker thread, so the workers skip all preloads. */
+  | 'MILLRACE_PRELOAD_SKIPPED'
+  /** The [reserve](../guides/operating.md) grew on a disk with less than 1 GiB free. */
+  | 'MILLRACE_RESERVE_GROWN'
+  /** The last id of a [publisher](offset-tracking.md) may be out of date, because the coordinator did not answer. */
+  | 'MILLRACE_UNCONFIRMED_ID';
+
+/** Emits a process warning. An error that has no caller to reject keeps its own code. */
+export function warn(code: WarningCode | ErrorCode, message: string): void {
+  process.emitWarning(message, { code });
+}
