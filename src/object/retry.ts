@@ -47,6 +47,8 @@ export function isRetryable(error: unknown): boolean {
   return isMillraceError(error) && error.retryable;
 }
 
+export const isOutage = (error: unknown): boolean => isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE');
+
 /**
  * Milliseconds before attempt number `attempt` (1 is the second call). Half of it is random: many writers that were
  * slowed down together would otherwise come back together.
@@ -58,22 +60,34 @@ export function backoffDelay(policy: RetryPolicy, attempt: number, random: Rando
 }
 
 /** Calls `operation` until it resolves, fails for good, or the policy is used up; rejects with its last error. */
-export async function retry<T>(
+export function retry<T>(
   operation: (attempt: number) => Promise<T>,
   policy: RetryPolicy,
   environment: RetryEnvironment,
   signal?: AbortSignal,
 ): Promise<T> {
   const started = environment.clock.monotonic();
+  return retryIf(isRetryable, policy.attempts, operation, (failures, error) => {
+    const delay = backoffDelay(policy, failures, environment.random);
+    if (environment.clock.monotonic() - started + delay > policy.maxElapsed) throw error;
+    throwIfAborted(signal);
+    return environment.sleep(delay, signal);
+  });
+}
+
+/** Makes up to `attempts` calls while their errors are transient. `pause` runs between two, and throws to give up. */
+export async function retryIf<T>(
+  isTransient: (error: unknown) => boolean,
+  attempts: number,
+  operation: (attempt: number) => Promise<T>,
+  pause?: (failures: number, error: unknown) => Promise<void>,
+): Promise<T> {
   for (let attempt = 0; ; attempt += 1) {
     try {
       return await operation(attempt);
     } catch (error) {
-      if (!isRetryable(error) || attempt + 1 >= policy.attempts) throw error;
-      const delay = backoffDelay(policy, attempt + 1, environment.random);
-      if (environment.clock.monotonic() - started + delay > policy.maxElapsed) throw error;
-      throwIfAborted(signal);
-      await environment.sleep(delay, signal);
+      if (!isTransient(error) || attempt + 1 >= attempts) throw error;
+      await pause?.(attempt + 1, error);
     }
   }
 }

@@ -15,6 +15,7 @@ import { writeJournalSegment } from '../../flush/journal-segment.ts';
 import { KIB } from '../../limits/limits.ts';
 import { lostUploadAsOutage } from '../../object/object-errors.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
+import { isOutage, retryIf } from '../../object/retry.ts';
 
 const INTERVAL = 10_000;
 /** A journal is due with so many pages or bytes. A step takes no more pages once it has these bytes. */
@@ -53,15 +54,9 @@ export class JournalMoves {
 
   /** Moves what the journals hold now, however little. `signal` ends it between two steps. */
   async moveAll(signal?: AbortSignal): Promise<void> {
-    for (let attempt = 0; ; attempt += 1) {
-      try {
-        await this.#task.run(() => this.#round(true, signal));
-        return;
-      } catch (error) {
-        if (attempt + 1 === ATTEMPTS_MAX || !isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')) throw error;
-      }
-      await this.#parts.background.timers.sleep(backoff(attempt, RETRY_FIRST, RETRY_MAX));
-    }
+    const { timers } = this.#parts.background;
+    const pause = (failures: number): Promise<void> => timers.sleep(backoff(failures - 1, RETRY_FIRST, RETRY_MAX));
+    await retryIf(isOutage, ATTEMPTS_MAX, () => this.#task.run(() => this.#round(true, signal)), pause);
   }
 
   /** The last round is for stores whose processes all end before the interval. Takes two seconds at most. */
@@ -88,7 +83,7 @@ export class JournalMoves {
         if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) continue;
         this.#report(error, size);
         errors.push(error);
-        if (isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')) break;
+        if (isOutage(error)) break;
       }
     }
     if (errors.length > 0) throw errors.at(-1);

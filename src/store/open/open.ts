@@ -12,6 +12,7 @@ import { hasFeeds } from '../../coordinator/feeds.ts';
 import { inlineOf } from '../../coordinator/inline-objects.ts';
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
 import { InlineFlushes } from '../../flush/inline-flushes.ts';
+import { retryIf } from '../../object/retry.ts';
 import { Followers } from '../../read/followers.ts';
 import { SegmentAccess } from '../../read/segment-access.ts';
 import { backupSourceOf } from '../backup/backup.ts';
@@ -97,16 +98,12 @@ async function openPatiently(environment: StoreEnvironment, settings: Settings):
   const { clock, timers } = environment;
   // By the clock, unlike `withDescriptor`: an attempt may itself wait for descriptors.
   const deadline = clock.monotonic() + SHORTAGE_PATIENCE;
-  for (let attempt = 0; ; attempt += 1) {
-    try {
-      return await openBesideWal(environment, settings);
-    } catch (error) {
-      if (!isShortage(error)) throw error;
-      if (clock.monotonic() >= deadline) throw shortageError(`${settings.dir ?? 'the store'} cannot be opened`, error);
-    }
+  const attempt = (): Promise<Store> => openBesideWal(environment, settings);
+  return retryIf(isShortage, Infinity, attempt, (failures, error) => {
+    if (clock.monotonic() >= deadline) throw shortageError(`${settings.dir ?? 'the store'} cannot be opened`, error);
     closeIdleFiles();
-    await timers.sleep(backoff(attempt, RETRY_FIRST, RETRY_MAX));
-  }
+    return timers.sleep(backoff(failures - 1, RETRY_FIRST, RETRY_MAX));
+  });
 }
 
 /** The WAL worker takes about as long to load as a small store to open, so both happen at once. */
