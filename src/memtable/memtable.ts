@@ -8,7 +8,7 @@ import { startSlices, visit } from '../base/slices.ts';
 import type { LogPositions } from '../ring/log-positions.ts';
 import { viewOf } from '../base/bytes.ts';
 import { cutFrame } from '../record/frame-cut.ts';
-import { frameTimestamps, readFrameHeader } from '../record/frame-reader.ts';
+import { readFrameHeader } from '../record/frame-reader.ts';
 import { numberAt } from '../record/run-columns.ts';
 import { StreamIndex } from './stream-index.ts';
 
@@ -295,23 +295,6 @@ export class Memtable {
     if (cut === Infinity) return { bytes: this.#bytes, view: this.#view, at };
     const bytes = cutFrame(this.#bytes, at, cut);
     return { bytes, view: viewOf(bytes), at: 0 };
-  }
-
-  /**
-   * First offset of the first durable frame that may hold a record at or after `timestamp`: frames are searched in
-   * order, since timestamps set by callers need not be.
-   */
-  findTimestamp(streamId: number, timestamp: number, durableEnd: number): number | undefined {
-    const index = this.#indexOf(streamId);
-    if (index === undefined) return undefined;
-    const durable = index.countBefore(durableEnd);
-    for (let frame = 0; frame < durable; frame += 1) {
-      const start = this.#positions.inRing(index.position(frame));
-      const header = readFrameHeader(this.#view, start);
-      const times = frameTimestamps(this.#view, start, header);
-      if (times !== undefined && times.last >= timestamp) return header.firstOffset;
-    }
-    return undefined;
   }
 }
 

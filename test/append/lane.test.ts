@@ -6,6 +6,7 @@ import { isMillraceError, MillraceError } from '../../src/errors/millrace-error.
 import { KEY_BYTES_MAX, MIB } from '../../src/limits/limits.ts';
 import type { RecordInput } from '../../src/record/record-input.ts';
 import { measureGroup } from '../../src/append/group-size.ts';
+import { RecordBatch } from '../../src/record/record-batch.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { systemError } from '../../src/testing/disk/calls.ts';
 import { DIRECTORY, recover, recoveredText } from '../support/stepped-lane.ts';
@@ -83,8 +84,12 @@ describe('appends to a lane', () => {
     void wal.lane.appendMany(wal.stream(1), ['b', { value: 'c', timestamp: 7 }]);
     await wal.write();
     const { lane } = wal;
-    assert.equal(lane.memtable.findTimestamp(1, 1_500, lane.durableEnd), 0);
-    assert.equal(lane.memtable.findTimestamp(1, 1_501, lane.durableEnd), undefined);
+    const frames = lane.memtable.read(1, 0, lane.durableEnd, Infinity)!;
+    const batch = RecordBatch.decode(frames, { name: 'memtable', baseOffset: 0 }, 0, Infinity);
+    assert.deepEqual(
+      [...batch].map(({ timestamp }) => timestamp),
+      [1_500, 1_500, 7],
+    );
   });
 
   it('survive in the files what was acknowledged', async () => {

@@ -72,7 +72,6 @@ class Model {
       assert.equal(memtable.durableNextOffset(streamId, durableEnd), durable === 0 ? undefined : durable);
       const first = held < 0 ? entries.length : held;
       this.#checkReads(streamId, entries, first, durable);
-      this.#checkTimestamps(streamId, entries, first, durable);
       this.#checkTotals(streamId, entries, first, durable);
     }
     const streams = [...this.#streams.values()].filter((entries) => entries.some(isHeld));
@@ -98,22 +97,6 @@ class Model {
           assert.equal(record.timestamp, entries[record.offset]!.timestamp);
         }
       }
-    }
-  }
-
-  /** The frame found begins at or in front of the first record that is late enough, and no later one. */
-  #checkTimestamps(streamId: number, entries: readonly Entry[], first: number, durable: number): void {
-    for (const timestamp of [0, 50, 100, 2 ** 33]) {
-      const found = this.lane.memtable.findTimestamp(streamId, timestamp, this.lane.durableEnd);
-      const wanted = entries.findIndex(
-        (entry, offset) => offset >= first && offset < durable && entry.timestamp >= timestamp,
-      );
-      if (wanted < 0) {
-        assert.equal(found, undefined);
-        continue;
-      }
-      assert.ok(found !== undefined && found <= wanted);
-      assert.ok(entries.slice(found, wanted).every((entry) => entry.timestamp < timestamp));
     }
   }
 
@@ -194,7 +177,6 @@ describe('a memtable', () => {
     lane.memtable.dropStream(1);
     assert.equal(lane.memtable.firstOffset(1), undefined);
     assert.equal(lane.memtable.durableNextOffset(1, lane.durableEnd), undefined);
-    assert.equal(lane.memtable.findTimestamp(1, 0, lane.durableEnd), undefined);
     assert.equal(lane.memtable.firstOffset(2), 0);
     lane.seal();
     lane.memtable.dropThrough(0);
