@@ -3,8 +3,7 @@
  * them: they go in the order of their commits, and their outputs are planned like flushed objects.
  */
 import { Turns } from '../base/turns.ts';
-import type { Coordinator } from '../coordinator/coordinator.ts';
-import { hasInline, type InlineEntry, type InlineTotals } from '../coordinator/inline-objects.ts';
+import type { InlineCoordinator, InlineEntry, InlineTotals } from '../coordinator/inline-objects.ts';
 import type { JobPlan } from '../coordinator/job.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
@@ -30,12 +29,12 @@ export function fillsMerge({ objects, runs, bytes }: InlineTotals): boolean {
 }
 
 export class InlineMoves {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: InlineCoordinator;
   readonly #run: Run;
   readonly #turns = new Turns();
   #pending = 0;
 
-  constructor(coordinator: Coordinator, run: Run) {
+  constructor(coordinator: InlineCoordinator, run: Run) {
     this.#coordinator = coordinator;
     this.#run = run;
   }
@@ -55,7 +54,7 @@ export class InlineMoves {
   }
 
   async #move({ signal, takesRest, skips, isOver }: MoveRequest): Promise<Round> {
-    const entries = hasInline(this.#coordinator) && !signal.aborted ? await this.#coordinator.listInline() : [];
+    const entries = signal.aborted ? [] : await this.#coordinator.listInline();
     const groups = groupsOf(
       entries.filter(({ key }) => skips?.(key) !== true),
       takesRest,

@@ -4,7 +4,6 @@ import { required } from '../base/assert.ts';
 import { Turns } from '../base/turns.ts';
 import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { checkRoomForFeed } from '../coordinator/feed-limits.ts';
-import { type FeedCoordinator, hasFeeds } from '../coordinator/feeds.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { warn } from '../errors/warnings.ts';
@@ -131,14 +130,10 @@ export class OpenFeeds {
 
   #pagesOf(index: Stream): FeedIndex {
     const stored = storedIndex(index);
-    return this.#wal === undefined ? new JournaledIndex(index, stored, this.#journals()) : stored;
-  }
-
-  /** Through a wrapper that hides them, a feed would seem to end where its journal begins. */
-  #journals(): FeedCoordinator {
-    const { coordinator } = this.#context;
-    if (hasFeeds(coordinator)) return coordinator;
-    throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', 'feeds need the embedded or the PostgreSQL coordinator');
+    if (this.#wal !== undefined) return stored;
+    // Through a wrapper that hides the journals, a feed would seem to end where its journal begins.
+    this.#context.coordinator.checkSupport('feeds');
+    return new JournaledIndex(index, stored, this.#context.coordinator);
   }
 
   async #declare(feed: FeedDescription): Promise<void> {
@@ -151,7 +146,7 @@ export class OpenFeeds {
     );
     warnOfPattern(feed.prefix, (text) => warn('MILLRACE_FEED_PREFIX', text));
     if (this.#wal !== undefined) return this.#declareInLog(this.#wal, feed);
-    await this.#journals().declareFeed(feed.name, feed.prefix);
+    await this.#context.coordinator.declareFeed(feed.name, feed.prefix);
   }
 
   async #declareInLog(wal: WalStoreWriter, { name, prefix }: FeedDescription): Promise<void> {

@@ -193,6 +193,16 @@ test("without findManyRuns, one stream's failing lookup does not fail another's"
   await inner.close();
 });
 
+test('without feeds and inline objects, their listings are empty and their other calls are refused', async () => {
+  const complete = completeCoordinator({} as Coordinator);
+  assert.deepEqual([complete.supports('feeds'), complete.supports('inline')], [false, false]);
+  assert.deepEqual([await complete.journalSizes(), await complete.listInline()], [[], []]);
+  assert.equal(await complete.previewJob({ kind: 'merge', inputKeys: [], hints: {} }), undefined);
+  await assert.rejects(complete.feedJournal(1, 0, 0), coded('ERR_MILLRACE_UNSUPPORTED', 'feeds need'));
+  const calls = [complete.enableInline(), complete.reserveInline(1), complete.readInline([]), complete.inlineTotals()];
+  await Promise.all(calls.map((call) => assert.rejects(call, coded('ERR_MILLRACE_UNSUPPORTED', 'inline objects'))));
+});
+
 test('a completed coordinator keeps its class and its own methods', async () => {
   const complete = completeCoordinator(timedCoordinator(await embedded(), new ManualClock(START)).coordinator);
   assert.ok(complete instanceof EmbeddedCoordinator);
@@ -217,6 +227,7 @@ for (const [shape, minimal] of Object.entries(MINIMAL)) {
     const unsupported = (member: string) => coded('ERR_MILLRACE_UNSUPPORTED', member);
     await assert.rejects(stream.append('c', { expectedOffset: 4 }), unsupported('commitBatches'));
     await assert.rejects(stream.configure({ metadata: { a: 1 } }), unsupported('storesMetadata'));
+    await assert.rejects(store.feed('all', { prefix: '' }), unsupported('feeds need'));
     assert.equal(await stream.append('c'), 4);
   });
 }

@@ -6,6 +6,9 @@ import type { Clock } from '../../base/clock.ts';
 import type { Slicer } from '../../base/slices.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { CLOCK_LEAD_MAX, type Coordinator, type FoundRun, type FoundRuns } from '../coordinator.ts';
+import type { FeedCoordinator } from '../feeds.ts';
+import type { InlineCoordinator } from '../inline-objects.ts';
+import type { Job, JobPlan } from '../job.ts';
 import { findEachAlone } from '../many-runs.ts';
 import { BackwardSearch } from './backward-search.ts';
 import { type ConfigChanges, ConfigWatch, streamsWithRetention } from './configs.ts';
@@ -16,16 +19,22 @@ import { BatchedLookups, SharedLookups } from './shared-lookups.ts';
 /** What no fallback can supply. */
 export type Feature = keyof typeof REFUSALS;
 
+/** What only millrace's own coordinators have. */
+interface Extensions extends FeedCoordinator, InlineCoordinator {
+  /** What a claim would answer, without its write. */
+  previewJob(plan: JobPlan): Promise<Job | undefined>;
+}
+
 /**
  * A coordinator in which nothing is optional. `findRunsBefore`, `streamRules` and `objectRunsFrom` are replaced by
  * `lookBackwards`, `watchConfigs` and `runPages`, because their fallbacks are cheap only if they remember a caller's
  * previous call. `cutRuns` is replaced by `cutBlocks`.
  */
-export interface CompleteCoordinator extends Required<
-  Omit<Coordinator, 'findRunsBefore' | 'streamRules' | 'objectRunsFrom' | 'cutRuns'>
-> {
+export interface CompleteCoordinator
+  extends Extensions, Required<Omit<Coordinator, 'findRunsBefore' | 'streamRules' | 'objectRunsFrom' | 'cutRuns'>> {
   /** Without one, `identity` gives no facts, and the store does not claim its object location. */
   readonly hasIdentity: boolean;
+  supports(feature: Feature): boolean;
   /** Throws `ERR_MILLRACE_UNSUPPORTED` if the coordinator lacks what the feature needs. */
   checkSupport(feature: Feature): void;
   /**
@@ -57,7 +66,10 @@ type Completion = {
 const REFUSALS = {
   batches: "conditional appends and batches need a coordinator with commitBatches, and this store's has none",
   metadata: 'the coordinator does not support stream metadata: it must store it and set storesMetadata',
+  feeds: 'feeds need the embedded or the PostgreSQL coordinator',
+  inline: 'inline objects need the coordinator of millrace/postgres',
 } as const;
+const METHODS = { batches: 'commitBatches', feeds: 'declareFeed', inline: 'readInline' } as const;
 
 /** Wrap a timed coordinator, not the reverse: metrics then name the methods that the coordinator really has. */
 export function completeCoordinator<Inner extends Coordinator>(inner: Inner): Inner & CompleteCoordinator {
@@ -75,8 +87,11 @@ export function completeCoordinator<Inner extends Coordinator>(inner: Inner): In
   });
 }
 
-function completionOf(inner: Coordinator): Completion {
+function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
   const unsupported = (feature: Feature): Error => new MillraceError('ERR_MILLRACE_UNSUPPORTED', REFUSALS[feature]);
+  const refuse = (feature: Feature): Promise<never> => Promise.reject(unsupported(feature));
+  const supports = (feature: Feature): boolean =>
+    feature === 'metadata' ? inner.storesMetadata === true : inner[METHODS[feature]] !== undefined;
   const findManyRuns: Completion['findManyRuns'] = (questions, limits) =>
     inner.findManyRuns?.(questions, limits) ?? findEachAlone(inner, questions, limits);
   const watchConfigs: Completion['watchConfigs'] = () => {
@@ -93,11 +108,20 @@ function completionOf(inner: Coordinator): Completion {
     get hasIdentity() {
       return typeof inner.identity === 'function';
     },
+    supports,
     checkSupport(feature) {
-      const isSupported = feature === 'batches' ? inner.commitBatches !== undefined : inner.storesMetadata === true;
-      if (!isSupported) throw unsupported(feature);
+      if (!supports(feature)) throw unsupported(feature);
     },
-    commitBatches: (commit) => inner.commitBatches?.(commit) ?? Promise.reject(unsupported('batches')),
+    commitBatches: (commit) => inner.commitBatches?.(commit) ?? refuse('batches'),
+    declareFeed: (name, prefix) => inner.declareFeed?.(name, prefix) ?? refuse('feeds'),
+    feedJournal: (streamId, from, maxBytes) => inner.feedJournal?.(streamId, from, maxBytes) ?? refuse('feeds'),
+    journalSizes: () => inner.journalSizes?.() ?? Promise.resolve([]),
+    enableInline: () => inner.enableInline?.() ?? refuse('inline'),
+    reserveInline: (count) => inner.reserveInline?.(count) ?? refuse('inline'),
+    readInline: (keys) => inner.readInline?.(keys) ?? refuse('inline'),
+    inlineTotals: () => inner.inlineTotals?.() ?? refuse('inline'),
+    listInline: () => inner.listInline?.() ?? Promise.resolve([]),
+    previewJob: async (plan) => inner.previewJob?.(plan),
     identity: () => inner.identity?.() ?? Promise.resolve({}),
     correctClock: () => inner.correctClock?.() ?? Promise.resolve(),
     hasRoomForDates: () => inner.hasRoomForDates?.() ?? Promise.resolve(false),

@@ -1,7 +1,6 @@
 /** An object store that takes inline objects from the coordinator. Reads that start in one turn share a query. */
 import { setImmediate } from '../../base/event-loop.ts';
-import type { Coordinator } from '../../coordinator/coordinator.ts';
-import { inlineOf } from '../../coordinator/inline-objects.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { unlessAborted } from '../../errors/aborted.ts';
 import { MeteredObjectStore } from '../../object/metered-object-store.ts';
@@ -16,11 +15,11 @@ interface Query {
 }
 
 export class InlineReads extends MeteredObjectStore {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: CompleteCoordinator;
   /** Not sent yet. */
   #next: Query | undefined;
 
-  constructor(inner: ObjectStore, coordinator: Coordinator) {
+  constructor(inner: ObjectStore, coordinator: CompleteCoordinator) {
     super(inner);
     this.#coordinator = coordinator;
   }
@@ -54,6 +53,6 @@ export class InlineReads extends MeteredObjectStore {
   async #ask(keys: ReadonlySet<string>): Query['contents'] {
     await new Promise<void>((resolve) => setImmediate(resolve));
     if (this.#next?.keys === keys) this.#next = undefined;
-    return inlineOf(this.#coordinator).readInline([...keys]);
+    return this.#coordinator.readInline([...keys]);
   }
 }

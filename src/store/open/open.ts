@@ -8,8 +8,6 @@ import { closeIdleFiles, isShortage, SHORTAGE_PATIENCE, shortageError } from '..
 import { loadChecksum } from '../../codec/checksum.ts';
 import type { CompactionAgent } from '../../compaction/agent.ts';
 import { type CompleteCoordinator, completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import { hasFeeds } from '../../coordinator/feeds.ts';
-import { inlineOf } from '../../coordinator/inline-objects.ts';
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
 import { InlineFlushes } from '../../flush/inline-flushes.ts';
 import { retryIf } from '../../object/retry.ts';
@@ -200,7 +198,7 @@ function journalMovesOf(
   { objects }: OpenedObjects,
   room: GarbageWatch,
 ): JournalMoves | undefined {
-  if (settings.diskless === undefined || !hasFeeds(coordinator)) return undefined;
+  if (settings.diskless === undefined || !coordinator.supports('feeds')) return undefined;
   return new JournalMoves({ coordinator, objects, storeId, background, room, admit: pool.admitMove });
 }
 
@@ -213,7 +211,7 @@ async function openInline(
   // Only a blank store may claim a location, and an inline commit would end that without a request to it.
   if (guard?.isHeld === false && (await isBlank(coordinator, false))) await guard.requireClaim();
   return InlineFlushes.open({
-    coordinator: inlineOf(coordinator),
+    coordinator,
     clock: environment.clock,
     keep: (key, content) => blocks?.keep(key, content),
     waiting: (totals) => compaction?.noteInline(totals),

@@ -3,8 +3,8 @@
  * cannot.
  */
 import type { Background } from '../../base/background.ts';
-import type { Coordinator, CoordinatorStats } from '../../coordinator/coordinator.ts';
-import { inlineOf } from '../../coordinator/inline-objects.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import type { CoordinatorStats } from '../../coordinator/coordinator.ts';
 import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
 import type { StoreStats } from './stats.ts';
 
@@ -23,13 +23,13 @@ const NOTHING: CoordinatorStats = {
 };
 
 export class CatalogueGauge {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: CompleteCoordinator;
   readonly #countsInline: boolean;
   #latest: CoordinatorStats = NOTHING;
   #inline: StoreStats['inline'];
   #lostCommits: MillraceError | undefined;
 
-  constructor(coordinator: Coordinator, countsInline: boolean) {
+  constructor(coordinator: CompleteCoordinator, countsInline: boolean) {
     this.#countsInline = countsInline;
     this.#coordinator = coordinator;
   }
@@ -61,7 +61,7 @@ export class CatalogueGauge {
     this.#latest = await this.#coordinator.stats();
     this.#lostCommits = undefined;
     if (!this.#countsInline) return;
-    const { objects, bytes } = await inlineOf(this.#coordinator).inlineTotals();
+    const { objects, bytes } = await this.#coordinator.inlineTotals();
     this.#inline = { objects, bytes };
   }
 }
