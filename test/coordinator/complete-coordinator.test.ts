@@ -19,7 +19,8 @@ import { openOver } from './fixture.ts';
 const START = 1_000_000;
 const OPTIONAL = new Set(
   `storesMetadata commitBatches findManyRuns findRunsBefore dueStreams streamRules cutRuns correctClock identity
-  hasRoomForDates takesStreamRanges objectRunsFrom cutStamps reconfiguredStreams`.split(/\s+/),
+  hasRoomForDates takesStreamRanges objectRunsFrom cutStamps reconfiguredStreams
+  declareFeed feedJournal journalSizes previewJob`.split(/\s+/),
 );
 const REQUIRED = Object.getOwnPropertyNames(EmbeddedCoordinator.prototype).filter(
   (name) => name !== 'constructor' && !OPTIONAL.has(name),
