@@ -83,23 +83,6 @@ export class SegmentFooter {
     for (let index = 0; index < this.runs; index += 1) yield this.run(index);
   }
 
-  /** The runs of one stream, in the order of offsets. */
-  *runsOf(streamId: number): Generator<FooterRun> {
-    const from = partition(0, this.runs, (index) => this.#streamAt(index) < streamId);
-    for (let index = from; index < this.runs && this.#streamAt(index) === streamId; index += 1) yield this.run(index);
-  }
-
-  /**
-   * The stream's run that covers `offset`, or without one its first run. In a relative run offsets count from 0.
-   * `undefined` when there is none.
-   */
-  findRun(streamId: number, offset?: number): FooterRun | undefined {
-    for (const run of this.runsOf(streamId)) {
-      if (offset === undefined || (run.firstOffset <= offset && offset < run.nextOffset)) return run;
-    }
-    return undefined;
-  }
-
   /** The run whose first chunk lies at `byteOffset`, as a coordinate names it. */
   findRunAt(byteOffset: number): FooterRun | undefined {
     const index = partition(0, this.runs, (candidate) => this.#byteOffsetAt(candidate) < byteOffset);
@@ -150,10 +133,6 @@ export class SegmentFooter {
 
   #runAt(index: number): number {
     return FOOTER_HEADER_BYTES + index * RUN_BYTES;
-  }
-
-  #streamAt(index: number): number {
-    return this.#view.getUint32(this.#runAt(index) + RUN_FIELD.streamId, true);
   }
 
   #byteOffsetAt(index: number): number {

@@ -182,21 +182,12 @@ describe('a segment', () => {
     );
   });
 
-  it('finds runs by stream, by offset and by position as a search through all of them would', async () => {
+  it('finds runs by position as a search through all of them would', async () => {
     await fc.assert(
       fc.asyncProperty(runs, async (drafts) => {
         const model = modelOf(drafts);
         const { footer } = await SegmentReader.open(new MemorySource(await write(model)), EXPECTED);
         const all = [...footer.listRuns()];
-        for (let streamId = 0; streamId < 30; streamId += 1) {
-          const own = all.filter((run) => run.streamId === streamId);
-          assert.deepEqual([...footer.runsOf(streamId)], own);
-          assert.deepEqual(footer.findRun(streamId), own[0]);
-          for (const offset of own.flatMap((run) => [run.firstOffset - 1, run.firstOffset, run.nextOffset])) {
-            const covering = own.find((run) => run.firstOffset <= offset && offset < run.nextOffset);
-            assert.deepEqual(footer.findRun(streamId, offset), covering);
-          }
-        }
         for (const run of all) {
           assert.deepEqual(footer.findRunAt(run.byteOffset), run);
           assert.equal(footer.findRunAt(run.byteOffset + 8), undefined);
@@ -261,8 +252,7 @@ describe('a segment of unusual shape', () => {
     assert.equal(footer.runs, 10_000);
     assert.equal(source.reads.length, 2);
     assert.equal(source.reads[0]?.length, TAIL_READ_BYTES);
-    assert.equal(footer.findRun(3 * 7000 + 1)?.firstOffset, 7000);
-    assert.equal(footer.findRun(3), undefined);
+    assert.deepEqual([footer.run(7000).streamId, footer.run(7000).firstOffset], [3 * 7000 + 1, 7000]);
     const report = await verifySegment(source, EXPECTED);
     assert.deepEqual([report.runs, report.records, report.problems], [10_000, 10_000, []]);
   });

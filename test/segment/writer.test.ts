@@ -185,7 +185,7 @@ describe('the segment writer', () => {
     assert.equal(bytes, PAGE_BYTES);
     const reader = await SegmentReader.open(new MemorySource(content), EXPECTED);
     assert.equal(reader.footer.runs, 0);
-    assert.equal(reader.footer.findRun(1), undefined);
+    assert.deepEqual([...reader.footer.listRuns()], []);
   });
 });
 
