@@ -52,7 +52,8 @@ export class DurableWaits {
 
   add(logEnd: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#waits.push({ logEnd, resolve, reject });
+      const at = this.#waits.findLastIndex((wait) => wait.logEnd <= logEnd) + 1;
+      this.#waits.splice(at, 0, { logEnd, resolve, reject });
     });
   }
 

@@ -1,6 +1,5 @@
 /** What a lane refuses. */
 import { MillraceError } from '../errors/millrace-error.ts';
-import type { LaneOptions } from './lane-options.ts';
 
 export function queueFull(queued: number, limit: number): MillraceError {
   return new MillraceError(
@@ -18,9 +17,4 @@ export function beyondEnd(nextOffset: number, end: number): MillraceError {
     `cannot truncate after offset ${nextOffset - 1}: the stream's next offset is ${end}`,
     { details: { nextOffset, end } },
   );
-}
-
-/** Throws if `bytes` must not join the `queued` ones. The first append may wait whatever its size. */
-export function refuseFull({ maxQueuedBytes }: LaneOptions, queued: number, bytes: number): void {
-  if (queued > 0 && queued + bytes > maxQueuedBytes) throw queueFull(queued, maxQueuedBytes);
 }

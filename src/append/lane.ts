@@ -27,9 +27,10 @@ import { FrameAppender, type WritableStreamState } from './frame-appender.ts';
 import { HeldFlushes } from './held-flushes.ts';
 import { type Settle, type Turn, TurnQueue, type Waiting, WaitingTurn } from './turn-queue.ts';
 import type { LaneObserver, LaneOptions } from './lane-options.ts';
-import { queueFull, refuseFull } from './lane-errors.ts';
+import { queueFull } from './lane-errors.ts';
 import type { GroupInput, GroupRoom, PlaceableGroup, PublishedBatch, Publishing, RecordGroup } from './record-group.ts';
 import { groupOf, groupRoom } from './record-group.ts';
+import { PendingAppends } from './pending-appends.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
 import { StagingArena } from './staging-arena.ts';
 import { UnflushedHolds } from './unflushed-holds.ts';
@@ -44,6 +45,7 @@ export class Lane {
   readonly feeds: FeedTap;
   readonly clock: Clock;
   readonly maxRecordBytes: number;
+  readonly pending: PendingAppends = new PendingAppends(() => this.#publishBacklog());
   readonly #options: LaneOptions;
   readonly #observer: LaneObserver;
   readonly #appender: FrameAppender;
@@ -150,6 +152,19 @@ export class Lane {
     return this.#queue.recordsOf(stream);
   }
 
+  /** As `PendingAppends.settled`, for all appends that were called on the stream and are not durable yet. */
+  earlierAppends(stream: WritableStreamState): Promise<unknown> | undefined {
+    const { streamId, nextOffset } = stream;
+    if (this.#failure === undefined) {
+      // Appends become durable in order, so the last one stands for all.
+      const queued = this.#queue.lastOf(stream);
+      const position = this.memtable.positionOf(streamId, nextOffset - 1) ?? -1;
+      if (queued !== undefined) this.pending.watch(streamId, queued.promise);
+      if (position >= this.durableEnd) this.pending.watch(streamId, this.whenDurable(position + 1));
+    }
+    return this.pending.settled(streamId);
+  }
+
   /** Asked as a flush begins: whether appends wait for room in the ring, soon will, or would outrun a gentle flush. */
   get isPressed(): boolean {
     const { slotsInUse, slotUsedBytes } = this.producer;
@@ -173,7 +188,7 @@ export class Lane {
     signal?: AbortSignal,
     publishing?: Publishing,
   ): Promise<number> {
-    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#failure !== undefined) throw this.pending.refused(stream.streamId, this.#failure);
     if (!this.#closeScheduled) this.#scheduleClose();
     const offset = stream.nextOffset;
     const tag = publishing?.tag;
@@ -208,7 +223,7 @@ export class Lane {
       return this.appendMany(stream, [plainRecord(value, key, timestamp)], batch, undefined, signal);
     }
     const bytes = FRAME_HEADER_BYTES + recordBytes(keyRoom(key), valueRoom(value));
-    refuseFull(this.#options, this.#queue.bytes, bytes);
+    if (this.#isFull(bytes)) throw this.#refused([{ stream }]);
     if (signal !== undefined) {
       return this.appendMany(stream, [plainRecord(value, key, timestamp ?? this.#now)], undefined, undefined, signal);
     }
@@ -229,7 +244,7 @@ export class Lane {
     splits?: GroupSplit[],
     signal?: AbortSignal,
   ): Promise<number> {
-    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#failure !== undefined) throw this.pending.refused(stream.streamId, this.#failure);
     throwIfAborted(signal);
     if (!this.#closeScheduled) this.#scheduleClose();
     this.#appender.writeJoined();
@@ -238,7 +253,7 @@ export class Lane {
     const firstOffset = stream.nextOffset;
     if (group.length === 0) return Promise.resolve(firstOffset - (stream.unconfirmedRecords ?? 0));
     if (this.#queue.length > 0 || (room.isAtomic && !this.#appender.makeRoom(stream, room.bytes))) {
-      if (published?.bounded === true) refuseFull(this.#options, this.#queue.bytes, room.bytes);
+      if (published?.bounded === true && this.#isFull(room.bytes)) throw this.#refused([{ stream }]);
       return this.#enqueue(stream, group, room, 0, firstOffset, splits, signal);
     }
     const index = this.#place(stream, group, 0);
@@ -256,12 +271,12 @@ export class Lane {
     bounded: boolean,
     signal?: AbortSignal,
   ): Promise<number[]> {
-    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#failure !== undefined) throw this.#refused(appends, this.#failure);
     throwIfAborted(signal);
     this.#scheduleClose();
     const context = { maxRecordBytes: this.maxRecordBytes, now: this.#now, extensionBytes: 0 };
     const batch = new AtomicBatch(appends, judge, this.producer, context);
-    if (bounded) refuseFull(this.#options, this.#queue.bytes, batch.bytes);
+    if (bounded && this.#isFull(batch.bytes)) throw this.#refused(appends);
     const tick = this.#tick;
     const place = (): boolean => {
       if (this.#slice <= 0 || !batch.place(this.#appender, this.#now)) return false;
@@ -270,7 +285,24 @@ export class Lane {
       return true;
     };
     const turn = { place, placed: this.#settleDurable, recordsOf: batch.recordsOf };
-    return this.#takeTurn(turn, batch.bytes, signal).then(() => batch.outcome());
+    const durable = this.#takeTurn(turn, batch.bytes, signal);
+    if (signal !== undefined && this.hasQueue) {
+      for (const { stream, records } of appends) if (records.length > 0) this.pending.watch(stream.streamId, durable);
+    }
+    return durable.then(() => batch.outcome());
+  }
+
+  /** Whether `bytes` must not join the queue. The first append may wait whatever its size. */
+  #isFull(bytes: number): boolean {
+    return this.#queue.bytes > 0 && this.#queue.bytes + bytes > this.#options.maxQueuedBytes;
+  }
+
+  #refused(
+    appends: readonly { readonly stream: WritableStreamState }[],
+    error: MillraceError = queueFull(this.#queue.bytes, this.#options.maxQueuedBytes),
+  ): MillraceError {
+    for (const { stream } of appends) this.pending.refused(stream.streamId, error);
+    return error;
   }
 
   /**
@@ -362,9 +394,10 @@ export class Lane {
   }
 
   /** Throws if `bytes` that wait outside the lane already exceed what an empty ring and queue could take. */
-  checkBacklog(bytes: number): void {
+  checkBacklog(stream: WritableStreamState, bytes: number): void {
     const { maxQueuedBytes, geometry, usualSlotBytes = geometry.slotBytes } = this.#options;
-    if (bytes > maxQueuedBytes + geometry.slots * usualSlotBytes) throw queueFull(bytes, maxQueuedBytes);
+    if (bytes > maxQueuedBytes + geometry.slots * usualSlotBytes)
+      throw this.#refused([{ stream }], queueFull(bytes, maxQueuedBytes));
   }
 
   /** Records from `index` on wait. `firstOffset` holds unless none of them is written yet. */
@@ -396,7 +429,10 @@ export class Lane {
       this.#durability.push(this.#latency.timed(resolve, since), reject, stream.streamId, first, splits);
     };
     const recordsOf = (of: object): number => (of === stream ? waiting.length - next : 0);
-    return this.#waitTurn({ place, placed, recordsOf, isBegun: () => next > 0 }, room.bytes, signal);
+    const durable = this.#waitTurn({ place, placed, recordsOf, isBegun: () => next > 0 }, room.bytes, signal);
+    // It can be withdrawn alone, so no later append stands for it.
+    if (signal !== undefined) this.pending.watch(stream.streamId, durable);
+    return durable;
   }
 
   readonly #queued: QueuedAppendLane = {
@@ -472,6 +508,7 @@ export class Lane {
     const more = this.#slice <= 0 && this.#queue.length > 0;
     this.#slice = Infinity;
     if (this.producer.hasOpenBlock) this.#scheduleClose();
+    this.#publishBacklog();
     if (more) setImmediate(this.#drainQueue);
   };
 
@@ -485,6 +522,13 @@ export class Lane {
     this.#now = this.#options.clock.now();
     this.#tick = { now: this.#now, start: this.#options.clock.monotonic() };
     nextTick(this.#closeTick);
+    this.#publishBacklog();
+  }
+
+  /** Only for a producer thread: the store's thread looks at its own lane directly. */
+  #publishBacklog(): void {
+    if (this.#options.identity.lane === 0 || this.#failure !== undefined) return;
+    this.producer.words.publishBacklog(this.#closeScheduled || this.hasQueue || !this.pending.isEmpty);
   }
 
   /** Milliseconds since the tick's first append. */
@@ -496,5 +540,6 @@ export class Lane {
     const slot = this.producer.slotSequence;
     if (isCrowded(this.memtable.streamsAtMostIn(slot)) && isCrowded(this.memtable.streamsIn(slot))) this.seal();
     else this.producer.closeBlock();
+    this.#publishBacklog();
   };
 }

@@ -93,6 +93,11 @@ export class TurnQueue {
     return this.#queue.reduce((sum, waiting) => sum + waiting.recordsOf(stream), 0);
   }
 
+  /** The last entry with records for the stream. */
+  lastOf(stream: object): Waiting | undefined {
+    return this.#queue.findLast((waiting) => waiting.recordsOf(stream) > 0);
+  }
+
   add(waiting: Waiting): Promise<number> {
     this.#bytes += waiting.bytes;
     this.#queue.push(waiting);

@@ -121,7 +121,6 @@ export class FlushScheduler {
   #hurried = false;
   /** How long a job waits for descriptors: only `open` and `close` cannot wait for ever. */
   #shortagePatience = Infinity;
-  #isRetrying = false;
   readonly #hurry = new Signal();
   /** By stream id, of recovered fillings. */
   readonly #logStarts = new WeakMap<readonly SealedSlot[], FlushJob['logStarts']>();
@@ -129,11 +128,6 @@ export class FlushScheduler {
   constructor(options: FlushOptions) {
     this.#options = options;
     this.#keys = new ReservedKeys(() => options.coordinator.reserveObjects(KEYS_AT_ONCE), options.clock);
-  }
-
-  /** Whether an attempt has failed since the last commit, and is being repeated. */
-  get isRetrying(): boolean {
-    return this.#isRetrying;
   }
 
   /**
@@ -153,7 +147,6 @@ export class FlushScheduler {
     void this.#commits.take(async () => {
       try {
         await this.#settle(lane, slots, snapshots, await written);
-        this.#isRetrying = false;
       } catch (error) {
         this.#fail(error);
       } finally {
@@ -365,7 +358,6 @@ export class FlushScheduler {
 
   #repeats(error: unknown): void {
     this.counters.retries += 1;
-    this.#isRetrying = true;
     this.#options.announcer?.tell('error', () => ({ where: 'flush' as const, error }));
   }
 

@@ -3,10 +3,13 @@
  * compressor has the lane, the WAL worker writes no block that it has not passed on, so a block is never recycled under
  * it.
  */
+import { assert } from '../base/assert.ts';
 import { CONTROL_BYTES } from './geometry.ts';
+import { LANE_WORDS_BYTES } from './lane-words.ts';
 
 /** Behind the lane's words in the ring's first page. */
-const WORDS_AT: number = CONTROL_BYTES / 4;
+const WORDS_AT: number = (3 * CONTROL_BYTES) / 8;
+assert(LANE_WORDS_BYTES <= WORDS_AT, 'the words of the last slot end in front of these');
 /** 128 bytes apart, as the lane's words. */
 const WORD_STRIDE = 16;
 

@@ -17,8 +17,11 @@ const CLOSED_BLOCKS = 0 * WORD_STRIDE;
 const DURABLE_BLOCKS = 1 * WORD_STRIDE;
 const FAILED = 2 * WORD_STRIDE;
 const COMMIT_TIME = 3 * WORD_STRIDE;
-const SLOT_ENDS = 4 * WORD_STRIDE;
+const BACKLOG = 4 * WORD_STRIDE;
+const SLOT_ENDS = 5 * WORD_STRIDE;
 const SLOT_LIMITS = SLOT_ENDS + WORD_STRIDE * SLOTS_MAX;
+const WORDS = SLOT_LIMITS + WORD_STRIDE * SLOTS_MAX;
+export const LANE_WORDS_BYTES: number = WORDS * Int32Array.BYTES_PER_ELEMENT;
 
 const TWO_POW_32 = 2 ** 32;
 const MICROSECONDS = 1_000;
@@ -44,7 +47,7 @@ export class LaneWords {
   readonly #words: Int32Array;
 
   constructor(ring: SharedArrayBuffer) {
-    this.#words = new Int32Array(ring, 0, SLOT_LIMITS + WORD_STRIDE * SLOTS_MAX);
+    this.#words = new Int32Array(ring, 0, WORDS);
   }
 
   /** Sets both counters to the sequence of the next block, before any other thread sees the ring. */
@@ -53,6 +56,17 @@ export class LaneWords {
     Atomics.store(this.#words, DURABLE_BLOCKS, (nextBlock % TWO_POW_32) | 0);
     Atomics.store(this.#words, FAILED, 0);
     Atomics.store(this.#words, COMMIT_TIME, 0);
+    Atomics.store(this.#words, BACKLOG, 0);
+  }
+
+  /** Writer: a producer thread. Whether it may have appends that are in no closed block yet. */
+  publishBacklog(hasBacklog: boolean): void {
+    Atomics.store(this.#words, BACKLOG, hasBacklog ? 1 : 0);
+  }
+
+  /** Reader: the store's thread, before it reads `closedBlocks`. */
+  get hasBacklog(): boolean {
+    return Atomics.load(this.#words, BACKLOG) !== 0;
   }
 
   /** Writer: producer. One past the sequence of the last closed block. Publishes the block's bytes. */

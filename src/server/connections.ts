@@ -1,6 +1,7 @@
 /** Notices clients that go away, and bounds what they leave behind. Their writes go on, except in an outage. */
 import { setMaxListeners } from 'node:events';
 import type { Socket } from 'node:net';
+import { PendingAppends } from '../append/pending-appends.ts';
 import { clearInterval, setInterval } from '../base/event-loop.ts';
 import { required } from '../base/assert.ts';
 import { LOOK_INTERVAL, StallWatch } from '../base/stall-watch.ts';
@@ -27,6 +28,8 @@ export interface Connection {
   readonly withdrawal: AbortController;
   /** Requests that change something, and have not ended. */
   writes: number;
+  /** Those that append. A trim in the same pipeline could otherwise reach the store before them. */
+  readonly appends: PendingAppends;
 }
 
 export class Connections {
@@ -54,7 +57,7 @@ export class Connections {
   add(socket: Socket): void {
     const [going, withdrawal] = [new AbortController(), new AbortController()];
     setMaxListeners(0, going.signal, withdrawal.signal);
-    const connection = { gone: going.signal, withdrawal, writes: 0 };
+    const connection = { gone: going.signal, withdrawal, writes: 0, appends: new PendingAppends() };
     this.#all.set(socket, connection);
     this.#open.add(socket);
     socket.once('close', () => {

@@ -182,7 +182,7 @@ class Handler {
       const exchange = new Exchange(request, response, this.#context, match.parameters, given);
       warnOfHeaders(exchange, match.route.headers ?? []);
       if (match.route.method === 'GET') await carryOut(exchange, match.route);
-      else await this.#context.connections.writing(request.socket, () => carryOut(exchange, match.route));
+      else await this.#context.connections.writing(request.socket, () => writeInOrder(exchange, match.route));
     } catch (error) {
       this.#fail(request, response, error);
     } finally {
@@ -213,6 +213,18 @@ class Handler {
     response.writeHead(problem.status, { ...SAFE_HEADERS, ...headers, 'content-type': PROBLEM_MEDIA_TYPE });
     response.end(`${JSON.stringify(problem)}\n`);
   }
+}
+
+/** A trim follows the appends of its connection. A batch has the stream name '', and may append to any stream. */
+function writeInOrder(exchange: Exchange, route: Route): Promise<void> {
+  const { appends } = exchange.context.connections.of(exchange.request.socket);
+  const name = exchange.parameter('stream');
+  if (route.operation === 'trimStream' && !appends.isEmpty) {
+    return Promise.all([appends.settled(name), appends.settled('')]).then(() => carryOut(exchange, route));
+  }
+  const written = carryOut(exchange, route);
+  if (route.operation === 'appendRecords' || route.operation === 'commitBatch') appends.watch(name, written);
+  return written;
 }
 
 async function carryOut(exchange: Exchange, route: Route): Promise<void> {

@@ -21,7 +21,6 @@ import type { Collector } from './maintenance/collector.ts';
 import type { JournalMoves } from './maintenance/journal-moves.ts';
 import type { Settings } from './config/options.ts';
 import type { RecoveredStream } from './recovery/recovered-streams.ts';
-import type { GarbageWatch } from './space/garbage-watch.ts';
 import type { StoreWriter, WalStoreWriter } from './writer/store-writer.ts';
 
 /** Counts that only `stats()` looks at. */
@@ -55,7 +54,7 @@ export interface StoreParts {
   /** Other processes write to the store too: what they do comes unannounced. */
   readonly shared: boolean;
   readonly lock: StoreLock | undefined;
-  readonly room: Room & Pick<GarbageWatch, 'canFlush'>;
+  readonly room: Room;
   readonly closePool: () => Promise<void>;
   /** Absent in a read-only store. */
   readonly compaction: CompactionAgent | undefined;

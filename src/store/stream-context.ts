@@ -30,7 +30,6 @@ type Parts = Pick<
   | 'coordinator'
   | 'writer'
   | 'wal'
-  | 'room'
   | 'followers'
   | 'compression'
   | 'recovered'
@@ -89,9 +88,9 @@ export function streamContext(
 
 /** The one place where a store's streams are given their mode. */
 function tailOf(parts: Parts, { cuts }: Removals, trimming: () => Trimming): StreamTail {
-  const { coordinator, writer, wal, followers, recovered, timers, room } = parts;
-  if (wal !== undefined) return new WalTail(wal, { followers, recovered, timers, room, cuts, trimming });
-  return committedTail({ coordinator, uncommitted: writer?.lane.memtable, trimming });
+  const { coordinator, writer, wal, followers, recovered } = parts;
+  if (wal !== undefined) return new WalTail(wal, { followers, recovered, cuts, trimming });
+  return committedTail({ coordinator, lane: writer?.lane, trimming });
 }
 
 function followingOf(

@@ -94,12 +94,17 @@ export class Batch {
     if (this.#failed !== undefined) throw this.#failed.error;
     const context = this.#context;
     context.check();
-    context.writer();
+    const { pending } = context.writer();
     const states = [...appends.map(({ stream }) => stream), ...this.#offsets.keys()];
     const stores = (reference: string): boolean =>
       [...this.#offsets.values()].some((offsets) => offsets.has(reference));
     const affects = this.#offsets.size === 0 ? undefined : stores;
-    return context.order.run(states, () => this.#append(appends, signal), { signal, affects });
+    const isPostponed = states.some((state) => context.order.isHeld(state));
+    const committed = context.order.run(states, () => this.#append(appends, signal), { signal, affects });
+    if (isPostponed) {
+      for (const { stream, records } of appends) if (records.length > 0) pending.watch(stream.streamId, committed);
+    }
+    return committed;
   }
 
   async #append(appends: readonly BatchAppend[], signal: AbortSignal | undefined): Promise<number[]> {

@@ -12,29 +12,68 @@ const BYTES_MAX: number = 4 * MIB;
 const UTF8 = /^utf-?8$/i;
 
 type Done = (error?: Error | null) => void;
+type AppendMany = (records: readonly RecordInput[]) => Promise<unknown>;
+
+interface Chunk {
+  readonly chunk: RecordInput;
+}
 
 export class RecordWritable extends Writable {
   #waitingBytes = 0;
   #wantsDrain = false;
+  readonly #appendMany: AppendMany;
+  readonly #buffering: Set<RecordWritable>;
+  /** How many records at the front of Node's buffer are appended already, and the outcome. */
+  #ahead: { readonly records: number; readonly appended: Promise<unknown> } | undefined;
+  /** An append was refused, so nothing that was written after it may be stored. */
+  #isRefused = false;
 
-  constructor(appendMany: (records: readonly RecordInput[]) => Promise<unknown>) {
-    const append = (records: readonly RecordInput[], done: Done): void => {
-      appendMany(records).then(() => {
-        this.#settle(records);
-        done();
-      }, done);
-    };
-    super({
-      objectMode: true,
-      highWaterMark: VALUES_MAX,
-      write: (record: RecordInput, _encoding, done) => append([record], done),
-      writev: (chunks, done) => {
-        append(
-          chunks.map(({ chunk }) => chunk as RecordInput),
-          done,
-        );
-      },
-    });
+  /** `appendMany` throws if it refuses the records. The writable is in `buffering` while it holds records. */
+  constructor(appendMany: AppendMany, buffering: Set<RecordWritable>) {
+    super({ objectMode: true, highWaterMark: VALUES_MAX });
+    this.#appendMany = appendMany;
+    this.#buffering = buffering;
+  }
+
+  override _writev(chunks: readonly Chunk[], done: Done): void {
+    const appended = this.#appendRest(chunks);
+    this.#ahead = undefined;
+    appended.then(() => {
+      this.#settle(chunks);
+      done();
+      if (this.writableLength === 0) this.#buffering.delete(this);
+    }, done);
+  }
+
+  override _destroy(error: Error | null, done: Done): void {
+    this.#buffering.delete(this);
+    done(error);
+  }
+
+  /** Appends the records in Node's buffer now, so that a call that follows their writes follows their append too. */
+  appendBuffered(): void {
+    const chunks = (this as unknown as { readonly writableBuffer: readonly Chunk[] }).writableBuffer;
+    if (this.errored !== null || chunks.length === 0) return;
+    const appended = this.#appendRest(chunks);
+    // The failure is reported when Node hands over these records.
+    appended.catch(() => undefined);
+    this.#ahead = { records: chunks.length, appended };
+  }
+
+  #appendRest(chunks: readonly Chunk[]): Promise<unknown> {
+    const ahead = this.#ahead;
+    if (ahead === undefined) return this.#append(chunks);
+    return Promise.all([ahead.appended, this.#append(chunks.slice(ahead.records))]);
+  }
+
+  #append(chunks: readonly Chunk[]): Promise<unknown> {
+    if (this.#isRefused || chunks.length === 0) return Promise.resolve();
+    try {
+      return this.#appendMany(chunks.map(({ chunk }) => chunk));
+    } catch (error) {
+      this.#isRefused = true;
+      return Promise.reject(error);
+    }
   }
 
   /** Node counts values alone, and asks for no pause before there are many: large ones would fill the memory. */
@@ -56,6 +95,7 @@ export class RecordWritable extends Writable {
       warnIgnored('the encoding of text written to writable()', 'text is stored as UTF-8, so pass a Buffer');
     }
     if (record === null) return null;
+    if (this.writableLength === 0 && this.writable) this.#buffering.add(this);
     try {
       // A bare `null` would be an error of the `Writable`, not a tombstone.
       const copy = copyRecord(snapshotRecord(record as RecordInput)) ?? { value: null };
@@ -71,8 +111,8 @@ export class RecordWritable extends Writable {
     }
   }
 
-  #settle(records: readonly RecordInput[]): void {
-    for (const record of records) this.#waitingBytes -= snapshotBytes(record);
+  #settle(chunks: readonly Chunk[]): void {
+    for (const { chunk } of chunks) this.#waitingBytes -= snapshotBytes(chunk);
     if (!this.#wantsDrain || this.#waitingBytes >= BYTES_MAX) return;
     this.#wantsDrain = false;
     if (!this.writableNeedDrain) this.emit('drain');

@@ -18,6 +18,7 @@ import type { StreamConfig, StreamDescription } from '../record/stream-config.ts
 import { BatchIterator } from '../read/batch-iterator.ts';
 import { type ConsumerOffset, consumerOffsets, consumerPosition, visibleOffset } from '../tracking/consumers.ts';
 import { lagToNewestRecord } from './consumer-lag.ts';
+import type { Postponed } from './call-order.ts';
 import type { StreamContext } from './context.ts';
 import { withCallerRecords } from '../append/caller-records.ts';
 import { appendAt, appendManyAt } from '../append/conditional-append.ts';
@@ -66,6 +67,8 @@ export class Stream {
   readonly #state: StreamState;
   readonly #context: StreamContext;
   #publishers: PublisherHandles | undefined;
+  /** Those that may have records in their buffers. */
+  #writables: Set<RecordWritable> | undefined;
   #deleted = false;
   /** Each call of `configure` starts from what the one before has set. Absent while none runs. */
   #configuring: Turns | undefined;
@@ -135,7 +138,7 @@ export class Stream {
   ): Promise<number> {
     const lane = this.#lane();
     if (this.#context.order.isHeld(this.#state)) {
-      lane.checkBacklog(this.#context.order.bytes);
+      lane.checkBacklog(this.#state, this.#context.order.bytes);
       return this.#appendCopies([copyRecord(plainRecord(value, key, timestamp))], expectedOffset, signal);
     }
     if (expectedOffset === undefined) return lane.append(this.#state, value, key, timestamp, signal);
@@ -185,7 +188,13 @@ export class Stream {
       expectedOffset === undefined
         ? this.#lane().appendMany(stream, records, undefined, undefined, signal)
         : appendManyAt(this.#context, this.#lane(), { stream, records, expectedOffset }, false, signal);
-    return this.#context.order.run([stream], append, { records, signal });
+    return this.#appendInOrder(append, { records, signal });
+  }
+
+  #appendInOrder(append: () => Promise<number>, postponed: Postponed): Promise<number> {
+    const { order } = this.#context;
+    if (!order.isHeld(this.#state)) return append();
+    return this.#context.writer().pending.track(this.streamId, order.run([this.#state], append, postponed));
   }
 
   /**
@@ -202,14 +211,14 @@ export class Stream {
       this.#lane().appendMany(this.#state, given, undefined, splits, signal);
     if (!order.isHeld(this.#state)) return append(records);
     const kept = 'kept' in records ? records.kept() : copyRecords(records);
-    return order.run([this.#state], () => append(kept), { signal });
+    return this.#appendInOrder(() => append(kept), { signal });
   }
 
   /** @internal A conditional `appendMany` without a copy: the spool must not change any more. */
   async appendSpool(records: RecordSpool, expectedOffset: number, signal?: AbortSignal): Promise<number> {
     const append = { stream: this.#state, records, expectedOffset };
     const call = (): Promise<number> => appendManyAt(this.#context, this.#lane(), append, false, signal);
-    return this.#context.order.run([this.#state], call, { signal });
+    return this.#appendInOrder(call, { signal });
   }
 
   /** @internal `undefined` for the context of another store. */
@@ -287,14 +296,19 @@ export class Stream {
     });
   }
 
-  /** Removes the records below `beforeOffset`. They are unreadable at once; their bytes go with compaction. */
+  /**
+   * Removes the records below `beforeOffset`. They are unreadable at once; their bytes go with compaction. Waits for
+   * the stream's earlier appends, and rejects with nothing removed if the store fails to take one of them.
+   */
   async trim(beforeOffset: number): Promise<void> {
     checkOffset(beforeOffset);
     this.#writer();
     const [context, stream] = [this.#context, this.#state];
+    for (const writable of this.#writables ?? []) writable.appendBuffered();
+    const earlier = context.tail.earlierAppends(stream);
     await whenAssigned(context, stream, beforeOffset - 1, async () => {
       this.#check();
-      await context.tail.trim(stream, beforeOffset).catch((error: unknown) => {
+      await context.tail.trim(stream, beforeOffset, earlier).catch((error: unknown) => {
         // A later deletion has removed the records too.
         if (!this.#deleted || !isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) throw error;
       });
@@ -395,6 +409,7 @@ export class Stream {
       timers: this.#context.timers,
       clock: this.#context.clock,
       order: this.#context.order,
+      pending: this.#context.trackers && this.#context.writer().pending,
       lane: () => this.#lane(),
       references: () => {
         // Whoever was told by a producer in another thread may ask before this thread was woken.
@@ -451,7 +466,7 @@ export class Stream {
 
   /** A `Writable` of values, or of objects with `value` and the `AppendOptions`. Its backpressure is the ring's. */
   writable(): Writable {
-    return new RecordWritable((records) => this.appendMany(records));
+    return new RecordWritable((records) => this.#appendMany(records), (this.#writables ??= new Set()));
   }
 
   /** A view of the same stream whose records are JSON values of type `T`. */

@@ -36,8 +36,10 @@ export interface StreamTail extends DurableEnds {
   whenPlaced(stream: StreamState, offset: number): Promise<void> | undefined;
   /** Whether the stream has appends in the ring that its deletion would still refuse. */
   hasUncommitted(streamId: number): boolean;
-  /** Moves the log start up to `beforeOffset`. Rejects if the stream ends below that. */
-  trim(stream: StreamState, beforeOffset: number): Promise<void>;
+  /** Resolves when the appends called so far have ended, and rejects if one is lost. `undefined` without any. */
+  earlierAppends(stream: StreamState): Promise<unknown> | undefined;
+  /** Moves the log start up to `beforeOffset` once `earlier` resolves. Rejects if the stream ends below that. */
+  trim(stream: StreamState, beforeOffset: number, earlier: Promise<unknown> | undefined): Promise<void>;
   /** What truncates the stream, and resolves when that is durable. Throws in a store that cannot. */
   truncator(stream: StreamState): (truncation: Truncation) => Promise<void>;
   /** Settles with those truncations of the streams that hide records already, but that a crash would still undo. */

@@ -33,6 +33,7 @@ import { PublisherClaims } from './publisher-claims.ts';
 import type { GroupSplit } from '../append/durability.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
+import { notTrimmed, type PendingAppends } from '../append/pending-appends.ts';
 import { type IdRange, refusalsOf, type RefusedIds } from '../append/refused-ids.ts';
 import type { PublisherReferences } from './stream-references.ts';
 
@@ -67,6 +68,8 @@ export interface PublisherHost {
   readonly clock?: Clock;
   /** Absent where no call ever holds the stream. */
   readonly order?: StreamOrder;
+  /** Absent in a read-only store. */
+  readonly pending?: PendingAppends | undefined;
   lane(): Lane;
   references(): PublisherReferences;
 }
@@ -243,6 +246,7 @@ export class Publisher {
 
   /** @internal Notes that the ids were not appended, `age` milliseconds ago. */
   refused(ids: readonly number[], error: unknown, age: number = 0): void {
+    this.#host.pending?.refused(this.#host.stream.streamId, error);
     refusalsOf(this.#host.stream, this.reference).refused(ids.filter(risingAbove(-1)), error, this.now() - age);
     this.#early?.resume();
   }
@@ -281,22 +285,28 @@ export class Publisher {
     try {
       const call = { ids, records: read(), bounded, signal, answer };
       const { order, stream } = this.#host;
-      if (order?.isHeld(stream) === true) return this.#postpone(order, call);
+      if (order?.isHeld(stream) === true) return this.#waits(this.#postpone(order, call));
       if (this.#isReady()) return this.#append(call);
-      if (bounded) this.#host.lane().checkBacklog(this.#waitingBytes);
+      if (bounded) this.#host.lane().checkBacklog(stream, this.#waitingBytes);
       this.#waitingBytes += bytesOf(call.records);
       call.records = copyOf(call.records);
-      return this.#whenReady(ids, () => this.#append(call));
+      return this.#waits(this.#whenReady(ids, () => this.#append(call)));
     } catch (error) {
       this.refused(ids, error);
       throw error;
     }
   }
 
+  /** Lets later trims know of a call that has not reached the lane. */
+  #waits<T>(call: Promise<T>): Promise<T> {
+    this.#host.pending?.watch(this.#host.stream.streamId, call);
+    return call;
+  }
+
   /** Whether an id is a duplicate depends on the calls before it, such as a truncation. */
   #postpone<T>(order: StreamOrder, call: Call<T>): Promise<T> {
     const lane = this.#host.lane();
-    if (call.bounded) lane.checkBacklog(order.bytes);
+    if (call.bounded) lane.checkBacklog(this.#host.stream, order.bytes);
     const records = copyOf(call.records);
     return order.run([this.#host.stream], () => this.#submit(call, () => records), { keptBytes: bytesOf(records) });
   }
@@ -361,8 +371,8 @@ export class Publisher {
         this.#early ??= new EarlyRetries(this.#host.timers);
         const firstId = freshIds[0] as number;
         if (this.#early.hasRoom && refusals.mayWait(firstId))
-          return this.#waitEarly(firstId, { ...call, records: copyOf(call.records) });
-        return this.#refuseLater(refusals.block(missing, freshIds));
+          return this.#waits(this.#waitEarly(firstId, { ...call, records: copyOf(call.records) }));
+        return this.#waits(this.#refuseLater(refusals.block(missing, freshIds)));
       }
     }
     // A duplicate is answered by its original.
@@ -396,8 +406,14 @@ export class Publisher {
         return false;
       }
     };
-    // Not bounded: the copies are in memory already.
-    const submit = async (): Promise<T> => this.#submit({ ids, bounded: false, signal, answer }, () => copies);
+    const submit = async (): Promise<T> => {
+      const { order, pending, stream } = this.#host;
+      // A truncation that holds the stream may be waiting for a trim, which waits for this call.
+      if (order?.isHeld(stream) === true)
+        pending?.failTrims(stream.streamId, notTrimmed('was overtaken by a later call'));
+      // Not bounded: the copies are in memory already.
+      return this.#submit({ ids, bounded: false, signal, answer }, () => copies);
+    };
     return new Promise((resolve) => {
       this.#early?.add({ firstId, bytes: CALL_BYTES + bytesOf(copies), isEarly, resume: () => resolve(submit()) });
     });

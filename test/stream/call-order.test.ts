@@ -1,14 +1,8 @@
 /** Calls on a stream that are made without waiting for the ones before. */
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
 import { suite, test, type TestContext } from 'node:test';
-import { MIB } from '../../src/limits/limits.ts';
-import { openIn } from '../../src/store/open/open.ts';
-import { STALL_PATIENCE } from '../../src/store/tail/wal-tail.ts';
-import { until } from '../support/child-processes.ts';
 import { storeBehindOutages } from '../support/full-ring.ts';
 import { collectGarbage } from '../support/garbage.ts';
-import { SmallDisk } from '../support/small-disk.ts';
 import { coded, openStore, StoreFolder, texts } from '../support/test-store.ts';
 import { patientStore } from './patient-store.ts';
 
@@ -251,68 +245,4 @@ test('a trim is durable only after the appends before it, and is not refused for
   const snapshot = log.append(Buffer.alloc(8 * 2 ** 20)).then(() => ended.push('append'));
   await Promise.all([snapshot, log.trim(1).then(() => ended.push('trim')), store.deleteStream('log')]);
   assert.deepEqual(ended, ['append', 'trim']);
-});
-
-test('a trim does not wait for a full ring while the flush fails', async (t) => {
-  const { store, fill, queuedBytes } = await storeBehindOutages(t);
-  const log = await store.stream('log');
-  await log.append('event');
-  fill();
-  log.append('snapshot').catch(() => undefined);
-  await until('the flush has failed', () => Promise.resolve((store.stats().flush?.retries ?? 0) > 0));
-  await log.trim(1);
-  assert.ok(queuedBytes() > 0);
-  assert.equal((await log.info()).firstOffset, 1);
-});
-
-test("a trim does not wait for other streams' appends", async (t) => {
-  const { store, waits, holdFlushes } = await patientStore(t, {});
-  const [log, busy] = [await store.stream('log'), await store.stream('busy')];
-  await log.append('event');
-  holdFlushes();
-  while (store.stats().ring?.queuedBytes === 0) busy.append('x'.repeat(10_000)).catch(() => undefined);
-  const trim = log.trim(1);
-  assert.equal(waits(STALL_PATIENCE), 0);
-  await trim;
-});
-
-test('a trim frees the room that the appends before it need', async (t) => {
-  const small = new SmallDisk(Infinity);
-  const ticks = setInterval(() => small.time.advance(1), 1);
-  t.after(() => clearInterval(ticks));
-  const store = await openIn(small.environment(), { dir: '/store', wal: { slots: 2, slotBytes: MIB } });
-  const log = await store.stream('log');
-  for (let count = 0; count < 300; count += 1) await log.append(randomBytes(65_536));
-  await store.flush();
-  small.capacity = small.usedBytes('/') + 4 * MIB;
-  await Promise.all([...Array.from({ length: 160 }, () => log.append(randomBytes(65_536))), log.trim(300)]);
-  assert.equal((await log.info()).records, 160);
-  await store.close();
-});
-
-test('a trim waits once for a ring whose flush hangs, and again after the ring has moved', async (t) => {
-  const { store, waits, expire, holdFlushes } = await patientStore(t, {});
-  const log = await store.stream('log');
-  await log.appendMany(['a', 'b', 'c']);
-  const fill = async (): Promise<() => Promise<void>> => {
-    const release = holdFlushes();
-    const appends: Promise<number>[] = [];
-    while (store.stats().ring?.queuedBytes === 0) appends.push(log.append('x'.repeat(10_000)));
-    await appends.at(-2);
-    return async () => {
-      release();
-      await Promise.all(appends);
-      await store.flush();
-    };
-  };
-  for (const beforeOffset of [1, 3]) {
-    const release = await fill();
-    const trim = log.trim(beforeOffset);
-    assert.equal(waits(STALL_PATIENCE), 1);
-    expire(STALL_PATIENCE);
-    await trim;
-    await log.trim(beforeOffset + 1);
-    assert.equal((await log.info()).firstOffset, beforeOffset + 1);
-    await release();
-  }
 });

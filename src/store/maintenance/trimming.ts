@@ -50,7 +50,7 @@ export class Trimming {
   }
 
   /** Runs `move`, which raises the log start of the stream, in its turn. Only that stream waits for `ready`. */
-  trim(streamId: number, move: () => Promise<Trimmed>, ready?: Promise<void>): Promise<void> {
+  trim(streamId: number, move: () => Promise<Trimmed>, ready?: Promise<unknown>): Promise<void> {
     const { coordinator, hasTruncations, trimmed } = this.#host;
     return this.#turns.inLine(streamId, async () => {
       if (ready !== undefined) await ready;

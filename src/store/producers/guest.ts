@@ -175,6 +175,7 @@ export class Producer {
       this.#check();
       return this.#lane;
     },
+    pending: () => this.#lane.pending,
     hasFailed: () => this.#lane.failure !== undefined,
     release: (stream) => this.#release(stream),
     publisher: async (streamId, reference) =>
@@ -238,6 +239,10 @@ export class Producer {
         for (const stream of this.#streams.values()) stream.bar();
         this.#closing ??= Promise.resolve();
         return this.#settle();
+      case 'appends': {
+        const stream = this.#streams.get(request.streamId);
+        return stream && this.#lane.earlierAppends(stream.state);
+      }
       case 'track':
         return this.#track(request.streamId, request.contents);
       case 'failed':
@@ -271,6 +276,7 @@ const JUDGES: Judges = { tail: { assignedEnd: (stream) => stream }, judge: condi
 interface ProducerStreamHost {
   /** Throws a coded error when nothing can be appended. */
   lane(): Lane;
+  pending(): Lane['pending'];
   hasFailed(): boolean;
   release(stream: ProducerStream): Promise<void>;
   /** The latest record of a publisher, as the store knows it. */
@@ -341,6 +347,7 @@ export class ProducerStream {
     checkReference(reference);
     this.#publishers ??= new PublisherHandles({
       stream: this.state,
+      pending: this.#host.pending(),
       lane: () => this.#lane(),
       references: () => (this.#references ??= new HeldPublishers((named) => this.#markOf(named))),
       released: (named) => this.#references?.released(named, this.#host.hasFailed()),

@@ -84,6 +84,8 @@ export type StoreRequest =
   | { readonly type: 'seal' }
   /** The store closes: no appends any more, then as `seal`. */
   | { readonly type: 'closing' }
+  /** Answered when the appends that were called on the stream are durable. Fails if one is lost. */
+  | { readonly type: 'appends'; readonly streamId: number }
   /** Writes tracking of a stream that the producer holds; answered when it is durable. */
   | { readonly type: 'track'; readonly streamId: number; readonly contents: readonly Uint8Array[] }
   /** Nothing more becomes durable. Told. */

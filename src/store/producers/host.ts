@@ -15,6 +15,7 @@ import { Doorbell } from '../../ring/doorbell.ts';
 import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 import type { WritableStreamState } from '../../append/frame-appender.ts';
 import type { TrackingSource } from '../../append/control-frames.ts';
+import { notTrimmed } from '../../append/pending-appends.ts';
 import { refusalsOf } from '../../append/refused-ids.ts';
 import { PortCalls } from '../../thread/port-calls.ts';
 import type { GrantedStream, KnownPublisher, ProducerRequest, StoreRequest } from './handle.ts';
@@ -158,6 +159,32 @@ export class ProducerHost {
   /** Asks the producer to end its filling, without waiting for a thread that may be busy. */
   sealSoon(): void {
     if (this.#ending === undefined && this.view.isFilling) this.#calls.tell({ type: 'seal' });
+  }
+
+  /** As `Lane.earlierAppends`. The producer's thread may be busy, so it is asked only if the ring cannot tell. */
+  async earlierAppends(streamId: number): Promise<void> {
+    if (this.#failure !== undefined) return;
+    const { view } = this;
+    if (this.#ending === undefined && view.words.hasBacklog) {
+      try {
+        await this.#calls.call({ type: 'appends', streamId });
+        return;
+      } catch (error) {
+        if (!isMillraceError(error, 'ERR_MILLRACE_CLOSED')) throw error;
+        if (view.words.hasBacklog) throw this.#failure ?? notTrimmed('may have ended with its thread', error);
+      }
+    }
+    await this.#whenSeen(view.words.closedBlocks(view.nextBlock)).finally(systemTimers.hold());
+  }
+
+  /** Resolves when the blocks before `nextBlock` are durable. */
+  async #whenSeen(nextBlock: number): Promise<void> {
+    while (!this.#over) {
+      this.look();
+      if (this.view.nextBlock >= nextBlock) return;
+      if (this.#failure !== undefined) throw this.#failure;
+      await this.view.words.waitDurable(this.view.nextBlock);
+    }
   }
 
   /** Settles when a stream that the producer is giving back has arrived; `undefined` for any other. */

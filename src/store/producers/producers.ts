@@ -122,6 +122,16 @@ export class Producers {
     return holder.host.view;
   }
 
+  /** As `Lane.earlierAppends`, of whoever has the stream. */
+  earlierAppends(stream: WritableStreamState): Promise<unknown> | undefined {
+    const { streamId } = stream;
+    const holder = this.#holders.get(streamId);
+    const own = this.#host.own();
+    if (holder !== undefined && holder.moving === undefined)
+      own.pending.watch(streamId, holder.host.earlierAppends(streamId));
+    return own.earlierAppends(stream);
+  }
+
   /** Writes tracking of a stream through whoever has it. */
   track(stream: WritableStreamState, source: TrackingSource): Promise<void> {
     const holder = this.#holders.get(stream.streamId);

@@ -122,13 +122,6 @@ export class GarbageWatch implements Room {
     return isDiskFull(this.#writer?.lane.failure) || reserve.isShortForJob();
   }
 
-  /** Whether that many bytes of segments can be flushed without freeing room first. */
-  canFlush(bytes: number): boolean {
-    const { environment, descriptor } = this.#parts;
-    if (descriptor.module !== DIRECTORY_MODULE) return true;
-    return (environment.freeBytes?.(String(descriptor.options['root'])) ?? Infinity) >= bytes;
-  }
-
   jobBytes(): number {
     return this.#parts.reserve?.jobBytes() ?? 0;
   }

@@ -1,9 +1,9 @@
 /** The streams of a diskless or read-only store: they hold what the coordinator has committed, and nothing else. */
+import type { Lane } from '../../append/lane.ts';
 import { type Coordinator, ONE_RUN } from '../../coordinator/coordinator.ts';
 import type { FeedCoordinator } from '../../coordinator/feeds.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { outOfRange } from '../../errors/offset-checks.ts';
-import type { Memtable } from '../../memtable/memtable.ts';
 import type { UnflushedRecords } from '../../read/batch-cursor.ts';
 import type { StoredEnd, UnflushedTotals } from '../../read/stream-info.ts';
 import { isIndexName } from '../../record/feed-definition.ts';
@@ -12,8 +12,8 @@ import type { Trimming } from '../maintenance/trimming.ts';
 
 export interface CommittedTailParts {
   readonly coordinator: Pick<Coordinator, 'findRuns' | 'trim'> & Partial<FeedCoordinator>;
-  /** Appends that wait for their commit. Absent in a read-only store. */
-  readonly uncommitted: Memtable | undefined;
+  /** Holds the appends that wait for their commit. Absent in a read-only store. */
+  readonly lane: Lane | undefined;
   /** Throws in a read-only store. */
   readonly trimming: () => Trimming;
 }
@@ -29,7 +29,7 @@ const NO_RECORDS: UnflushedRecords = {
   readBefore: () => undefined,
 };
 
-export function committedTail({ coordinator, uncommitted, trimming }: CommittedTailParts): StreamTail {
+export function committedTail({ coordinator, lane, trimming }: CommittedTailParts): StreamTail {
   async function endBeyond(stream: StreamState, offset: number): Promise<number> {
     if (stream.committedEnd <= offset) {
       const journal = isIndexName(stream.name) ? await coordinator.feedJournal?.(stream.streamId, 0, 0) : undefined;
@@ -47,11 +47,16 @@ export function committedTail({ coordinator, uncommitted, trimming }: CommittedT
     endBeyond,
     isUnassigned: () => false,
     whenPlaced: () => undefined,
-    hasUncommitted: (streamId) => uncommitted?.firstOffset(streamId) !== undefined,
-    trim: async (stream, beforeOffset) => {
-      const end = await endBeyond(stream, beforeOffset - 1);
-      if (beforeOffset > end) throw outOfRange(stream.name, beforeOffset, end);
-      await trimming().trim(stream.streamId, () => coordinator.trim(stream.streamId, beforeOffset));
+    hasUncommitted: (streamId) => lane?.memtable.firstOffset(streamId) !== undefined,
+    earlierAppends: (stream) => lane?.earlierAppends(stream),
+    trim: (stream, beforeOffset, earlier) => {
+      const ready = endBeyond(stream, beforeOffset - 1).then((end) => {
+        if (beforeOffset > end) throw outOfRange(stream.name, beforeOffset, end);
+        return earlier;
+      });
+      // It is awaited only after the stream's earlier trims.
+      ready.catch(() => undefined);
+      return trimming().trim(stream.streamId, () => coordinator.trim(stream.streamId, beforeOffset), ready);
     },
     truncator: ({ name }) => {
       throw new MillraceError(

@@ -1,6 +1,4 @@
 /** The streams of a store with a WAL: their newest records and truncations may be in no segment yet. */
-import { finishesWithin } from '../../base/bounded-wait.ts';
-import type { Timers } from '../../base/timers.ts';
 import { ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { outOfRange } from '../../errors/offset-checks.ts';
@@ -13,15 +11,9 @@ import type { StreamDescription } from '../../record/stream-config.ts';
 import type { StreamState, StreamTail, Truncation } from '../../stream/tail.ts';
 import type { Trimming } from '../maintenance/trimming.ts';
 import type { RecoveredStream } from '../recovery/recovered-streams.ts';
-import type { GarbageWatch } from '../space/garbage-watch.ts';
 import type { WalStoreWriter } from '../writer/store-writer.ts';
 
-/** Milliseconds for which a full ring may stand still before a trim stops waiting for it. */
-export const STALL_PATIENCE = 5_000;
-
 export interface WalTailParts {
-  readonly timers: Timers;
-  readonly room: Pick<GarbageWatch, 'canFlush'>;
   readonly followers: Followers;
   readonly recovered: ReadonlyMap<number, RecoveredStream>;
   readonly cuts: StreamMarks;
@@ -35,8 +27,6 @@ export class WalTail implements StreamTail {
   readonly #truncations = new Truncations();
   /** By stream, the log position behind its last truncation, until that is durable. */
   readonly #truncating = new Map<number, number>();
-  /** The log position at which the ring was last found standing still. */
-  #stalledAt = -1;
 
   constructor(writer: WalStoreWriter, parts: WalTailParts) {
     this.#writer = writer;
@@ -89,12 +79,15 @@ export class WalTail implements StreamTail {
     return false;
   }
 
-  async trim(stream: StreamState, beforeOffset: number): Promise<void> {
+  earlierAppends(stream: StreamState): Promise<unknown> | undefined {
+    return this.#writer.producers.earlierAppends(stream);
+  }
+
+  async trim(stream: StreamState, beforeOffset: number, earlier: Promise<unknown> | undefined): Promise<void> {
     const check = (): void => {
       if (beforeOffset > stream.nextOffset) throw outOfRange(stream.name, beforeOffset, stream.nextOffset);
     };
     check();
-    const earlier = this.#followsQueue(stream) ? this.#queuedAppends() : undefined;
     const move = (): Promise<Trimmed> => {
       check();
       return this.#trimUnflushed(stream, beforeOffset);
@@ -159,33 +152,12 @@ export class WalTail implements StreamTail {
     await trimming.together(() => unlessGone(this.#trimUnflushed(stream, 0), undefined));
   }
 
-  /** A trim follows the stream's appends that wait for room, unless they may need the disk space that it frees. */
-  #followsQueue(stream: StreamState): boolean {
-    const { lane, rings } = this.#writer;
-    if (lane.queuedRecordsOf(stream) === 0) return false;
-    const { slots, slotBytes } = lane.producer.geometry;
-    // The files of the WAL may still grow, and then all of it is flushed.
-    return this.#parts.room.canFlush(lane.queuedBytes + 2 * rings.size * slots * slotBytes);
-  }
-
-  /** Resolves when the appends that wait for room are in the ring, or an outage keeps them out. Trims work in one. */
-  async #queuedAppends(): Promise<void> {
-    const { lane, flush } = this.#writer;
-    let drained: Promise<void> | undefined;
-    while (!flush.isRetrying && lane.durableEnd !== this.#stalledAt) {
-      const before = lane.durableEnd;
-      drained ??= lane.drained().catch(() => undefined);
-      if (await finishesWithin(drained, STALL_PATIENCE, this.#parts.timers, { keepAlive: true })) return;
-      if (lane.durableEnd === before) this.#stalledAt = before;
-    }
-  }
-
   /** Trims without a flush. No truncation of the stream may be under way. */
-  async #trimUnflushed({ streamId, epoch, nextOffset }: StreamState, beforeOffset: number): Promise<Trimmed> {
+  async #trimUnflushed({ streamId, epoch }: StreamState, beforeOffset: number): Promise<Trimmed> {
     const writer = this.#writer;
-    // A crash must not keep the trim and lose the appends before it. A producer's lane shows only durable frames.
+    // The log start must not pass records whose write has failed. A producer's lane shows only durable frames.
     const { memtable, durableEnd } = writer.memoryOf(streamId);
-    const position = memtable.positionOf(streamId, nextOffset - 1);
+    const position = memtable.positionOf(streamId, beforeOffset - 1);
     if (position !== undefined && position >= durableEnd) await writer.lane.whenDurable(position + 1);
     const trimmed = await writer.manifest.trimUnflushed(streamId, beforeOffset, epoch);
     writer.memoryOf(streamId).memtable.trim(streamId, trimmed.firstOffset);

@@ -169,10 +169,18 @@ export class DisklessWriter implements StoreWriter {
   /** In one piece: a caller that appends again on its answer must find the slot free. */
   #committed(slot: SealedSlot, outcomes: RunOutcomes): void {
     this.#notes.delete(slot.slotSequence);
+    if (!this.lane.pending.isEmpty) this.#failTrims(outcomes);
     this.#durability.committed(slot, outcomes);
     this.lane.release(slot.slotSequence);
     this.#options.followers.wake(ANY_COMMIT);
     this.onCommitted();
+  }
+
+  /** The log becomes durable beyond a refused run too, which a trim must not take for its records being stored. */
+  #failTrims(outcomes: RunOutcomes): void {
+    for (const [streamId, runs] of outcomes) {
+      for (const run of runs) if ('refused' in run) this.lane.pending.failTrims(streamId, run.refused);
+    }
   }
 
   /** While an append waits, its filling ages and the process must not end. */
