@@ -214,6 +214,11 @@ suite('bans', () => {
     assert.equal(check('src/base/clock.ts', 'const a = Math.random();'), 1);
   });
 
+  test('process warnings are emitted in one file', () => {
+    const check = (path: string): number => callBanViolations([parseSource(path, "process.emitWarning('a');")]).length;
+    assert.deepEqual(['src/wal/writer.ts', 'src/cli/main.ts', 'src/errors/warnings.ts'].map(check), [1, 1, 0]);
+  });
+
   test('every way to write a default export is one', () => {
     const check = (text: string): number => defaultExportViolations([parseSource('src/wal/a.ts', text)]).length;
     assert.equal(check('export default 1;'), 1);

@@ -56,7 +56,7 @@ test('a listener that changes an offset at every beforeExit does not keep the pr
     const stream = await (await open(${JSON.stringify({ dir: new StoreFolder(t).dir, wal: SMALL_WAL })})).stream('s');
     await stream.appendMany(['a', 'b']);
     process.on('beforeExit', () => [0, 1].map((offset) => stream.storeOffset('billing', offset)));`);
-  assert.match(warnings, /keep changing: call close/);
+  assert.match(warnings, /MILLRACE_OFFSETS_UNSAVED.*keep changing: call close/);
 });
 
 test('a listener that keeps working at beforeExit has its last offset written', async (t) => {
