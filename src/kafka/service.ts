@@ -1,12 +1,12 @@
 /** A broker with its connections, for one term. Without a shared store, that lasts as long as the listener. */
 import type { Socket } from 'node:net';
 import { finishesWithin } from '../base/bounded-wait.ts';
+import { Semaphore } from '../base/semaphore.ts';
 import { MIB } from '../limits/limits.ts';
 import type { BrokerContext } from './api.ts';
 import { type Broker, openBroker } from './broker.ts';
 import type { Term } from './lease.ts';
 import { Connection } from './network/connection.ts';
-import { RequestMemory } from './network/request-memory.ts';
 
 const REQUEST_MEMORY_BYTES: number = 256 * MIB;
 /** For closing the broker, and for releasing the lease. Either may meet an outage. */
@@ -18,7 +18,7 @@ export class Service {
   readonly term: Term;
   readonly #broker: Broker;
   readonly #connections = new Set<Connection>();
-  readonly #memory = new RequestMemory(REQUEST_MEMORY_BYTES);
+  readonly #memory = new Semaphore(REQUEST_MEMORY_BYTES);
 
   private constructor(broker: Broker, term: Term) {
     this.#broker = broker;

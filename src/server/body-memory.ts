@@ -3,8 +3,8 @@
  * once may grow as fit into a bound, and of huge ones so many as fit into another. The others wait, and their clients
  * with them. Whoever has the room of a huge one never needs more: so all of them come to an end.
  */
+import { Semaphore } from '../base/semaphore.ts';
 import { KIB, LARGE_BODY_BYTES, MIB } from '../limits/limits.ts';
-import { Places } from './places.ts';
 
 /** What any request may keep: many times a usual record. */
 const FREE_BYTES: number = 64 * KIB;
@@ -20,7 +20,7 @@ export interface BodyRoom {
 
 export class BodyMemory {
   /** The places that a request needs once it keeps more than `freeBytes`, in the order in which it takes them. */
-  readonly #sizes: readonly { readonly freeBytes: number; readonly places: Places }[];
+  readonly #sizes: readonly { readonly freeBytes: number; readonly places: Semaphore }[];
 
   constructor(maxLineBytes: number) {
     this.#sizes = [
@@ -30,12 +30,12 @@ export class BodyMemory {
   }
 
   claim(client: { readonly withdrawal: AbortSignal }): BodyRoom {
-    const taken = new Set<Places>();
+    const taken = new Set<Semaphore>();
     return {
       hold: async (bytes) => {
         for (const { freeBytes, places } of this.#sizes) {
           if (bytes <= freeBytes) {
-            if (taken.delete(places)) places.leave();
+            if (taken.delete(places)) places.release();
           } else if (!taken.has(places)) {
             await places.enter(client.withdrawal);
             taken.add(places);
@@ -43,13 +43,13 @@ export class BodyMemory {
         }
       },
       release: () => {
-        for (const places of taken) places.leave();
+        for (const places of taken) places.release();
         taken.clear();
       },
     };
   }
 }
 
-function placesFor(placeBytes: number): Places {
-  return new Places(Math.max(1, Math.floor(TOGETHER_BYTES / placeBytes)));
+function placesFor(placeBytes: number): Semaphore {
+  return new Semaphore(Math.max(1, Math.floor(TOGETHER_BYTES / placeBytes)));
 }

@@ -1,4 +1,5 @@
 /** What all requests of a server share. */
+import type { Semaphore } from '../base/semaphore.ts';
 import type { LineMemory } from '../codec/line-memory.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
 import type { Store } from '../store/store.ts';
@@ -10,7 +11,6 @@ import type { RequestMetrics } from './request-metrics.ts';
 import { HttpError } from './problem.ts';
 import type { ServerSettings } from './options.ts';
 import type { Layout } from './layout.ts';
-import type { Places } from './places.ts';
 import type { PublisherOrder } from './publisher-order.ts';
 import type { Sampler } from './sampler.ts';
 
@@ -24,7 +24,7 @@ export interface ServerContext {
   readonly bodyMemory: BodyMemory;
   readonly publisherOrder: PublisherOrder;
   /** The turn of a write that must be the one to create its target. */
-  readonly creations: Places;
+  readonly creations: Semaphore;
   /** Where all of them cut lines, by turns: nobody keeps anything there while it waits. */
   readonly lineMemory: LineMemory;
   /** Aborted when the server is about to close. */

@@ -47,7 +47,7 @@ export async function conditionally<T>(
     else if (exchange.request.headers['if-match'] !== undefined) throw failed('If-Match', 'the target does not exist');
     return await write();
   } finally {
-    turns?.leave();
+    turns?.release();
   }
 }
 

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { systemClock } from '../base/clock.ts';
 import { finishesWithin } from '../base/bounded-wait.ts';
 import { clearTimeout, setTimeout } from '../base/event-loop.ts';
+import { Semaphore } from '../base/semaphore.ts';
 import { systemTimers } from '../base/timers.ts';
 import { lineMemory } from '../codec/line-memory.ts';
 import { invalid } from '../errors/argument-checks.ts';
@@ -18,7 +19,6 @@ import { Layout } from './layout.ts';
 import { listen, listeningAddress } from './listen.ts';
 import { Exchange, SAFE_HEADERS } from './exchange.ts';
 import { type ServeOptions, serverSettings, type ServerSettings } from './options.ts';
-import { Places } from './places.ts';
 import { routePasses } from './preconditions.ts';
 import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
 import { PublisherOrder } from './publisher-order.ts';
@@ -104,7 +104,7 @@ export async function serve(store: Store, options: ServeOptions = {}): Promise<S
     connections: new Connections(store),
     bodyMemory: new BodyMemory(settings.maxLineBytes),
     publisherOrder: new PublisherOrder(),
-    creations: new Places(1),
+    creations: new Semaphore(1),
     lineMemory: lineMemory(1, CHUNK_BYTES),
     stopping: stopping.signal,
   };

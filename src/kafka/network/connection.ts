@@ -1,6 +1,7 @@
 /** One client's connection: reads its requests as memory allows, runs them, and responds in their order. */
 import { setMaxListeners } from 'node:events';
 import type { Socket } from 'node:net';
+import type { Semaphore } from '../../base/semaphore.ts';
 import { Signal } from '../../base/signal.ts';
 import { Turns } from '../../base/turns.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -9,7 +10,6 @@ import type { Call, Peer } from '../api.ts';
 import type { Broker } from '../broker.ts';
 import { ProtocolViolation } from '../wire/reader.ts';
 import { type ConnectionParts, readRequest, type Request, writeResponse } from './messages.ts';
-import type { RequestMemory } from './request-memory.ts';
 import { Login } from './sasl.ts';
 import { SocketInput } from './socket-input.ts';
 
@@ -30,7 +30,7 @@ export class Connection {
   readonly #socket: Socket;
   readonly #input: SocketInput;
   readonly #parts: ConnectionParts;
-  readonly #memory: RequestMemory;
+  readonly #memory: Semaphore;
   readonly #peer: Peer;
   readonly #ending = new AbortController();
   /** Not aborted when the client leaves: what it has sent with `acks=0` is still stored. */
@@ -42,7 +42,7 @@ export class Connection {
   #isWaitingForMemory = false;
   #hasProduced = false;
 
-  constructor(socket: Socket, broker: Broker, memory: RequestMemory) {
+  constructor(socket: Socket, broker: Broker, memory: Semaphore) {
     const { token, advertised, idleTimeout } = broker.context.settings;
     this.#socket = socket;
     this.#input = new SocketInput(socket);
@@ -128,7 +128,8 @@ export class Connection {
 
   async #reserve(bytes: number): Promise<boolean> {
     this.#isWaitingForMemory = true;
-    const isReserved = await this.#memory.take(bytes, this.#stopping.signal);
+    const { signal } = this.#stopping;
+    const isReserved = !signal.aborted && (await this.#memory.acquire(bytes, signal));
     this.#isWaitingForMemory = false;
     return isReserved;
   }

@@ -1,18 +1,20 @@
 /** Takes the batch of one partition from the wire into its stream. Nothing is appended unless all of it is valid. */
 import type { GroupSplit } from '../../append/durability.ts';
 import { LoopShare } from '../../base/loop-share.ts';
+import { Semaphore } from '../../base/semaphore.ts';
 import { KIB, MIB, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import type { PackedRecords } from '../../record/packed-records.ts';
 import type { Stream } from '../../stream/stream.ts';
 import type { BrokerContext } from '../api.ts';
+import { KafkaError } from '../errors.ts';
 import { CODEC } from '../records/batch-format.ts';
 import { readBatch, stampOf } from '../records/batch-reader.ts';
 import { readRecords } from '../records/record-reader.ts';
 import type { Topic } from '../topics/topic.ts';
-import { AppendBudget } from './append-budget.ts';
 import { baseOffsetOf, type Queued } from './appended.ts';
 import { IdempotentProducers } from './idempotent-producers.ts';
 
+/** Bounds the memory of all batches from their decoding until they are durable. */
 const BUDGET_BYTES: number = 128 * MIB;
 /** What a batch costs however small it is: about the memory of its promises, and the time of copying so many bytes. */
 export const BATCH_COST: number = 4 * KIB;
@@ -31,12 +33,12 @@ export interface SentBatch {
 export class BatchAppender {
   readonly loopShare: LoopShare = new LoopShare();
   readonly #context: BrokerContext;
-  readonly #budget: AppendBudget;
+  readonly #budget: Semaphore;
   readonly #producers: IdempotentProducers;
 
   constructor(context: BrokerContext, budgetBytes: number = BUDGET_BYTES) {
     this.#context = context;
-    this.#budget = new AppendBudget(budgetBytes);
+    this.#budget = new Semaphore(budgetBytes, 'overdraw');
     this.#producers = new IdempotentProducers(context.shared);
   }
 
@@ -45,7 +47,9 @@ export class BatchAppender {
     const batch = readBatch(bytes, version, topic.maxMessageBytes);
     const { maxDecompressedBytes } = this.#context.settings;
     const reserved = batch.codec === CODEC.none ? bytes.length : maxDecompressedBytes;
-    await this.#budget.enter(reserved, signal);
+    if (!(await this.#budget.acquire(reserved, signal))) {
+      throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the connection ended while the batch waited for room');
+    }
     try {
       const rules = {
         maxDecompressedBytes,
@@ -64,7 +68,7 @@ export class BatchAppender {
       this.charge(BATCH_COST + memoryBytes, queued.durable);
       return queued;
     } finally {
-      this.#budget.adjust(-reserved);
+      this.#budget.release(reserved);
     }
   }
 
@@ -76,8 +80,8 @@ export class BatchAppender {
 
   /** Counts memory against the bound until the promise settles. */
   charge(bytes: number, until: Promise<unknown>): void {
-    const release = (): void => this.#budget.adjust(-bytes);
-    this.#budget.adjust(bytes);
+    const release = (): void => this.#budget.release(bytes);
+    this.#budget.charge(bytes);
     until.then(release, release);
   }
 }

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { LOGIN_TIMEOUT } from '../../../src/kafka/network/connection.ts';
-import { RequestMemory } from '../../../src/kafka/network/request-memory.ts';
 import { until } from '../../support/child-processes.ts';
 import { storeBehindOutages } from '../../support/full-ring.ts';
 import { requestBytes, simulatedKafka, startKafka } from '../../support/kafka.ts';
@@ -134,20 +133,5 @@ suite('a Kafka connection', () => {
     client.socket.write(Buffer.from('0010000000', 'hex'));
     await until('it is closed', async () => (time.advance(60_000), client.socket.closed));
     coded('ERR_MILLRACE_BAD_REQUEST', 'did not arrive')(errors[0]);
-  });
-});
-
-suite('the memory of requests', () => {
-  test('is given in order, and to an oversized request alone', async () => {
-    const memory = new RequestMemory(10);
-    const leaving = new AbortController();
-    const log: string[] = [];
-    const take = (bytes: number, { signal } = new AbortController()) =>
-      memory.take(bytes, signal).then((isTaken) => log.push(`${bytes} ${isTaken}`));
-    const after = async (step: () => void) => (step(), await setImmediate(), log.splice(0).sort());
-    assert.deepEqual(await after(() => [take(6), take(5, leaving), take(1), take(99), take(2)]), ['6 true']);
-    assert.deepEqual(await after(() => leaving.abort()), ['1 true', '5 false']);
-    assert.deepEqual(await after(() => memory.release(7)), ['99 true']);
-    assert.deepEqual(await after(() => memory.release(99)), ['2 true']);
   });
 });
