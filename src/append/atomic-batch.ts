@@ -5,13 +5,13 @@ import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { FRAME_ALIGNMENT, FRAME_KIND } from '../record/frame-format.ts';
 import type { RecordInput } from '../record/record-input.ts';
-import type { RecordSpool } from '../record/record-spool.ts';
 import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
 import { blockPayloadMax } from '../ring/geometry.ts';
 import type { RingProducer } from '../ring/producer.ts';
 import type { FrameAppender, WritableStreamState } from './frame-appender.ts';
 import type { GroupContext } from './group-size.ts';
 import { exactGroup, type PlaceableGroup } from './record-group.ts';
+import { RecordSpool } from './record-spool.ts';
 
 export interface NamedStreamState extends WritableStreamState {
   readonly name: string;
@@ -55,7 +55,7 @@ export class AtomicBatch {
   constructor(appends: readonly BatchAppend[], judge: BatchJudge, producer: RingProducer, context: GroupContext) {
     let bytes = judge.trackingBytes;
     this.#appends = appends.map(({ stream, records }) => {
-      const exact = exactGroup(records, context);
+      const exact = records instanceof RecordSpool ? records.exactGroup(context) : exactGroup(records, context);
       bytes += exact.bytes;
       return { stream, group: exact.group };
     });

@@ -447,6 +447,6 @@ function keyedRecordBytes(key: KeyField, value: RecordValue, room: number): numb
 }
 
 /** Bytes of the key field and the value of the record at `at`; an absent one has a negative length. */
-function contentBytes(words: Int32Array, at: number): number {
+export function contentBytes(words: Int32Array, at: number): number {
   return Math.max(0, words[at >>> 2] as number) + (Math.max(0, words[(at >>> 2) + 1] as number) & KEY_FIELD_MASK);
 }

@@ -110,6 +110,6 @@ export function withFrames(bytes: number, extraFrames: number, context: GroupCon
   return bytes + frames * frameOverhead(context);
 }
 
-function frameOverhead({ extensionBytes }: GroupContext): number {
+export function frameOverhead({ extensionBytes }: GroupContext): number {
   return FRAME_HEADER_BYTES + extensionBytes + FRAME_ALIGNMENT;
 }

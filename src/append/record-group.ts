@@ -12,7 +12,6 @@ import {
   TEXT_BYTES_PER_UNIT,
   valueRoom,
 } from '../record/record-input.ts';
-import { RecordSpool } from '../record/record-spool.ts';
 import { publisherExtensionBytes } from '../record/tracking-format.ts';
 import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
 import { blockPayloadMax } from '../ring/geometry.ts';
@@ -279,24 +278,9 @@ export function groupRoom(
 
 /** With text counted exactly, for a limit that callers can work out. Throws when a record cannot be taken. */
 export function exactGroup(
-  records: readonly RecordInput[] | RecordSpool,
+  records: readonly RecordInput[],
   context: GroupContext,
 ): { readonly group: PlaceableGroup; readonly bytes: number } {
-  if (records instanceof RecordSpool) return spooledGroup(records, context);
   const { bytes } = measureGroup(records, context, exactValueRoom);
   return { group: new ListGroup(records, undefined, exactValueRoom), bytes };
-}
-
-/** Only for a batch, which has its room: it is placed whole, and never resumed. */
-function spooledGroup(spool: RecordSpool, context: GroupContext): ReturnType<typeof exactGroup> {
-  let bytes = 0;
-  for (const part of spool.parts()) bytes += exactGroup(part, context).bytes;
-  const place: PlaceableGroup['place'] = (appender, stream, _index, now) => {
-    let placed = 0;
-    for (const part of spool.parts()) {
-      placed += new ListGroup(part, undefined, exactValueRoom).place(appender, stream, 0, now, Infinity);
-    }
-    return placed;
-  };
-  return { group: { length: spool.length, place }, bytes };
 }

@@ -29,11 +29,13 @@ const NO_MEMORY = new FrameMemory(new ArrayBuffer(0));
 export class StagingArena {
   /** The chunk that is being filled: a cursor for the records staged next starts at its end. */
   tail: StagingChunk = { memory: NO_MEMORY, end: 0, next: undefined };
+  /** Of all chunks so far, collected ones included. */
+  allocatedBytes: number = 0;
   /** Held weakly: reused under sustained backpressure, collected after it. */
   readonly #spare: WeakRef<FrameMemory>[] = [];
   readonly #chunkBytes: number;
 
-  /** `expectedBytes`: of all records, where the arena is for one call. */
+  /** `expectedBytes`: of all records, where the arena is for one call. Beyond them, chunks grow by doubling. */
   constructor(expectedBytes: number = Infinity) {
     this.#chunkBytes = Math.min(expectedBytes, CHUNK_BYTES);
   }
@@ -88,7 +90,9 @@ export class StagingArena {
       const memory = spare.deref();
       if (memory !== undefined && memory.bytes.length >= bytes) return memory;
     }
-    return new FrameMemory(Buffer.allocUnsafeSlow(Math.max(bytes, this.#chunkBytes)).buffer);
+    const chunkBytes = Math.max(bytes, this.#chunkBytes, Math.min(this.allocatedBytes, CHUNK_BYTES / 4));
+    this.allocatedBytes += chunkBytes;
+    return new FrameMemory(Buffer.allocUnsafeSlow(chunkBytes).buffer);
   }
 
   #free({ memory }: StagingChunk): void {

@@ -1,4 +1,5 @@
 /** What the everyday commands need of a store, whether they reach it through its directory or its HTTP server. */
+import type { RecordSpool } from '../append/record-spool.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
 import type { Committed } from '../lines/batch-body.ts';
 import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
@@ -7,7 +8,6 @@ import type { ReadFrom, ReadTo } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
 import { type FeedDescription, isInFeed } from '../record/feed-definition.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
-import type { RecordSpool } from '../record/record-spool.ts';
 import type { ListStreamsOptions } from '../store/stream-listing.ts';
 import type { Feed } from '../stream/feed/feed.ts';
 import type { OffsetChanges } from '../stream/offset-changes.ts';

@@ -5,10 +5,11 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { setImmediate } from 'node:timers/promises';
+import { RecordSpool } from '../append/record-spool.ts';
+import { StagingArena } from '../append/staging-arena.ts';
 import { required } from '../base/assert.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
-import { RecordSpool } from '../record/record-spool.ts';
 import type { Batch } from '../stream/batch.ts';
 import type { Feed } from '../stream/feed/feed.ts';
 import type { Stream } from '../stream/stream.ts';
@@ -89,6 +90,7 @@ async function addAppends(
   appends: readonly Append[],
   streamOf: (name: string) => Stream,
 ): Promise<string[]> {
+  const arena = new StagingArena(0);
   let items = 0;
   let pauseAt = ITEMS_AT_ONCE;
   let warning: string | undefined;
@@ -96,7 +98,7 @@ async function addAppends(
   let ignored: string | undefined;
   for (const [part, { stream: name, records, expectedOffset }] of appends.entries()) {
     const stream = streamOf(name);
-    const spool = new RecordSpool();
+    const spool = new RecordSpool(arena);
     for (const json of elementsOf(records, ITEMS_MAX + 1)) {
       const where = `appends[${part}].records[${spool.length}]`;
       const record = recordOf(json, where, '', (what) => (ignored ??= `${where}: ${what}`));

@@ -1,6 +1,7 @@
 /** An atomic batch as users build it. */
 import type { BatchAppend } from '../append/atomic-batch.ts';
 import { type AppendCondition, expectedOffsetOf } from '../append/expected-offset.ts';
+import type { RecordSpool } from '../append/record-spool.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { namingFeed } from '../errors/feed-names.ts';
@@ -8,7 +9,6 @@ import { checkOffset } from '../errors/offset-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { RecordInput } from '../record/record-input.ts';
 import { copyRecords } from '../record/record-snapshot.ts';
-import type { RecordSpool } from '../record/record-spool.ts';
 import { checkReference } from '../tracking/reference.ts';
 import type { TrackedStream } from '../tracking/trackers.ts';
 import type { AppendControl } from './append-control.ts';

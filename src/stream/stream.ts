@@ -13,7 +13,6 @@ import type { AppendKey } from '../record/text-key.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import { copyRecord, copyRecords, plainRecord, appendKey, snapshotValue } from '../record/record-snapshot.ts';
-import type { RecordSpool } from '../record/record-spool.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import { BatchIterator } from '../read/batch-iterator.ts';
 import { type ConsumerOffset, consumerOffsets, consumerPosition, visibleOffset } from '../tracking/consumers.ts';
@@ -26,6 +25,7 @@ import { type AppendCondition, APPEND_MANY_OPTIONS, expectedOffsetOf } from '../
 import type { GroupSplit } from '../append/durability.ts';
 import type { Lane } from '../append/lane.ts';
 import type { Packed } from '../append/record-group.ts';
+import type { RecordSpool } from '../append/record-spool.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
 import { beyondLast, checkOffset } from '../errors/offset-checks.ts';
 import {

@@ -1,4 +1,5 @@
 /** A store behind its HTTP server. */
+import type { RecordSpool } from '../../append/record-spool.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { Committed } from '../../lines/batch-body.ts';
@@ -7,7 +8,6 @@ import type { StreamInfo } from '../../read/stream-info.ts';
 import type { FeedDescription } from '../../record/feed-definition.ts';
 import type { PackedValues } from '../../record/packed-values.ts';
 import type { RecordInput } from '../../record/record-input.ts';
-import type { RecordSpool } from '../../record/record-spool.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import type { ListStreamsOptions } from '../../store/stream-listing.ts';
 import type { FeedInfo } from '../../stream/feed/feed.ts';
@@ -146,7 +146,7 @@ class RemoteStream implements StreamAccess {
 
   /** One request, which is never split. */
   appendAt(records: RecordSpool, expectedOffset: number): Promise<unknown> {
-    const { query, text: body } = encodeRecords([...records.parts()].flat());
+    const { query, text: body } = encodeRecords(records.decode());
     const call = { method: 'POST', path: `${this.#path}/records`, query: { ...query, expectedOffset }, body } as const;
     return change<{ records: number }>(this.#client, call, 'records');
   }
