@@ -112,6 +112,8 @@ export interface EmbeddedCoordinatorOptions {
   readonly times?: Partial<CoordinatorTimes>;
   /** Bytes that the log may reach, however small the snapshot, before a new snapshot replaces it. Default 4 MiB. */
   readonly logBytesMin?: number;
+  /** Whether closing also rewrites a manifest that only release 0.1.0 would refuse. Default false. */
+  readonly keepsFirstFormat?: boolean;
   /** The size of the heap, which limits the number of streams. Default that of this thread. */
   readonly heapBytes?: number;
   /** Told once when a write has failed: nothing is accepted any more. */
@@ -129,11 +131,12 @@ const TOKEN_BYTES = 16;
 export async function openEmbeddedCoordinator(options: EmbeddedCoordinatorOptions): Promise<EmbeddedCoordinator> {
   await loadChecksum();
   const { fileSystem, directory, storeId, clock = systemClock, logBytesMin = LOG_BYTES_MIN_DEFAULT } = options;
-  const place = { fileSystem, directory, storeId, heapBytes: options.heapBytes };
+  const { heapBytes, failed, keepsFirstFormat } = options;
+  const place = { fileSystem, directory, storeId, heapBytes };
   const ledger =
     options.readOnly === true
       ? await FollowingLedger.open(place, clock)
-      : await WritingLedger.open({ ...place, clock, logBytesMin, failed: options.failed });
+      : await WritingLedger.open({ ...place, clock, logBytesMin, failed, keepsFirstFormat });
   const times = { ...COORDINATOR_TIMES_DEFAULT, ...options.times };
   const pauseMark = new PauseMark(fileSystem, directory);
   return new EmbeddedCoordinator(storeId, ledger, options.random ?? systemRandom, times, pauseMark);

@@ -15,7 +15,7 @@ import { decide, type Decision, judging, type SlicedCommand } from './commands/d
 import { CLOCK_LEAD_MAX } from './coordinator.ts';
 import type { Ledger, Query } from './ledger.ts';
 import { writeCloseMark } from './manifest/close-mark.ts';
-import { manifestFileName } from './manifest/format.ts';
+import { manifestFileName, PENDING_TRIMS_VERSION, STEPS_VERSION } from './manifest/format.ts';
 import type { LogWriter } from './manifest/log-writer.ts';
 import { loadManifest, openManifest, removeOthers, swapGeneration, type Generation } from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
@@ -37,6 +37,7 @@ export interface LedgerOptions extends ManifestPlace {
   readonly clock: Clock;
   /** A log smaller than this is not replaced by a snapshot. */
   readonly logBytesMin: number;
+  readonly keepsFirstFormat?: boolean | undefined;
   /** Told once why nothing is accepted any more. */
   readonly failed?: ((error: Error) => void) | undefined;
 }
@@ -125,13 +126,32 @@ export class WritingLedger implements Ledger {
 
   async #finish(): Promise<void> {
     await this.#draining;
-    const { log } = this.#generation;
     try {
-      if (this.#failure === undefined) await this.#markEnd(log);
+      if (this.#failure !== undefined) return;
+      await this.#markEnd(this.#generation.log);
+      if (this.#hasNeedlessVersion()) await this.#lowerVersion();
     } catch (error) {
-      throw writeFailure(log.path, error);
+      throw writeFailure(this.#generation.log.path, error);
     } finally {
-      await log.close();
+      await this.#generation.log.close();
+    }
+  }
+
+  /** Whether finished work is all that keeps an earlier release from opening the files. */
+  #hasNeedlessVersion(): boolean {
+    const { versionMax } = this.#generation.log.end;
+    if (versionMax !== PENDING_TRIMS_VERSION) return versionMax === STEPS_VERSION;
+    return this.#options.keepsFirstFormat === true && this.#state.trimming.size === 0;
+  }
+
+  /** The state is durable already, so a lack of room or descriptors only leaves this to the next close. */
+  async #lowerVersion(): Promise<void> {
+    try {
+      if (this.#swapUnsynced) this.#syncSwap();
+      await this.#rotate();
+      await this.#markEnd(this.#generation.log);
+    } catch (error) {
+      if (!isRefusal(error) && !this.#gaveUpSnapshot(error) && !isDiskFull(error)) throw error;
     }
   }
 
@@ -283,6 +303,22 @@ export class WritingLedger implements Ledger {
     return result;
   }
 
+  /** Continues in a new snapshot and an empty log. The last swap must be durable. */
+  async #rotate(): Promise<void> {
+    const { log } = this.#generation;
+    // What a refused attempt has left is in the way. Without descriptors this fails at once, and no commit waits.
+    removeOthers(this.#options, this.#fileNumber);
+    const next = await swapGeneration(this.#options, this.#fileNumber + 1, this.#state);
+    this.#generation = next;
+    this.#state.deadMetadata.erased();
+    this.#forgottenRuns = this.#state.runs.freed;
+    this.#fileNumber += 1;
+    this.#swapUnsynced = true;
+    await log.close();
+    this.#syncSwap();
+    removeOthers(this.#options, this.#fileNumber);
+  }
+
   /** Once the log outweighs the snapshot, a new snapshot is cheaper to open than the log is to replay. */
   async #replaceLog(): Promise<void> {
     const { log, snapshotBytes } = this.#generation;
@@ -294,17 +330,7 @@ export class WritingLedger implements Ledger {
       : undefined;
     this.#correctsClock = false;
     try {
-      // What a refused attempt has left is in the way. Without descriptors this fails at once, and no commit waits.
-      removeOthers(this.#options, this.#fileNumber);
-      const next = await swapGeneration(this.#options, this.#fileNumber + 1, this.#state);
-      this.#generation = next;
-      this.#state.deadMetadata.erased();
-      this.#forgottenRuns = this.#state.runs.freed;
-      this.#fileNumber += 1;
-      this.#swapUnsynced = true;
-      await log.close();
-      this.#syncSwap();
-      removeOthers(this.#options, this.#fileNumber);
+      await this.#rotate();
     } catch (error) {
       // The log that CURRENT names stays in use, and a later commit goes on from here.
       const isSwapped = this.#generation.log !== log;

@@ -237,7 +237,7 @@ export const RECIPES: readonly Recipe[] = [
   { name: 'metadata', version: 6, holds: 'stream metadata in a snapshot and a log', make: makeMetadata },
   { name: 'diskless', version: 6, holds: 'a store without a WAL that refused a batch', make: makeRefusedBatch },
   { name: 'backup', version: 6, holds: 'a backup with headers and metadata', make: makeBackup },
-  { name: 'stepped', version: 7, holds: 'a store that was closed between two steps of a merge', make: makeStepped },
+  { name: 'stepped', version: 7, holds: 'a store that was stopped between two steps of a merge', make: makeStepped },
   { name: 'clean', version: 8, holds: 'feeds over trimmed and truncated streams', make: makeFeeds },
   { name: 'killed', version: 8, holds: 'a store that was killed with pages of feeds', make: makeKilledFeeds },
   { name: 'diskless', version: 8, holds: 'journals of feeds in a snapshot and a log', make: makeJournals },

@@ -32,6 +32,8 @@ export interface ChainEnd {
   /** Checksum of the block before. */
   readonly previous: bigint;
   readonly position: number;
+  /** The highest version of the blocks so far. A log counts those of its snapshot. */
+  readonly versionMax?: number | undefined;
 }
 
 export class BlockWriter {
@@ -74,6 +76,7 @@ export class BlockWriter {
     const view = viewOf(bytes);
     view.setUint32(BLOCK_FIELD.magic, BLOCK_MAGIC, true);
     view.setUint16(BLOCK_FIELD.version, this.#version, true);
+    const versionMax = Math.max(this.#end.versionMax ?? 0, this.#version);
     this.#version = BLOCK_VERSION_MIN;
     view.setUint16(BLOCK_FIELD.kind, kind, true);
     bytes.set(storeId, BLOCK_FIELD.storeId);
@@ -85,7 +88,7 @@ export class BlockWriter {
     const checked = bytes.subarray(BLOCK_CHECKED_FROM, BLOCK_HEADER_BYTES + payloadBytes);
     const checksum = xxh64(checked, blockSeed(position));
     view.setBigUint64(BLOCK_FIELD.checksum, checksum, true);
-    this.#end = { sequence: sequence + 1, previous: checksum, position: position + bytes.length };
+    this.#end = { sequence: sequence + 1, previous: checksum, position: position + bytes.length, versionMax };
     return bytes;
   }
 }

@@ -23,6 +23,7 @@ import {
   type Codec,
   type VariantCodec,
 } from './codec.ts';
+import { PENDING_TRIMS_VERSION, STEPS_VERSION } from './format.ts';
 import {
   commitRun,
   flushedSlot,
@@ -127,7 +128,7 @@ export const stateEvent: VariantCodec<StateEvent> = variants<StateEvent>({
   jobCommitted: { tag: 14, codec: fields({ jobId: unsigned, outputs: list(replacingObject), dropped: runKeys }) },
   rangeCommitted: {
     tag: 22,
-    version: 7,
+    version: STEPS_VERSION,
     codec: fields({ jobId: unsigned, range: streamRange, outputs: list(replacingObject), dropped: runKeys }),
   },
   tombstonesForgotten: { tag: 15, codec: fields({ objectNumbers: list(unsigned), jobIds: list(unsigned) }) },
@@ -139,7 +140,11 @@ export const stateEvent: VariantCodec<StateEvent> = variants<StateEvent>({
     tag: 17,
     codec: fields({ streamId: unsigned, marks: list(markedPublisher), forgotten: list(reference) }),
   },
-  trimPending: { tag: 18, version: 2, codec: fields({ streamId: unsigned, firstOffset: unsigned, epoch: unsigned }) },
-  trimsDropped: { tag: 19, version: 2, codec: fields({ streamId: unsigned }) },
+  trimPending: {
+    tag: 18,
+    version: PENDING_TRIMS_VERSION,
+    codec: fields({ streamId: unsigned, firstOffset: unsigned, epoch: unsigned }),
+  },
+  trimsDropped: { tag: 19, version: PENDING_TRIMS_VERSION, codec: fields({ streamId: unsigned }) },
   metadataSet: { tag: 20, version: 6, codec: fields({ streamId: unsigned, metadata: optional(streamMetadata) }) },
 });

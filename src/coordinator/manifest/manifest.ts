@@ -116,7 +116,7 @@ async function loadGeneration(
   const mark = await readCloseMark(place, fileNumber);
   const logHandle = await fileSystem.open(join(directory, manifestFileName(fileNumber, 'log')), { access });
   try {
-    const start = { sequence: 0, previous, position: 0 };
+    const start = { ...end, sequence: 0, position: 0 };
     const replay = new LogReplay(logHandle, identityOf(place, BLOCK_KIND.log, fileNumber), start, state, mark);
     await replay.advance(limit);
     // The opening block was durable before CURRENT named the log.
@@ -218,7 +218,7 @@ export async function swapGeneration(place: ManifestPlace, fileNumber: number, s
 async function startLog(place: ManifestPlace, fileNumber: number, after: ChainEnd, now: number): Promise<LogWriter> {
   const path = join(place.directory, manifestFileName(fileNumber, 'log'));
   const handle = await place.fileSystem.open(path, { access: 'create' });
-  const start = { sequence: 0, previous: after.previous, position: 0 };
+  const start = { ...after, sequence: 0, position: 0 };
   const log = new LogWriter(handle, identityOf(place, BLOCK_KIND.log, fileNumber), start);
   try {
     log.begin(now);
