@@ -36,10 +36,10 @@ async function select(
     async (visit) => {
       passes += 1;
       rows.forEach(({ key, ...rest }, ordinal) => {
-        visit({ ordinal, key: Buffer.from(key), ...rest } satisfies KeyedRecord);
+        visit({ ordinal, key: Buffer.from(key), compactedAt: rest.timestamp, ...rest } satisfies KeyedRecord);
       });
     },
-    { index, records: rows.length, completeUpTo, tombstonesBefore: 50 },
+    { index, records: rows.length, completeUpTo, now: 100, tombstoneRetention: 51 },
   );
   return { kept: [...rows.keys()].filter((ordinal) => kept.isKept(ordinal)), passes };
 }

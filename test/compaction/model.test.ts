@@ -1,6 +1,7 @@
 /**
  * Random stores, compacted in every way: afterwards readers find exactly the records they found before, or of a keyed
- * stream exactly those that an oracle keeps, and the coordinator has accepted every job.
+ * stream exactly those that an oracle keeps, and the coordinator has accepted every job. Replays that run beside
+ * compaction end with the true table.
  */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
@@ -8,7 +9,7 @@ import fc from 'fast-check';
 import type { JobLimits } from '../../src/compaction/common/job-limits.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from '../../src/record/tracking-format.ts';
-import { DAY, latestOf, type Part, type SeenRecord, World, type WrittenRecord } from './world.ts';
+import { DAY, HOUR, latestOf, type Part, type SeenRecord, World, type WrittenRecord } from './world.ts';
 import { streamed } from './streamed-store.ts';
 import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
 import { anyShare } from '../support/any-share.ts';
@@ -211,6 +212,87 @@ suite('random stores', () => {
         { numRuns: 60 },
       );
       assert.ok(jobs > 60, `${jobs} jobs ran`);
+    });
+  }
+});
+
+type Table = Map<string | null | undefined, string>;
+
+function apply(table: Table, records: readonly WrittenRecord[]): Table {
+  for (const { key, value } of records) {
+    if (value === null) table.delete(key);
+    else table.set(key, value);
+  }
+  return table;
+}
+
+/** A keyed stream, and a replay of it that has stopped after each record that was ever readable. */
+class Replays {
+  readonly truth: Table = new Map();
+  #stopped: { readonly startedAt: number; readonly seen: readonly SeenRecord[] }[] = [];
+
+  /** Ends each replay that began within the tombstones' retention, and begins new ones. */
+  check(records: readonly SeenRecord[], now: number): void {
+    this.#stopped = this.#stopped.filter(({ startedAt }) => now < startedAt + DAY);
+    this.#stopped.push({ startedAt: now, seen: records });
+    assert.deepEqual(apply(new Map(), records), this.truth);
+    for (const { seen } of this.#stopped) {
+      for (const [index, last] of seen.entries()) {
+        const rest = records.filter(({ offset }) => offset > last.offset);
+        assert.deepEqual(apply(new Map(), [...seen.slice(0, index + 1), ...rest]), this.truth);
+      }
+    }
+  }
+}
+
+const change = fc.record({ key: fc.nat(5), deletes: fc.boolean(), daysAhead: fc.constantFrom(0, 0, -3, 15) });
+const turn = fc.record({
+  changes: fc.array(fc.array(change, { maxLength: 4 }), { minLength: 3, maxLength: 3 }),
+  hours: fc.constantFrom(0, 1, 1, 9, 23, 50),
+  compaction: fc.constantFrom('none', 'none', 'due', 'due', 'forced'),
+});
+
+suite('replays beside compaction end with the true table, and tombstones go in the end', () => {
+  for (const mode of ['in steps', 'in small steps', 'without steps']) {
+    test(mode, async () => {
+      const limits = mode === 'in small steps' ? SMALL_JOB_LIMITS : undefined;
+      const property = fc.asyncProperty(fc.array(turn, { minLength: 8, maxLength: 16 }), async (turns) => {
+        const world = await World.open({ takesStreamRanges: mode !== 'without steps' });
+        const streams = new Map<number, Replays>();
+        for (const config of [{}, {}, { deletionDeadline: HOUR }]) {
+          streams.set(await world.stream(`s${streams.size}`, { cleanup: 'compact', ...config }), new Replays());
+        }
+        const check = async (): Promise<void> => {
+          for (const [id, replays] of streams) replays.check(await world.read(id), world.clock.now());
+        };
+        world.threads = (job) => check().then(() => world.rewrite(job));
+        const compactAfter = async (time: number, compaction: string): Promise<void> => {
+          world.clock.advance(time);
+          const agent = world.agent({ maxConcurrentJobs: 1 }, { limits });
+          if (compaction !== 'none') await agent.compact({ force: compaction === 'forced' });
+          assert.equal(agent.counters.failures, 0, `${agent.counters.lastError}`);
+          await check();
+        };
+        for (const [number, { changes, hours, compaction }] of turns.entries()) {
+          const parts = [...streams].flatMap(([streamId, { truth }], index) => {
+            const records = (changes[index] ?? []).map(({ key, deletes, daysAhead }) => {
+              return {
+                key: `${key}`,
+                value: deletes ? null : `${number}`,
+                timestamp: world.clock.now() + daysAhead * DAY,
+              };
+            });
+            apply(truth, records);
+            return records.length === 0 ? [] : [{ streamId, records }];
+          });
+          if (parts.length > 0) await world.append(...parts);
+          await compactAfter(hours * HOUR, compaction);
+        }
+        for (const days of [20, 1]) await compactAfter(days * DAY + 1, 'due');
+        for (const [id, { truth }] of streams) assert.equal((await world.read(id)).length, truth.size);
+        await world.check();
+      });
+      await fc.assert(property, { numRuns: 8 });
     });
   }
 });

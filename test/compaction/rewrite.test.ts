@@ -396,14 +396,16 @@ suite('key compaction', () => {
         { key: 'b', value: '2' },
       ],
     });
-    world.clock.advance(2 * HOUR);
-    await run(world, 'keyCompaction', [second]);
+    const settings = compactionSettings({ tombstoneRetention: 0 });
+    await runPlan({ kind: 'keyCompaction', inputKeys: [second], hints: {} }, { ...world.jobEnvironment(), settings });
     assert.deepEqual(
       (await world.read(id)).map(({ value }) => value),
       ['must stay hidden', null, '2'],
     );
     const [before] = await world.coordinator.listObjects({ maxGeneration: 0 });
     assert.ok(before !== undefined);
+    await run(world, 'keyCompaction', await world.committedKeys());
+    world.clock.advance(2 * HOUR);
     await run(world, 'keyCompaction', await world.committedKeys());
     assert.deepEqual(
       (await world.read(id)).map(({ key }) => key),

@@ -49,7 +49,7 @@ suite('a tombstone in an idle stream', () => {
     const world = await World.open();
     const streamId = await world.stream('table', COMPACT);
     await world.append({ streamId, records: DELETED });
-    assert.deepEqual([await jobsAfter(world, HOUR), await jobsAfter(world, DAY - HOUR)], [1, 0]);
+    assert.deepEqual([await jobsAfter(world, HOUR), await jobsAfter(world, DAY)], [1, 0]);
     assert.deepEqual(await tombstones(world, streamId), ['gone']);
     assert.deepEqual([await jobsAfter(world, 1), await jobsAfter(world, 20 * DAY)], [1, 0]);
     assert.deepEqual(
@@ -58,13 +58,15 @@ suite('a tombstone in an idle stream', () => {
     );
   });
 
-  test('goes from a small uncompacted part, together with the record that it hides', async () => {
+  test('goes from a small uncompacted part, a retention after the record that it hides', async () => {
     const world = await World.open();
     const streamId = await world.stream('table', COMPACT);
     await world.append({ streamId, records: keyed(300, 300) });
     assert.deepEqual([await jobsAfter(world, HOUR), await jobsAfter(world, 3 * DAY)], [1, 0]);
     await world.append({ streamId, records: [{ key: 'key0', value: null }] });
     assert.deepEqual([await jobsAfter(world, DAY), await jobsAfter(world, 1), await jobsAfter(world, DAY)], [0, 1, 0]);
+    assert.deepEqual(await tombstones(world, streamId), ['key0']);
+    assert.equal(await jobsAfter(world, 1), 1);
     assert.equal((await world.read(streamId)).length, 299);
   });
 
@@ -78,18 +80,18 @@ suite('a tombstone in an idle stream', () => {
     await jobsAfter(world, HOUR, options);
     assert.deepEqual(await generations(world), [TOMBSTONE_FREE_GENERATION, COMPACTED_GENERATION]);
     const [first] = await world.committedKeys();
-    assert.equal(await jobsAfter(world, DAY, options), 1);
+    assert.equal(await jobsAfter(world, DAY + 1, options), 1);
     assert.equal((await world.committedKeys())[0], first);
     assert.equal((await world.read(streamId)).length, 100);
   });
 
-  test('with a timestamp far ahead goes a day later than others, and holds none up for longer', async () => {
+  test('with a timestamp far ahead goes with the others', async () => {
     const world = await World.open();
     const streamId = await world.stream('table', COMPACT);
     await world.append({ streamId, records: [...DELETED, { key: 'late', value: null, timestamp: START + 15 * DAY }] });
     await jobsAfter(world, HOUR);
     assert.deepEqual(await tombstones(world, streamId), ['gone', 'late']);
-    assert.deepEqual([await jobsAfter(world, 2 * DAY + 1), await jobsAfter(world, 5 * DAY)], [1, 0]);
+    assert.deepEqual([await jobsAfter(world, DAY + 1), await jobsAfter(world, 5 * DAY)], [1, 0]);
     assert.deepEqual(await tombstones(world, streamId), []);
   });
 
@@ -110,7 +112,7 @@ suite('a tombstone in an idle stream', () => {
     await world.append({ streamId: a, records: DELETED }, { streamId: b, records: DELETED });
     await jobsAfter(world, HOUR);
     await world.coordinator.configureStream(b, (before) => ({ ...before, cleanup: 'delete' }));
-    assert.deepEqual([await jobsAfter(world, DAY), await jobsAfter(world, 5 * DAY)], [1, 0]);
+    assert.deepEqual([await jobsAfter(world, DAY + 1), await jobsAfter(world, 5 * DAY)], [1, 0]);
     assert.deepEqual([await tombstones(world, a), await tombstones(world, b)], [[], ['gone']]);
   });
 
@@ -135,7 +137,81 @@ suite('a tombstone in an idle stream', () => {
     const settings = compactionSettings();
     assert.equal(planJobs({ view: viewOf([behind]), settings }).length, 1);
     assert.deepEqual(planJobs({ view: viewOf([front, behind]), settings }), []);
+    const [rewrite] = planJobs({ view: viewOf([front, { ...behind, rewriteBy: START }]), settings });
+    assert.deepEqual(rewrite?.hints, { reason: 'deletion deadline' });
   });
+});
+
+for (const takesStreamRanges of [true, false]) {
+  suite(`a backdated tombstone that is rewritten every hour${takesStreamRanges ? '' : ', without steps'}`, () => {
+    const causes: Record<string, (world: World, table: number, other: number, hour: number) => Promise<unknown>> = {
+      'new keys': (world, streamId) => world.append({ streamId, records: keyed(1, 1) }),
+      'the keys of another stream': (world, _, streamId) => world.append({ streamId, records: keyed(1, 1) }),
+      'the trims of another stream': (world, _, streamId, hour) => world.coordinator.trim(streamId, hour),
+    };
+    for (const [name, cause] of Object.entries(causes)) {
+      test(`for ${name} stays for exactly its retention after its value`, async () => {
+        const world = await World.open({ takesStreamRanges });
+        const config = { ...COMPACT, deletionDeadline: HOUR / 2, compression: 'none' } as const;
+        const [table, other] = [await world.stream('table', config), await world.stream('other', config)];
+        const records = [{ key: 'gone', value: 'secret' }, ...DELETED].map((record) => ({ ...record, timestamp: 1 }));
+        await world.append(
+          { streamId: table, records, compression: 'none' },
+          { streamId: other, records: keyed(9, 9) },
+        );
+        world.clock.advance(2 * DAY);
+        const compact = (): Promise<{ jobs: number }> => world.agent({ tombstoneRetention: 5 * HOUR }).compact();
+        await compact();
+        await world.clean();
+        assert.equal(await world.holds('secret'), false);
+        for (let hour = 1; hour <= 5; hour += 1) {
+          assert.deepEqual(await tombstones(world, table), ['gone'], `before hour ${hour}`);
+          const before = await world.committedKeys();
+          await cause(world, table, other, hour);
+          world.clock.advance(HOUR);
+          await compact();
+          assert.ok((await world.committedKeys()).every((key) => !before.includes(key)));
+        }
+        assert.deepEqual(await tombstones(world, table), []);
+        await world.check();
+      });
+    }
+  });
+}
+
+test('each tombstone of a busy stream has its own time, also when its frame loses records', async () => {
+  const world = await World.open();
+  const streamId = await world.stream('table', COMPACT);
+  for (let hour = 0; hour < 8; hour += 1) {
+    const records = [
+      { key: `${hour}`, value: null, timestamp: 1 },
+      { key: `value ${hour % 2}`, value: 'v' },
+    ];
+    await world.append({ streamId, records });
+    await world.agent({ tombstoneRetention: 3 * HOUR }).compact({ force: true });
+    assert.deepEqual(await tombstones(world, streamId), [hour - 2, hour - 1, hour].filter((at) => at >= 0).map(String));
+    world.clock.advance(HOUR);
+  }
+});
+
+test('a recent tombstone outlives a key compaction by a clock that was behind', async () => {
+  const world = await World.open();
+  const streamId = await world.stream('table', COMPACT);
+  await world.append({ streamId, records: [{ key: 'gone', value: null, timestamp: START + 9 * DAY }] });
+  await jobsAfter(world, HOUR);
+  await jobsAfter(world, 9 * DAY);
+  assert.deepEqual(await tombstones(world, streamId), ['gone']);
+  await jobsAfter(world, DAY + 1);
+  assert.deepEqual(await tombstones(world, streamId), []);
+});
+
+test('a step that may drop tombstones does not make records behind a gap pass for compacted', async () => {
+  const world = await World.open();
+  const streamId = await world.stream('table', COMPACT);
+  await world.append({ streamId, records: DELETED });
+  const inputKeys = [await world.append({ streamId, records: DELETED })];
+  await runPlan({ kind: 'keyCompaction', inputKeys, hints: { compacted: true } }, world.jobEnvironment());
+  assert.deepEqual(await generations(world), [0, 1]);
 });
 
 test('no number of merges makes an object pass for compacted', async () => {

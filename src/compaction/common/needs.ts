@@ -10,7 +10,7 @@ export type Needs = Readonly<{
   joinRuns?: boolean;
   /** False forbids a temporary file for keys. */
   spills?: boolean;
-  /** No older record of the inputs' keys exists. */
+  /** No uncompacted record precedes the compacted inputs, so that their tombstones hide nothing outside the job. */
   compacted?: boolean;
   /** In a sweep, no older record of the inputs' keys lies below this offset. */
   sweptTo?: number;

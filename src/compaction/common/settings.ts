@@ -58,8 +58,8 @@ export interface CompactionSettings {
    */
   readonly expiryBucket: number;
   /**
-   * How long after its timestamp a tombstone is kept by key compaction: readers that come later than this after a key's
-   * removal may not learn of it. Default 24 hours.
+   * How long a tombstone is kept after the key compaction that dropped its key's older records: a reader that takes
+   * longer than this to catch up may not learn of the deletion. Default 24 hours.
    */
   readonly tombstoneRetention: number;
   /**

@@ -4,9 +4,6 @@
  */
 import type { StreamConfig } from '../../record/stream-config.ts';
 
-/** A tombstone stamped further ahead of its job has no usable age. */
-export const TOMBSTONE_LEAD_MAX = 86_400_000;
-
 /** Data that expires. `bucket` numbers intervals of `expiryBucket` since the epoch. */
 const EXPIRING = 'expires:';
 const COMPACTED = 'compacted:';

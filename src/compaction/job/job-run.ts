@@ -15,7 +15,8 @@ import { planLayout } from './layout-planner.ts';
 import type { Sleep } from '../common/pace.ts';
 import type { CompactionRunner, RewriteCounters, RewriteJob, RewriteResult } from '../rewrite/rewrite-job.ts';
 import type { CompactionSettings } from '../common/settings.ts';
-import { isCompacted } from '../common/generation.ts';
+import { needsOf } from '../common/needs.ts';
+import { isCompacted, keepsTombstones } from '../common/generation.ts';
 import { neededTracking } from '../common/tracking-runs.ts';
 import { sideBySide } from '../view/view-poll.ts';
 
@@ -193,16 +194,25 @@ class JobRun {
       layout,
       keys: this.#keys,
       deadEntries: this.#environment.deadEntries,
-      tombstonesBefore: now - settings.tombstoneRetention,
-      dropsFuture: this.#job.hints['compacted'] === true,
+      tombstoneRetention: settings.tombstoneRetention,
+      compactedAt: await this.#compactedAt(),
       bytesPerSecond: settings.bytesPerSecond / settings.maxConcurrentJobs,
       memoryBytes: settings.jobBytes,
       spillDirectory,
-      spills: this.#plan.hints['spills'] !== false,
+      spills: needsOf(this.#plan).spills !== false,
       cancel: this.#cancel,
     };
     this.#throwIfLost();
     return runner.rewrite(rewrite);
+  }
+
+  async #compactedAt(): Promise<Map<string, number>> {
+    const markers = new DateMarkers(this.#environment.coordinator);
+    const times = new Map<string, number>();
+    await sideBySide(this.#job.inputs.filter(keepsTombstones), async ({ key }) => {
+      times.set(key, await markers.committedAt(key));
+    });
+    return times;
   }
 
   /** A lost answer is asked for again: the commit is idempotent by job. */

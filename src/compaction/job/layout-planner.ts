@@ -11,7 +11,7 @@ import { OutputAssigner } from './output-assigner.ts';
 import { needsOf } from '../common/needs.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { largeRunBytes } from '../common/sizes.ts';
-import { compactedGeneration, isCompacted, jointGeneration, mergesOf } from '../common/generation.ts';
+import { compactedGeneration, isCompacted, jointGeneration, keepsTombstones, mergesOf } from '../common/generation.ts';
 import { classOf, compactedClass, largeClass } from '../common/stream-class.ts';
 import { runName } from '../common/tracking-runs.ts';
 
@@ -88,20 +88,24 @@ function classify(
   const lastTimestamp = parents.reduce((latest, { run }) => Math.max(latest, run.lastTimestamp), 0);
   const bytes = parents.reduce((sum, { run }) => sum + run.byteLength, 0);
   const ownClass = classOf(config, lastTimestamp, settings.expiryBucket);
-  const { removesRuns = false, sweptTo } = needsOf(job);
+  const { removesRuns = false, compacted = false, sweptTo } = needsOf(job);
   const className = removesRuns && bytes >= largeRunBytes(settings) ? largeClass(ownClass) : ownClass;
   const records = parents.reduce((sum, { run }) => sum + run.records, 0);
   // A sweep exceeds the limit only with an object that does so alone.
-  const fits = records <= JOB_LIMITS.keyedRecords || sweptTo !== undefined;
-  const keyed = job.kind === 'keyCompaction' && config.cleanup === 'compact' && fits;
+  const fits = records <= JOB_LIMITS.keyedRecords || sweptTo !== undefined || (compacted && job.inputs.length === 1);
+  const keyed = config.cleanup === 'compact' && fits;
+  const compacts = keyed && job.kind === 'keyCompaction';
+  // Any job renews the commit time by which tombstones age, so it has to date them, and to drop the expired ones.
+  const dates = keyed && parents.some(keepsTombstones);
   let beginning = Math.max(firstOffset, sweptTo ?? 0);
   for (const parent of parents) {
     const { run } = parent;
     // The unbroken beginning: each run starts where the last one ended, the first one at the log start or below.
-    const complete = run.firstOffset <= beginning || needsOf(job).compacted === true;
-    beginning = complete ? Math.max(beginning, run.endOffset) : -1;
-    parent.className = isCompacted(parent) || (keyed && complete) ? compactedClass(className) : className;
-    if (keyed) parent.keys = complete ? 'complete' : 'latest';
+    const isUnbroken = compacts && run.firstOffset <= beginning;
+    beginning = isUnbroken ? Math.max(beginning, run.endOffset) : -1;
+    const complete = isUnbroken || (compacted && isCompacted(parent));
+    parent.className = isCompacted(parent) || complete ? compactedClass(className) : className;
+    if (compacts || (dates && isCompacted(parent))) parent.keys = complete ? 'complete' : 'latest';
   }
   return { streamId, compression: config.compression, firstOffset, parents };
 }
@@ -176,9 +180,10 @@ function layOutRun(
 /** Generation 0 is for objects of appends alone. Merged inline objects are what one flush could have written. */
 function generationOf(job: Job, { run, generation, keys }: PlacedParent): number {
   if (isInlineKey(run.objectKey)) return 0;
-  // With the hint also for streams that no longer compact keys: their tombstones would make the output due again.
-  if (keys === 'complete' || needsOf(job).compacted === true) return compactedGeneration(0, false);
   // The count of merges must not carry into what a generation says about keys.
-  const counts = job.kind === 'merge' && mergesOf(generation + 1) > 0;
-  return counts ? generation + 1 : Math.max(1, generation);
+  const next = job.kind === 'merge' && mergesOf(generation + 1) > 0 ? generation + 1 : Math.max(1, generation);
+  if (keys === 'complete') return compactedGeneration(job.kind === 'keyCompaction' ? 0 : mergesOf(next), false);
+  // The tombstones of a stream that no longer compacts keys would make the output due again and again.
+  const isExpiry = job.kind === 'keyCompaction' && needsOf(job).compacted === true && job.inputs.length === 1;
+  return isExpiry && isCompacted({ generation }) ? compactedGeneration(0, false) : next;
 }

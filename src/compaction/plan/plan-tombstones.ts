@@ -1,30 +1,50 @@
-/** Tombstones expire without appends: an output of key compaction that holds some is rewritten once they are old. */
+/** Tombstones expire in any job that rewrites them. An object that no job takes is rewritten for their sake. */
 import type { Sliced } from '../../base/slices.ts';
-import type { JobPlan } from '../../coordinator/job.ts';
-import { visitStreams } from './keyed-streams.ts';
-import { planOf, type PlanContext } from './plan-groups.ts';
 import { isCompacted, keepsTombstones } from '../common/generation.ts';
-import { TOMBSTONE_LEAD_MAX } from '../common/stream-class.ts';
-import type { ObjectFacts } from '../view/view.ts';
+import type { Needs } from '../common/needs.ts';
+import type { CompactionView, ObjectFacts } from '../view/view.ts';
+import { visitStreams } from './keyed-streams.ts';
+import { type Plan, type PlanContext, planOf } from './plan-groups.ts';
+
+const EXPIRES: Needs = { compacted: true };
 
 /** A compacted object has no older record of its keys anywhere, so the job needs no other. */
-export function* planTombstones({ available, view, settings }: PlanContext): Sliced<JobPlan[]> {
-  const due = available.filter(keepsTombstones).filter(({ keyedParts, lastTimestamp, committedAt }) => {
-    const newest = Math.min(lastTimestamp, committedAt + TOMBSTONE_LEAD_MAX);
-    return keyedParts.length > 0 && view.now > newest + settings.tombstoneRetention;
-  });
-  // In stores of earlier releases, 256 forced merges can have raised an uncompacted object to a compacted generation.
-  const behindDirt = new Set<ObjectFacts>();
-  yield* visitStreams(view, due, (parts) => {
-    const dirtyFrom = parts.find(({ object, part }) => !isCompacted(object) && part.records > 0)?.part.firstOffset;
-    for (const { object, part } of parts) if (part.endOffset > (dirtyFrom ?? Infinity)) behindDirt.add(object);
-  });
+export function* planTombstones({ available, view, settings }: PlanContext): Sliced<Plan[]> {
+  const due = available
+    .filter(keepsTombstones)
+    .filter(
+      ({ keyedParts, committedAt }) => keyedParts.length > 0 && view.now > committedAt + settings.tombstoneRetention,
+    );
+  const refused = yield* behindDirt(view, due);
   return due
-    .filter((object) => !behindDirt.has(object))
-    .map((object) => planOf('keyCompaction', 'expired tombstones', [object], { compacted: true }));
+    .filter((object) => !refused.has(object))
+    .map((object) => planOf('keyCompaction', 'expired tombstones', [object], EXPIRES));
 }
 
-/** Whether an object awaits key compaction for so long that its tombstones, if it has any, have expired. */
+/** The plans, with leave to drop expired tombstones where that is safe. A sweep finds that out step by step. */
+export function* expiringTombstones(plans: Plan[], view: CompactionView): Sliced<Plan[]> {
+  if (plans.length === 0) return plans;
+  const compacted = new Map(view.objects.filter(isCompacted).map((object) => [object.key, object]));
+  const inputsOf = ({ inputKeys }: Plan): ObjectFacts[] => inputKeys.flatMap((key) => compacted.get(key) ?? []);
+  const concerned = new Set(plans.filter((plan) => plan.sweep === undefined && inputsOf(plan).some(keepsTombstones)));
+  const refused = yield* behindDirt(view, [...concerned].flatMap(inputsOf));
+  return plans.map((plan) => {
+    const isSafe = concerned.has(plan) && !inputsOf(plan).some((object) => refused.has(object));
+    return isSafe ? { ...plan, hints: { ...plan.hints, ...EXPIRES } } : plan;
+  });
+}
+
+/** In stores of earlier releases, 256 forced merges can have raised an uncompacted object to a compacted generation. */
+function* behindDirt(view: CompactionView, objects: readonly ObjectFacts[]): Sliced<Set<ObjectFacts>> {
+  const found = new Set<ObjectFacts>();
+  yield* visitStreams(view, objects, (parts) => {
+    const dirtyFrom = parts.find(({ object, part }) => !isCompacted(object) && part.records > 0)?.part.firstOffset;
+    for (const { object, part } of parts) if (part.endOffset > (dirtyFrom ?? Infinity)) found.add(object);
+  });
+  return found;
+}
+
+/** Whether an object has awaited key compaction for as long as tombstones are kept. */
 export function hasOutlastedTombstones(object: ObjectFacts, { view, settings }: PlanContext): boolean {
   return !isCompacted(object) && view.now > object.committedAt + settings.tombstoneRetention;
 }

@@ -8,7 +8,7 @@ import { planKeyCompaction, planKeyDeadlines } from './plan-keys.ts';
 import { planMerges } from './plan-merge.ts';
 import { planAged, planDeadlines, planDirty, planForced, planTracking } from './plan-rewrite.ts';
 import { planPiledRuns } from './plan-runs.ts';
-import { planTombstones } from './plan-tombstones.ts';
+import { expiringTombstones, planTombstones } from './plan-tombstones.ts';
 import { holdsStream, type ObjectFacts } from '../view/view.ts';
 
 /** Deadlines are promises: they even take objects from a merge that has steps left. */
@@ -46,7 +46,7 @@ export function* findJobs(request: PlanRequest): Sliced<Plan[]> {
     const taken = new Set(found.flatMap(({ inputKeys }) => inputKeys));
     free = free.filter(({ key }) => !taken.has(key));
   }
-  return plans;
+  return yield* expiringTombstones(plans, view);
 }
 
 /** As `findJobs`, in one piece. */

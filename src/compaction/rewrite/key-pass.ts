@@ -3,11 +3,13 @@ import { viewOf } from '../../base/bytes.ts';
 import { CHUNK_RAW_BYTES_TARGET } from '../../limits/limits.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
 import { walkRecords } from '../../record/record-walk.ts';
+import { tombstoneDateOf } from '../../record/tombstone-date.ts';
 import { CHUNK_TYPE } from '../../segment/chunk-format.ts';
 import { chunkBody, type StoredChunk } from '../../segment/chunk-reader.ts';
 import { type KeyedRecord, type KeySelectionOptions, selectLatest } from './key-selection.ts';
 import type { LayoutParent, LayoutRun } from './layout.ts';
 import type { ParentReader } from './parent-reader.ts';
+import type { RewriteJob } from './rewrite-job.ts';
 import { corruptIn, framesOf, type Selection } from './run-rewriter.ts';
 import { runName } from '../common/tracking-runs.ts';
 
@@ -18,21 +20,24 @@ interface VisibleParent {
   readonly ordinal: number;
   readonly from: number;
   readonly to: number;
+  /** The commit time of its object if that keeps tombstones, or else `Infinity`. */
+  readonly compactedAt: number;
 }
 
 type MutableRecord = { -readonly [Field in keyof KeyedRecord]: KeyedRecord[Field] };
 
-export type StreamSelectionOptions = Pick<
-  KeySelectionOptions,
-  'index' | 'spill' | 'tombstonesBefore' | 'futureAfter' | 'dropsFuture'
->;
+/** With the ordinal of the first record in its chunk. */
+type Visit = (record: KeyedRecord, chunkOrdinal: number) => void;
+
+export type StreamSelectionOptions = Pick<KeySelectionOptions, 'index' | 'spill' | 'now' | 'tombstoneRetention'> &
+  Pick<RewriteJob, 'compactedAt'>;
 
 export interface StreamSelection extends Selection {
   /** Runs that keep a tombstone for a later job. */
   readonly withTombstones: ReadonlySet<LayoutRun>;
 }
 
-/** `runs` are all runs of the stream in the job, in order. */
+/** `runs` are the stream's runs in the job whose keys are compared, in order. */
 export async function selectStream(
   reader: ParentReader,
   streamId: number,
@@ -47,43 +52,45 @@ export async function selectStream(
     for (const parent of run.parents) {
       ordinals.set(runName(parent), records);
       const from = Math.max(run.visibleFrom, parent.firstOffset);
-      if (from < parent.endOffset) parents.push({ run, parent, ordinal: records, from, to: parent.endOffset });
+      const compactedAt = options.compactedAt.get(parent.objectKey) ?? Infinity;
+      if (from < parent.endOffset)
+        parents.push({ run, parent, ordinal: records, from, to: parent.endOffset, compactedAt });
       records += parent.records;
     }
     if (run.keys === 'complete') completeUpTo = records;
   }
   const withTombstones = new Set<LayoutRun>();
-  let walked: LayoutRun;
+  const datedChunks = new Map<number, number>();
+  let walked: VisibleParent;
+  let walkedChunk = 0;
   const pass = async (visit: (record: KeyedRecord) => void): Promise<void> => {
-    for (const visible of parents) {
-      walked = visible.run;
-      await walkParent(reader, streamId, visible, visit);
-    }
+    const inChunk: Visit = (record, chunkOrdinal) => {
+      walkedChunk = chunkOrdinal;
+      visit(record);
+    };
+    for (walked of parents) await walkParent(reader, streamId, walked, inChunk);
   };
-  const onTombstoneKept = (): void => {
-    withTombstones.add(walked);
+  const onTombstoneKept = ({ compactedAt }: KeyedRecord): void => {
+    withTombstones.add(walked.run);
+    if (compactedAt < Infinity) datedChunks.set(walkedChunk, walked.compactedAt);
   };
   const checkCancelled = (): void => reader.checkCancelled();
   const kept = await selectLatest(pass, { records, completeUpTo, onTombstoneKept, checkCancelled, ...options });
-  return { kept, withTombstones, ordinalOf: (parent) => ordinals.get(runName(parent)) ?? 0 };
+  return { kept, withTombstones, datedChunks, ordinalOf: (parent) => ordinals.get(runName(parent)) ?? 0 };
 }
 
 /** Shared by all walks, each of which is done with a chunk before it awaits the next. */
 let bodyMemory: Uint8Array | undefined;
 
-async function walkParent(
-  reader: ParentReader,
-  streamId: number,
-  { parent, ordinal, from, to }: VisibleParent,
-  visit: (record: KeyedRecord) => void,
-): Promise<void> {
+async function walkParent(reader: ParentReader, streamId: number, visible: VisibleParent, visit: Visit): Promise<void> {
+  const { parent, ordinal, from, to } = visible;
   const target = (bodyMemory ??= new Uint8Array(CHUNK_RAW_BYTES_TARGET));
   let next = ordinal;
   const walk = (chunk: StoredChunk): undefined => {
     const { type, firstOffset, offsetSpan, recordCount } = chunk.header;
     if (type !== CHUNK_TYPE.records) return;
     const readable = firstOffset < to && firstOffset + offsetSpan > from;
-    if (readable) walkChunk(chunk, chunkBody(chunk, target), next, from, to, visit);
+    if (readable) walkChunk(chunk, chunkBody(chunk, target), next, visible, visit);
     next += recordCount;
   };
   await reader.forEachChunk(parent, streamId, walk, true);
@@ -93,23 +100,23 @@ function walkChunk(
   chunk: StoredChunk,
   body: Uint8Array,
   firstOrdinal: number,
-  from: number,
-  to: number,
-  visit: (record: KeyedRecord) => void,
+  { from, to, compactedAt }: VisibleParent,
+  visit: Visit,
 ): void {
   const view = viewOf(body);
   const corrupt = corruptIn(chunk);
-  const keyed: MutableRecord = { ordinal: 0, key: body, isTombstone: false, timestamp: 0 };
+  const keyed: MutableRecord = { ordinal: 0, key: body, isTombstone: false, timestamp: 0, compactedAt };
   for (const { header, at, ordinal } of framesOf(chunk, view, firstOrdinal)) {
     if (header.kind !== FRAME_KIND.records) continue;
     const first = header.firstOffset + chunk.header.frameBase;
+    keyed.compactedAt = Math.min(compactedAt, tombstoneDateOf(view, at, header));
     walkRecords(view, at, header, corrupt, ({ index, delta, keyAt, keyBytes, valueBytes, timestamp }) => {
       if (keyBytes < 0 || first + delta < from || first + delta >= to) return;
       keyed.ordinal = ordinal + index;
       keyed.key = body.subarray(keyAt, keyAt + keyBytes);
       keyed.isTombstone = valueBytes < 0;
       keyed.timestamp = timestamp;
-      visit(keyed);
+      visit(keyed, firstOrdinal);
     });
   }
 }

@@ -15,6 +15,8 @@ export interface KeyedRecord {
   readonly key: Uint8Array;
   readonly isTombstone: boolean;
   readonly timestamp: number;
+  /** A time by which an earlier job had dropped the older records of its key; `Infinity` if none is known. */
+  readonly compactedAt: number;
 }
 
 /** Visits the readable records with keys, in the order of offsets. Called once for each pass. */
@@ -28,14 +30,11 @@ export interface KeySelectionOptions {
   readonly records: number;
   /** Of the keys up to this ordinal no older record is outside the job. */
   readonly completeUpTo: number;
-  /** Tombstones with an earlier timestamp go, where the job is complete. */
-  readonly tombstonesBefore: number;
-  /** A tombstone with a later timestamp has no usable age: it goes only with `dropsFuture`. Default none. */
-  readonly futureAfter?: number;
-  /** Those tombstones have had their time, and go now. Default false. */
-  readonly dropsFuture?: boolean | undefined;
+  /** Coordinator time of the job. */
+  readonly now: number;
+  readonly tombstoneRetention: number;
   /** Called during a pass for each tombstone that is left for a later job. */
-  readonly onTombstoneKept?: () => void;
+  readonly onTombstoneKept?: (record: KeyedRecord) => void;
   /** Throws to end the selection. */
   readonly checkCancelled?: () => void;
 }
@@ -43,17 +42,24 @@ export interface KeySelectionOptions {
 export async function selectLatest(pass: KeyedPass, options: KeySelectionOptions): Promise<KeptRecords> {
   const kept = new KeptRecords(options.records);
   const { tombstones, unplaced } = await dropReplaced(pass, kept, options).finally(() => options.spill?.close());
-  const { futureAfter = Infinity, dropsFuture = false } = options;
   // Without its older records a tombstone hides nothing; those of an unplaced key are still there.
   if (!tombstones || unplaced) return kept;
   await pass((record) => {
     if (!record.isTombstone || !kept.isKept(record.ordinal)) return;
-    const isFuture = record.timestamp > futureAfter;
-    const isOld = isFuture ? dropsFuture : record.timestamp < options.tombstonesBefore;
-    if (isOld && record.ordinal < options.completeUpTo) kept.drop(record.ordinal);
-    else options.onTombstoneKept?.();
+    if (hasExpired(record, options) && record.ordinal < options.completeUpTo) kept.drop(record.ordinal);
+    else options.onTombstoneKept?.(record);
   });
   return kept;
+}
+
+/** A recent timestamp keeps a tombstone too, in case the clock was behind when it was compacted. */
+function hasExpired(
+  { compactedAt, timestamp }: KeyedRecord,
+  { now, tombstoneRetention }: KeySelectionOptions,
+): boolean {
+  const horizon = now - tombstoneRetention;
+  const isRecent = timestamp > horizon && timestamp <= now;
+  return Math.min(compactedAt, now) <= horizon && !isRecent;
 }
 
 async function dropReplaced(

@@ -28,10 +28,9 @@ export interface RewriteJob {
   readonly keys: readonly string[];
   /** What to leave out of a feed's index. Default nothing. */
   readonly deadEntries?: DeadEntries | undefined;
-  /** Tombstones with an earlier timestamp go where nothing is left for them to hide. */
-  readonly tombstonesBefore: number;
-  /** The inputs have waited for their tombstones: those stamped far ahead go too. */
-  readonly dropsFuture?: boolean;
+  readonly tombstoneRetention: number;
+  /** By key, the commit times of the inputs that keep tombstones. */
+  readonly compactedAt: ReadonlyMap<string, number>;
   /** Input bytes per second. */
   readonly bytesPerSecond: number;
   /** What it may hold: `compaction.jobBytes`. */

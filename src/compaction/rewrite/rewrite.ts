@@ -28,7 +28,6 @@ import { ParentReader } from './parent-reader.ts';
 import type { RewriteCounters, RewriteInput, RewriteJob, RewriteResult, WrittenOutput } from './rewrite-job.ts';
 import { type OpenOutput, RunRewriter } from './run-rewriter.ts';
 import { scheduleRuns, type ScheduledRun } from './schedule.ts';
-import { TOMBSTONE_LEAD_MAX } from '../common/stream-class.ts';
 import { foldTracking } from './tracking-fold.ts';
 
 /** What a job takes from the thread it runs in. */
@@ -137,12 +136,12 @@ class Rewrite {
     const streamId = runs[0]?.run.streamId ?? 0;
     const selection = await this.#select(
       streamId,
-      runs.map(({ run }) => run),
+      runs.map(({ run }) => run).filter(({ keys }) => keys !== 'all'),
     );
     for (const { run, output } of runs) {
       const tracking = await foldTracking(this.#reader, run);
       const progress = this.#open.get(output) ?? (await this.#openOutput(output));
-      await this.#rewriter.write(progress, run, tracking, selection);
+      await this.#rewriter.write(progress, run, tracking, run.keys === 'all' ? undefined : selection);
       progress.written += 1;
       progress.hasTombstones ||= selection?.withTombstones.has(run) === true;
       if (progress.written === this.#layoutOf(output).runs.length) await this.#finish(output, progress);
@@ -150,17 +149,16 @@ class Rewrite {
   }
 
   async #select(streamId: number, runs: readonly LayoutRun[]): Promise<StreamSelection | undefined> {
-    if (runs.every(({ keys }) => keys === 'all')) return undefined;
+    if (runs.length === 0) return undefined;
     const { random, fileSystem, keyIndexLimits, keyHash } = this.#environment;
-    const { spillDirectory: directory = tmpdir(), tombstonesBefore, dropsFuture, createdAt } = this.#job;
+    const { spillDirectory: directory = tmpdir(), tombstoneRetention, compactedAt, createdAt: now } = this.#job;
     // A seed of its own: nobody can prepare keys that share hashes.
     const seed = BigInt(random.uint32());
     const hash = keyHash ?? ((key: Uint8Array): number => Number(xxh64(key, seed) & 0xffff_ffffn));
     const index = (this.#keys ??= new KeyIndex(hash, keyIndexLimits ?? this.#wave?.keyIndex));
     const spills = fileSystem !== undefined && this.#job.spills !== false;
     const spill = spills ? new KeySpill({ fileSystem, directory, random }, index.limits) : undefined;
-    const futureAfter = createdAt + TOMBSTONE_LEAD_MAX;
-    return selectStream(this.#reader, streamId, runs, { index, spill, tombstonesBefore, futureAfter, dropsFuture });
+    return selectStream(this.#reader, streamId, runs, { index, spill, now, tombstoneRetention, compactedAt });
   }
 
   #layoutOf(output: number): LayoutOutput {

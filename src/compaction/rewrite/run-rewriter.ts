@@ -9,6 +9,8 @@ import { CHUNK_RAW_BYTES_TARGET } from '../../limits/limits.ts';
 import { FrameFilter } from '../../record/frame-filter.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
 import { type FrameHeader, walkFrames } from '../../record/frame-reader.ts';
+import { walkRecords } from '../../record/record-walk.ts';
+import { tombstoneDateOf, withTombstoneDate } from '../../record/tombstone-date.ts';
 import { CHUNK_TYPE, type ChunkType } from '../../segment/chunk-format.ts';
 import { chunkBody, type StoredChunk } from '../../segment/chunk-reader.ts';
 import { segmentCorrupt } from '../../segment/errors.ts';
@@ -35,6 +37,11 @@ export interface OpenOutput {
 /** What key compaction decided for a stream. */
 export interface Selection {
   readonly kept: KeptRecords;
+  /**
+   * The chunks that keep a tombstone of an earlier key compaction, by their first ordinal, with the commit time of
+   * their object. The output gets a new commit time, so their frames have to carry the date.
+   */
+  readonly datedChunks: ReadonlyMap<number, number>;
   /** Ordinal of the parent's first record. */
   ordinalOf(parent: LayoutParent): number;
 }
@@ -144,8 +151,9 @@ export class RunRewriter {
       this.#counters.recordsDropped += recordCount;
       return undefined;
     }
-    const whole =
-      firstOffset >= from && end <= to && (selection === undefined || selection.kept.areKept(ordinal, recordCount));
+    const isUnchanged =
+      selection === undefined || (selection.kept.areKept(ordinal, recordCount) && !selection.datedChunks.has(ordinal));
+    const whole = firstOffset >= from && end <= to && isUnchanged;
     if (whole && rawBytes >= PASSED_CHUNK_BYTES_MIN && trailerBytes === 0) return this.#passOn(output, chunk, base);
     if (!whole || frameBase !== 0 || rawBytes > CHUNK_RAW_BYTES_TARGET) {
       const taken = this.#takeApart(output, chunk, from, to, ordinal, whole ? undefined : selection);
@@ -179,6 +187,7 @@ export class RunRewriter {
   ): Promise<void> {
     const body = chunkBody(chunk, this.#body);
     const view = viewOf(body);
+    const committedAt = selection?.datedChunks.get(firstOrdinal);
     for (const frame of framesOf(chunk, view, firstOrdinal)) {
       const { header, at } = frame;
       const { frameBase } = chunk.header;
@@ -189,13 +198,15 @@ export class RunRewriter {
       }
       const inside = first >= from && first + header.offsetSpan <= to;
       const keepsAll = inside && (selection === undefined || selection.kept.areKept(frame.ordinal, header.recordCount));
-      if (keepsAll && frameBase === 0) {
+      const date = committedAt === undefined ? Infinity : dateOf(chunk, view, frame, committedAt);
+      if (keepsAll && frameBase === 0 && date === Infinity) {
         if (!chunker.fits(header)) this.#counters.chunksWritten += await chunker.writeBefore(header);
         chunker.add(body, view, at, header);
         continue;
       }
-      const copy = this.#copyOf(chunk, body, view, frame, from, to, keepsAll ? undefined : selection);
-      if (copy === undefined) continue;
+      const left = this.#copyOf(chunk, body, view, frame, from, to, keepsAll ? undefined : selection);
+      if (left === undefined) continue;
+      const copy = date === Infinity ? left : withTombstoneDate(left, date);
       if (!chunker.fits(copy.header)) this.#counters.chunksWritten += await chunker.writeBefore(copy.header);
       chunker.add(copy.bytes, copy.view, 0, copy.header);
     }
@@ -236,6 +247,17 @@ export class RunRewriter {
     const nothing = { offsetSpan: 0, recordCount: 0, epoch: 0, firstTimestamp: 0, lastTimestamp: 0, userBytes: 0 };
     await writer.addChunk({ type, compression, firstOffset, ...nothing, body });
   }
+}
+
+/** The tombstone date that a frame takes into the output; `Infinity` if it needs none. */
+function dateOf(chunk: StoredChunk, view: DataView, { header, at }: PlacedFrame, committedAt: number): number {
+  let date = Infinity;
+  walkRecords(view, at, header, corruptIn(chunk), ({ valueBytes }) => {
+    // A date after the commit comes from a clock that has been set back since.
+    if (valueBytes < 0) date = Math.min(committedAt, tombstoneDateOf(view, at, header));
+    return valueBytes >= 0;
+  });
+  return date;
 }
 
 /** The frames of a records chunk that hold offsets, each checked, with the ordinals of their records. */
