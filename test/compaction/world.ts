@@ -77,6 +77,8 @@ export class World {
   objects: ObjectStore;
   readonly memory: MemoryObjectStore;
   environment: Partial<RewriteEnvironment> = {};
+  /** Of the objects that `append` commits. */
+  generation = 0;
   /** Where jobs run instead of in place. */
   threads: ((job: RewriteJob) => Promise<RewriteResult>) | undefined;
   /** Every job that ran. */
@@ -148,6 +150,7 @@ export class World {
       bytes,
       checksum: checksum.toString(16).padStart(16, '0'),
       runs: commitRuns,
+      generation: this.generation,
       relative,
     });
     return key;

@@ -12,6 +12,8 @@ export type Needs = Readonly<{
   spills?: boolean;
   /** No uncompacted record precedes the compacted inputs, so that their tombstones hide nothing outside the job. */
   compacted?: boolean;
+  /** The job mostly copies keyed streams that have no new records, and sets them apart so that the next need not. */
+  separatesIdle?: boolean;
   /** In a sweep, no older record of the inputs' keys lies below this offset. */
   sweptTo?: number;
 }>;

@@ -2,6 +2,7 @@
  * Which streams may share an object. What dies together should lie together, and what has to be found and rewritten for
  * a reason of its own (a deadline, keys) should not drag other streams along.
  */
+import { KIB, MIB } from '../../limits/limits.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 
 /** Data that expires. `bucket` numbers intervals of `expiryBucket` since the epoch. */
@@ -19,6 +20,27 @@ export function classOf(config: StreamConfig, lastTimestamp: number, expiryBucke
   if (retention.maxBytes !== undefined) return 'size';
   if (retention.maxAge === undefined) return 'infinite';
   return `${EXPIRING}${Math.floor((lastTimestamp + retention.maxAge) / expiryBucket)}`;
+}
+
+/** So little keyed data is cheap to copy for the sake of any stream. */
+export const SMALL_KEYED_BYTES: number = 64 * KIB;
+/** A keyed stream of this size has objects of its own. */
+const LARGE_KEYED_BYTES: number = 8 * MIB;
+const OWN = ':stream ';
+
+/**
+ * Divides the class of keyed streams by size, because small ones are due far more often than large ones. `isIdle` sets
+ * a stream apart that was copied only for the sake of others.
+ */
+export function keyedClass(className: string, streamId: number, bytes: number, isIdle = false): string {
+  if (bytes >= LARGE_KEYED_BYTES) return `${className}${OWN}${streamId}`;
+  if (isIdle) return `${className}:idle`;
+  return bytes > SMALL_KEYED_BYTES ? `${className}:medium` : className;
+}
+
+/** Whether the class holds one stream only. */
+export function isOwnClass(className: string): boolean {
+  return className.includes(OWN);
 }
 
 /** The class of key-compacted data, which never lies beside data that is not. */

@@ -12,7 +12,7 @@ import { needsOf } from '../common/needs.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { largeRunBytes } from '../common/sizes.ts';
 import { compactedGeneration, isCompacted, jointGeneration, keepsTombstones, mergesOf } from '../common/generation.ts';
-import { classOf, compactedClass, largeClass } from '../common/stream-class.ts';
+import { classOf, compactedClass, keyedClass, largeClass } from '../common/stream-class.ts';
 import { runName } from '../common/tracking-runs.ts';
 
 type LayoutSettings = Pick<CompactionSettings, 'targetBytes' | 'maxBytes' | 'expiryBucket'>;
@@ -87,8 +87,10 @@ function classify(
 ): StreamParents {
   const lastTimestamp = parents.reduce((latest, { run }) => Math.max(latest, run.lastTimestamp), 0);
   const bytes = parents.reduce((sum, { run }) => sum + run.byteLength, 0);
-  const ownClass = classOf(config, lastTimestamp, settings.expiryBucket);
-  const { removesRuns = false, compacted = false, sweptTo } = needsOf(job);
+  const byRules = classOf(config, lastTimestamp, settings.expiryBucket);
+  const { removesRuns = false, compacted = false, separatesIdle = false, sweptTo } = needsOf(job);
+  const isIdle = separatesIdle && parents.every(isCompacted);
+  const ownClass = config.cleanup === 'compact' ? keyedClass(byRules, streamId, bytes, isIdle) : byRules;
   const className = removesRuns && bytes >= largeRunBytes(settings) ? largeClass(ownClass) : ownClass;
   const records = parents.reduce((sum, { run }) => sum + run.records, 0);
   // A sweep exceeds the limit only with an object that does so alone.

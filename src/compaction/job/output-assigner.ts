@@ -3,7 +3,7 @@ import { required } from '../../base/assert.ts';
 import type { PlacedParent, StreamParents } from '../rewrite/layout.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { outputsFor } from '../common/sizes.ts';
-import { bucketOf } from '../common/stream-class.ts';
+import { bucketOf, isOwnClass } from '../common/stream-class.ts';
 
 /**
  * Classes of one job. Each has an output open while the job goes through the streams, and so takes memory: beyond this
@@ -62,7 +62,9 @@ export function combineClasses(bytes: ReadonlyMap<string, number>, most: number 
     if (bucketOf(name) === undefined) groups.push([name]);
     else buckets.push({ names: [name], bytes: size });
   }
-  while (buckets.length > 1 && groups.length + buckets.length > most) {
+  // The output of a single stream is open only during that stream's turn.
+  const shared = groups.filter((names) => !names.some(isOwnClass)).length;
+  while (buckets.length > 1 && shared + buckets.length > most) {
     let smallest = 0;
     const pairBytes = (index: number): number => (buckets[index]?.bytes ?? 0) + (buckets[index + 1]?.bytes ?? 0);
     for (let index = 1; index + 1 < buckets.length; index += 1) {

@@ -70,3 +70,7 @@ export function halfStepOf(parts: readonly PlacedPart[], limits: JobLimits): rea
   const fitting = fittingPrefix(parts, limits, 1 / 2);
   return fitting.length > 0 ? fitting : parts.slice(0, wholeCounts(parts)[0]);
 }
+
+export function bytesOf(parts: readonly PlacedPart[]): number {
+  return parts.reduce((sum, { part }) => sum + part.bytes, 0);
+}

@@ -1,39 +1,50 @@
 /**
  * Key compaction: of each key in a stream only the latest record is kept. A job takes a stream from its log start on,
  * so that its output is known to hold nothing superseded; such outputs carry a generation of their own. What was
- * written since is the stream's dirty part, and a job is due when that is large enough against the whole.
+ * written since is the stream's dirty part, and a job is due when that is large enough against the whole, or has
+ * waited for `tombstoneRetention`.
  */
 import type { Sliced } from '../../base/slices.ts';
 import { deadlineOf, deadlineStart, keyDeadlineStart } from '../view/deadlines.ts';
-import { type KeyJob, KeyJobs } from './key-jobs.ts';
-import { isCompacted } from '../common/generation.ts';
-import { fittingPrefix, type PlacedPart, prefixOf, visitStreams } from './keyed-streams.ts';
-import { hasWaited, liveBytesOf, liveRunsOf, type Plan, type PlanContext } from './plan-groups.ts';
-import { hasOutlastedTombstones } from './plan-tombstones.ts';
+import { KeyJobs } from './key-jobs.ts';
+import { isCompacted, keepsTombstones } from '../common/generation.ts';
+import { bytesOf, fittingPrefix, type PlacedPart, prefixOf, visitStreams } from './keyed-streams.ts';
+import { hasWaited, type Plan, type PlanContext } from './plan-groups.ts';
 import type { ObjectFacts } from '../view/view.ts';
-
-/** So many steps of compacted runs are copied for any stream that is due. */
-const CHEAP_STEPS = 8;
 
 export function* planKeyCompaction(context: PlanContext): Sliced<Plan[]> {
   const { view, settings, limits, force, streamId: only } = context;
   const settled = context.available.filter((object) => object.keyedParts.length > 0 && isSettled(object, context));
-  const cannotWait = (object: ObjectFacts): boolean => force || hasOutlastedTombstones(object, context);
-  const quiet = settled.some(cannotWait) ? undefined : quietOf(context)?.dirt;
-  if (quiet?.holds(settled, view.now) === true) return [];
+  const horizon = view.now - settings.tombstoneRetention;
+  const quiet = force ? undefined : quietOf(context)?.dirt;
+  if (quiet?.holds(settled, horizon) === true) return [];
   const usable = new Set(settled);
   const jobs = new KeyJobs(limits);
   const dirty = settled.filter((object) => !isCompacted(object));
+  const dueness = (prefix: readonly PlacedPart[], since: number): 'no' | 'by bytes' | 'urgent' => {
+    const dirtyBytes = bytesOf(prefix.filter(({ object }) => !isCompacted(object)));
+    if (dirtyBytes === 0) return 'no';
+    if (force || since < horizon) return 'urgent';
+    return dirtyBytes >= bytesOf(prefix) * settings.dirtyRatio ? 'by bytes' : 'no';
+  };
+  let earliest = Infinity;
   yield* visitStreams(view, dirty, (parts, streamId) => {
     if (only !== undefined && streamId !== only) return;
     const prefix = usablePrefix(parts, usable, context);
-    const dirtyBytes = bytesOf(prefix.filter(({ object }) => !isCompacted(object)));
-    if (dirtyBytes === 0) return;
-    if (prefix.some(({ object }) => cannotWait(object))) jobs.add(streamId, parts, prefix, Infinity);
-    else if (dirtyBytes >= bytesOf(prefix) * settings.dirtyRatio) jobs.add(streamId, parts, prefix, dirtyBytes);
+    const since = waitingSince(prefix);
+    earliest = Math.min(earliest, since);
+    const due = dueness(prefix, since);
+    if (due !== 'no') jobs.add(streamId, parts, prefix, due === 'urgent');
   });
-  const plans = jobs.plans((job) => isWorthwhile(job, context));
-  if (plans.length === 0) quiet?.remember(settled, view.now, Infinity);
+  jobs.dropWasteful();
+  // Otherwise the streams of one object would each have it copied when their own time comes.
+  yield* visitStreams(view, force || only !== undefined ? [] : jobs.compactedInputs(), (parts) => {
+    const prefix = usablePrefix(parts, usable, context);
+    const since = waitingSince(prefix);
+    if (since < Infinity && dueness(prefix, since) === 'no') jobs.takeAlong(parts, prefix);
+  });
+  const plans = jobs.plans(force);
+  if (plans.length === 0) quiet?.remember(settled, horizon, earliest);
   return plans;
 }
 
@@ -48,8 +59,7 @@ export function* planKeyDeadlines(context: PlanContext): Sliced<Plan[]> {
   let earliest = Infinity;
   yield* visitStreams(view, suspects, (parts, streamId) => {
     if (only !== undefined && streamId !== only) return;
-    const first = parts[0]?.object;
-    const compactedAt = first !== undefined && isCompacted(first) ? first.committedAt : 0;
+    const compactedAt = compactedAtOf(parts);
     const starts = parts.map(({ object, part }) => keyDeadlineStart(object, part, compactedAt, settings));
     for (const start of starts) earliest = Math.min(earliest, start);
     const firstDue = starts.findIndex((start) => view.now >= start);
@@ -57,10 +67,10 @@ export function* planKeyDeadlines(context: PlanContext): Sliced<Plan[]> {
     const prefix = usablePrefix(parts, usable, context);
     const objects = prefix.map(({ object }) => object);
     const hasJustRun = objects.some(isCompacted) && !objects.some(({ committedAt }) => hasWaited(committedAt, context));
-    if (firstDue < prefix.length && !hasJustRun) jobs.add(streamId, parts, prefix, Infinity);
+    if (firstDue < prefix.length && !hasJustRun) jobs.add(streamId, parts, prefix, true);
   });
   quiet?.remember(suspects, view.now, earliest);
-  return jobs.plans();
+  return jobs.plans(context.force);
 }
 
 /** Few streams are simply looked at in every round. */
@@ -81,11 +91,24 @@ function isSettled({ generation, committedAt }: ObjectFacts, { force, view, sett
   return force || generation > 0 || view.now - committedAt >= settings.maxFirstGenerationAge;
 }
 
-/** Among many streams some are always due, and they must not have the compacted data of all others copied each time. */
-function isWorthwhile({ objects, dirtyBytes }: KeyJob, { settings, limits }: PlanContext): boolean {
-  const compacted = objects.filter(isCompacted);
-  if (liveRunsOf(compacted) <= CHEAP_STEPS * limits.stepRuns) return true;
-  return dirtyBytes >= (dirtyBytes + liveBytesOf(compacted)) * settings.dirtyRatio;
+/** When the beginning of a stream was last written by or after a key compaction; 0 if it had none. */
+function compactedAtOf([first]: readonly PlacedPart[]): number {
+  return first !== undefined && isCompacted(first.object) ? first.object.committedAt : 0;
+}
+
+/**
+ * Since when a stream's new records have waited; `Infinity` without any. Rewrites renew commit times, so timestamps
+ * count too, back to the last key compaction. Tombstones of that one expire in the same job, which saves a rewrite.
+ */
+function waitingSince(parts: readonly PlacedPart[]): number {
+  if (parts.every(({ object, part }) => isCompacted(object) || part.records === 0)) return Infinity;
+  const compactedAt = compactedAtOf(parts);
+  return parts.reduce((since, { object, part }) => {
+    if (isCompacted(object)) return keepsTombstones(object) ? Math.min(since, object.committedAt) : since;
+    if (part.records === 0) return since;
+    const stamped = Math.max(compactedAt, part.firstTimestamp <= object.committedAt ? part.firstTimestamp : 0);
+    return Math.min(since, object.committedAt, object.generation === 0 ? Infinity : stamped);
+  }, Infinity);
 }
 
 function usablePrefix(
@@ -99,8 +122,4 @@ function usablePrefix(
   const endsInside = limits.sweeps && parts[refused]?.object.generation === 0;
   const prefix = endsInside ? parts.slice(0, refused) : prefixOf(parts, isUsable);
   return limits.sweeps ? prefix : fittingPrefix(prefix, limits, 1);
-}
-
-function bytesOf(parts: readonly PlacedPart[]): number {
-  return parts.reduce((sum, { part }) => sum + part.bytes, 0);
 }

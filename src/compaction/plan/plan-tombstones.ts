@@ -43,8 +43,3 @@ function* behindDirt(view: CompactionView, objects: readonly ObjectFacts[]): Sli
   });
   return found;
 }
-
-/** Whether an object has awaited key compaction for as long as tombstones are kept. */
-export function hasOutlastedTombstones(object: ObjectFacts, { view, settings }: PlanContext): boolean {
-  return !isCompacted(object) && view.now > object.committedAt + settings.tombstoneRetention;
-}

@@ -3,7 +3,7 @@ import type { ConfigLookup } from '../../coordinator/complete/configs.ts';
 import type { FoundRun, ObjectDescription } from '../../coordinator/coordinator.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import { NumberRows } from './number-rows.ts';
-import { classOf } from '../common/stream-class.ts';
+import { classOf, keyedClass } from '../common/stream-class.ts';
 import { StreamParts } from './stream-parts.ts';
 import { cleanBytesOf } from '../common/sizes.ts';
 import type { ObjectFacts } from './view.ts';
@@ -22,6 +22,8 @@ export class RunSums {
   readonly #streamIds = new NumberRows();
   readonly #snapshotIds = new NumberRows();
   #lastStreamId = 0;
+  /** Of the last keyed stream, whose class depends on the bytes of all its runs. */
+  #keyed: { readonly streamId: number; readonly className: string; bytes: number } | undefined;
   #runs = 0;
   #bytes = 0;
   #chunks = 0;
@@ -38,13 +40,30 @@ export class RunSums {
       const config = configs.get(run.streamId);
       if (config === undefined) continue;
       const className = classOf(config, run.lastTimestamp, expiryBucket);
-      this.#classes.set(className, (this.#classes.get(className) ?? 0) + run.byteLength);
-      if (config.cleanup === 'compact') this.#keyedParts.add(run, config.deletionDeadline);
+      if (config.cleanup !== 'compact') {
+        this.#count(className, run.byteLength);
+        continue;
+      }
+      this.#keyedParts.add(run, config.deletionDeadline);
+      if (this.#keyed?.streamId !== run.streamId) this.#countKeyed();
+      (this.#keyed ??= { streamId: run.streamId, className, bytes: 0 }).bytes += run.byteLength;
     }
     return this;
   }
 
+  #count(className: string, bytes: number): void {
+    this.#classes.set(className, (this.#classes.get(className) ?? 0) + bytes);
+  }
+
+  #countKeyed(): void {
+    if (this.#keyed === undefined) return;
+    const { className, streamId, bytes } = this.#keyed;
+    this.#count(keyedClass(className, streamId, bytes), bytes);
+    this.#keyed = undefined;
+  }
+
   facts(): RunFacts {
+    this.#countKeyed();
     const [largest] = [...this.#classes].sort(([, left], [, right]) => right - left);
     return {
       cleanBytes: cleanBytesOf(this.#bytes, this.#runs, this.#chunks),

@@ -25,6 +25,8 @@ const NO_ROWS = new Float64Array(0);
 /** By ascending stream id. Filled once, before any planner sees it. */
 export class StreamParts {
   length = 0;
+  /** Of all parts. */
+  bytes = 0;
   /** Among the parts with records: the shortest deletion deadline, and the earliest first timestamp plus deadline. */
   shortestDeadline: number = Infinity;
   earliestDue: number = Infinity;
@@ -39,6 +41,7 @@ export class StreamParts {
     this.#rows[at + COLUMN.endOffset] = Math.max(this.#get(index, COLUMN.endOffset), run.endOffset);
     this.#rows[at + COLUMN.bytes] = this.#get(index, COLUMN.bytes) + run.byteLength;
     this.#rows[at + COLUMN.records] = this.#get(index, COLUMN.records) + run.records;
+    this.bytes += run.byteLength;
     if (run.records === 0) return;
     this.#rows[at + COLUMN.firstTimestamp] = Math.min(this.#get(index, COLUMN.firstTimestamp), run.firstTimestamp);
     this.shortestDeadline = Math.min(this.shortestDeadline, deletionDeadline);
