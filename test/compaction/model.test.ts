@@ -288,7 +288,8 @@ suite('replays beside compaction end with the true table, and tombstones go in t
           if (parts.length > 0) await world.append(...parts);
           await compactAfter(hours * HOUR, compaction);
         }
-        for (const days of [20, 1]) await compactAfter(days * DAY + 1, 'due');
+        // After a downtime, a deadline's job can take new records first, which then wait for another day.
+        for (const days of [20, 1, 1]) await compactAfter(days * DAY + 1, 'due');
         for (const [id, { truth }] of streams) assert.equal((await world.read(id)).length, truth.size);
         await world.check();
       });

@@ -424,6 +424,7 @@ suite('key compaction', () => {
         { key: 'a', value: null },
       ],
     });
+    await run(world, 'keyCompaction', await world.committedKeys());
     world.clock.advance(2 * HOUR);
     await run(world, 'keyCompaction', await world.committedKeys());
     assert.deepEqual(await world.read(id), []);

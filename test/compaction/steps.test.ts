@@ -135,6 +135,10 @@ suite('key compaction in steps', () => {
     const expected = latestOf((await crowd.read())[0]!).filter(({ value }) => value !== null);
     world.clock.advance(2 * DAY);
     await agent.compact();
+    await world.clean();
+    assert.deepEqual([await world.holds('old 100.'), await world.holds('key 100.')], [false, true]);
+    world.clock.advance(DAY);
+    await agent.compact();
     assert.deepEqual(await crowd.read(), [expected]);
     assert.ok(world.jobs.every(({ job }) => job.inputs.length <= 128));
     await world.check();
@@ -191,11 +195,12 @@ suite('key compaction in steps', () => {
   }
 
   test('does not copy all streams for the sake of a few', async () => {
-    const crowd = await Crowd.of(72, { cleanup: 'compact' });
+    const crowd = await Crowd.of(72, { cleanup: 'compact', compression: 'none' });
     const agent = crowd.world.agent({}, { limits });
-    await crowd.flush(1, () => ({ records: keyed(1, 1) }));
+    const values = (count: number) => ({ records: keyed(count, 1, 'x'.repeat(2_000)), compression: 'none' as const });
+    await crowd.flush(1, () => values(1));
     await agent.compact({ force: true });
-    await crowd.flush(1, (streamId) => (streamId % 8 === 0 ? { records: keyed(2, 1) } : undefined));
+    await crowd.flush(1, (streamId) => (streamId % 8 === 0 ? values(2) : undefined));
     crowd.world.clock.advance(HOUR);
     assert.equal((await agent.compact()).jobs, 0);
     crowd.world.clock.advance(DAY);

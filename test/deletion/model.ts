@@ -73,8 +73,8 @@ export class ModelStream {
   allowRemovals(clock: number): void {
     const { maxBytes = Infinity } = this.options.retention ?? {};
     for (const record of this.records) {
-      // A record stamped more than a day ahead counts from its append.
-      const aged = record.timestamp > record.appendedAt + DAY ? { ...record, timestamp: record.appendedAt } : record;
+      // A tombstone ages from its append at the earliest, whatever its timestamp.
+      const aged = { ...record, timestamp: record.appendedAt };
       if (this.#replacedAt(record) < Infinity || this.isExpiredTombstone(aged, clock)) {
         record.mayBeGone = record.mayBeCompacted = true;
       }

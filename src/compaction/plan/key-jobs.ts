@@ -117,7 +117,8 @@ export class KeyJobs {
 
   #hasRoom({ objects }: KeyJob, joining: readonly ObjectFacts[]): boolean {
     const { jobInputs, jobRuns } = this.#limits;
-    return objects.length + joining.length <= jobInputs && liveRunsOf(objects) + liveRunsOf(joining) <= jobRuns;
+    if (objects.length + joining.length > jobInputs) return false;
+    return jobRuns === Infinity || liveRunsOf(objects) + liveRunsOf(joining) <= jobRuns;
   }
 }
 

@@ -210,6 +210,7 @@ suite('wrong time', () => {
     const table = await store.stream('table', { cleanup: 'compact' });
     await table.append(null, { key: 'k' });
     await store.flush();
+    await store.compact({ force: true });
     host.time.jump(host.time.now() + 2_000 * DAY);
     await store.compact({ force: true });
     assert.equal((await collect(table.read())).length, 1);
