@@ -41,10 +41,6 @@ export interface FeedCoordinator {
   journalSizes(): Promise<JournalSize[]>;
 }
 
-export function hasFeeds<Inner extends Coordinator>(coordinator: Inner): coordinator is Inner & FeedCoordinator {
-  return typeof (coordinator as Partial<FeedCoordinator>).declareFeed === 'function';
-}
-
 /** `stats` does not count the indexes of feeds. */
 export async function hasStreamsOrFeeds(coordinator: Coordinator): Promise<boolean> {
   if ((await coordinator.stats()).streams > 0) return true;

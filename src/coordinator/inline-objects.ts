@@ -2,8 +2,7 @@
  * Objects whose bytes the coordinator keeps, from their commit until their last run dies. Only the PostgreSQL
  * coordinator has them, and they are not in the public interface.
  */
-import { MillraceError } from '../errors/millrace-error.ts';
-import type { Coordinator, ObjectDescription, Reservation } from './coordinator.ts';
+import type { ObjectDescription, Reservation } from './coordinator.ts';
 
 /** What the commit of an inline object carries besides the usual. */
 export interface WithContent {
@@ -31,13 +30,4 @@ export interface InlineCoordinator {
   /** Those that no job has, in the order of their commits. */
   listInline(): Promise<InlineEntry[]>;
   inlineTotals(): Promise<InlineTotals>;
-}
-
-export function hasInline<Inner extends Coordinator>(coordinator: Inner): coordinator is Inner & InlineCoordinator {
-  return typeof (coordinator as Partial<InlineCoordinator>).readInline === 'function';
-}
-
-export function inlineOf(coordinator: Coordinator): InlineCoordinator {
-  if (hasInline(coordinator)) return coordinator;
-  throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', 'inline objects need the coordinator of millrace/postgres');
 }

@@ -8,7 +8,8 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { type Sliced, visit } from '../../base/slices.ts';
-import { type Coordinator, type FoundRun, ONE_RUN } from '../../coordinator/coordinator.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import { type FoundRun, ONE_RUN } from '../../coordinator/coordinator.ts';
 import type { Job } from '../../coordinator/job.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
@@ -74,10 +75,10 @@ export function provesStored(markers: readonly DateMarker[], epoch: number, endO
 
 /** For one job, or one look at a stream. */
 export class DateMarkers {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: CompleteCoordinator;
   readonly #commits = new Map<string, Promise<number>>();
 
-  constructor(coordinator: Coordinator) {
+  constructor(coordinator: CompleteCoordinator) {
     this.#coordinator = coordinator;
   }
 
@@ -109,7 +110,7 @@ export class DateMarkers {
   }
 
   async #save({ config, runs }: FutureRuns, now: number): Promise<void> {
-    if ((await this.#coordinator.hasRoomForDates?.()) !== true) return;
+    if (!(await this.#coordinator.hasRoomForDates())) return;
     const last = runs.reduce((latest, run) => (run.endOffset > latest.endOffset ? run : latest));
     const { streamId } = last;
     const { epoch, runs: current } = await this.#coordinator.findRuns(streamId, last.endOffset - 1, ONE_RUN);

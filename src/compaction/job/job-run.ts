@@ -1,12 +1,13 @@
 /** The life of one job: claimed, kept alive, run, committed; or given up, with nothing left behind. */
 import type { Clock } from '../../base/clock.ts';
 import { inSlices, Slicer } from '../../base/slices.ts';
-import type { Coordinator, FoundRun } from '../../coordinator/coordinator.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import type { FoundRun } from '../../coordinator/coordinator.ts';
 import type { CommitJob, Job, JobPlan } from '../../coordinator/job.ts';
-import { inlineOf } from '../../coordinator/inline-objects.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
+import { isOutage, retryIf } from '../../object/retry.ts';
 import { DateMarkers, futureRunsOf } from '../common/date-markers.ts';
 import type { DeadEntries } from '../rewrite/page-rewriter.ts';
 import type { Layout, PackedLayout } from '../rewrite/layout.ts';
@@ -21,7 +22,7 @@ import { neededTracking } from '../common/tracking-runs.ts';
 import { sideBySide } from '../view/view-poll.ts';
 
 export interface JobEnvironment {
-  readonly coordinator: Coordinator;
+  readonly coordinator: CompleteCoordinator;
   readonly runner: CompactionRunner;
   readonly objects: ObjectStoreDescriptor;
   readonly storeId: Uint8Array;
@@ -190,7 +191,7 @@ class JobRun {
       storeId,
       createdAt: now,
       inputs: this.#job.inputs.map(({ key, bytes, checksum }) => ({ key, bytes, checksum })),
-      contents: isInline ? await inlineOf(coordinator).readInline(inputKeys) : undefined,
+      contents: isInline ? await coordinator.readInline(inputKeys) : undefined,
       layout,
       keys: this.#keys,
       deadEntries: this.#environment.deadEntries,
@@ -218,16 +219,8 @@ class JobRun {
   /** A lost answer is asked for again: the commit is idempotent by job. */
   async #commit(commit: CommitJob): Promise<void> {
     const { coordinator, sleep } = this.#environment;
-    for (let attempt = 1; ; attempt += 1) {
-      try {
-        await coordinator.commitJob(commit);
-        return;
-      } catch (error) {
-        const inDoubt = isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE');
-        if (!inDoubt || attempt === COMMIT_ATTEMPTS) throw error;
-      }
-      await sleep(COMMIT_PAUSE * attempt);
-    }
+    const pause = (failures: number): Promise<void> => sleep(COMMIT_PAUSE * failures);
+    await retryIf(isOutage, COMMIT_ATTEMPTS, () => coordinator.commitJob(commit), pause);
   }
 
   /**

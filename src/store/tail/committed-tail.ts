@@ -1,7 +1,7 @@
 /** The streams of a diskless or read-only store: they hold what the coordinator has committed, and nothing else. */
 import type { Lane } from '../../append/lane.ts';
-import { type Coordinator, ONE_RUN } from '../../coordinator/coordinator.ts';
-import type { FeedCoordinator } from '../../coordinator/feeds.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import { ONE_RUN } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { outOfRange } from '../../errors/offset-checks.ts';
 import type { UnflushedRecords } from '../../read/batch-cursor.ts';
@@ -11,7 +11,7 @@ import type { StreamState, StreamTail } from '../../stream/tail.ts';
 import type { Trimming } from '../maintenance/trimming.ts';
 
 export interface CommittedTailParts {
-  readonly coordinator: Pick<Coordinator, 'findRuns' | 'trim'> & Partial<FeedCoordinator>;
+  readonly coordinator: CompleteCoordinator;
   /** Holds the appends that wait for their commit. Absent in a read-only store. */
   readonly lane: Lane | undefined;
   /** Throws in a read-only store. */
@@ -32,7 +32,7 @@ const NO_RECORDS: UnflushedRecords = {
 export function committedTail({ coordinator, lane, trimming }: CommittedTailParts): StreamTail {
   async function endBeyond(stream: StreamState, offset: number): Promise<number> {
     if (stream.committedEnd <= offset) {
-      const journal = isIndexName(stream.name) ? await coordinator.feedJournal?.(stream.streamId, 0, 0) : undefined;
+      const journal = isIndexName(stream.name) ? await coordinator.feedJournal(stream.streamId, 0, 0) : undefined;
       const nextOffset = journal?.nextPosition ?? (await coordinator.findRuns(stream.streamId, 0, ONE_RUN)).nextOffset;
       stream.committedEnd = Math.max(stream.committedEnd, nextOffset);
     }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import pg from 'pg';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
-import { type FeedCoordinator, hasFeeds } from '../../../src/coordinator/feeds.ts';
+import type { FeedCoordinator } from '../../../src/coordinator/feeds.ts';
 import { FEEDS_MIGRATIONS } from '../../../src/coordinator/postgres/migrations.ts';
 import type { PostgresOptions } from '../../../src/coordinator/postgres/options.ts';
 import { tablesOf } from '../../../src/coordinator/postgres/tables.ts';
@@ -65,8 +65,7 @@ async function prepare(t: TestContext) {
   const join = async (options?: PostgresOptions): Promise<Process> => {
     const process = await openOn(server, { schema, maxConnections: 1, ...PATIENT, ...options });
     atEnd(t, () => process.close());
-    assert.ok(hasFeeds(process));
-    return process;
+    return process as Process;
   };
   /** Returns the commit of a transaction that has run `text`. */
   const hold = async (text: string): Promise<(last?: string) => Promise<unknown>> => {

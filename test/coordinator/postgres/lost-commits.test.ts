@@ -1,8 +1,8 @@
 /** A database that has lost commits refuses the processes that have seen them, and no others. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test, type TestContext } from 'node:test';
+import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
-import { inlineOf } from '../../../src/coordinator/inline-objects.ts';
 import { SIGHTINGS_MAX } from '../../../src/coordinator/postgres/history.ts';
 import type { PostgresOptions } from '../../../src/coordinator/postgres/options.ts';
 import { open } from '../../../src/index.ts';
@@ -196,7 +196,7 @@ describe('PostgreSQL that loses commits', { skip }, () => {
     test(`the loss of ${lost} shows after inline objects have given up their rows`, async (t) => {
       const { schema, join, first, backUp } = await prepare(t);
       const [other, reader, innocent] = [await join(), await join(), await join()];
-      const reserve = async (): Promise<readonly string[]> => (await inlineOf(first).reserveInline(4)).keys;
+      const reserve = async (): Promise<readonly string[]> => (await completeCoordinator(first).reserveInline(4)).keys;
       const commit = async (writer: Coordinator, keys: readonly string[]): Promise<void> => {
         for (const [index, key] of keys.entries()) {
           const content = { inline: { content: Uint8Array.of(1), answeredKey: keys[index - 1] } };
@@ -204,7 +204,7 @@ describe('PostgreSQL that loses commits', { skip }, () => {
           if (key === early[0]) await innocent.streamTotals(1);
         }
       };
-      await inlineOf(first).enableInline();
+      await completeCoordinator(first).enableInline();
       const early = await reserve();
       await commit(first, early.slice(0, 2));
       const kept = lost === 'an inline commit' ? await reserve() : undefined;

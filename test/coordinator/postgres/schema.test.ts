@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
+import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
-import { hasFeeds } from '../../../src/coordinator/feeds.ts';
 import { MIGRATIONS } from '../../../src/coordinator/postgres/migrations.ts';
 import { tablesOf } from '../../../src/coordinator/postgres/tables.ts';
 import { isMillraceError } from '../../../src/errors/millrace-error.ts';
@@ -135,8 +135,7 @@ describe('schema of the PostgreSQL coordinator', { skip }, () => {
 
   test('the page on the schema names every table and every column, and no other', async () => {
     const coordinator = await open();
-    assert.ok(hasFeeds(coordinator));
-    await coordinator.declareFeed('all', '');
+    await completeCoordinator(coordinator).declareFeed('all', '');
     const rows = await server.query<{ table: string; column: string }>(
       `SELECT table_name AS table, column_name AS column FROM information_schema.columns WHERE table_schema = $1`,
       [schema],
