@@ -261,6 +261,26 @@ export function fileIdentity(path: string): Facts {
   return hasBirth ? { inode, birth: String(stat.birthtimeMs) } : { inode };
 }
 
+/** How long after its last write a new file may have been synced and renamed. */
+const RENAME_DELAY_MAX = 1_000;
+
+/** When a file was written; `undefined` if it is missing, has a second name, or is a copy that kept an older time. */
+export function writtenInPlaceAt(path: string): number | undefined {
+  const stat = lstatSync(path, { throwIfNoEntry: false });
+  if (stat?.nlink !== 1) return undefined;
+  const { birthtimeMs, ctimeMs, mtimeMs } = stat;
+  // Other systems let a copy keep the birth time too. None lets it keep the time of the last change.
+  const hasBirth = process.platform === 'linux' && birthtimeMs > 0;
+  const madeAt = hasBirth ? birthtimeMs : ctimeMs;
+  return madeAt > mtimeMs + (hasBirth ? 0 : RENAME_DELAY_MAX) ? undefined : Math.floor(Math.max(madeAt, mtimeMs));
+}
+
+/** Whether both exist on one file system. Follows links. */
+export function isOnOneVolume(left: string, right: string): boolean {
+  const [first, second] = [left, right].map((path) => statSync(path, { bigint: true, throwIfNoEntry: false })?.dev);
+  return first !== undefined && first === second;
+}
+
 export type SyncDirectory = (path: string) => Promise<void>;
 
 /** As `NodeFileSystem.syncDirectorySync`, off the calling thread. */

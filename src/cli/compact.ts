@@ -7,7 +7,15 @@ import { judgeDeletion, notingDeletions } from './deletion-note.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { print, printJson } from './output.ts';
-import { openPlace, type Place, PLACE_EXAMPLE, placeOf, type PlaceOptions, withPlace } from './place.ts';
+import {
+  openPlace,
+  type Place,
+  PLACE_EXAMPLE,
+  placeOf,
+  type PlaceOptions,
+  requireOwnerOption,
+  withPlace,
+} from './place.ts';
 import { startProgress } from './progress.ts';
 import { bytes, counted } from './text.ts';
 
@@ -44,6 +52,7 @@ export function compactCommand(): Command {
       new Option('--pause', 'pause background compaction in all processes').conflicts(['resume', 'stream', 'force']),
     )
     .addOption(new Option('--resume', 'resume background compaction').conflicts(['stream', 'force']))
+    .addOption(requireOwnerOption())
     .option('--json', 'print the summary as a JSON object')
     .addHelpText(
       'after',
@@ -72,8 +81,8 @@ async function pause(place: Place, { pause: paused = false, json }: { pause?: bo
   else await print(paused ? 'compaction is paused for all processes, until --resume\n' : 'compaction is resumed\n');
 }
 
-async function compact(place: Place, { stream, force, json }: CompactOptions): Promise<void> {
-  const store = await openPlace(place, false);
+async function compact(place: Place, { stream, force, json, requireOwner = false }: CompactOptions): Promise<void> {
+  const store = await openPlace(place, false, { requireOwner });
   let result: CompactResult;
   try {
     const request = { force: force === true, ...(stream === undefined ? {} : { stream }) };

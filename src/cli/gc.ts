@@ -7,7 +7,7 @@ import { warnOfBareNumbers } from './bare-numbers.ts';
 import { judgeDeletion } from './deletion-note.ts';
 import { examples } from './help.ts';
 import { note, print, printJson } from './output.ts';
-import { openPlace, PLACE_EXAMPLE, placeOf, type PlaceOptions, withPlace } from './place.ts';
+import { openPlace, PLACE_EXAMPLE, placeOf, type PlaceOptions, requireOwnerOption, withPlace } from './place.ts';
 import { forShell } from './shell-words.ts';
 import { bytes, counted, time } from './text.ts';
 
@@ -29,6 +29,7 @@ export function gcCommand(): Command {
     )
     .option('--dry-run', 'list orphans without deleting them')
     .option('--min-age <duration>', 'minimum age of an orphan (default: 1d, at least 1h)', parseDuration)
+    .addOption(requireOwnerOption())
     .option('--json', 'print the report as a JSON object')
     .addHelpText('after', examples('millrace gc ./data --dry-run', `millrace gc ${PLACE_EXAMPLE}`))
     .action((dir: string | undefined, options: GcOptions) => collect(dir, options));
@@ -36,7 +37,7 @@ export function gcCommand(): Command {
 
 async function collect(dir: string | undefined, options: GcOptions): Promise<void> {
   const dryRun = options.dryRun === true;
-  const store = await openPlace(placeOf(dir, options), dryRun);
+  const store = await openPlace(placeOf(dir, options), dryRun, { requireOwner: options.requireOwner === true });
   try {
     const { minAge } = options;
     const request: OrphanOptions = { dryRun, ...(minAge === undefined ? {} : { minAge }) };

@@ -15,6 +15,7 @@ import { s3Parameters } from './s3-parameters.ts';
 export interface PlaceOptions {
   readonly coordinator?: string | undefined;
   readonly objects?: string | undefined;
+  readonly requireOwner?: boolean;
   /** No flag: a command sets it once it has found that it needs a newer schema. */
   readonly upgrades?: boolean;
 }
@@ -31,6 +32,11 @@ export const PLACES = 'a directory, or s3://bucket/prefix/?endpoint=url&region=n
 /** Where the objects of a store in a directory are, when not in the directory. */
 export function objectsOption(): Option {
   return new Option('--objects <place>', `location of the objects, if outside the store's directory: ${PLACES}`);
+}
+
+/** For the commands that are relied on to delete. */
+export function requireOwnerOption(): Option {
+  return new Option('--require-owner', 'refuse to write to a store that does not own its objects');
 }
 
 export const SHARED_HELP: string =
@@ -77,12 +83,13 @@ export async function openPlace(
  * feed, because other processes may still run older code.
  */
 export async function openShared(
-  { coordinator = '', objects = '', upgrades = false }: PlaceOptions,
+  { coordinator = '', objects = '', upgrades = false, requireOwner = false }: PlaceOptions,
   options: Partial<OpenOptions>,
   made?: (schema: string) => void,
 ): Promise<Store> {
   const attempt = async (migrate: boolean): Promise<Store> =>
     open({
+      requireOwner,
       ...options,
       wal: false,
       coordinator: await coordinatorAt(coordinator, migrate),

@@ -16,7 +16,7 @@ import { interruptible } from './interruption.ts';
 import { type KafkaFlags, kafkaOptionsOf, listenForKafka, withKafkaFlags } from './serve-kafka.ts';
 import { openOrMake } from './open-existing.ts';
 import { note, print, printJson } from './output.ts';
-import { objectsGiven, objectsOption, PLACE_EXAMPLE } from './place.ts';
+import { objectsGiven, objectsOption, PLACE_EXAMPLE, requireOwnerOption } from './place.ts';
 import { inlineOption, StoreCommand, type StoreOptions } from './store-command.ts';
 
 interface ServeCommandOptions extends StoreOptions, KafkaFlags {
@@ -52,6 +52,7 @@ export function serveCommand(): Command {
     .option('--max-followers <n>', 'maximum concurrent followers (default: 256)', parseLimit)
     .option('--read-only', 'serve flushed records only; another process may have the store open')
     .addOption(objectsOption())
+    .addOption(requireOwnerOption())
     .addOption(inlineOption());
   return withKafkaFlags(command)
     .option('--json', 'print the address as a JSON object')
@@ -118,7 +119,7 @@ async function openFor(dir: string | undefined, options: ServeCommandOptions): P
     note(`there was no store in ${dir}: created a new one`, json === true);
   };
   try {
-    return await openOrMake(where, made);
+    return await openOrMake({ ...where, requireOwner: options.requireOwner === true }, made);
   } catch (error) {
     if (!isMillraceError(error, 'ERR_MILLRACE_LOCKED')) throw error;
     const message = `${error.message}; "millrace serve ${dir} --read-only" serves its flushed records meanwhile`;

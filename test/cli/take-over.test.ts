@@ -25,6 +25,11 @@ test('commands that write succeed with one note on a copy until it takes over, a
 
   const untouched = listing(objects);
   for (const command of ['compact', 'gc', 'recover']) await assertNoted(command, copy);
+  for (const command of [['compact'], ['gc'], ['serve', '--port', '0']]) {
+    const refused = await host.run([...command, copy, '--require-owner', ...place]);
+    assert.match(refused.stderr, /does not own its objects.*millrace take-over/);
+    assert.equal(refused.code, 1);
+  }
   cpSync(copy, `${copy}-trimmed`, { recursive: true });
   await assertNoted('trim', `${copy}-trimmed`, 's', '2');
   await assertNoted('compact', `${copy}-trimmed`, '--json');

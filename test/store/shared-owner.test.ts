@@ -101,6 +101,7 @@ suite("the owner of a shared store's objects", { skip: 'missing' in found && fou
       const site = await new Site(t, server).fill();
       const copy = await (way === 'dump' ? site.copyByDump(bin) : site.copyByTemplate());
       const untouched = listing(site.objects);
+      await assert.rejects(site.open(copy, { requireOwner: true }), NOT_OWNER);
       await assertNotOwner(site.open(copy));
       await assertWhole(site.open(copy, { readOnly: true }));
       assert.deepEqual(listing(site.objects), untouched);

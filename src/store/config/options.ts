@@ -86,6 +86,11 @@ export interface OpenOptions {
    */
   readonly takeOver?: boolean;
   /**
+   * Rejects with `ERR_MILLRACE_NOT_OWNER` rather than open for writing a store that does not own its objects, and so
+   * could not erase them. A read-only store is never refused. Default false.
+   */
+  readonly requireOwner?: boolean;
+  /**
    * The write-ahead log; `false` for a store without one, whose appends are durable when their objects are. See
    * `docs/reference/diskless.md`. A store keeps to what it was made with.
    */
@@ -129,6 +134,7 @@ export interface Settings {
   readonly readOnly: boolean;
   readonly salvage: boolean;
   readonly takeOver: boolean;
+  readonly requireOwner: boolean;
   readonly wal: Required<Pick<WalOptions, 'flushInterval' | 'maxQueuedBytes' | 'compression' | 'preallocate'>>;
   /** How to do without a WAL; `undefined` with one. */
   readonly diskless: DisklessSettings | undefined;
@@ -160,6 +166,7 @@ export const OPTION_NAMES: ReadonlySet<string> = new Set([
   'readOnly',
   'salvage',
   'takeOver',
+  'requireOwner',
   'wal',
   'diskless',
   'objects',
@@ -210,6 +217,7 @@ export function settingsOf(input: string | OpenOptions): Settings {
     readOnly,
     salvage: flag('salvage', options.salvage),
     takeOver,
+    requireOwner: flag('requireOwner', options.requireOwner),
     wal: {
       flushInterval: whole('wal.flushInterval', flushInterval, FLUSH_INTERVAL_DEFAULT, 1, 2 ** 31 - 1),
       maxQueuedBytes: whole('wal.maxQueuedBytes', maxQueuedBytes, QUEUED_BYTES_DEFAULT, 0, Number.MAX_SAFE_INTEGER),

@@ -27,6 +27,8 @@ export interface Location {
   readonly address: string;
   /** The anchor's `modifiedAt`; 0 if unknown. */
   readonly stamp: number;
+  /** Hash of the path of the owner's directory, if that is on the same volume. Absent in claims up to 0.3.0. */
+  readonly beside?: string;
 }
 
 export interface Claim {

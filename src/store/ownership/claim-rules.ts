@@ -37,6 +37,11 @@ export function isFromAnotherPlace({ location }: Claim, here: Location): boolean
   return isRenamed && here.stamp !== 0 && location.stamp !== 0 && location.stamp !== here.stamp;
 }
 
+/** Of a claim from elsewhere: whether the directory and the location are on one volume at their paths of that time. */
+export function isRestoredTogether({ location }: Claim, here: Location): boolean {
+  return here.beside !== undefined && location.beside === here.beside && location.address === here.address;
+}
+
 /** A directory records a claim before it makes it, so only a snapshot or a clone can be behind. */
 export function isBehind(recorded: Claim | undefined, { key }: Claim): boolean {
   return recorded?.key !== key && generationOf(recorded?.key) <= generationOf(key);

@@ -2,12 +2,13 @@
  * When a writer checks and claims its ownership: at open, before its first job, and before deletions. One without proof
  * runs, but deletes only objects that it has written itself.
  */
+import { createHash } from 'node:crypto';
 import { basename, dirname, join } from 'node:path';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { Announcer } from '../../base/channels.ts';
 import { setImmediate } from '../../base/event-loop.ts';
 import type { Facts } from '../../base/facts.ts';
-import { realPath } from '../../base/node-file-system.ts';
+import { isOnOneVolume, realPath } from '../../base/node-file-system.ts';
 import type { Timers } from '../../base/timers.ts';
 import { Turns } from '../../base/turns.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
@@ -19,13 +20,14 @@ import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
 import { hasSegmentsOf, isBlank } from './blank-store.ts';
-import { claimPrefix } from './claim-format.ts';
+import { claimPrefix, type Location } from './claim-format.ts';
 import { locationOf } from './claim-rules.ts';
 import { hasIdentity, readIdentity, STORE_FILE } from '../directory/identity.ts';
 import type { StoreLock } from '../directory/lock.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { warnOfForeignSegments } from './foreign-segments.ts';
 import type { DeletionRights } from './guarded-objects.ts';
+import { hasMovedSegments } from './moved-segments.ts';
 import { OwnObjects } from './own-objects.ts';
 import { isFinal, mayBeRefusal, Ownership, type Standing } from './ownership.ts';
 
@@ -76,12 +78,18 @@ export function ownerGuard(
     storeId,
     owner,
     own,
-    location: (stamp) => locationOf(descriptor, identify ?? (() => ({})), stamp),
+    location: (stamp) => ({
+      ...locationOf(descriptor, identify ?? (() => ({})), stamp),
+      ...besideOf(descriptor, directory),
+    }),
     resident: () => residentOf(environment, descriptor, storeId),
     isNew: directory?.isNew === true,
     isBlank: async () =>
       (await isBlank(coordinator, directory !== undefined)) &&
       !(await hasSegmentsOf(objects, storeId).catch(unlessRefusal)),
+    hasMoved: async () =>
+      directory !== undefined &&
+      hasMovedSegments({ fileSystem, paths: directory.paths, storeId, coordinator, objects }).catch(unlessRefusal),
   });
   return new OwnerGuard(ownership, own, objects, parts);
 }
@@ -90,6 +98,15 @@ function isSelfContained({ fileSystem }: StoreEnvironment, { paths, storeId }: G
   const kind = fileSystem.statSync(paths.objects)?.kind;
   if (kind !== 'directory') return kind !== 'other';
   return fileSystem.statSync(join(paths.objects, claimPrefix(storeId))) === undefined;
+}
+
+function besideOf(
+  { module, options }: ObjectStoreDescriptor,
+  directory: GuardedDirectory | undefined,
+): Pick<Location, 'beside'> {
+  const root = directory?.paths.root;
+  if (root === undefined || module !== DIRECTORY_MODULE || !isOnOneVolume(root, String(options['root']))) return {};
+  return { beside: createHash('sha256').update(realPath(root)).digest('hex') };
 }
 
 function residentOf(
@@ -112,6 +129,7 @@ export class OwnerGuard implements DeletionRights {
   readonly #coordinator: Coordinator;
   readonly #timers: Timers;
   readonly #takesOver: boolean;
+  readonly #mustOwn: boolean;
   readonly #directory: GuardedDirectory | undefined;
   /** A check beside a claim would judge the one before it. */
   readonly #turns = new Turns();
@@ -137,6 +155,7 @@ export class OwnerGuard implements DeletionRights {
     this.#coordinator = coordinator;
     this.#timers = environment.timers;
     this.#takesOver = settings.takeOver;
+    this.#mustOwn = settings.requireOwner;
     this.#directory = directory;
   }
 
@@ -167,6 +186,7 @@ export class OwnerGuard implements DeletionRights {
   async admit(descriptor: ObjectStoreDescriptor): Promise<void> {
     void this.#warnIfOccupied(descriptor);
     await this.#checkAtOpen(descriptor);
+    if (this.#mustOwn) this.#ownership.refuseInDoubt();
   }
 
   /** A custom object store can rely on getting no call from a new store before its first flush. */
@@ -185,7 +205,9 @@ export class OwnerGuard implements DeletionRights {
     // A new directory is nobody's copy. It only asks an endpoint whose certificate may be of a private authority.
     const hasCertificate = module === S3_MODULE && String(options['endpoint']).startsWith('https:');
     if (this.#takesOver || (this.#directory?.isNew === true && !hasCertificate)) return;
-    this.#atOpen = await this.#briefly(this.#check()).catch(unlessFinal);
+    // In an outage, `OWNER` is the only proof.
+    const needsAnswer = this.#mustOwn && this.#directory?.isNew !== true && !(await this.#ownership.isRecorded());
+    this.#atOpen = await (needsAnswer ? this.#check() : this.#briefly(this.#check()).catch(unlessFinal));
   }
 
   /** After `admit`, and before opening changes anything at the location. */
@@ -199,6 +221,7 @@ export class OwnerGuard implements DeletionRights {
     } else if (this.#atOpen === 'free') await this.#briefly(this.#claim()).catch(unlessFinal);
     // Only a directory renews a claim that is complete.
     else if (this.#atOpen === 'held' && this.#directory === undefined) this.#claiming = Promise.resolve();
+    if (this.#mustOwn) this.#ownership.refuseInDoubt();
   }
 
   /** Never rejects: a store on a full disk opens. */

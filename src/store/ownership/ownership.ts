@@ -23,7 +23,7 @@ import {
   writeOwnerFile,
 } from './claim-format.ts';
 import { type Listing, listClaims, putOnce, type Survey, surveyClaims } from './claim-objects.ts';
-import { isBehind, isComplete, isFromAnotherPlace, isFromElsewhere } from './claim-rules.ts';
+import { isBehind, isComplete, isFromAnotherPlace, isFromElsewhere, isRestoredTogether } from './claim-rules.ts';
 import type { OwnObjects } from './own-objects.ts';
 
 const NOTHING: Survey = { claims: [], anchor: undefined, notes: [], latest: undefined };
@@ -47,6 +47,8 @@ export interface OwnershipParts {
   readonly isNew: boolean;
   /** Whether nothing has been stored under the store's id. */
   readonly isBlank: () => Promise<boolean>;
+  /** Whether the segments at the location were moved there out of this directory. */
+  readonly hasMoved: () => Promise<boolean>;
   readonly own: OwnObjects;
 }
 
@@ -76,9 +78,10 @@ export class Ownership {
   #held: Claim | undefined;
   /** The same of any owner's. */
   #seen: Claim | undefined;
-  /** Whether this process found the store blank and the location unclaimed; `undefined` until that matters. */
+  /** Whether this process may make the first claim, as the store is blank or has moved; `undefined` until that matters. */
   #isFounder: boolean | undefined;
   #doubt: MillraceError | undefined;
+  #reason = '';
 
   constructor(parts: OwnershipParts) {
     this.#parts = parts;
@@ -96,6 +99,19 @@ export class Ownership {
   /** The location had a claim of this owner at the latest check. */
   get isHeld(): boolean {
     return this.#held !== undefined && this.#doubt === undefined;
+  }
+
+  /** Throws `ERR_MILLRACE_NOT_OWNER` if the latest check found no proof. */
+  refuseInDoubt(): void {
+    if (this.#doubt === undefined) return;
+    const { code, details } = this.#doubt;
+    const message = `${this.#parts.directory ?? 'this schema'} does not own its objects, as ${this.#reason}`;
+    throw new MillraceError(code, message, { details });
+  }
+
+  /** Whether `OWNER` was written by this directory. */
+  async isRecorded(): Promise<boolean> {
+    return this.#recorded !== undefined && agree(this.#recorded.owner, await this.#parts.owner());
   }
 
   /** Changes nothing. Throws what kept it from looking. */
@@ -162,13 +178,14 @@ export class Ownership {
 
   /** `found` is `undefined` where the location cannot be listed. */
   async #judge(found: Survey | undefined, owner: Facts, refusal = ''): Promise<Standing> {
-    const { directory, location, isBlank, own } = this.#parts;
+    const { directory, location, isBlank, hasMoved, own } = this.#parts;
     let survey = found ?? NOTHING;
     if (survey.claims.length === 0 && this.#recorded === undefined && this.#isFounder === undefined) {
       const wasBlank = await isBlank();
+      const isMoved = !wasBlank && found !== undefined && (await hasMoved());
       // Another process of a shared store may have claimed the location and written meanwhile.
       if (!wasBlank && found !== undefined) survey = await this.#survey();
-      this.#isFounder = wasBlank;
+      this.#isFounder = wasBlank || isMoved;
     }
     const { claims, latest, anchor, notes } = survey;
     const here = location(anchor?.modifiedAt ?? 0);
@@ -181,9 +198,10 @@ export class Ownership {
       return isComplete(latest, owner, here) ? 'held' : 'free';
     }
     this.#isFounder = false;
-    const message = `${directory ?? 'this schema'} deletes only objects that it has written itself, as ${reason}`;
+    this.#reason = `${reason}${refusal}: ${ADVICE.notOwner}`;
+    const message = `${directory ?? 'this schema'} deletes only objects that it has written itself, as ${this.#reason}`;
     const details = directory === undefined ? {} : { directory };
-    this.#doubt = new MillraceError('ERR_MILLRACE_NOT_OWNER', `${message}${refusal}: ${ADVICE.notOwner}`, { details });
+    this.#doubt = new MillraceError('ERR_MILLRACE_NOT_OWNER', message, { details });
     const era = JSON.stringify([directory, owner, claims.at(-1)?.key]);
     await own.enter(createHash('sha256').update(era).digest('hex').slice(0, ERA_DIGITS), notes);
     return 'unproven';
@@ -199,6 +217,7 @@ export class Ownership {
       if (claim === undefined)
         return this.#isFounder === true ? undefined : 'nothing shows that it owns their location';
       if (agree(claim.owner, owner) || isFromAnotherPlace(claim, here)) return undefined;
+      if (isRestoredTogether(claim, here) && !isBehind(this.#recorded, claim)) return undefined;
     }
     if (!agree(claim.owner, owner)) return 'their location was claimed by another copy, or before a restore';
     if (directory === undefined || !isBehind(this.#recorded, claim)) return undefined;

@@ -14,10 +14,26 @@ export const OWNERSHIP_BUGS: readonly PlantedBug[] = [
   {
     name: 'first opener of an unclaimed store taken for its owner',
     file: OWNERSHIP,
-    source: `this.#isFounder = wasBlank;`,
+    source: `this.#isFounder = wasBlank || isMoved;`,
     replacement: `this.#isFounder = true;`,
     breaks: UNHARMED,
     caughtBy: test(NON_OWNER, 'a copy that compacts as it closes claims nothing'),
+  },
+  {
+    name: 'copy taken for the directory that moved its segments',
+    file: 'src/store/ownership/moved-segments.ts',
+    source: `writtenAt !== undefined && writtenAt <= committedAt ? { key, writtenAt } : undefined`,
+    replacement: `{ key, writtenAt: Math.min(0, writtenAt ?? committedAt) }`,
+    breaks: UNHARMED,
+    caughtBy: test('store/ownership/moves', 'if the old folder is still there'),
+  },
+  {
+    name: 'copy at another path taken for the restored directory',
+    file: 'src/store/ownership/claim-rules.ts',
+    source: `location.beside === here.beside && `,
+    replacement: ``,
+    breaks: UNHARMED,
+    caughtBy: test('store/ownership/moves', 'are owned by that directory'),
   },
   {
     name: "original's later objects taken for the copy's own",

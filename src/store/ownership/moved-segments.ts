@@ -1,0 +1,76 @@
+/**
+ * A store that keeps its objects in its directory makes no claim, so none comes along when they are moved out. Its
+ * proof at the new location is that it wrote them: every file of a copy is younger than the segments that it inherits.
+ */
+import { join } from 'node:path';
+import type { FileSystem } from '../../base/file-system.ts';
+import { writtenInPlaceAt } from '../../base/node-file-system.ts';
+import type { Coordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
+import type { ObjectEntry, ObjectStore } from '../../object/object-store.ts';
+import { STORE_FILE } from '../directory/identity.ts';
+import type { StorePaths } from '../directory/paths.ts';
+import { isSegmentOf } from './segment-origin.ts';
+
+/** S3 and tar round modification times down to a second. */
+const ROUNDING = 1_000;
+
+export interface MoveParts {
+  readonly fileSystem: FileSystem;
+  readonly paths: StorePaths;
+  readonly storeId: Uint8Array;
+  readonly coordinator: Coordinator;
+  /** A location that has no claim. */
+  readonly objects: ObjectStore;
+}
+
+/** An object, and the time of a file of the directory that is older than its commit. */
+interface Proof {
+  readonly key: string;
+  readonly writtenAt: number;
+}
+
+/** Whether the segments came from this very directory, and no other copy has added any. Lists them if it may be so. */
+export async function hasMovedSegments(parts: MoveParts): Promise<boolean> {
+  const { coordinator, objects, storeId } = parts;
+  const proof = await findProof(parts);
+  if (proof === undefined) return false;
+  const entries: ObjectEntry[] = [];
+  for await (const entry of await Promise.resolve(objects.list('segments/'))) entries.push(entry);
+  // A store whose clock was ahead has dated its commits too late, so the location's clock must agree.
+  if (!entries.some(({ key, modifiedAt }) => key === proof.key && proof.writtenAt <= modifiedAt + ROUNDING))
+    return false;
+  const classes = await coordinator.classifyKeys(entries.map(({ key }) => key));
+  for (const [index, entry] of entries.entries()) {
+    if (classes[index] === 'unknown' && (await isSegmentOf(objects, storeId, entry))) return false;
+  }
+  return true;
+}
+
+async function findProof({ fileSystem, paths, coordinator }: MoveParts): Promise<Proof | undefined> {
+  const identity = join(paths.root, STORE_FILE);
+  // `objects/` is made before `STORE`, and stays untouched in a store whose objects have always been elsewhere.
+  const changedAt = fileSystem.statSync(paths.objects)?.modifiedAt ?? Infinity;
+  const hasSegments = fileSystem.statSync(join(paths.objects, 'segments')) !== undefined;
+  if (!hasSegments && changedAt <= (fileSystem.statSync(identity)?.modifiedAt ?? Infinity)) return undefined;
+  const committed = await coordinator.listObjects({ state: 'committed' });
+  // A copy that has compacted still knows what it has inherited, because it may not delete that.
+  const kept = await coordinator.listObjects({ state: 'deleting' });
+  const [oldest] = [...committed, ...kept]
+    .filter(({ committedAt }) => committedAt > 0)
+    .sort((left, right) => left.committedAt - right.committedAt);
+  const proof = oldest && proofOf(identity, oldest);
+  // Behind a link, the original and its copy see the same files.
+  if (proof !== undefined || !hasSegments || !isOwnFolder(fileSystem, paths)) return proof;
+  // A directory that once was a copy has become a store of its own by writing a segment into itself.
+  const newest = committed.findLast(({ key }) => fileSystem.statSync(join(paths.objects, key)) !== undefined);
+  return newest && proofOf(join(paths.objects, newest.key), newest);
+}
+
+function isOwnFolder(fileSystem: FileSystem, { objects }: StorePaths): boolean {
+  return [objects, join(objects, 'segments')].every((path) => fileSystem.statSync(path)?.kind === 'directory');
+}
+
+function proofOf(path: string, { key, committedAt }: ObjectDescription): Proof | undefined {
+  const writtenAt = writtenInPlaceAt(path);
+  return writtenAt !== undefined && writtenAt <= committedAt ? { key, writtenAt } : undefined;
+}
