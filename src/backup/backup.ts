@@ -12,12 +12,21 @@ import { checkedDelete } from '../object/checked-delete.ts';
 import { isLostUpload } from '../object/object-errors.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
 import { SegmentReader } from '../segment/reader.ts';
-import { type BackupPlace, listBackups, readHead, readKeys } from './catalogue.ts';
+import {
+  type BackupPlace,
+  type Catalogue,
+  listBackups,
+  readCatalogue,
+  readHead,
+  readSegments,
+  unlessCorrupt,
+} from './catalogue.ts';
 import { type CopyOptions, copyAll } from './copier.ts';
 import type { CopyJob, CopyRunner } from './copy-job.ts';
-import { BACKUP_HEAD_BYTES, backupKey, type BackupHead, encodeHead, SEGMENT_PREFIX } from './format.ts';
+import { BACKUP_HEAD_BYTES, backupKey, type BackupHead, encodeHead, SEGMENT_PREFIX, sparedKey } from './format.ts';
 import { holdSegments } from './held-segments.ts';
 import { repeatIfLost, UPLOADS_MAX } from './lost-uploads.ts';
+import { planRetention, type Retention } from './retention.ts';
 
 /** What is backed up. */
 export interface BackupSource {
@@ -30,6 +39,14 @@ export interface BackupSource {
   wal(): BackupHead['wal'];
   /** The store now, for image `number` that begins at `position`. */
   instant(number: number, position: number): Promise<Instant>;
+  /** Resolves with a test of whether an earlier backup holds a state from which `fresh` does not descend. */
+  compare(target: ObjectStore, fresh: NewBackup): Promise<(head: BackupHead) => Promise<boolean>>;
+}
+
+/** A backup whose segments are in the target, and which is not committed yet. */
+export interface NewBackup {
+  readonly head: BackupHead;
+  readonly image: StateImage;
 }
 
 /** A state that the store had. */
@@ -46,9 +63,14 @@ export interface Instant {
 export interface BackupOptions extends CopyOptions {
   /**
    * How many backups the target keeps, this one included; older ones are removed with what only they needed. Default
-   * all.
+   * all. Spared backups, which hold a history that the store lacks, are neither counted nor removed.
    */
   readonly keep?: number;
+  /**
+   * Numbers of spared backups to remove once this one is complete. One that is gone already is ignored; one that is not
+   * spared is `ERR_MILLRACE_INVALID_ARGUMENT`. Default none.
+   */
+  readonly discard?: readonly number[];
 }
 
 /** A backup that is complete. */
@@ -69,6 +91,8 @@ export interface BackupReport {
   readonly copiedBytes: number;
   /** Older backups that were removed. */
   readonly removedBackups: number;
+  /** Numbers of the backups that hold a history which the store lacks, and that stay; absent if there are none. */
+  readonly sparedBackups?: readonly number[];
   /** Why older backups or their segments are still there; absent if none are. The next backup tries again. */
   readonly deletionError?: MillraceError;
   /**
@@ -87,11 +111,14 @@ export async function takeBackup(
   runner: Pick<CopyRunner, 'copy'>,
   options: BackupOptions = {},
 ): Promise<BackupReport> {
-  const numbers = await listBackups(place.objects);
-  const number = (numbers.at(-1) ?? 0) + 1;
+  const catalogue = await readCatalogue(place.objects);
+  const { numbers, marked } = catalogue;
+  const number = [...marked].reduce((most, each) => Math.max(most, each), numbers.at(-1) ?? 0) + 1;
   const present = await findPresent(source, place, numbers.at(-1));
   const copied = { objects: 0, bytes: 0 };
-  const { image, walProblem } = await copyInstant(source, place, runner, options, number, present, copied);
+  const { image, instant } = await copyInstant(source, place, runner, options, number, present, copied);
+  const { walProblem } = instant;
+  const ofStore = new Set(instant.objects.map(({ key }) => key));
   const bytes = sumOf(image.objects);
   const { now, streams, records, objects, encoded } = image;
   const head: BackupHead = {
@@ -104,10 +131,22 @@ export async function takeBackup(
     objects: objects.length,
     objectBytes: bytes,
     imageBytes: encoded.length,
+    hasOnlyCopies: objects.every(({ key }) => ofStore.has(key)),
     wal: source.wal(),
   };
+  let comparing: ReturnType<BackupSource['compare']> | undefined;
+  const retention = await planRetention(catalogue, options, async (earlier) => {
+    const isAhead = await (comparing ??= source.compare(place.objects, { head, image }));
+    return (await readHead(place, earlier).then(isAhead).catch(unlessCorrupt)) === true;
+  });
+  throwIfAborted(options.signal);
+  // The signs fade as the store moves on, so they are recorded first. An incomplete image may only seem to be behind.
+  for (const spared of walProblem === undefined ? retention.spared : []) {
+    if (!marked.has(spared))
+      await repeatIfLost(() => writeObject(place.objects, sparedKey(spared), [Buffer.from('millrace\n')]));
+  }
   await repeatIfLost(() => writeObject(place.objects, backupKey(number), [encodeHead(head), encoded]));
-  const removal = await removeOld(place, [...numbers, number], options.keep ?? Infinity, image);
+  const removal = await removeOld(place, catalogue, retention, image);
   return {
     backup: number,
     streams,
@@ -117,6 +156,7 @@ export async function takeBackup(
     copiedObjects: copied.objects,
     copiedBytes: copied.bytes,
     ...removal,
+    ...(retention.spared.length === 0 ? {} : { sparedBackups: retention.spared }),
     ...(walProblem === undefined ? {} : { walProblem }),
   };
 }
@@ -130,22 +170,22 @@ async function copyInstant(
   number: number,
   present: ReadonlyMap<string, Trust>,
   copied: { objects: number; bytes: number },
-): Promise<{ image: StateImage; walProblem: string | undefined }> {
+): Promise<{ image: StateImage; instant: Instant }> {
   const { objects: target, descriptor } = place;
   const there = new Map(present);
-  const count = ({ key, bytes }: ImageObject): void => {
-    there.set(key, { bytes, named: true });
+  const count = ({ key, bytes, checksum }: ImageObject): void => {
+    there.set(key, { bytes, checksum });
     copied.objects += 1;
     copied.bytes += bytes;
   };
   for (let attempt = 1, lost = 0; ; attempt += 1) {
     const instant = await source.instant(number, BACKUP_HEAD_BYTES);
-    const uncopied = instant.objects.filter(({ key }) => there.get(key)?.named !== true);
+    const uncopied = instant.objects.filter(({ key }) => there.get(key)?.checksum === undefined);
     const held = await holdSegments(source.objects, source.isFollower === true ? uncopied : [], runner, target);
     try {
       const missing: CopyJob[] = [];
       for (const object of instant.objects) {
-        if (await isThere(target, source.storeId, object, there)) continue;
+        if (await isThere(place, source.storeId, object, there)) continue;
         const { storeId, objects: from } = source;
         missing.push({ type: 'copy', from, to: descriptor, storeId, ...object });
       }
@@ -154,7 +194,7 @@ async function copyInstant(
       const image = await instant.complete(place);
       throwIfAborted(options.signal);
       for (const object of image.objects) if (!there.has(object.key)) count(object);
-      return { image, walProblem: instant.walProblem };
+      return { image, instant };
     } catch (error) {
       // The flush of the WAL's records reports a lost upload as an outage.
       if (isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE') && isLostUpload(error.cause) && ++lost < UPLOADS_MAX)
@@ -169,8 +209,8 @@ async function copyInstant(
 
 interface Trust {
   readonly bytes: number;
-  /** A complete backup names it. Otherwise a backup that was cut short left it there. */
-  readonly named: boolean;
+  /** As the latest backup names it. Without one, a backup that was cut short may have left the object there. */
+  readonly checksum: string | undefined;
 }
 
 /** What the target holds already. Throws `ERR_MILLRACE_FOREIGN_FILE` when that is of another store. */
@@ -180,57 +220,73 @@ async function findPresent(
   latest: number | undefined,
 ): Promise<Map<string, Trust>> {
   const target = place.objects;
-  const named = new Set<string>();
+  let named = new Map<string, string>();
   if (latest !== undefined) {
     const head = await readHead(place, latest);
     if (!bytesEqual(head.storeId, storeId)) throw foreignTarget(head.storeId, storeId);
-    for (const key of await readKeys(target, head)) named.add(key);
+    named = await readSegments(target, head);
   }
   const present = new Map<string, Trust>();
-  for await (const { key, bytes } of target.list(SEGMENT_PREFIX)) present.set(key, { bytes, named: named.has(key) });
+  for await (const { key, bytes } of target.list(SEGMENT_PREFIX)) present.set(key, { bytes, checksum: named.get(key) });
   return present;
 }
 
 /** Whether the target has the object. What no complete backup vouches for is held against its checksum. */
 async function isThere(
-  target: ObjectStore,
+  place: BackupPlace,
   storeId: Uint8Array,
   { key, bytes, checksum }: ImageObject,
   present: ReadonlyMap<string, Trust>,
 ): Promise<boolean> {
+  const target = place.objects;
   const found = present.get(key);
   if (found === undefined) return false;
-  if (found.named && found.bytes === bytes) return true;
+  if (found.checksum === checksum && found.bytes === bytes) return true;
   const source = { size: found.bytes, read: (position: number, length: number) => target.read(key, position, length) };
   try {
     await SegmentReader.open(source, { storeId, objectKey: key, checksum: BigInt(`0x${checksum}`) });
     return true;
   } catch (error) {
     if (!isMillraceError(error) || error.kind !== 'corrupt') throw error;
+    await refuseNamesake(place, key, checksum);
     const deletion = await checkedDelete(target, [key]);
     if (deletion.error !== undefined) throw deletion.error;
     return false;
   }
 }
 
-/** Removes backups beyond the latest `keep`, then the objects that no remaining one names. Returns how many went. */
+/** A process that is resumed from a snapshot of its memory writes other records under the keys that it had reserved. */
+async function refuseNamesake(place: BackupPlace, key: string, checksum: string): Promise<void> {
+  for (const number of await listBackups(place.objects)) {
+    const named = await readHead(place, number)
+      .then((head) => readSegments(place.objects, head))
+      .catch(unlessCorrupt);
+    if ((named?.get(key) ?? checksum) === checksum) continue;
+    throw new MillraceError(
+      'ERR_MILLRACE_FOREIGN_FILE',
+      `backup ${number} needs a different ${key}, which another copy of the store wrote: back up into a new target`,
+      { details: { objectKey: key } },
+    );
+  }
+}
+
+/** Removes the backups that do not stay, then the objects that no remaining one names. Returns how many went. */
 async function removeOld(
   place: BackupPlace,
-  numbers: readonly number[],
-  keep: number,
+  { numbers, marked }: Catalogue,
+  { removed: old, spared }: Retention,
   latest: StateFacts,
 ): Promise<Pick<BackupReport, 'removedBackups' | 'deletionError'>> {
-  const old = numbers.slice(0, Math.max(0, numbers.length - keep));
   if (old.length === 0) return { removedBackups: 0 };
   const target = place.objects;
   // First the backups: one whose objects are gone must not be found.
   const heads = await checkedDelete(target, old.map(backupKey));
   if (heads.error !== undefined) return { removedBackups: heads.gone.length, deletionError: heads.error };
   const named = new Set(latest.objects.map(({ key }) => key));
-  for (const number of numbers.slice(old.length, -1)) {
-    for (const key of await readKeys(target, await readHead(place, number))) named.add(key);
+  for (const number of numbers.filter((each) => !old.includes(each))) {
+    for (const key of (await readSegments(target, await readHead(place, number))).keys()) named.add(key);
   }
-  const unnamed: string[] = [];
+  const unnamed = [...marked].filter((number) => !spared.includes(number)).map(sparedKey);
   for await (const { key } of target.list(SEGMENT_PREFIX)) if (!named.has(key)) unnamed.push(key);
   const { error } = await checkedDelete(target, unnamed);
   return { removedBackups: old.length, ...(error === undefined ? {} : { deletionError: error }) };

@@ -1,10 +1,20 @@
 /** The backups in a target: found, read, and held against their checksums. */
-import { MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
-import { decodeImage, decodeImageKeys } from '../coordinator/manifest/image.ts';
+import { decodeImage, visitImage } from '../coordinator/manifest/image.ts';
 import type { WindowSource } from '../coordinator/manifest/file-window.ts';
+import type { SnapshotRow } from '../coordinator/manifest/snapshot-rows.ts';
+import { formatObjectKey } from '../coordinator/object-key.ts';
 import type { State } from '../coordinator/state/state.ts';
-import { BACKUP_HEAD_BYTES, BACKUP_PREFIX, backupKey, type BackupHead, decodeHead, parseBackupKey } from './format.ts';
+import {
+  BACKUP_HEAD_BYTES,
+  BACKUP_PREFIX,
+  backupKey,
+  type BackupHead,
+  decodeHead,
+  parseBackupKey,
+  parseSparedKey,
+} from './format.ts';
 
 /** Where backups go: an object store, open here and as a descriptor for workers. */
 export interface BackupPlace {
@@ -12,14 +22,26 @@ export interface BackupPlace {
   readonly descriptor: ObjectStoreDescriptor;
 }
 
-/** Numbers of the backups that are complete, ascending. One that was cut short is not among them. */
-export async function listBackups(target: ObjectStore): Promise<number[]> {
+export interface Catalogue {
+  /** Of the backups that are complete, ascending. One that was cut short is not among them. */
+  readonly numbers: number[];
+  /** The numbers that are marked as spared. A marker may have outlived its backup. */
+  readonly marked: ReadonlySet<number>;
+}
+
+export async function readCatalogue(target: ObjectStore): Promise<Catalogue> {
   const numbers: number[] = [];
+  const marked = new Set<number>();
   for await (const { key } of target.list(BACKUP_PREFIX)) {
-    const number = parseBackupKey(key);
+    const [number, spared] = [parseBackupKey(key), parseSparedKey(key)];
     if (number !== undefined) numbers.push(number);
+    if (spared !== undefined) marked.add(spared);
   }
-  return numbers.sort((left, right) => left - right);
+  return { numbers: numbers.sort((left, right) => left - right), marked };
+}
+
+export async function listBackups(target: ObjectStore): Promise<number[]> {
+  return (await readCatalogue(target)).numbers;
 }
 
 export async function readHead({ objects: target, descriptor }: BackupPlace, number: number): Promise<BackupHead> {
@@ -43,10 +65,29 @@ export async function readState(target: ObjectStore, { number, storeId, imageByt
   return decodeImage(asFile(target, key), size, { storeId, number, position: BACKUP_HEAD_BYTES });
 }
 
-/** The keys of the segments that a backup needs. */
-export function readKeys(target: ObjectStore, { number, storeId, imageBytes }: BackupHead): Promise<string[]> {
+export function visitBackup(
+  target: ObjectStore,
+  { number, storeId, imageBytes }: BackupHead,
+  add: (row: SnapshotRow) => void,
+): Promise<void> {
   const place = { storeId, number, position: BACKUP_HEAD_BYTES };
-  return decodeImageKeys(asFile(target, backupKey(number)), BACKUP_HEAD_BYTES + imageBytes, place);
+  return visitImage(asFile(target, backupKey(number)), BACKUP_HEAD_BYTES + imageBytes, place, add);
+}
+
+/** The checksums of the segments that a backup needs, by key. */
+export async function readSegments(target: ObjectStore, head: BackupHead): Promise<Map<string, string>> {
+  const checksums = new Map<string, string>();
+  await visitBackup(target, head, (row) => {
+    if (row.type === 'object' && row.state === 'committed')
+      checksums.set(formatObjectKey(row.number, row.nonce), row.checksum);
+  });
+  return checksums;
+}
+
+/** A backup that cannot be restored has nothing to protect. */
+export function unlessCorrupt(error: unknown): undefined {
+  if (!isMillraceError(error, 'ERR_MILLRACE_MANIFEST_CORRUPT')) throw error;
+  return undefined;
 }
 
 function asFile(target: ObjectStore, key: string): WindowSource {

@@ -6,7 +6,7 @@
  *   0 checksum u64      xxh64 of bytes [8, 128)
  *   8 magic u32         "MRBK"
  *  12 version u16
- *  14 reserved u16 0
+ *  14 flags u16         bit 0: every segment is a copy of one of the store's
  *  16 store id 16 B
  *  32 number u64        of the backup, from 1
  *  40 created at i64    by the clock of the store
@@ -28,6 +28,7 @@ import { MillraceError } from '../errors/millrace-error.ts';
 const BACKUP_MAGIC = 0x4b42524d;
 const BACKUP_VERSION = 1;
 export const BACKUP_HEAD_BYTES = 128;
+const ONLY_COPIES = 1;
 const CHECKED_FROM = 8;
 const RESERVED_FROM = 96;
 const STORE_ID_BYTES = 16;
@@ -36,6 +37,7 @@ const HEAD_FIELD = {
   checksum: 0,
   magic: 8,
   version: 12,
+  flags: 14,
   storeId: 16,
   number: 32,
   createdAt: 40,
@@ -59,6 +61,16 @@ export function backupKey(number: number): string {
   return `${BACKUP_PREFIX}${String(number).padStart(NUMBER_DIGITS, '0')}.backup`;
 }
 
+/** The marker of a backup that `keep` does not remove: `backups/0000000000000001.spared` */
+export function sparedKey(number: number): string {
+  return backupKey(number).replace(/backup$/, 'spared');
+}
+
+/** The number in the key of such a marker; `undefined` for anything else. */
+export function parseSparedKey(key: string): number | undefined {
+  return key.endsWith('.spared') ? parseBackupKey(key.replace(/spared$/, 'backup')) : undefined;
+}
+
 /** The number in a key; `undefined` for anything that is not one. */
 export function parseBackupKey(key: string): number | undefined {
   const match = PATTERN.exec(key);
@@ -76,6 +88,8 @@ export interface BackupHead {
   readonly objects: number;
   readonly objectBytes: number;
   readonly imageBytes: number;
+  /** The backup made no segment of its own from the WAL. Versions up to 0.3.0 always say false. */
+  readonly hasOnlyCopies: boolean;
   /** Shape of the WAL; `undefined` without one. */
   readonly wal: { readonly slots: number; readonly slotBytes: number } | undefined;
 }
@@ -85,6 +99,7 @@ export function encodeHead(head: BackupHead): Uint8Array {
   const view = viewOf(bytes);
   view.setUint32(HEAD_FIELD.magic, BACKUP_MAGIC, true);
   view.setUint16(HEAD_FIELD.version, BACKUP_VERSION, true);
+  view.setUint16(HEAD_FIELD.flags, head.hasOnlyCopies ? ONLY_COPIES : 0, true);
   bytes.set(head.storeId, HEAD_FIELD.storeId);
   writeInt64(view, HEAD_FIELD.createdAt, head.createdAt);
   for (const field of ['number', 'streams', 'records', 'objects', 'objectBytes', 'imageBytes'] as const) {
@@ -120,6 +135,7 @@ export function decodeHead(bytes: Uint8Array, key: string, size: number): Backup
     objects: number('objects'),
     objectBytes: number('objectBytes'),
     imageBytes: number('imageBytes'),
+    hasOnlyCopies: (view.getUint16(HEAD_FIELD.flags, true) & ONLY_COPIES) !== 0,
     wal: slots === 0 ? undefined : { slots, slotBytes: view.getUint32(HEAD_FIELD.slotBytes, true) },
   };
   if (parseBackupKey(key) !== head.number)

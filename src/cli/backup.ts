@@ -21,6 +21,7 @@ import { noteOn } from './unflushed-note.ts';
 
 interface BackupOptions {
   readonly keep?: number;
+  readonly discard?: readonly number[];
   readonly objects?: string;
   readonly json?: true;
 }
@@ -36,6 +37,7 @@ export function backupCommand(): Command {
     .argument('<dir>', 'directory of the store', parseDirectory)
     .argument('<target>', `${TARGET_HELP}; one target per store`, parseTarget)
     .option('--keep <n>', 'keep the latest n backups and remove the others', parsePositive)
+    .option('--discard <n,...>', 'remove these spared backups, which hold a history that the store lacks', parseNumbers)
     .addOption(objectsOption())
     .option('--json', 'print the report as a JSON object')
     .addHelpText(
@@ -45,7 +47,15 @@ export function backupCommand(): Command {
     .action((dir: string, target: string, options: BackupOptions) => backup(dir, target, options));
 }
 
-async function backup(dir: string, target: string, { keep, objects, json }: BackupOptions): Promise<void> {
+function parseNumbers(text: string, earlier: readonly number[] = []): number[] {
+  return [...earlier, ...text.split(',').map((part) => parsePositive(part))];
+}
+
+async function backup(
+  dir: string,
+  target: string,
+  { keep, discard = [], objects, json }: BackupOptions,
+): Promise<void> {
   const store = await openEitherWay({ dir, ...(await objectsGiven(objects)) });
   let report: BackupReport;
   let unflushed: number;
@@ -53,7 +63,7 @@ async function backup(dir: string, target: string, { keep, objects, json }: Back
     const place = await targetOf(target);
     report = await interruptible((signal) =>
       withProgress('backup', (progress) =>
-        store.backup(place, { signal, progress, ...(keep === undefined ? {} : { keep }) }),
+        store.backup(place, { signal, progress, discard, ...(keep === undefined ? {} : { keep }) }),
       ),
     );
     unflushed = report.walProblem === undefined ? 0 : unflushedTotal(await inspectLog(dir, 'unflushed'));

@@ -8,7 +8,7 @@ import { EXIT } from './failure.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
-import { print, printJson } from './output.ts';
+import { note, print, printJson } from './output.ts';
 import { withProgress } from './progress.ts';
 import { bytes, counted, table, time } from './text.ts';
 import { problemLine } from './verify.ts';
@@ -60,6 +60,8 @@ async function list(target: string, json: boolean): Promise<void> {
     storeId.slice(0, 8),
   ]);
   await print(rows.length === 0 ? `no backups in ${target}\n` : table(HEADING, rows));
+  const spared = found.filter((each) => each.spared).map(({ backup }) => backup);
+  if (spared.length > 0) note(`spared, as they hold a history that the store lacks: ${spared.join(', ')}`, false);
 }
 
 /** A target that was mistyped must not pass for one that is still empty. */

@@ -4,6 +4,8 @@ import type { ErrorCode } from './codes.ts';
 type WarningCode =
   /** A [backup](../guides/backup.md) may lack records that were only in the WAL. */
   | 'MILLRACE_BACKUP_INCOMPLETE'
+  /** The target holds [backups](../guides/backup.md#spared-backups) of a history that the store lacks. */
+  | 'MILLRACE_BACKUPS_SPARED'
   /** A callback in the options of [`serveKafka`](kafka.md) threw. The listener carries on. */
   | 'MILLRACE_CALLBACK_FAILED'
   /** The encoding of the [database](postgres.md) cannot hold every character of names and metadata. */

@@ -20,6 +20,7 @@ const HEAD = {
   objects: 11,
   objectBytes: 13_000,
   imageBytes: 4_096,
+  hasOnlyCopies: true,
   wal: { slots: 4, slotBytes: 2 ** 25 },
 };
 
@@ -36,6 +37,7 @@ describe('the page of the backup format', () => {
       ['checksum', (position) => view.getBigUint64(position, true), xxh64(bytes.subarray(8))],
       ['magic', (position) => Buffer.from(bytes.subarray(position, position + 4)).toString(), 'MRBK'],
       ['version', (position) => view.getUint16(position, true), 1],
+      ['flags', (position) => view.getUint16(position, true), 1],
       ['store id', (position) => bytes.slice(position, position + 16), HEAD.storeId],
       ['number', u64, HEAD.number],
       ['created at', (position) => Number(view.getBigInt64(position, true)), HEAD.createdAt],

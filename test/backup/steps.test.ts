@@ -7,6 +7,7 @@ import { chooseBackup, listBackups, readState } from '../../src/backup/catalogue
 import { runCopyJob } from '../../src/backup/copy-job.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
+import { comparisonWith } from '../../src/store/backup/descent.ts';
 import { flushedInstant } from '../../src/store/backup/instants.ts';
 import { factsOf } from '../../src/coordinator/manifest/image.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
@@ -108,6 +109,7 @@ test('cut off at any step, the target holds whole backups only, and the next one
     objects: descriptor,
     clock: systemClock,
     wal: () => undefined,
+    compare: (place, fresh) => comparisonWith(coordinator, place, fresh),
     instant: async (number, position) => {
       await coordinator.refresh();
       return flushedInstant(await coordinator.image(number, position));

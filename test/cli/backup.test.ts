@@ -4,7 +4,7 @@ import { after, suite, test, type TestContext } from 'node:test';
 import { atEnd } from '../support/at-end.ts';
 import { run, runSync } from '../support/child-processes.ts';
 import { numbered, StoreFolder } from '../support/test-store.ts';
-import { CliHost, MAIN, succeed } from './cli-process.ts';
+import { CliHost, MAIN, runCli, succeed } from './cli-process.ts';
 
 const host = new CliHost();
 after(() => {
@@ -23,6 +23,22 @@ async function halfFlushed(t: TestContext): Promise<StoreFolder> {
 }
 
 suite('backup, backups, restore', () => {
+  test('backups that are ahead of the store are spared until they are discarded', async (t) => {
+    const folder = new StoreFolder(t);
+    const [target, older] = [join(folder.parent, 'backups'), join(folder.parent, 'older')];
+    const store = await folder.open();
+    for (const value of numbered(3)) {
+      await (await store.stream('s')).append(value);
+      await store.backup(target);
+    }
+    await host.succeed(['restore', target, older, '--backup', '1', '--same-store']);
+    const { code, stdout, stderr } = await runCli(['backup', older, target, '--keep', '1', '--json']);
+    assert.deepEqual([code, (JSON.parse(stdout) as { sparedBackups: unknown }).sparedBackups], [0, [2, 3]]);
+    assert.match(stderr, /--discard 2,3/);
+    assert.match((await host.run(['backups', target])).stderr, /spared.*: 2, 3/);
+    assert.match(await host.succeed(['backup', older, target, '--discard', '2,3']), /2 older backups removed/);
+  });
+
   test('a store is backed up, listed, checked and restored', async (t) => {
     const folder = new StoreFolder(t);
     const target = join(folder.parent, 'backups');

@@ -3,7 +3,6 @@
  * It is the chain of a snapshot, without what concerns the log and work under way.
  */
 import { atOnce, type Sliced, visit } from '../../base/slices.ts';
-import { formatObjectKey } from '../object-key.ts';
 import { readableRecords } from '../queries/stream-queries.ts';
 import { keyOf, type State } from '../state/state.ts';
 import type { FileIdentity } from './block-writer.ts';
@@ -13,6 +12,7 @@ import { BLOCK_KIND } from './format.ts';
 import { writeGeneration } from './manifest.ts';
 import type { ManifestPlace } from './place.ts';
 import { readRows, readSnapshot } from './snapshot-reader.ts';
+import type { SnapshotRow } from './snapshot-rows.ts';
 import { settledRowsOf, snapshotBlocks } from './snapshot-writer.ts';
 
 /** An object that the state needs. */
@@ -89,16 +89,14 @@ export function* imageOf(state: State, place: ImagePlace): Sliced<StateImage> {
   return { ...(yield* factsOfSliced(state)), encoded };
 }
 
-/** The keys of an image's objects, without the memory that its state would take. Throws as `decodeImage` does. */
-export async function decodeImageKeys(source: WindowSource, size: number, place: ImagePlace): Promise<string[]> {
-  const keys: string[] = [];
-  const { result } = await readRows(new FileWindow(source, size), identityOf(place), place.position, {
-    add: (row) => {
-      if (row.type === 'object' && row.state === 'committed') keys.push(formatObjectKey(row.number, row.nonce));
-    },
-    finish: () => keys,
-  });
-  return result;
+/** Passes an image's rows to `add`, without the memory that its state would take. Throws as `decodeImage` does. */
+export async function visitImage(
+  source: WindowSource,
+  size: number,
+  place: ImagePlace,
+  add: (row: SnapshotRow) => void,
+): Promise<void> {
+  await readRows(new FileWindow(source, size), identityOf(place), place.position, { add, finish: () => undefined });
 }
 
 /** Reads an image back. Throws `ERR_MILLRACE_MANIFEST_CORRUPT`, `ERR_MILLRACE_FORMAT_TOO_NEW`. */

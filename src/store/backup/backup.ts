@@ -8,7 +8,7 @@ import {
   type BackupSource,
   type Instant,
 } from '../../backup/backup.ts';
-import { chooseBackup, listBackups, readHead, readState } from '../../backup/catalogue.ts';
+import { chooseBackup, readCatalogue, readHead, readState } from '../../backup/catalogue.ts';
 import type { BackupHead } from '../../backup/format.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { FileSystem } from '../../base/file-system.ts';
@@ -24,6 +24,7 @@ import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import { existingGeometry } from '../../wal/slot-files.ts';
 import { type BackupTarget, descriptorOf, withTarget } from './backup-target.ts';
+import { comparisonWith } from './descent.ts';
 import { capturedInstant, flushedInstant, type ImageTarget } from './instants.ts';
 import { storePaths } from '../directory/paths.ts';
 import { LANE } from '../recovery/open-log.ts';
@@ -51,6 +52,8 @@ export interface BackupDescription {
   readonly bytes: number;
   /** Whether the store has a WAL. */
   readonly wal: boolean;
+  /** In the result of `backups()`: it holds a history that the store lost, so `keep` does not remove it. */
+  readonly spared?: true;
 }
 
 /** The store's writer, where it is this process. */
@@ -102,7 +105,8 @@ export function backupSourceOf(
         return flushed(into, 'the heap has no room for a second copy of the streams: raise --max-old-space-size');
       }
     };
-    return { storeId, objects, clock, isFollower, wal: () => log && shapeOf(log), instant };
+    const compare: BackupSource['compare'] = (target, fresh) => comparisonWith(coordinator, target, fresh);
+    return { storeId, objects, clock, isFollower, wal: () => log && shapeOf(log), instant, compare };
   };
 }
 
@@ -118,7 +122,7 @@ function shapeOf({ fileSystem, directory }: LogPlace): RingGeometry {
   return existing ?? { slots: SLOTS_DEFAULT, slotBytes: SLOT_BYTES_DEFAULT };
 }
 
-const OPTION_NAMES = new Set(['keep', 'signal', 'progress']);
+const OPTION_NAMES = new Set(['keep', 'discard', 'signal', 'progress']);
 const VERIFY_OPTION_NAMES = new Set(['backup', 'signal', 'progress']);
 
 /** `source`: absent where a service keeps the metadata. */
@@ -129,6 +133,9 @@ export async function backUp(
 ): Promise<BackupReport> {
   checkOptionNames(options, OPTION_NAMES, 'backup');
   optional('keep', options.keep, 1, Number.MAX_SAFE_INTEGER);
+  const { discard = [] } = options;
+  if (!Array.isArray(discard) || !discard.every((number) => Number.isSafeInteger(number) && number > 0))
+    throw invalid('option discard must be an array of backup numbers');
   checkProgress(options);
   if (source === undefined) throw unsupported();
   refuseSamePlace(source.objects, descriptorOf(target));
@@ -140,6 +147,7 @@ export async function backUp(
         const message = `backup ${report.backup} may lack records that were only in the WAL: ${report.walProblem}`;
         warn('MILLRACE_BACKUP_INCOMPLETE', message);
       }
+      if (report.sparedBackups !== undefined) warnOfSpared(report.sparedBackups);
       return report;
     } finally {
       await pool.close();
@@ -147,12 +155,24 @@ export async function backUp(
   });
 }
 
+function warnOfSpared(numbers: readonly number[]): void {
+  warn(
+    'MILLRACE_BACKUPS_SPARED',
+    'the target holds a history that this store lacks, as after a restore from an older snapshot, so these backups ' +
+      `are spared: ${numbers.join(', ')}. Restore what you need of them by number, then remove them with option ` +
+      `discard, or "millrace backup --discard ${numbers.join(',')}"`,
+  );
+}
+
 /** The complete backups in a target, oldest first. */
 export async function backups(target: BackupTarget): Promise<BackupDescription[]> {
   await loadChecksum();
   return withTarget(target, 'read', async (place) => {
     const found: BackupDescription[] = [];
-    for (const number of await listBackups(place.objects)) found.push(describe(await readHead(place, number)));
+    const { numbers, marked } = await readCatalogue(place.objects);
+    for (const number of numbers) {
+      found.push({ ...describe(await readHead(place, number)), ...(marked.has(number) ? { spared: true } : {}) });
+    }
     return found;
   });
 }

@@ -1,0 +1,34 @@
+/** Which earlier backups stay: the latest ones of the store's own history, and all that are ahead of the store. */
+import { invalid } from '../errors/argument-checks.ts';
+import type { Catalogue } from './catalogue.ts';
+
+/** Numbers of the earlier backups, ascending. */
+export interface Retention {
+  readonly spared: readonly number[];
+  readonly removed: readonly number[];
+}
+
+/** `keep` counts the backup that is being taken, which the catalogue does not list yet. */
+export async function planRetention(
+  { numbers, marked }: Catalogue,
+  { keep = Infinity, discard = [] }: { readonly keep?: number; readonly discard?: readonly number[] },
+  isAhead: (number: number) => Promise<boolean>,
+): Promise<Retention> {
+  const spared = new Set(marked);
+  const own = (): number[] => numbers.filter((number) => !spared.has(number));
+  const surplus = (): number[] => own().slice(0, Math.max(0, own().length + 1 - keep));
+  // A version that does not compare may have put the older copy's backups on top of the newer ones.
+  const suspects = new Set([...own().slice(-1), ...surplus()]);
+  for (const number of suspects) {
+    if (!(await isAhead(number))) continue;
+    spared.add(number);
+    for (const other of own()) suspects.add(other);
+  }
+  const mistaken = own().find((number) => discard.includes(number));
+  if (mistaken !== undefined) throw invalid(`backup ${mistaken} is not spared, and only spared ones can be discarded`);
+  const removed = new Set([...surplus(), ...discard]);
+  return {
+    spared: numbers.filter((number) => spared.has(number) && !removed.has(number)),
+    removed: numbers.filter((number) => removed.has(number)),
+  };
+}

@@ -1,0 +1,156 @@
+/**
+ * Whether a backup is ahead of a store: whether it holds a state that the store never passed through. Only what cannot
+ * happen within one history counts, so neither clocks nor totals do. See `docs/internals/formats/backup.md`.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { NewBackup } from '../../backup/backup.ts';
+import { visitBackup } from '../../backup/catalogue.ts';
+import { BACKUP_HEAD_BYTES, type BackupHead } from '../../backup/format.ts';
+import { required } from '../../base/assert.ts';
+import type { FoundRun } from '../../coordinator/coordinator.ts';
+import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
+import { visitImage } from '../../coordinator/manifest/image.ts';
+import type {
+  ObjectFacts,
+  RunSnapshotRow,
+  SnapshotRow,
+  StreamFacts,
+} from '../../coordinator/manifest/snapshot-rows.ts';
+import { formatObjectKey, parseObjectKey } from '../../coordinator/object-key.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { ObjectStore } from '../../object/object-store.ts';
+import { SegmentAccess } from '../../read/segment-access.ts';
+import { isIndexName } from '../../record/feed-definition.ts';
+import { Outline } from './outline.ts';
+
+/** Streams whose last record is compared. Those with the newest records are taken, as a lost history ends in them. */
+export const SAMPLES_MAX = 32;
+
+/** The last run with records that a backup has of a stream, and the stream's epoch there. */
+interface Sample {
+  readonly run: FoundRun;
+  readonly epoch: number;
+}
+
+interface Reading {
+  isAhead: boolean;
+  /** The newest object that the store itself committed. */
+  newest: ObjectFacts | undefined;
+  samples: Sample[];
+}
+
+/** The target must have the segments of `fresh`, which stands for the store. */
+export async function comparisonWith(
+  coordinator: EmbeddedCoordinator,
+  target: ObjectStore,
+  fresh: NewBackup,
+): Promise<(head: BackupHead) => Promise<boolean>> {
+  const outline = new Outline();
+  await visitFresh(fresh, (row) => outline.add(row));
+  await coordinator.refresh();
+  return async (head) => {
+    const { isAhead, newest, samples } = await readAgainst(outline, target, head);
+    if (isAhead || (newest !== undefined && (await isNeverCommitted(coordinator, outline, newest)))) return true;
+    return samples.length > 0 && hasOtherRecords(target, fresh, outline, samples);
+  };
+}
+
+function visitFresh({ head: { storeId, number }, image }: NewBackup, add: (row: SnapshotRow) => void): Promise<void> {
+  const read = async (into: Uint8Array, offset: number, length: number, position: number): Promise<number> => {
+    const bytes = image.encoded.subarray(position - BACKUP_HEAD_BYTES, position - BACKUP_HEAD_BYTES + length);
+    into.set(bytes, offset);
+    return bytes.length;
+  };
+  const place = { storeId, number, position: BACKUP_HEAD_BYTES };
+  return visitImage({ path: `backup ${number}`, read }, BACKUP_HEAD_BYTES + image.encoded.length, place, add);
+}
+
+async function readAgainst(outline: Outline, target: ObjectStore, head: BackupHead): Promise<Reading> {
+  const reading: Reading = { isAhead: false, newest: undefined, samples: [] };
+  const keys = new Map<number, string>();
+  let now = 0;
+  let stream: StreamFacts | undefined;
+  let last: RunSnapshotRow | undefined;
+  const thinOut = (): void => {
+    reading.samples.sort((left, right) => right.run.lastTimestamp - left.run.lastTimestamp).splice(SAMPLES_MAX);
+  };
+  const endStream = (): void => {
+    // The index of a feed follows from the other streams.
+    if (stream === undefined || isIndexName(stream.name)) return;
+    reading.isAhead ||= outline.isBehind(stream);
+    if (last === undefined || !outline.covers(stream.streamId, last.endOffset - 1)) return;
+    if (keys.get(last.objectNumber) === outline.keys.get(last.objectNumber)) return;
+    if (reading.samples.push({ run: foundRun(last, keys), epoch: stream.epoch }) === 2 * SAMPLES_MAX) thinOut();
+  };
+  await visitBackup(target, head, (row) => {
+    if (row.type === 'head') {
+      now = row.now;
+      reading.isAhead = row.nextStreamId > outline.nextStreamId;
+    } else if (row.type === 'object') {
+      keys.set(row.number, formatObjectKey(row.number, row.nonce));
+      // Time stands still while a backup makes segments of the WAL's records.
+      if (head.hasOnlyCopies || row.committedAt < now) reading.newest = row;
+    } else if (row.type === 'stream') {
+      endStream();
+      [stream, last] = [row, undefined];
+    } else if (row.type === 'run' && row.run.records > 0) last = row;
+  });
+  endStream();
+  thinOut();
+  return reading;
+}
+
+/** The coordinator remembers the names of deleted objects for a day. After that, this finds nothing. */
+async function isNeverCommitted(
+  coordinator: EmbeddedCoordinator,
+  outline: Outline,
+  { number, nonce }: ObjectFacts,
+): Promise<boolean> {
+  if (number >= outline.nextObjectNumber) return true;
+  const key = formatObjectKey(number, nonce);
+  if (outline.keys.has(number)) return outline.keys.get(number) !== key;
+  const from = number === 1 ? {} : { after: formatObjectKey(number - 1, 0) };
+  for (const state of ['reserved', 'deleting', 'gone'] as const) {
+    const listed = await coordinator.listObjects({ state, ...from, limit: 2 });
+    const known = listed.find((object) => parseObjectKey(object.key)?.number === number);
+    if (known !== undefined) return known.key !== key || (state !== 'gone' && known.committedAt === 0);
+  }
+  return false;
+}
+
+/** Only a truncation puts another record at an offset, and that record has a later epoch. */
+async function hasOtherRecords(
+  target: ObjectStore,
+  fresh: NewBackup,
+  outline: Outline,
+  samples: readonly Sample[],
+): Promise<boolean> {
+  const byStream = new Map(samples.map((sample) => [sample.run.streamId, sample]));
+  const pairs: (readonly [Sample, FoundRun])[] = [];
+  await visitFresh(fresh, (row) => {
+    if (row.type !== 'run') return;
+    const sample = byStream.get(row.run.streamId);
+    if (sample !== undefined && row.run.firstOffset < sample.run.endOffset && sample.run.endOffset <= row.endOffset)
+      pairs.push([sample, foundRun(row, outline.keys)]);
+  });
+  const segments = new SegmentAccess(target, fresh.head.storeId, 0);
+  for (const [{ run, epoch }, ownRun] of pairs) {
+    const [theirs, ours] = await Promise.all(
+      [run, ownRun].map((each) => segments.find(each, run.endOffset - 1).catch(unlessOutage)),
+    );
+    if (theirs !== undefined && ours !== undefined && ours.epoch <= epoch && !isDeepStrictEqual(theirs, ours))
+      return true;
+  }
+  return false;
+}
+
+function foundRun({ run, endOffset, objectNumber }: RunSnapshotRow, keys: ReadonlyMap<number, string>): FoundRun {
+  const objectKey = required(keys.get(objectNumber), 'an image lists the objects of its runs');
+  return { trackingSnapshot: false, ...run, endOffset, objectKey };
+}
+
+/** A segment that is corrupt, missing or archived shows nothing, and must not prevent the next backup. */
+function unlessOutage(error: unknown): undefined {
+  if (isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')) throw error;
+  return undefined;
+}

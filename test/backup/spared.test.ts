@@ -1,0 +1,175 @@
+/** A store that has gone back in time, and the backups of the history that it has lost. */
+import assert from 'node:assert/strict';
+import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { backupKey, sparedKey } from '../../src/backup/format.ts';
+import { SeededRandom } from '../../src/base/random.ts';
+import { backups, restore, verifyBackup } from '../../src/index.ts';
+import type { BackupOptions, BackupReport, Store } from '../../src/index.ts';
+import { SAMPLES_MAX } from '../../src/store/backup/descent.ts';
+import { SEED } from '../support/seed.ts';
+import { SINGLE_THREAD } from '../support/single-thread.ts';
+import { coded, numbered, StoreFolder } from '../support/test-store.ts';
+
+type Work = (store: Store) => Promise<unknown>;
+
+const idle: Work = () => Promise.resolve();
+
+function append(count: number, text: string, name: string = 's'): Work {
+  return async (store) => (await store.stream(name)).appendMany(numbered(count, text));
+}
+
+class Machine extends StoreFolder {
+  readonly target: string = join(this.parent, 'target');
+  readonly warnings: string[] = [];
+
+  constructor(t: TestContext, environment = SINGLE_THREAD) {
+    super(t, environment);
+    t.mock.method(process, 'emitWarning', (_text: string, { code }: { code: string }) => this.warnings.push(code));
+  }
+
+  /** Opens the store, works, backs up and closes. */
+  async run(work: Work, options: BackupOptions = { keep: 1 }, isOutside: boolean = false): Promise<BackupReport> {
+    const store = await this.open({ compaction: { deleteGrace: 0 } });
+    await work(store);
+    const source = isOutside ? await this.open({ readOnly: true }) : store;
+    return source.backup(this.target, options).finally(() => Promise.all([source.close(), store.close()]));
+  }
+
+  /** Leaves the store as it was at backup 1, and `lost` only in backup 2. */
+  async lose(lost: Work, isOutside: boolean = false, first: Work = append(10, 'common ')): Promise<void> {
+    await this.run(first);
+    cpSync(this.dir, `${this.dir}-snapshot`, { recursive: true });
+    await this.run(lost, {}, isOutside);
+    rmSync(this.dir, { recursive: true });
+    cpSync(`${this.dir}-snapshot`, this.dir, { recursive: true });
+  }
+
+  async listed(): Promise<string> {
+    return (await backups(this.target)).map(({ backup, spared }) => `${backup}${spared ? ' spared' : ''}`).join();
+  }
+}
+
+function merged(work: Work): Work {
+  return async (store) => (await work(store), await store.flush(), store.compact({ force: true }));
+}
+
+test("newer backups stay until they are discarded, and `keep` bounds the copy's own", async (t) => {
+  const machine = new Machine(t);
+  await machine.lose(append(20, 'lost '));
+  for (const work of [idle, merged(append(50, 'new ')), merged((store) => store.deleteStream('s'))])
+    assert.deepEqual((await machine.run(work, { keep: 2 })).sparedBackups, [2]);
+  assert.equal(await machine.listed(), '2 spared,4,5');
+  const { problems, records } = await verifyBackup(machine.target, { backup: 2 });
+  assert.deepEqual([problems, records], [[], 30]);
+  for (const discard of [[4], [0], 2 as never])
+    await assert.rejects(machine.run(idle, { discard }), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
+  assert.equal((await machine.run(idle, { keep: 1, discard: [1, 2] })).removedBackups, 3);
+  const files = ['backups', 'segments'].flatMap((folder) => readdirSync(join(machine.target, folder)));
+  assert.deepEqual(files, ['0000000000000006.backup']);
+  assert.deepEqual(machine.warnings, Array(3).fill('MILLRACE_BACKUPS_SPARED'));
+});
+
+const FORKS: Readonly<Record<string, readonly [lost: Work, since: Work, isOutside: boolean]>> = {
+  'has written less': [append(20, 'lost '), append(1, 'new '), true],
+  'has written more, and merged': [append(20, 'lost '), merged(append(50, 'new ')), true],
+  'lacks a stream': [append(1, 'lost ', 'a'), idle, true],
+  'has given its id to another stream': [append(1, 'lost ', 'a'), append(1, 'lost ', 'b'), true],
+  'lacks a truncation': [async (store) => (await store.stream('s')).truncate(5), idle, true],
+  'has written more, and deleted it': [
+    append(20, 'lost '),
+    merged((store) => merged(append(50, 'new '))(store).then(() => store.deleteStream('s'))),
+    false,
+  ],
+};
+for (const [name, [lost, since, isOutside]] of Object.entries(FORKS)) {
+  test(`an older copy is recognized if it ${name}`, async (t) => {
+    const machine = new Machine(t);
+    await machine.lose(lost, isOutside);
+    await machine.run(since, { keep: 1 }, isOutside);
+    assert.equal(await machine.listed(), '2 spared,3');
+  });
+}
+
+test('one stream that differs is found among more than are compared', async (t) => {
+  const machine = new Machine(t);
+  const names = numbered(3 * SAMPLES_MAX, 's');
+  const first: Work = (store) => Promise.all(names.map((name) => append(1, 'common ', name)(store)));
+  await machine.lose(append(1, 'lost ', 's40'), true, first);
+  assert.deepEqual((await machine.run(merged(append(2, 'new ', 's40')))).sparedBackups, [2]);
+});
+
+test('a restore with the same id spares the later backups, also beneath one that marked nothing', async (t) => {
+  const machine = new Machine(t);
+  for (const text of ['a', 'b', 'c']) await machine.run(append(5, text), {});
+  rmSync(machine.dir, { recursive: true });
+  await restore(machine.target, { dir: machine.dir, backup: 1, sameStore: true });
+  assert.deepEqual((await machine.run(append(50, 'new '), {})).sparedBackups, [2, 3]);
+  for (const number of [2, 3]) rmSync(join(machine.target, sparedKey(number)));
+  await machine.run(idle, { keep: 3 });
+  assert.equal(await machine.listed(), '1,2 spared,3 spared,4,5');
+});
+
+test('a segment is not replaced by another one of the same name', async (t) => {
+  const random = new SeededRandom(1);
+  t.mock.method(random, 'bytes', (length: number) => new Uint8Array(length).fill(7));
+  const machine = new Machine(t, { ...SINGLE_THREAD, random });
+  await machine.lose(append(1, 'lost '));
+  await assert.rejects(machine.run(append(1, 'anew ')), coded('ERR_MILLRACE_FOREIGN_FILE', 'new target'));
+  assert.deepEqual((await verifyBackup(machine.target, { backup: 2 })).problems, []);
+});
+
+test('corrupt backups and segments prevent no later backup', async (t) => {
+  const machine = new Machine(t);
+  for (const text of ['a', 'b']) await machine.run(append(5, text), {});
+  const segments = readdirSync(join(machine.target, 'segments')).map((name) => `segments/${name}`);
+  for (const key of [backupKey(1), ...segments]) writeFileSync(join(machine.target, key), 'corrupt');
+  await machine.run(merged(idle));
+  assert.equal(await machine.listed(), '3');
+});
+
+test('no backup is ahead of its own store, through removals, crashes, moves and wrong clocks', async (t) => {
+  const random = new SeededRandom(SEED);
+  const below = (limit: number): number => random.uint32() % limit;
+  let skew = 0;
+  const { clock } = SINGLE_THREAD;
+  const skewed = { ...clock, now: () => clock.now() + skew, monotonic: () => clock.monotonic() };
+  const machine = new Machine(t, { ...SINGLE_THREAD, clock: skewed });
+  const crashed = `${machine.dir}-crashed`;
+  const change: Work = async (store) => {
+    const name = `s${below(3)}`;
+    const stream = await store.stream(name, { cleanup: name === 's0' ? 'compact' : 'delete' });
+    for (const value of numbered(3, `${below(1e6)} `)) await stream.append(value, { key: `${below(3)}` });
+    const { firstOffset, nextOffset } = await stream.info();
+    const offset = firstOffset + below(nextOffset - firstOffset + 1);
+    const endings: Work[] = [idle, merged(idle), () => store.flush(), () => stream.trim(offset)];
+    if (name !== 's0')
+      endings.push(
+        () => stream.truncate(offset),
+        () => store.deleteStream(name),
+      );
+    await endings[below(endings.length)]?.(store);
+  };
+  for (let round = 0; round < 12; round += 1) {
+    skew = (below(3) - 1) * 2 * 86_400_000;
+    const work: Work = async (store) => {
+      for (let step = 0; step < 4; step += 1) await change(store);
+    };
+    if (round % 4 === 1) {
+      const store = await machine.open({ compaction: false });
+      await append(3, 'unflushed ', 's1')(store);
+      cpSync(machine.dir, crashed, { recursive: true, filter: (path) => !path.includes('LOCK') });
+      await store.close();
+      rmSync(machine.dir, { recursive: true });
+      cpSync(crashed, machine.dir, { recursive: true });
+      rmSync(crashed, { recursive: true });
+      const reader = await machine.open({ readOnly: true });
+      await reader.backup(machine.target).finally(() => reader.close());
+    } else if (round % 4 === 3) {
+      rmSync(machine.dir, { recursive: true });
+      await restore(machine.target, { dir: machine.dir, sameStore: true });
+    }
+    assert.equal((await machine.run(work, { keep: 3 }, below(2) === 0)).sparedBackups, undefined, `round ${round}`);
+  }
+});
