@@ -57,7 +57,7 @@ function merged(work: Work): Work {
 
 test("newer backups stay until they are discarded, and `keep` bounds the copy's own", async (t) => {
   const machine = new Machine(t);
-  await machine.lose(append(20, 'lost '));
+  await machine.lose(append(20, 'lost '), true);
   for (const work of [idle, merged(append(50, 'new ')), merged((store) => store.deleteStream('s'))])
     assert.deepEqual((await machine.run(work, { keep: 2 })).sparedBackups, [2]);
   assert.equal(await machine.listed(), '2 spared,4,5');
@@ -76,7 +76,7 @@ const FORKS: Readonly<Record<string, readonly [lost: Work, since: Work, isOutsid
   'has written more, and merged': [append(20, 'lost '), merged(append(50, 'new ')), true],
   'lacks a stream': [append(1, 'lost ', 'a'), idle, true],
   'has given its id to another stream': [append(1, 'lost ', 'a'), append(1, 'lost ', 'b'), true],
-  'lacks a truncation': [async (store) => (await store.stream('s')).truncate(5), idle, true],
+  'lacks a truncation': [async (store) => (await store.stream('s')).truncate({ after: 4 }), idle, true],
   'has written more, and deleted it': [
     append(20, 'lost '),
     merged((store) => merged(append(50, 'new '))(store).then(() => store.deleteStream('s'))),
@@ -146,7 +146,7 @@ test('no backup is ahead of its own store, through removals, crashes, moves and 
     const endings: Work[] = [idle, merged(idle), () => store.flush(), () => stream.trim(offset)];
     if (name !== 's0')
       endings.push(
-        () => stream.truncate(offset),
+        () => stream.truncate({ after: offset - 1 }),
         () => store.deleteStream(name),
       );
     await endings[below(endings.length)]?.(store);

@@ -51,7 +51,7 @@ export const STORE_BUGS: readonly PlantedBug[] = [
   {
     name: 'leftover of a backup that was cut short believed',
     file: BACKUP,
-    source: `if (found.named && found.bytes === bytes) return true;`,
+    source: `if (found.checksum === checksum && found.bytes === bytes) return true;`,
     replacement: `if (found.bytes > 0) return true;`,
     breaks: RESTORED,
     caughtBy: test(
@@ -60,10 +60,18 @@ export const STORE_BUGS: readonly PlantedBug[] = [
     ),
   },
   {
+    name: 'markers of spared backups ignored',
+    file: 'src/backup/retention.ts',
+    source: `new Set(marked)`,
+    replacement: `new Set([...marked].slice(0, 0))`,
+    breaks: RESTORED,
+    caughtBy: test('backup/spared', 'newer backups stay until they are discarded'),
+  },
+  {
     name: 'objects of a backup that stays removed',
     file: BACKUP,
-    source: `for (const number of numbers.slice(old.length, -1)) {`,
-    replacement: `for (const number of numbers.slice(old.length + 1, -1)) {`,
+    source: `for (const number of numbers.filter((each) => !old.includes(each))) {`,
+    replacement: `for (const number of numbers.slice(old.length + 1)) {`,
     breaks: RESTORED,
     caughtBy: test('backup/backup', 'a backup that stays keeps what only it needs'),
   },
