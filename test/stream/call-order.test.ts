@@ -191,10 +191,14 @@ test('the appends of the server and the CLI follow a truncation too', async (t) 
 });
 
 test('close stores an offset that waits for its record to find room', async (t) => {
-  const store = await openStore(t);
+  const folder = new StoreFolder(t);
+  const store = await folder.open();
   const log = await store.stream('log');
   const records = Array.from({ length: 20 }, () => Buffer.alloc(10_000));
   await Promise.all([log.appendMany(records), log.storeOffset('billing', 19), store.close()]);
+  const reopened = await (await folder.open()).stream('log');
+  assert.equal((await reopened.info()).nextOffset, 20);
+  assert.equal(await reopened.queryOffset('billing'), 19);
 });
 
 suite('while a truncation waits for room in an outage', () => {
