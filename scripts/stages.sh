@@ -4,12 +4,19 @@ ran=()
 failed=()
 logs=$(mktemp -d) || exit 1
 trap 'rm -r "$logs"' EXIT
-trap 'exit 130' INT
+trap 'interrupt 130' INT
+trap 'interrupt 143' TERM HUP
 
 # Lines of a failed stage's output that the summary repeats.
 readonly LINES_AGAIN=80
-# Only ends a hang. The longest stage, the system suite, takes about 40 minutes on two slow cores.
-readonly STAGE_SECONDS_MAX=3600
+# Only ends a hang. The longest stage, the system suite of `explore`, takes about 40 minutes on two slow cores.
+readonly STAGE_SECONDS_MAX=${MILLRACE_STAGE_SECONDS:-3600}
+
+# interrupt CODE: passes a signal on to the running stages, whose process groups the terminal does not reach.
+interrupt() {
+  kill $(jobs -p) 2>/dev/null
+  exit "$1"
+}
 
 # stage NAME COMMAND...: runs the command once, under a heading, and reports how long it took.
 stage() {
@@ -18,9 +25,13 @@ stage() {
   printf '\n=== %s: %s\n' "$name" "$*"
   local started=$SECONDS
   # No pipe: a process that a stage left running would keep it open, and the run would wait for it.
-  if timeout --foreground --kill-after=10 "$STAGE_SECONDS_MAX" "$@" </dev/null > >(tee "$logs/$name") 2>&1; then
+  timeout --kill-after=10 "$STAGE_SECONDS_MAX" "$@" </dev/null > >(tee "$logs/$name") 2>&1 &
+  local group=$!
+  if wait "$group"; then
     ran+=("$name $((SECONDS - started))s")
   else
+    # `timeout` leads a process group and sends it SIGTERM, but waits only for the command itself.
+    kill -KILL -- "-$group" 2>/dev/null
     local outcome=FAILED
     ((SECONDS - started < STAGE_SECONDS_MAX)) || outcome='TIMED OUT'
     ran+=("$name $outcome $((SECONDS - started))s")
@@ -33,6 +44,7 @@ stage() {
 start_stage() {
   background_name=$1
   (
+    trap 'interrupt 143' TERM HUP
     ran=()
     failed=()
     stage "$@" >"$logs/$1.report"
