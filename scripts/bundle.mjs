@@ -11,9 +11,13 @@ import { filesBelow, ROOT } from './paths.mjs';
 
 /** Relative to the repository. */
 export const BUNDLE = 'dist/bundle';
-/** Programs of tests that are started thousands of times, each by itself. Their workers are those of the bundle. */
+/** Programs of tests that are started very often, each by itself. Their workers are those of the bundle. */
 export const PROGRAMS = 'dist/programs';
-const STARTED_OFTEN = ['dist/test/kill/child.js', 'dist/test/kill/producer.worker.js'];
+const STARTED_OFTEN = [
+  'dist/test/kill/child.js',
+  'dist/test/kill/producer.worker.js',
+  'dist/test/support/store-child.js',
+];
 /** Entries that load without the bulk of the engine. */
 const LIGHT_ENTRIES = ['cli', 'objects', 'postgres', 's3', 'server'];
 /** Read at run time: where they lie in `dist`, and which of them. */

@@ -1,52 +1,73 @@
 /**
- * Runs the test files of a directory in one process. Loading and optimizing the engine costs each process about half a
- * second, which is more than most files need for their tests.
+ * Decides which test files share a process, and what that process loads first. Loading and optimizing the engine costs
+ * each process more than most files need for their tests.
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join, posix, relative } from 'node:path';
+import { join, relative } from 'node:path';
 import { ROOT } from './paths.mjs';
+import { isListed, suiteOf } from './suites.mjs';
+import { LONG, REAL_THREADS } from './test-needs.mjs';
+
+/** Files in one process. These keep it far from its timeout, and leave work for every core until the end. */
+const FILES_MAX = { engine: 30, system: 10, disks: 1 };
 
 /** A file that matches one of these gets a process of its own. */
 const NEEDS_OWN_PROCESS = [
-  // Hooks outside a suite would apply to the tests of the other files.
-  /^(after|afterEach|beforeEach)\(/m,
+  // Outside a suite, these hooks would apply to the tests of the other files.
+  /^(afterEach|beforeEach)\(/m,
+  // While it loads, the tests of the other files could end, and the last hooks would run early.
+  /^(const .* = \(?)?await /m,
   // It measures the whole process.
-  /memoryUsage|collectGarbage|\/proc\/self/,
+  /memoryUsage|collectGarbage|\/proc\/self|node:async_hooks/,
   // It listens to the whole process. Some warnings are emitted only once in each.
   /process\.(on|once)\(|\(process, '/,
   // It replaces what other files use.
   /syncBuiltinESMExports|emulated-platform|setWorkerFiles/,
   /mock\.timers|mock\.method\((Date|Atomics|process|\w+\.prototype)\b/,
+  /process\.env\S* = |assign\(process\.env|process\.chdir/,
 ];
 
-/** Calls `run` with the files to start: one for each directory, and the files that need a process of their own. */
+/** A file that speaks of threads keeps them, wherever it is. */
+const NEEDS_THREADS = /(?<!single.|openIn)thread|worker|\.producer\(|attachProducer/i;
+
+/** Calls `run` with the files to start, one for each process. */
 export async function withSharedProcesses(files, run) {
-  const directories = new Map();
-  for (const file of files.filter(canShare)) {
-    const directory = posix.dirname(file);
-    directories.set(directory, [...(directories.get(directory) ?? []), file]);
-  }
-  const groups = [...directories].filter(([, group]) => group.length > 1);
-  groups.sort(([, a], [, b]) => b.length - a.length);
-  const grouped = new Set(groups.flatMap(([, group]) => group));
-  // Node starts files in the order of their paths. The largest groups come first, so that the run ends with short ones.
   const folder = mkdtempSync(join(ROOT, 'dist/shared-'));
   try {
-    const entries = groups.map(([directory, group], rank) => writeEntry(folder, rank, directory, group));
-    return await run([...entries, ...files.filter((file) => !grouped.has(file))]);
+    return await run(processesOf(files).map((group, rank) => writeEntry(folder, rank, group)));
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
 }
 
-function canShare(file) {
-  const text = readFileSync(join(ROOT, file), 'utf8');
-  return !NEEDS_OWN_PROCESS.some((pattern) => pattern.test(text));
+/** The long files come first and then the largest groups, so that the run ends with short processes. */
+function processesOf(files) {
+  const groups = [];
+  for (const file of files) {
+    const text = readFileSync(join(ROOT, file), 'utf8');
+    const preloads = preloadsOf(file, text);
+    const suite = suiteOf(file) ?? 'engine';
+    const isLong = isListed(file, LONG);
+    const isAlone = isLong || NEEDS_OWN_PROCESS.some((pattern) => pattern.test(text));
+    const kind = isAlone ? file : [suite, file.split('/')[2], ...preloads].join();
+    const group = groups.find((other) => other.kind === kind && other.files.length < FILES_MAX[suite]);
+    if (group === undefined) groups.push({ kind, isLong, preloads, files: [file] });
+    else group.files.push(file);
+  }
+  return groups.sort((a, b) => b.isLong - a.isLong || b.files.length - a.files.length);
 }
 
-function writeEntry(folder, rank, directory, files) {
-  const name = posix.relative('dist', directory).replaceAll('/', '-');
-  const entry = join(folder, `${String(rank).padStart(2, '0')}-${name}.js`);
-  writeFileSync(entry, files.map((file) => `import '../../${file}';\n`).join(''));
+function preloadsOf(file, text) {
+  const names = ['untracked-promises'];
+  if (!isListed(file, REAL_THREADS) && !NEEDS_THREADS.test(text)) names.push('single-thread-default');
+  return names.map((name) => `dist/test/support/${name}.js`);
+}
+
+/** Node starts files in the order of their paths. The name is what a process that crashes or hangs is reported as. */
+function writeEntry(folder, rank, { preloads, files }) {
+  const first = files[0].replace(/^dist\/test\/|\.test\.js$/g, '').replaceAll('/', '-');
+  const others = files.length > 1 ? `-and-${files.length - 1}-more` : '';
+  const entry = join(folder, `${String(rank).padStart(3, '0')}-${first}${others}.js`);
+  writeFileSync(entry, [...preloads, ...files].map((file) => `import '../../${file}';\n`).join(''));
   return relative(ROOT, entry);
 }

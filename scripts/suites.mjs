@@ -1,4 +1,6 @@
 /** Which suite a test file belongs to, by the start of its path below `test`. Unlisted files run in `npm test`. */
+import { LONG, REAL_THREADS } from './test-needs.mjs';
+
 export const SUITES = {
   /** `npm run test:explore`: devices that fail or lose power. What they lose depends on the kernel's timing. */
   disks: ['kill/failing-disk.', 'kill/lost-journal.', 'kill/power-cut.'],
@@ -81,6 +83,7 @@ export const SUITES = {
     'stream/metadata.',
     'stress/',
     'support/services.',
+    'support/stages.',
     'tracking/exit-flush.',
     'tracking/overtaken.',
     'tracking/publishers.',
@@ -94,14 +97,18 @@ export const SUITES = {
 
 /** The first suite that lists the compiled file, or `undefined`. */
 export function suiteOf(file) {
-  return Object.keys(SUITES).find((name) => SUITES[name].some((prefix) => isBelow(file, prefix)));
+  return Object.keys(SUITES).find((name) => isListed(file, SUITES[name]));
 }
 
-/** Entries that match no file: a test that has moved would otherwise change its suite unnoticed. */
+/** Entries that match no file: a test that has moved would otherwise change its suite or lose its threads unnoticed. */
 export function staleEntries(files) {
-  return Object.values(SUITES)
+  return [...Object.values(SUITES), LONG, REAL_THREADS]
     .flat()
     .filter((prefix) => !files.some((file) => isBelow(file, prefix)));
+}
+
+export function isListed(file, prefixes) {
+  return prefixes.some((prefix) => isBelow(file, prefix));
 }
 
 function isBelow(file, prefix) {

@@ -3,7 +3,7 @@
  * those that `suites.mjs` lists. `--system` or `--disks` runs that suite instead.
  *
  * A filter is a part of a test file's path, such as `wal` or `test/ring/ring.test.ts`, and matches in every suite.
- * In `npm test`, the files of a directory share a process, unless `--isolate` is given.
+ * Files run as `shared-processes.mjs` decides. With `--isolate`, each has its own process and real threads.
  * Other options go to node as they are (`--test-name-pattern=recovery`).
  */
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ import { staleEntries, suiteOf, SUITES } from './suites.mjs';
 /** Processes at a time. Many wait for a disk or a server: one more than there are cores fills the gaps. */
 const CONCURRENCY = 3;
 /** Far above what a process needs on a busy machine: only a hang meets it. Tests have no bounds of their own. */
-const TIMEOUT_MS = 900_000;
+const TIMEOUT_MS = 1_800_000;
 
 /** In each test process. */
 const PRELOADED = ['dist/test/support/published-workers.js', 'dist/test/support/property-settings.js'];
@@ -40,7 +40,7 @@ await prepare();
 const files = filesBelow('dist/test').filter((file) => file.endsWith('.test.js'));
 const absent = staleEntries(files);
 if (absent.length > 0) {
-  console.error(`millrace: scripts/suites.mjs lists missing files: ${absent.join(', ')}`);
+  console.error(`millrace: scripts/suites.mjs or test-needs.mjs lists missing files: ${absent.join(', ')}`);
   process.exit(1);
 }
 const meant = suite === undefined && filters.length > 0 ? files : files.filter((file) => suiteOf(file) === suite);
@@ -54,16 +54,13 @@ if (unmatched.length > 0) {
 
 const banner = `millrace: test files: ${chosen.length}, MILLRACE_SEED=${await testSeed()}`;
 console.log(banner);
-const isolated = chosen.filter((file) => args.includes('--isolate') || suiteOf(file) !== undefined);
-const others = chosen.filter((file) => !isolated.includes(file));
-process.exitCode = await withSharedProcesses(others, (entries) => runTests([...entries, ...isolated]));
+process.exitCode = await (args.includes('--isolate') ? runTests(chosen) : withSharedProcesses(chosen, runTests));
 console.log(banner);
 
 function runTests(entries) {
   const flags = [
-    '--enable-source-maps',
     ...PRELOADED.map((file) => `--import=${pathToFileURL(join(ROOT, file))}`),
-    '--test-reporter=spec',
+    `--test-reporter=${new URL('test-reporter.mjs', import.meta.url)}`,
     `--test-concurrency=${CONCURRENCY}`,
     `--test-timeout=${TIMEOUT_MS}`,
     ...options,

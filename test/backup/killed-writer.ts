@@ -6,6 +6,7 @@ import { createInterface } from 'node:readline';
 import { type BackupTarget, backups, restore, verifyBackup } from '../../src/index.ts';
 import type { SeededRandom } from '../../src/base/random.ts';
 import { numbered, type StoreFolder, texts } from '../support/test-store.ts';
+import { SAME_WORKERS } from '../support/child-options.ts';
 
 const WRITER: string = join(import.meta.dirname, 'writer-process.js');
 /** Objects that are copied before the kill, at most. */
@@ -19,7 +20,9 @@ export interface KillTarget {
 
 /** Lets the writer make some backups, then kills it in the midst of one. Returns what it said of each. */
 async function runUntilKilled(dir: string, target: string, random: SeededRandom): Promise<Map<number, number>> {
-  const child = spawn(process.execPath, [WRITER, dir, target], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const child = spawn(process.execPath, [...SAME_WORKERS, WRITER, dir, target], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   const closed = new Promise((resolve) => child.once('close', resolve));
   const done = new Map<number, number>();
   const startsWanted = 2 + random.below(4);

@@ -2,11 +2,17 @@
  * A process that runs commands one after another, each as `src/cli/main.ts` would: for tests of what many commands say,
  * which would spend most of their time on starting processes. Asked and answered by messages.
  */
+import { Readable } from 'node:stream';
 import { reportFailure } from '../../src/cli/failure.ts';
 import { commandOf, run } from '../../src/cli/program.ts';
-import type { CliResult } from './cli-process.ts';
+import type { CliRequest, CliResult } from './cli-process.ts';
 
-async function runCaptured(args: readonly string[]): Promise<CliResult> {
+/** What one read of a pipe gives at most. */
+const PIPE_BYTES = 65_536;
+
+async function runCaptured({ args, input }: CliRequest): Promise<CliResult> {
+  const stdin = Readable.from(chunksOf(Buffer.from(input)));
+  Object.defineProperty(process, 'stdin', { value: stdin, configurable: true });
   const [stdout, stderr] = [capture(process.stdout), capture(process.stderr)];
   process.exitCode = 0;
   try {
@@ -15,6 +21,10 @@ async function runCaptured(args: readonly string[]): Promise<CliResult> {
     process.exitCode = reportFailure(error, args.includes('--json'), commandOf(args));
   }
   return { code: process.exitCode, stdout: stdout.text(), stderr: stderr.text() };
+}
+
+function* chunksOf(input: Buffer): Generator<Buffer> {
+  for (let start = 0; start < input.length; start += PIPE_BYTES) yield input.subarray(start, start + PIPE_BYTES);
 }
 
 /** Keeps what is written from now on, until it is asked for. */
@@ -36,8 +46,8 @@ function capture(stream: NodeJS.WriteStream): { text(): string } {
 }
 
 let last = Promise.resolve();
-process.on('message', (args: readonly string[]) => {
+process.on('message', (request: CliRequest) => {
   last = last.then(async () => {
-    process.send?.(await runCaptured(args));
+    process.send?.(await runCaptured(request));
   });
 });

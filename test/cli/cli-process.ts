@@ -4,10 +4,16 @@ import { type ChildProcess, type ChildProcessByStdio, fork, spawn } from 'node:c
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
+import { inheritedPreloads } from '../support/single-thread.ts';
 
 /** The command as it is published. */
 export const MAIN: string = join(import.meta.dirname, '..', '..', 'bundle', 'cli.js');
 const HOST: string = join(import.meta.dirname, 'cli-host.js');
+
+export interface CliRequest {
+  readonly args: readonly string[];
+  readonly input: string | Uint8Array;
+}
 
 export interface CliResult {
   readonly code: number | null;
@@ -53,18 +59,22 @@ export class CliHost {
   readonly #waiting: ((result: CliResult) => void)[] = [];
 
   constructor() {
-    this.#child = fork(HOST, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
+    this.#child = fork(HOST, {
+      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+      serialization: 'advanced',
+      execArgv: inheritedPreloads(),
+    });
     this.#child.on('message', (result) => this.#waiting.shift()?.(result as CliResult));
   }
 
-  run(args: readonly string[]): Promise<CliResult> {
-    this.#child.send(args);
+  run(args: readonly string[], input: string | Uint8Array = ''): Promise<CliResult> {
+    this.#child.send({ args, input } satisfies CliRequest);
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
   /** As `run`, for a command that has to succeed and print nothing on standard error. */
-  async succeed(args: readonly string[]): Promise<string> {
-    const { code, stdout, stderr } = await this.run(args);
+  async succeed(args: readonly string[], input: string | Uint8Array = ''): Promise<string> {
+    const { code, stdout, stderr } = await this.run(args, input);
     assert.deepEqual({ code, stderr }, { code: 0, stderr: '' });
     return stdout;
   }

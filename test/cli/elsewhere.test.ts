@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { CliHost, runCli, succeed } from './cli-process.ts';
+import { CliHost } from './cli-process.ts';
 import { storeWith, withStore } from './store-fixture.ts';
 
 const host = new CliHost();
@@ -26,7 +26,7 @@ test('objects move to another place when they are copied, and not before', async
 
     cpSync(own, place, { recursive: true });
     await host.succeed(['take-over', store, '--objects', place]);
-    await succeed(['ingest', store, 'values', '--objects', place], 'three\n');
+    await host.succeed(['ingest', store, 'values', '--objects', place], 'three\n');
     rmSync(own, { recursive: true });
     assert.equal(await host.succeed(['read', store, 'values', '--objects', place]), 'one\ntwo\nthree\n');
     assert.match(await host.succeed(['verify', store, '--objects', place]), /^intact: 3 records/);
@@ -45,7 +45,7 @@ test('every command that reads or writes records takes the place of the objects'
     const { store } = fixture;
     const place = join(fixture.path, 'place');
     const elsewhere = ['--objects', place];
-    await succeed(['ingest', store, 'values', ...elsewhere], 'one\ntwo\nthree\n');
+    await host.succeed(['ingest', store, 'values', ...elsewhere], 'one\ntwo\nthree\n');
     for (const command of [
       ['ingest', store, 'values'],
       ['trim', store, 'values', '1'],
@@ -53,10 +53,10 @@ test('every command that reads or writes records takes the place of the objects'
       ['offsets', store, 'values', '--set', 'billing=1'],
       ['recover', store],
     ]) {
-      const refused = await runCli(command, command[0] === 'ingest' ? 'four\n' : undefined);
+      const refused = await host.run(command, command[0] === 'ingest' ? 'four\n' : undefined);
       assert.equal(refused.code, 1);
       assert.match(refused.stderr, /ERR_MILLRACE_OBJECT_NOT_FOUND: .*--objects/, command.join(' '));
-      await succeed([...command, ...elsewhere], command[0] === 'ingest' ? 'four\n' : undefined);
+      await host.succeed([...command, ...elsewhere], command[0] === 'ingest' ? 'four\n' : undefined);
     }
     const target = join(fixture.path, 'target');
     assert.match(await host.succeed(['backup', store, target, ...elsewhere]), /^backup 1: 3 records of 1 stream/);

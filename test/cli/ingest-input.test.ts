@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { after, test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import fc from 'fast-check';
@@ -13,8 +13,11 @@ import { jsonLinesOf } from '../../src/lines/record-lines.ts';
 import { answerOf, served } from '../server/server-fixture.ts';
 import { atEnd } from '../support/at-end.ts';
 import { cutAt, fileOf, places } from '../support/input-samples.ts';
-import { type CliResult, finished, MAIN, runCli, succeed } from './cli-process.ts';
+import { CliHost, type CliResult, finished, MAIN } from './cli-process.ts';
 import { storeWith, withStore } from './store-fixture.ts';
+
+const host = new CliHost();
+after(() => host.end());
 
 async function directory(t: TestContext, streams: Record<string, RecordInput[]> = {}): Promise<string> {
   const fixture = await storeWith(streams);
@@ -68,7 +71,7 @@ for (const [flags, query] of MODES) {
         for (const chunk of cutAt(file, cuts)) await setImmediate(request.write(chunk));
         request.end();
         const answer = (await answered).json<{ code?: string; details?: object; warnings?: string[] }>();
-        const { stderr } = await runCli(['ingest', dir, name, '--json', ...flags], file);
+        const { stderr } = await host.run(['ingest', dir, name, '--json', ...flags], file);
         const said = stderr.split('\n').filter((line) => line !== '');
         const objects = said.map((line) => JSON.parse(line) as { note?: string; error?: typeof answer });
         const error = objects.at(-1)?.error;
@@ -93,11 +96,11 @@ test('--format records copies the output of read --json, and without it there is
       { value: '', timestamp: -1 },
     ],
   });
-  const printed = await succeed(['read', dir, 'from', '--json']);
-  await succeed(['ingest', dir, 'to', '--format', 'records'], printed);
-  assert.equal(await succeed(['read', dir, 'to', '--json']), printed);
-  assert.match((await runCli(['ingest', dir, 'plain'], printed)).stderr, /^millrace: note: .*--format records.*\n$/);
-  assert.equal((await runCli(['ingest', dir, 'to', '--format', 'records', '--key-field', 'id'])).code, 2);
+  const printed = await host.succeed(['read', dir, 'from', '--json']);
+  await host.succeed(['ingest', dir, 'to', '--format', 'records'], printed);
+  assert.equal(await host.succeed(['read', dir, 'to', '--json']), printed);
+  assert.match((await host.run(['ingest', dir, 'plain'], printed)).stderr, /^millrace: note: .*--format records.*\n$/);
+  assert.equal((await host.run(['ingest', dir, 'to', '--format', 'records', '--key-field', 'id'])).code, 2);
 });
 
 test('the largest records are taken in base64 and with every byte escaped, with a small heap', async (t) => {
@@ -122,7 +125,7 @@ test('with a small heap, a line of millions of objects is taken and a deeply nes
 test("the lines in front of one that exceeds a small store's limit are kept, though in its chunk", async (t) => {
   const dir = await newPath(t);
   await withStore({ dir, wal: { slots: 2, slotBytes: 65_536 } }, () => Promise.resolve());
-  const { stdout, stderr } = await runCli(['ingest', dir, 's'], `a\nbc\n${'x'.repeat(60_000)}\nd\n`);
+  const { stdout, stderr } = await host.run(['ingest', dir, 's'], `a\nbc\n${'x'.repeat(60_000)}\nd\n`);
   assert.match(stdout, /^2 records \(3 B\)/);
   assert.match(stderr, /ERR_MILLRACE_RECORD_TOO_LARGE/);
 });

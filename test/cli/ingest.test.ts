@@ -3,10 +3,13 @@ import { existsSync, mkdirSync, openSync, writeFileSync } from 'node:fs';
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { suite, test } from 'node:test';
+import { after, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { finished, MAIN, runCli, startCli, succeed } from './cli-process.ts';
+import { CliHost, finished, MAIN, runCli, startCli, succeed } from './cli-process.ts';
 import { startWriter, storeWith, withStore } from './store-fixture.ts';
+
+const host = new CliHost();
+after(() => host.end());
 
 interface Summary {
   readonly stream: string;
@@ -50,7 +53,7 @@ suite('ingest', () => {
     const fixture = await storeWith({});
     const dir = join(fixture.path, 'diskless');
     await withStore({ dir, wal: false }, async (store) => (await store.stream('lines')).append('a'));
-    const summary = parse(await succeed(['ingest', dir, 'lines', '--json'], 'b\nc\n'));
+    const summary = parse(await host.succeed(['ingest', dir, 'lines', '--json'], 'b\nc\n'));
     assert.deepEqual([summary.firstOffset, summary.nextOffset, summary.complete], [1, 3, true]);
     assert.deepEqual(await valuesOf(dir, 'lines'), ['a', 'b', 'c']);
     fixture.remove();
@@ -58,9 +61,12 @@ suite('ingest', () => {
 
   test('goes on where the stream ends', async () => {
     const fixture = await storeWith({ lines: ['a', 'b'] });
-    const summary = parse(await succeed(['ingest', fixture.store, 'lines', '--json'], 'c\n'));
+    const summary = parse(await host.succeed(['ingest', fixture.store, 'lines', '--json'], 'c\n'));
     assert.deepEqual([summary.firstOffset, summary.nextOffset], [2, 3]);
-    assert.match(await succeed(['ingest', fixture.store, 'lines'], 'd\ne\n'), /^2 records \(2 B\) kept .* 3 to 4\n$/);
+    assert.match(
+      await host.succeed(['ingest', fixture.store, 'lines'], 'd\ne\n'),
+      /^2 records \(2 B\) kept .* 3 to 4\n$/,
+    );
     assert.deepEqual(await valuesOf(fixture.store, 'lines'), ['a', 'b', 'c', 'd', 'e']);
     fixture.remove();
   });
@@ -116,16 +122,19 @@ suite('ingest', () => {
 
   test('no input is no record and no error', async () => {
     const fixture = await storeWith({ lines: ['a'] });
-    const summary = parse(await succeed(['ingest', fixture.store, 'lines', '--json'], ''));
+    const summary = parse(await host.succeed(['ingest', fixture.store, 'lines', '--json'], ''));
     assert.deepEqual([summary.records, summary.firstOffset, summary.nextOffset], [0, 1, 1]);
-    await succeed(['ingest', fixture.store, 'later', '--cleanup', 'compact'], '');
-    assert.match(await succeed(['info', fixture.store, 'later']), /^cleanup +compact$/m, 'the stream is there');
+    await host.succeed(['ingest', fixture.store, 'later', '--cleanup', 'compact'], '');
+    assert.match(await host.succeed(['info', fixture.store, 'later']), /^cleanup +compact$/m, 'the stream is there');
     fixture.remove();
   });
 
   test('--key-field takes the key of each record from its JSON', async () => {
     const fixture = await storeWith({});
-    await succeed(['ingest', fixture.store, 'keyed', '--key-field', 'id'], '{"id":"a"}\n{"id":7,"x":1}\n{"id":true}\n');
+    await host.succeed(
+      ['ingest', fixture.store, 'keyed', '--key-field', 'id'],
+      '{"id":"a"}\n{"id":7,"x":1}\n{"id":true}\n',
+    );
     await withStore({ dir: fixture.store, readOnly: true }, async (store) => {
       const keys: (string | undefined)[] = [];
       for await (const { key } of (await store.stream('keyed')).read()) keys.push(key?.toString());
@@ -145,7 +154,7 @@ suite('ingest', () => {
       const fixture = await storeWith({});
       const field = 'constructor';
       const input = `{"constructor":1}\n${line}\n{"constructor":3}\n`;
-      const { code, stdout, stderr } = await runCli(
+      const { code, stdout, stderr } = await host.run(
         ['ingest', fixture.store, 'keyed', '--key-field', field, '--json'],
         input,
       );
@@ -169,8 +178,8 @@ suite('ingest', () => {
 
   test('--compression is kept by the stream', async () => {
     const fixture = await storeWith({});
-    await succeed(['ingest', fixture.store, 'plain', '--compression', 'none'], 'x\n');
-    await succeed(['ingest', fixture.store, 'plain'], 'y\n');
+    await host.succeed(['ingest', fixture.store, 'plain', '--compression', 'none'], 'x\n');
+    await host.succeed(['ingest', fixture.store, 'plain'], 'y\n');
     await withStore({ dir: fixture.store, readOnly: true }, async (store) => {
       assert.equal((await store.stream('plain')).config.compression, 'none');
     });
@@ -198,7 +207,7 @@ suite('ingest', () => {
   test('a store that another process writes to is refused', async () => {
     const fixture = await storeWith({});
     const writer = await startWriter(fixture.store, 'lines', 1, 1);
-    const { code, stdout, stderr } = await runCli(['ingest', fixture.store, 'lines'], 'x\n');
+    const { code, stdout, stderr } = await host.run(['ingest', fixture.store, 'lines'], 'x\n');
     assert.deepEqual({ code, stdout }, { code: 1, stdout: '' });
     assert.match(stderr, /^millrace: ERR_MILLRACE_LOCKED: [^\n]+\n$/);
     await writer.kill();
@@ -210,7 +219,7 @@ suite('ingest', () => {
     const dir = join(fixture.path, 'other');
     mkdirSync(dir);
     writeFileSync(join(dir, 'thesis.txt'), 'precious');
-    const { code, stderr } = await runCli(['ingest', dir, 'lines'], 'x\n');
+    const { code, stderr } = await host.run(['ingest', dir, 'lines'], 'x\n');
     assert.equal(code, 1);
     assert.match(stderr, /^millrace: ERR_MILLRACE_DIRECTORY_UNUSABLE: [^\n]+thesis\.txt[^\n]+\n$/);
     fixture.remove();
@@ -231,7 +240,7 @@ suite('ingest', () => {
 /** Waits until the log of the store holds so many records: nothing else tells from outside that the input was read. */
 async function recordsArrive(dir: string, records: number): Promise<void> {
   for (;;) {
-    const { stdout } = await runCli(['verify', dir, '--json']);
+    const { stdout } = await host.run(['verify', dir, '--json']);
     if ((JSON.parse(stdout) as { unflushedRecords: number }).unflushedRecords >= records) return;
     await sleep(50);
   }

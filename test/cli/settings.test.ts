@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, suite, test } from 'node:test';
-import { CliHost, runCli, succeed } from './cli-process.ts';
+import { CliHost } from './cli-process.ts';
 import { storeWith } from './store-fixture.ts';
 
 const host = new CliHost();
@@ -79,9 +79,9 @@ suite('settings, consumers and the beginning of a stream', () => {
 
   test('an ingest that fails at its first line makes no stream; marks and carriage returns can go', async () => {
     const fixture = await storeWith({});
-    assert.equal((await runCli(['ingest', fixture.store, 'values', '--key-field', 'id'], '{')).code, 1);
+    assert.equal((await host.run(['ingest', fixture.store, 'values', '--key-field', 'id'], '{')).code, 1);
     assert.equal(await host.succeed(['ls', fixture.store]), 'no streams\n');
-    await succeed(['ingest', fixture.store, 'values', '--crlf'], '\ufeffone\r\ntwo\r\n');
+    await host.succeed(['ingest', fixture.store, 'values', '--crlf'], '\ufeffone\r\ntwo\r\n');
     assert.equal(await host.succeed(['read', fixture.store, 'values']), 'one\ntwo\n');
     fixture.remove();
   });

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { open, type OpenOptions, type RecordInput, type Store } from '../../src/index.ts';
 import { type TemporaryDirectory, temporaryDirectory } from '../support/temporary-directory.ts';
+import { SAME_WORKERS } from '../support/child-options.ts';
 
 export const SMALL_WAL: { readonly slots: number; readonly slotBytes: number } = { slots: 2, slotBytes: 1024 * 1024 };
 const WRITER: string = join(import.meta.dirname, 'writer-process.js');
@@ -50,7 +51,7 @@ export async function startWriter(
 ): Promise<RunningWriter> {
   const child: ChildProcessByStdio<null, Readable, null> = spawn(
     process.execPath,
-    [WRITER, dir, stream, String(settled), String(unflushed)],
+    [...SAME_WORKERS, WRITER, dir, stream, String(settled), String(unflushed)],
     { stdio: ['ignore', 'pipe', 'inherit'] },
   );
   const ended = new Promise<void>((resolve) => child.once('close', () => resolve()));

@@ -8,6 +8,7 @@ import type { Content, Expectation } from './expectation.ts';
 import { REPORT_DESCRIPTOR, ReportReader } from './reports.ts';
 import type { Sample } from './sampler.ts';
 import type { Survival, Trial } from './survivor.ts';
+import { SAME_WORKERS } from '../support/child-options.ts';
 
 const CHILD: string = join(import.meta.dirname, 'survivor.js');
 /** Far above what any of it needs: whoever is still there has hung. */
@@ -61,7 +62,7 @@ function run(
   trial: Trial,
   { environment, nodeArguments = [], expectation, opened, acknowledged, sampled, kill }: SurvivalOptions,
 ): Promise<Survival | undefined> {
-  const child = spawn(process.execPath, [...nodeArguments, CHILD, JSON.stringify(trial)], {
+  const child = spawn(process.execPath, [...SAME_WORKERS, ...nodeArguments, CHILD, JSON.stringify(trial)], {
     stdio: ['ignore', 'inherit', 'pipe', 'pipe'],
     env: { ...process.env, ...environment },
   });

@@ -14,6 +14,7 @@ import { newSchema } from '../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import type { FeedWriterTask } from '../support/shared-feed-writer.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
+import { SAME_WORKERS } from '../support/child-options.ts';
 
 const programs = findPostgres();
 const WRITER = fileURLToPath(new URL('../support/shared-feed-writer.js', import.meta.url));
@@ -46,7 +47,9 @@ async function rowsOf(feed: Feed, options?: FeedReadOptions): Promise<Row[]> {
 }
 
 function startWriter(t: TestContext, task: FeedWriterTask) {
-  const child = spawn(process.execPath, [WRITER, JSON.stringify(task)], { stdio: ['pipe', 'pipe', 'inherit'] });
+  const child = spawn(process.execPath, [...SAME_WORKERS, WRITER, JSON.stringify(task)], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
   const closed = once(child, 'close');
   const acknowledged: string[] = [];
   createInterface(child.stdout).on('line', (line) => acknowledged.push(line));

@@ -8,6 +8,8 @@ export function collectGarbage(): void {
   if (collect === undefined) {
     setFlagsFromString('--expose-gc');
     collect = runInNewContext('gc') as () => void;
+    // While a flag differs, V8 rejects Node's code cache, and every new thread compiles Node's own modules.
+    setFlagsFromString('--no-expose-gc');
   }
   collect();
   // Another thread frees the buffers that a collection found dead; the next collection waits for it.

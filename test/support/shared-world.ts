@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 import type { Store } from '../../src/index.ts';
 import type { SharedWriterTask } from './shared-writer.ts';
 import { collect } from './test-store.ts';
+import { SAME_WORKERS } from './child-options.ts';
 
 const PROGRAM = fileURLToPath(new URL('shared-writer.js', import.meta.url));
 
@@ -24,7 +25,9 @@ export class WriterProcess {
   #done = false;
 
   constructor(task: SharedWriterTask) {
-    this.#child = spawn(process.execPath, [PROGRAM, JSON.stringify(task)], { stdio: ['ignore', 'pipe', 'inherit'] });
+    this.#child = spawn(process.execPath, [...SAME_WORKERS, PROGRAM, JSON.stringify(task)], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     const lines = createInterface({ input: this.#child.stdout! });
     lines.on('line', (line) => {
       const [stream = '', index = '', offset = ''] = line.split(' ');

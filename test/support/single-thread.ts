@@ -8,6 +8,7 @@ import { type StoreEnvironment, systemEnvironment } from '../../src/store/config
 import { InProcessPool } from '../../src/testing/in-process-pool.ts';
 import { InProcessWal } from '../../src/testing/in-process-wal.ts';
 import { StoreFolder } from './test-store.ts';
+import { SAME_WORKERS } from './child-options.ts';
 
 export const SINGLE_THREAD: StoreEnvironment = {
   ...systemEnvironment,
@@ -17,4 +18,10 @@ export const SINGLE_THREAD: StoreEnvironment = {
 
 export function openInThread(t: TestContext, options: Partial<OpenOptions> = {}): Promise<Store> {
   return new StoreFolder(t, SINGLE_THREAD).open(options);
+}
+
+/** Node's options for a child process whose stores run as those of this process do. */
+export function inheritedPreloads(): string[] {
+  const isSingle = systemEnvironment.makeWal === SINGLE_THREAD.makeWal;
+  return [...SAME_WORKERS, ...(isSingle ? [`--import=${import.meta.resolve('./single-thread-default.js')}`] : [])];
 }

@@ -4,8 +4,14 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { atEnd } from './at-end.ts';
 import type { StoreCommands } from './store-commands.ts';
+import { SAME_WORKERS } from './child-options.ts';
 
-const CHILD: string = join(import.meta.dirname, 'store-child.js');
+/** Bundled, unless this process runs without the bundle. */
+const CHILD: string = join(
+  import.meta.dirname,
+  SAME_WORKERS.length > 0 ? '../../programs/support' : '.',
+  'store-child.js',
+);
 
 interface Answer {
   readonly id: number;

@@ -9,6 +9,7 @@ import type { Published, Store } from '../../src/index.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { coded, openStore, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 import { PUBLISHERS, valueOf } from './published-values.ts';
+import { SAME_WORKERS } from '../support/child-options.ts';
 
 function published(ids: readonly number[]): { publishingId: number; value: string }[] {
   return ids.map((publishingId) => ({ publishingId, value: `${publishingId}` }));
@@ -193,7 +194,7 @@ async function publishUntilKilled(
   answers: number,
 ): Promise<Map<string, number>> {
   const script = fileURLToPath(new URL('publisher-process.js', import.meta.url));
-  const child = spawn(process.execPath, [script, dir, `${seed}`, `${highest}`], {
+  const child = spawn(process.execPath, [...SAME_WORKERS, script, dir, `${seed}`, `${highest}`], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const answered = new Map<string, number>();

@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import type { Fate } from '../support/ledger.ts';
 import type { TellerTask } from './teller-child.ts';
+import { SAME_WORKERS } from '../support/child-options.ts';
 
 const CHILD = join(import.meta.dirname, 'teller-child.js');
 
@@ -21,7 +22,7 @@ export class TellerProcess {
   #onCommit: (() => void) | undefined;
 
   constructor(task: TellerTask, fates: Map<string, Fate>) {
-    this.#child = spawn(process.execPath, [CHILD, JSON.stringify(task)]);
+    this.#child = spawn(process.execPath, [...SAME_WORKERS, CHILD, JSON.stringify(task)]);
     this.#ended = once(this.#child, 'close').then(() => (this.#hasEnded = true));
     this.#child.stderr.on('data', (text: Buffer) => (this.#errors += text.toString()));
     createInterface({ input: this.#child.stdout }).on('line', (line) => {

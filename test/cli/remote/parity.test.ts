@@ -8,7 +8,7 @@ import { buffer } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
 import { open, type RecordInput, type Store } from '../../../src/index.ts';
 import { serve, type StoreServer } from '../../../src/server.ts';
-import { CliHost, type CliResult, runCli, startCli } from '../cli-process.ts';
+import { CliHost, type CliResult, startCli } from '../cli-process.ts';
 import { SMALL_WAL, type StoreFixture, storeWith } from '../store-fixture.ts';
 
 const TOKEN = 'a-token-of-enough-length';
@@ -67,7 +67,7 @@ after(async () => {
 async function both([command = '', ...args]: readonly string[], input?: string | Buffer): Promise<CliResult> {
   const run = async (store: string): Promise<CliResult> => {
     const all = [command, store, ...args];
-    const result = await (input === undefined ? host.run(all) : runCli(all, input));
+    const result = await host.run(all, input);
     return { ...result, stdout: result.stdout.replace(store, '<store>') };
   };
   const [local, remote] = await Promise.all([run(fixture.store), run(url)]);

@@ -7,6 +7,7 @@ import { open, type Store } from '../../../src/index.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { STREAMS } from './kill-report.ts';
 import { SEED } from '../../support/seed.ts';
+import { SAME_WORKERS } from '../../support/child-options.ts';
 
 const CHILD = join(import.meta.dirname, 'kill-process.js');
 const ROUNDS = 4;
@@ -17,7 +18,7 @@ type Acknowledged = Map<string, Map<number, string>>;
 
 /** Kills a process once its producer threads have reported so many appends, and notes what it had reported. */
 async function workUntilKilled(dir: string, appends: number, acknowledged: Acknowledged): Promise<void> {
-  const child = spawn(process.execPath, [CHILD, dir], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const child = spawn(process.execPath, [...SAME_WORKERS, CHILD, dir], { stdio: ['ignore', 'pipe', 'inherit'] });
   let output = '';
   child.stdout.setEncoding('utf8');
   child.stdout.on('data', (text: string) => {
