@@ -15,6 +15,7 @@ import { SegmentReader } from '../segment/reader.ts';
 import {
   type BackupPlace,
   type Catalogue,
+  chooseBackup,
   listBackups,
   readCatalogue,
   readHead,
@@ -45,7 +46,7 @@ export interface BackupSource {
 
 /** A backup whose segments are in the target, and which is not committed yet. */
 export interface NewBackup {
-  readonly head: BackupHead;
+  readonly head: Pick<BackupHead, 'storeId' | 'number'>;
   readonly image: StateImage;
 }
 
@@ -114,14 +115,15 @@ export async function takeBackup(
   const catalogue = await readCatalogue(place.objects);
   const { numbers, marked } = catalogue;
   const number = [...marked].reduce((most, each) => Math.max(most, each), numbers.at(-1) ?? 0) + 1;
-  const present = await findPresent(source, place, numbers.at(-1));
+  const latest = numbers.length === 0 ? undefined : await chooseBackup(place, numbers.at(-1));
+  const present = await findPresent(source, place, latest);
   const copied = { objects: 0, bytes: 0 };
   const { image, instant } = await copyInstant(source, place, runner, options, number, present, copied);
   const { walProblem } = instant;
   const ofStore = new Set(instant.objects.map(({ key }) => key));
   const bytes = sumOf(image.objects);
   const { now, streams, records, objects, encoded } = image;
-  const head: BackupHead = {
+  const head = {
     storeId: source.storeId,
     number,
     // The coordinator's time is that of the last change: of an idle store it stands still.
@@ -135,7 +137,7 @@ export async function takeBackup(
     wal: source.wal(),
   };
   let comparing: ReturnType<BackupSource['compare']> | undefined;
-  const retention = await planRetention(catalogue, options, async (earlier) => {
+  const retention = await planRetention(catalogue, options, latest?.followsAll === true, async (earlier) => {
     const isAhead = await (comparing ??= source.compare(place.objects, { head, image }));
     return (await readHead(place, earlier).then(isAhead).catch(unlessCorrupt)) === true;
   });
@@ -145,7 +147,8 @@ export async function takeBackup(
     if (!marked.has(spared))
       await repeatIfLost(() => writeObject(place.objects, sparedKey(spared), [Buffer.from('millrace\n')]));
   }
-  await repeatIfLost(() => writeObject(place.objects, backupKey(number), [encodeHead(head), encoded]));
+  const parts = [encodeHead({ ...head, followsAll: retention.followsAll && walProblem === undefined }), encoded];
+  await repeatIfLost(() => writeObject(place.objects, backupKey(number), parts));
   const removal = await removeOld(place, catalogue, retention, image);
   return {
     backup: number,
@@ -217,12 +220,11 @@ interface Trust {
 async function findPresent(
   { storeId }: BackupSource,
   place: BackupPlace,
-  latest: number | undefined,
+  head: BackupHead | undefined,
 ): Promise<Map<string, Trust>> {
   const target = place.objects;
   let named = new Map<string, string>();
-  if (latest !== undefined) {
-    const head = await readHead(place, latest);
+  if (head !== undefined) {
     if (!bytesEqual(head.storeId, storeId)) throw foreignTarget(head.storeId, storeId);
     named = await readSegments(target, head);
   }

@@ -6,7 +6,7 @@
  *   0 checksum u64      xxh64 of bytes [8, 128)
  *   8 magic u32         "MRBK"
  *  12 version u16
- *  14 flags u16         bit 0: every segment is a copy of one of the store's
+ *  14 flags u16         bit 0: `hasOnlyCopies`, bit 1: `followsAll`
  *  16 store id 16 B
  *  32 number u64        of the backup, from 1
  *  40 created at i64    by the clock of the store
@@ -29,6 +29,7 @@ const BACKUP_MAGIC = 0x4b42524d;
 const BACKUP_VERSION = 1;
 export const BACKUP_HEAD_BYTES = 128;
 const ONLY_COPIES = 1;
+const FOLLOWS_ALL = 2;
 const CHECKED_FROM = 8;
 const RESERVED_FROM = 96;
 const STORE_ID_BYTES = 16;
@@ -90,6 +91,8 @@ export interface BackupHead {
   readonly imageBytes: number;
   /** The backup made no segment of its own from the WAL. Versions up to 0.3.0 always say false. */
   readonly hasOnlyCopies: boolean;
+  /** No earlier backup is ahead of it, except those that are marked. Versions up to 0.3.0 always say false. */
+  readonly followsAll: boolean;
   /** Shape of the WAL; `undefined` without one. */
   readonly wal: { readonly slots: number; readonly slotBytes: number } | undefined;
 }
@@ -99,7 +102,7 @@ export function encodeHead(head: BackupHead): Uint8Array {
   const view = viewOf(bytes);
   view.setUint32(HEAD_FIELD.magic, BACKUP_MAGIC, true);
   view.setUint16(HEAD_FIELD.version, BACKUP_VERSION, true);
-  view.setUint16(HEAD_FIELD.flags, head.hasOnlyCopies ? ONLY_COPIES : 0, true);
+  view.setUint16(HEAD_FIELD.flags, (head.hasOnlyCopies ? ONLY_COPIES : 0) | (head.followsAll ? FOLLOWS_ALL : 0), true);
   bytes.set(head.storeId, HEAD_FIELD.storeId);
   writeInt64(view, HEAD_FIELD.createdAt, head.createdAt);
   for (const field of ['number', 'streams', 'records', 'objects', 'objectBytes', 'imageBytes'] as const) {
@@ -136,6 +139,7 @@ export function decodeHead(bytes: Uint8Array, key: string, size: number): Backup
     objectBytes: number('objectBytes'),
     imageBytes: number('imageBytes'),
     hasOnlyCopies: (view.getUint16(HEAD_FIELD.flags, true) & ONLY_COPIES) !== 0,
+    followsAll: (view.getUint16(HEAD_FIELD.flags, true) & FOLLOWS_ALL) !== 0,
     wal: slots === 0 ? undefined : { slots, slotBytes: view.getUint32(HEAD_FIELD.slotBytes, true) },
   };
   if (parseBackupKey(key) !== head.number)

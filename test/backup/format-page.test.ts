@@ -21,6 +21,7 @@ const HEAD = {
   objectBytes: 13_000,
   imageBytes: 4_096,
   hasOnlyCopies: true,
+  followsAll: false,
   wal: { slots: 4, slotBytes: 2 ** 25 },
 };
 

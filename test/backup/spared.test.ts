@@ -1,9 +1,9 @@
 /** A store that has gone back in time, and the backups of the history that it has lost. */
 import assert from 'node:assert/strict';
-import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { backupKey, sparedKey } from '../../src/backup/format.ts';
+import { BACKUP_HEAD_BYTES, backupKey, decodeHead, encodeHead, sparedKey } from '../../src/backup/format.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { backups, restore, verifyBackup } from '../../src/index.ts';
 import type { BackupOptions, BackupReport, Store } from '../../src/index.ts';
@@ -107,6 +107,10 @@ test('a restore with the same id spares the later backups, also beneath one that
   await restore(machine.target, { dir: machine.dir, backup: 1, sameStore: true });
   assert.deepEqual((await machine.run(append(50, 'new '), {})).sparedBackups, [2, 3]);
   for (const number of [2, 3]) rmSync(join(machine.target, sparedKey(number)));
+  const bytes = readFileSync(join(machine.target, backupKey(4)));
+  const head = decodeHead(bytes.subarray(0, BACKUP_HEAD_BYTES), backupKey(4), bytes.length);
+  bytes.set(encodeHead({ ...head, followsAll: false }));
+  writeFileSync(join(machine.target, backupKey(4)), bytes);
   await machine.run(idle, { keep: 3 });
   assert.equal(await machine.listed(), '1,2 spared,3 spared,4,5');
 });
