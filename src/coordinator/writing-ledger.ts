@@ -10,6 +10,7 @@ import { isError } from '../base/any-error.ts';
 import type { Clock } from '../base/clock.ts';
 import { inSlices, type Sliced } from '../base/slices.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { warn } from '../errors/warnings.ts';
 import { isDiskFull, writeFailure } from '../errors/write-failure.ts';
 import { decide, type Decision, judging, type SlicedCommand } from './commands/decision.ts';
 import { CLOCK_LEAD_MAX } from './coordinator.ts';
@@ -133,6 +134,7 @@ export class WritingLedger implements Ledger {
     } catch (error) {
       throw writeFailure(this.#generation.log.path, error);
     } finally {
+      if (this.#failure === undefined && this.#hasNeedlessVersion()) warnOfVersion(this.#options.directory);
       await this.#generation.log.close();
     }
   }
@@ -345,6 +347,14 @@ export class WritingLedger implements Ledger {
       this.#queue = [];
     }
   }
+}
+
+function warnOfVersion(directory: string): void {
+  warn(
+    'MILLRACE_NEWER_FORMAT',
+    `${directory} could not be rewritten at close, so earlier releases may refuse the store: before you go back to ` +
+      'one, check the free disk space, then open and close the store again with this release',
+  );
 }
 
 function closed(): MillraceError {

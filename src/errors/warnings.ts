@@ -28,6 +28,8 @@ type WarningCode =
   | 'MILLRACE_LATE_RECORDS'
   /** The store has more than three times its [bound on runs](compaction.md). */
   | 'MILLRACE_MERGES_BEHIND'
+  /** The store could not be left in a format that [earlier releases](../guides/upgrading.md) open. */
+  | 'MILLRACE_NEWER_FORMAT'
   /** An append may not fit in a slot with its [feed](feeds.md) entries, so a crash may keep only a part of it. */
   | 'MILLRACE_NOT_ATOMIC'
   /** [Consumer offsets](offset-tracking.md) were not written at an exit without `close()`. */

@@ -16,7 +16,7 @@ import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase, slotIndexOf } from '
 import { LaneWords } from '../ring/lane-words.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import { type LanePlace, openForWriting, slotFileName, type SlotWriteHandle, type WriteMode } from './slot-files.ts';
-import { readSlotHeader, writeSlotHeader } from './slot-format.ts';
+import { readSlotHeader, SLOT_VERSION, writeSlotHeader } from './slot-format.ts';
 
 /** A commit waits for at most one step of growth that it does not need. */
 const STEP_BYTES: number = MIB;
@@ -75,17 +75,26 @@ export class GrowingFile implements SlotWriteHandle {
     return true;
   }
 
-  /** Keeps the bytes in front of `kept`. After it throws, the file must not be written again. */
-  grow(bytes: number, kept = 0): void {
-    const header = readSlotHeader(viewOf(this.#header));
+  /** After it throws, the file must not be written again. */
+  grow(bytes: number): void {
     assert(bytes > this.#bytes && bytes <= this.#slotBytes, 'a file grows within its slot');
+    this.#extend(bytes, 0, true);
+  }
+
+  /** As `grow`, to the size of the slot and a header of version 1. Keeps the bytes in front of `kept`. */
+  preallocate(kept: number): void {
+    this.#extend(this.#slotBytes, kept, false);
+  }
+
+  #extend(bytes: number, kept: number, hasGrown: boolean): void {
+    const header = readSlotHeader(viewOf(this.#header));
     assert(bytes % PAGE_BYTES === 0 && kept % PAGE_BYTES === 0, 'a file grows by whole pages');
     assert(header.fileBytes === this.#bytes, 'only growth changes the header of an open file');
     try {
       this.#writeZeros(Math.max(this.#bytes, kept), bytes);
       // Also after direct writes: a new size is in the journal, which only a sync checks.
       this.file.syncSync();
-      writeSlotHeader(viewOf(this.#header), { ...header, fileBytes: bytes }, xxh64);
+      writeSlotHeader(viewOf(this.#header), { ...header, fileBytes: bytes, hasGrown }, xxh64);
       writeWholeSync(this.file, this.#header, 0);
       if (this.mode === 'buffered') this.file.syncSync();
     } catch (error) {
@@ -121,15 +130,15 @@ export function preallocate(
     const message = `${place.directory}: ${problem}: free disk space, or open without that option`;
     throw new MillraceError('ERR_MILLRACE_DISK_FULL', message, { details: { directory: place.directory } });
   }
-  for (const [index, bytes] of fileSizes(lane).entries()) {
-    if (bytes === geometry.slotBytes) continue;
+  for (let index = 0; index < geometry.slots; index += 1) {
+    if (readSlotHeader(viewOf(headerPage(lane, index))).version === SLOT_VERSION) continue;
     const path = join(place.directory, slotFileName(place.lane, index));
     const growing = new GrowingFile(place.fileSystem, path, lane, index);
     try {
       const filling = fillings.find(({ slotSequence }) => slotIndexOf(geometry, slotSequence) === index);
       const size = growing.file.sizeSync();
       // A salvaged filling may end behind its file.
-      growing.grow(geometry.slotBytes, Math.min(filling?.endPosition ?? 0, size - (size % PAGE_BYTES)));
+      growing.preallocate(Math.min(filling?.endPosition ?? 0, size - (size % PAGE_BYTES)));
     } finally {
       growing.file.closeSync();
     }

@@ -9,12 +9,19 @@ import { xxh64 } from '../codec/checksum.ts';
 import { isDiskFull, shortWrite, writeFailure } from '../errors/write-failure.ts';
 import { KIB, MIB } from '../limits/limits.ts';
 import { geometryProblem, type RingGeometry, slotBase } from '../ring/geometry.ts';
-import { readSlotHeader, SLOT_CHECKED_BYTES, SLOT_MAGIC, writeSlotHeader } from './slot-format.ts';
+import {
+  readSlotHeader,
+  SLOT_CHECKED_BYTES,
+  SLOT_MAGIC,
+  SLOT_VERSION,
+  type SlotHeader,
+  writeSlotHeader,
+} from './slot-format.ts';
 
 const NAME = /^lane-(\d{3})-slot-(\d{3})\.wal$/;
 const BIRTH_WRITE_BYTES: number = 4 * MIB;
 /** What a file starts with: 63 commits of one page. */
-const FIRST_FILE_BYTES: number = 256 * KIB;
+export const FIRST_FILE_BYTES: number = 256 * KIB;
 
 /** Where the log of a lane lies, and whose it is. */
 export interface LanePlace {
@@ -45,6 +52,20 @@ export function parseSlotFileName(name: string): SlotFileName | undefined {
  * none can. Recovery judges the files themselves.
  */
 export function existingGeometry(fileSystem: FileSystem, directory: string, lane: number): RingGeometry | undefined {
+  const header = firstHeader(fileSystem, directory, lane);
+  return header && { slots: header.slots, slotBytes: header.slotBytes };
+}
+
+/** Whether a lane's files got their full size at once, as release 0.1.0 requires. */
+export function hasFixedFiles(fileSystem: FileSystem, directory: string, lane: number): boolean {
+  if (fileSystem.statSync(directory) === undefined) return false;
+  const header = firstHeader(fileSystem, directory, lane);
+  if (header?.version !== SLOT_VERSION) return false;
+  const paths = Array.from({ length: header.slots }, (_, index) => join(directory, slotFileName(lane, index)));
+  return paths.every((path) => fileSystem.statSync(path)?.size === header.slotBytes);
+}
+
+function firstHeader(fileSystem: FileSystem, directory: string, lane: number): SlotHeader | undefined {
   for (const name of fileSystem.listSync(directory).sort()) {
     const path = join(directory, name);
     if (parseSlotFileName(name)?.lane !== lane || fileSystem.statSync(path)?.kind !== 'file') continue;
@@ -52,8 +73,7 @@ export function existingGeometry(fileSystem: FileSystem, directory: string, lane
     if (readFileAtSync(fileSystem, path, page) !== PAGE_BYTES) continue;
     const header = readSlotHeader(viewOf(page));
     if (header.magic !== SLOT_MAGIC || xxh64(page.subarray(0, SLOT_CHECKED_BYTES)) !== header.checksum) continue;
-    const geometry = { slots: header.slots, slotBytes: header.slotBytes };
-    if (geometryProblem(geometry) === undefined) return geometry;
+    if (geometryProblem(header) === undefined) return header;
   }
   return undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * A WAL slot file: one page of header, then blocks (`src/ring/block-format.ts`). The header has version 2 and changes
- * while the file grows; at the size of its slot it has version 1, and stays. See `docs/internals/formats/wal.md`.
+ * A WAL slot file: one page of header, then blocks (`src/ring/block-format.ts`). The header has version 2 in a file
+ * that grows on demand, and version 1 in one that got its full size at once. See `docs/internals/formats/wal.md`.
  *
  * ```
  *   0 magic u32 "MRWL"
@@ -19,7 +19,7 @@ import { PAGE_BYTES, readUint64, viewOf, writeUint64 } from '../base/bytes.ts';
 import { STORE_ID_BYTES } from '../ring/block-format.ts';
 
 export const SLOT_MAGIC = 0x4c57524d;
-const SLOT_VERSION = 1;
+export const SLOT_VERSION = 1;
 export const SLOT_VERSION_GROWING = 2;
 export const SLOT_CHECKED_BYTES = 40;
 const FILE_BYTES = 48;
@@ -43,11 +43,13 @@ export interface SlotHeader {
 /** `fileBytes`: default those of the slot. */
 export type SlotIdentity = Omit<SlotHeader, 'magic' | 'version' | 'checksum' | 'fileBytes'> & {
   readonly fileBytes?: number;
+  /** Keeps version 2 at full size, which shows that release 0.1.0 did not write the store. */
+  readonly hasGrown?: boolean;
 };
 
 export function writeSlotHeader(view: DataView, slot: SlotIdentity, checksum: Checksum): void {
   const { fileBytes = slot.slotBytes } = slot;
-  const grows = fileBytes < slot.slotBytes;
+  const grows = fileBytes < slot.slotBytes || slot.hasGrown === true;
   view.setUint32(0, SLOT_MAGIC, true);
   view.setUint16(4, grows ? SLOT_VERSION_GROWING : SLOT_VERSION, true);
   view.setUint16(6, slot.lane, true);

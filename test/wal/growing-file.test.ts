@@ -64,7 +64,7 @@ for (const direct of [true, false]) {
       let acknowledged = 0;
       disk.onStep = () => steps.push([disk.snapshot(), disk.copy(), acknowledged]);
       write(lane, () => (acknowledged += 1));
-      assert.deepEqual([headerOf(disk).version, sizeOf(disk), headerOf(disk, 1).version], [1, geometry.slotBytes, 2]);
+      assert.deepEqual([headerOf(disk).version, sizeOf(disk), headerOf(disk, 1).version], [2, geometry.slotBytes, 2]);
       for (const [snapshot, killed, count] of steps) {
         await assertResumes(killed, count, random);
         for (let loss = 0; loss < 4; loss += 1) {

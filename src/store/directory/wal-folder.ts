@@ -18,10 +18,11 @@ export async function replaceWalFolder(
   storeId: Uint8Array,
   lane: number,
   geometry: RingGeometry,
+  fileBytes?: number,
 ): Promise<void> {
   removeFolder(fileSystem, paths.walNew);
   fileSystem.makeDirectorySync(paths.walNew);
-  await createSlotFiles({ fileSystem, directory: paths.walNew, storeId, lane }, geometry);
+  await createSlotFiles({ fileSystem, directory: paths.walNew, storeId, lane }, geometry, fileBytes);
   fileSystem.syncDirectorySync(paths.walNew);
   // Before the old folder goes, the name of the new one is this one's, and not that of one that an earlier crash left.
   fileSystem.syncDirectorySync(paths.root);

@@ -15,7 +15,7 @@ export interface OpenedManifest extends TimedCoordinator<EmbeddedCoordinator & C
 export async function openManifest(
   { fileSystem, clock, random }: StoreEnvironment,
   settings: Settings,
-  { paths, storeId, reserve }: StoreDirectory,
+  { paths, storeId, reserve, keepsFirstFormat }: StoreDirectory,
 ): Promise<OpenedManifest> {
   let failed: ((error: Error) => void) | undefined;
   const broken = new Promise<Error>((resolve) => {
@@ -29,6 +29,7 @@ export async function openManifest(
     random,
     readOnly: settings.readOnly,
     failed,
+    keepsFirstFormat,
     times: { deleteGrace: settings.compaction.deleteGrace },
   });
   const { coordinator, timings } = timedCoordinator(embedded, clock);

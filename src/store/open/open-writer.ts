@@ -50,8 +50,8 @@ async function openLocalWriter(
   objects: ObjectStore,
   followers: Followers,
 ): Promise<OpenedWriter> {
-  const { paths, coordinator, storeId, isNew } = local;
-  const base = { ...jobs, paths, coordinator, segments: new SegmentAccess(objects, storeId, 0) };
+  const { paths, coordinator, storeId, isNew, keepsFirstFormat } = local;
+  const base = { ...jobs, paths, coordinator, keepsFirstFormat, segments: new SegmentAccess(objects, storeId, 0) };
   // Producers' lanes come first: the store's own lane is validated against the streams as they leave them.
   const lanes = isNew ? NO_LANES : await recoverLanes(base);
   const { stranded } = lanes;
@@ -73,6 +73,7 @@ async function openLocalWriter(
     ...jobs,
     manifest: coordinator,
     walDirectory: paths.wal,
+    keepsFirstFormat,
     fence: local.lock?.fence,
     ring,
     geometry,

@@ -22,13 +22,19 @@ import { Lane } from '../../append/lane.ts';
 import type { LaneIndex } from '../../append/lane-options.ts';
 import { lookBeforeWaiting } from '../../append/look-durable.ts';
 import { writeCleanMark } from '../../wal/clean-mark.ts';
-import { type CompressionState, mayCompress, newCompressionState } from '../../wal/compression-state.ts';
+import {
+  type CompressionState,
+  compressionStats,
+  mayCompress,
+  newCompressionState,
+} from '../../wal/compression-state.ts';
 import { type LaneRing, limitGrowth } from '../../wal/growing-file.ts';
 import type { RecoveredLane } from '../../wal/recovery.ts';
 import type { CutSnapshots } from '../../tracking/cut-tracking.ts';
 import { recordBytesLimit } from '../config/geometry.ts';
 import { makeLane } from '../producers/lane-files.ts';
 import { type IdleLane, Producers, type ProducersHost } from '../producers/producers.ts';
+import { type FirstFormat, makesFixedFiles } from '../recovery/first-format.ts';
 import type { UnflushedMemory, WalStoreWriter } from './store-writer.ts';
 import { LogTrackers } from '../../tracking/log-trackers.ts';
 import type { WalObserver, WalRunner } from '../threads/wal-runner.ts';
@@ -41,7 +47,7 @@ import { slotFileName } from '../../wal/slot-files.ts';
 import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
 import { type ErasureHost, type ErasureStart, WalErasure } from './wal-erasure.ts';
 
-export interface LocalWriterOptions extends JobContext {
+export interface LocalWriterOptions extends JobContext, FirstFormat {
   readonly manifest: WalStoreWriter['manifest'];
   readonly walDirectory: string;
   /** Absent on a simulated disk. */
@@ -278,6 +284,8 @@ export class LocalWriter implements WalStoreWriter {
       if (this.lane.failure === undefined) await this.#flushLast();
     } finally {
       this.#age.stop();
+      // The CLI of release 0.1.0 reports compressed blocks as corrupt, even flushed ones.
+      if (this.#options.keepsFirstFormat && compressionStats(this.compression).blocks > 0) this.erasure.makeDue();
       await this.erasure.close().finally(() => this.#stop());
     }
   }
@@ -355,9 +363,9 @@ export class LocalWriter implements WalStoreWriter {
   }
 
   #producersHost(): ProducersHost {
-    const { settings, storeId, followers, geometry } = this.#options;
+    const { settings, storeId, followers, geometry, walDirectory } = this.#options;
     const fileSystem = this.#walFileSystem;
-    const { maxQueuedBytes, flushInterval, preallocate } = settings.wal;
+    const { maxQueuedBytes, flushInterval } = settings.wal;
     return {
       own: () => this.lane,
       flush: this.flush,
@@ -367,6 +375,8 @@ export class LocalWriter implements WalStoreWriter {
       storeId,
       maxRecordBytes: (shape) => Math.min(this.#options.maxRecordBytes, recordBytesLimit(shape)),
       serve: async (lane, shape, start) => {
+        const preallocate =
+          settings.wal.preallocate || (start === undefined && makesFixedFiles(this.#options, walDirectory, shape));
         const files = { ...this.#options, fileSystem, hasAreas: this.#compresses, preallocate };
         const served = await makeLane({ ...files, lane, geometry: shape, start });
         this.rings.set(lane, served.ring);
