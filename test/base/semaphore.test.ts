@@ -10,7 +10,7 @@ function observe(semaphore: Semaphore) {
   const log: string[] = [];
   return {
     take: (weight: number, signal?: AbortSignal) =>
-      void semaphore.acquire(weight, signal).then((isTaken) => log.push(`${weight} ${isTaken}`)),
+      semaphore.acquire(weight, signal).then((isTaken) => log.push(`${weight} ${isTaken}`)),
     after: async (step: () => unknown) => (step(), await setImmediate(), log.splice(0)),
   };
 }
