@@ -121,6 +121,8 @@ test('the last record and the lag are those of the records that exist', async (t
   await stream.append(null, { key: 'c' });
   await stream.storeOffset('behind', 0);
   await stream.storeOffset('done', 1);
+  await store.flush();
+  await store.compact({ force: true });
   await store.close();
   const later = Date.now() + 2 * DAY;
   t.mock.method(Date, 'now', () => later);

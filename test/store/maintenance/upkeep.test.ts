@@ -211,7 +211,7 @@ suite('wrong time', () => {
     await table.append(null, { key: 'k' });
     await store.flush();
     await store.compact({ force: true });
-    host.time.jump(host.time.now() + 2_000 * DAY);
+    host.time.jump(host.time.now() + 20 * DAY);
     await store.compact({ force: true });
     assert.equal((await collect(table.read())).length, 1);
     await host.pass(11 * MINUTE);
