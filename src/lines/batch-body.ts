@@ -55,13 +55,19 @@ export interface Committed {
 
 /**
  * Resolves when all of it is durable. It creates no stream, which a refusal could not take back. `signal` withdraws
- * the batch while it waits for room.
+ * the batch while it waits for room. `parsed` is told the streams that it appends to.
  */
-export async function commitBatchBody(store: BatchStore, body: Buffer, signal?: AbortSignal): Promise<Committed> {
+export async function commitBatchBody(
+  store: BatchStore,
+  body: Buffer,
+  signal?: AbortSignal,
+  parsed?: (streams: ReadonlySet<string>) => void,
+): Promise<Committed> {
   const { appends, offsets } = partsOf(body);
   const streams = new Map<string, Stream>();
   const feeds = new Map<string, Feed>();
   const names = new Set(appends.map(({ stream }) => stream));
+  parsed?.(new Set(names));
   for (const { name, isFeed } of offsets) {
     if (!isFeed) names.add(name);
     else if (!feeds.has(name)) feeds.set(name, await store.feed(name));

@@ -20,7 +20,10 @@ const COMMIT_TIME = 3 * WORD_STRIDE;
 const BACKLOG = 4 * WORD_STRIDE;
 const SLOT_ENDS = 5 * WORD_STRIDE;
 const SLOT_LIMITS = SLOT_ENDS + WORD_STRIDE * SLOTS_MAX;
-const WORDS = SLOT_LIMITS + WORD_STRIDE * SLOTS_MAX;
+/** A bit for each stream id, modulo 32,768. */
+const BACKLOG_STREAMS = SLOT_LIMITS + WORD_STRIDE * SLOTS_MAX;
+const BACKLOG_WORDS = 1_024;
+const WORDS = BACKLOG_STREAMS + BACKLOG_WORDS;
 export const LANE_WORDS_BYTES: number = WORDS * Int32Array.BYTES_PER_ELEMENT;
 
 const TWO_POW_32 = 2 ** 32;
@@ -43,8 +46,14 @@ export function widen(last: number, word: number): number {
   return last + ((word - last) >>> 0);
 }
 
+function backlogWordOf(streamId: number): number {
+  return BACKLOG_STREAMS + ((streamId >>> 5) % BACKLOG_WORDS);
+}
+
 export class LaneWords {
   readonly #words: Int32Array;
+  /** The words of `BACKLOG_STREAMS` that this producer has set. */
+  readonly #marked: number[] = [];
 
   constructor(ring: SharedArrayBuffer) {
     this.#words = new Int32Array(ring, 0, WORDS);
@@ -57,16 +66,30 @@ export class LaneWords {
     Atomics.store(this.#words, FAILED, 0);
     Atomics.store(this.#words, COMMIT_TIME, 0);
     Atomics.store(this.#words, BACKLOG, 0);
+    this.#words.fill(0, BACKLOG_STREAMS);
   }
 
   /** Writer: a producer thread. Whether it may have appends that are in no closed block yet. */
   publishBacklog(hasBacklog: boolean): void {
     Atomics.store(this.#words, BACKLOG, hasBacklog ? 1 : 0);
+    while (!hasBacklog && this.#marked.length > 0) Atomics.store(this.#words, this.#marked.pop() as number, 0);
+  }
+
+  /** Writer: a producer thread, before an append. The stream is part of the backlog until there is none. */
+  markBacklog(streamId: number): void {
+    const at = backlogWordOf(streamId);
+    // The only writer needs no atomic read.
+    const word = this.#words[at] as number;
+    const marked = word | (1 << streamId);
+    if (marked === word) return;
+    if (word === 0) this.#marked.push(at);
+    Atomics.store(this.#words, at, marked);
   }
 
   /** Reader: the store's thread, before it reads `closedBlocks`. */
-  get hasBacklog(): boolean {
-    return Atomics.load(this.#words, BACKLOG) !== 0;
+  hasBacklog(streamId: number): boolean {
+    const word = Atomics.load(this.#words, backlogWordOf(streamId));
+    return (word & (1 << streamId)) !== 0 && Atomics.load(this.#words, BACKLOG) !== 0;
   }
 
   /** Writer: producer. One past the sequence of the last closed block. Publishes the block's bytes. */

@@ -4,9 +4,13 @@ import { atomicBytesMax, checkIsJson, withBody } from './body.ts';
 import type { Exchange } from './exchange.ts';
 
 export async function commitBatch(exchange: Exchange): Promise<void> {
-  const { store } = exchange.context;
+  const { store, connections } = exchange.context;
+  const { request } = exchange;
+  const { appends } = connections.of(request.socket);
   checkIsJson(exchange);
   const commit = (body: Buffer): Promise<object> =>
-    exchange.patiently(commitBatchBody(store, body, exchange.withdrawal));
+    exchange.patiently(
+      commitBatchBody(store, body, exchange.withdrawal, (streams) => appends.parsed(request, streams)),
+    );
   exchange.json(await withBody(exchange, atomicBytesMax(exchange), commit));
 }

@@ -1,13 +1,13 @@
 /** Notices clients that go away, and bounds what they leave behind. Their writes go on, except in an outage. */
 import { setMaxListeners } from 'node:events';
 import type { Socket } from 'node:net';
-import { PendingAppends } from '../append/pending-appends.ts';
 import { clearInterval, setInterval } from '../base/event-loop.ts';
 import { required } from '../base/assert.ts';
 import { LOOK_INTERVAL, StallWatch } from '../base/stall-watch.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { StoreStats } from '../store/stats/stats.ts';
 import type { Store } from '../store/store.ts';
+import { PipelinedAppends } from './pipelined-appends.ts';
 
 /** Writes whose clients have gone. Each holds a small body at most: the ring's queue and large bodies have bounds. */
 export const ABANDONED_MAX = 8_192;
@@ -28,8 +28,7 @@ export interface Connection {
   readonly withdrawal: AbortController;
   /** Requests that change something, and have not ended. */
   writes: number;
-  /** Those that append. A trim in the same pipeline could otherwise reach the store before them. */
-  readonly appends: PendingAppends;
+  readonly appends: PipelinedAppends;
 }
 
 export class Connections {
@@ -57,7 +56,7 @@ export class Connections {
   add(socket: Socket): void {
     const [going, withdrawal] = [new AbortController(), new AbortController()];
     setMaxListeners(0, going.signal, withdrawal.signal);
-    const connection = { gone: going.signal, withdrawal, writes: 0, appends: new PendingAppends() };
+    const connection = { gone: going.signal, withdrawal, writes: 0, appends: new PipelinedAppends() };
     this.#all.set(socket, connection);
     this.#open.add(socket);
     socket.once('close', () => {

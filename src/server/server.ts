@@ -215,15 +215,14 @@ class Handler {
   }
 }
 
-/** A trim follows the appends of its connection. A batch has the stream name '', and may append to any stream. */
+/** A trim follows the appends of its connection. */
 function writeInOrder(exchange: Exchange, route: Route): Promise<void> {
   const { appends } = exchange.context.connections.of(exchange.request.socket);
   const name = exchange.parameter('stream');
-  if (route.operation === 'trimStream' && !appends.isEmpty) {
-    return Promise.all([appends.settled(name), appends.settled('')]).then(() => carryOut(exchange, route));
-  }
-  const written = carryOut(exchange, route);
-  if (route.operation === 'appendRecords' || route.operation === 'commitBatch') appends.watch(name, written);
+  const earlier = route.operation === 'trimStream' ? appends.settled(name) : undefined;
+  const written = earlier?.then(() => carryOut(exchange, route)) ?? carryOut(exchange, route);
+  if (route.operation === 'appendRecords') appends.addAppend(name, written);
+  if (route.operation === 'commitBatch') appends.addBatch(exchange.request, written);
   return written;
 }
 

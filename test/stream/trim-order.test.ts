@@ -183,27 +183,46 @@ test("a trim follows a producer's appends to its own stream only", async (t) => 
   await Promise.all([store.close(), ...failed]);
 });
 
+test('a producer that answers no more, and then ends, concerns only the trims behind its appends', async (t) => {
+  const { store, fail } = await storeBehindOutages(t);
+  const [log, idle] = [await logOf(store), await logOf(store, 'idle')];
+  const handle = await store.producer();
+  const producer = await attachProducer(handle);
+  const held = await producer.stream('log');
+  await (await producer.stream('idle')).append('7');
+  fail();
+  handle.port.removeAllListeners('message');
+  held.appendMany(Array.from({ length: 40 }, () => LARGE)).catch(() => undefined);
+  const failed = assert.rejects(log.trim(1), UNAVAILABLE);
+  await idle.trim(1);
+  handle.port.close();
+  await failed;
+  assert.deepEqual([await startOf(log), await startOf(idle)], [0, 1]);
+});
+
 test('a trim follows an append in its HTTP pipeline', async (t) => {
   const { store, fill, recover } = await storeBehindOutages(t);
-  const [log, idle] = [await logOf(store), await logOf(store, 'idle')];
+  const [log, batched, idle] = [await logOf(store), await logOf(store, 'batched'), await logOf(store, 'idle')];
   const server = await serve(store, { host: '127.0.0.1', port: 0 });
   atEnd(t, () => server.close());
   const { host, port } = new URL(server.url);
   const post = (path: string, type: string, body: string, connection = 'keep-alive'): string =>
-    `POST /v1/streams/${path} HTTP/1.1\r\nhost: ${host}\r\nconnection: ${connection}\r\n` +
+    `POST /v1/${path} HTTP/1.1\r\nhost: ${host}\r\nconnection: ${connection}\r\n` +
     `content-type: application/${type}\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
   fill();
   const socket = connect(Number(port), '127.0.0.1');
   socket.write(
-    post('log/records?create=true', 'x-ndjson', '{"value":"7"}\n') +
-      post('log/trim', 'json', '{"before":1}') +
-      post('idle/trim', 'json', '{"before":1}', 'close'),
+    post('streams/log/records?create=true', 'x-ndjson', '{"value":"7"}\n') +
+      post('streams/log/trim', 'json', '{"before":1}') +
+      post('batch', 'json', '{"appends":[{"stream":"batched","records":[{"value":"7"}]}]}') +
+      post('streams/batched/trim', 'json', '{"before":1}') +
+      post('streams/idle/trim', 'json', '{"before":1}', 'close'),
   );
   await until('the last trim', async () => (await startOf(idle)) === 1);
-  const start = await startOf(log);
+  const starts = [await startOf(log), await startOf(batched)];
   recover();
-  assert.equal((await text(socket)).match(/HTTP\/1\.1 20/g)?.length, 3);
-  assert.deepEqual([start, await startOf(log)], [0, 1]);
+  assert.equal((await text(socket)).match(/HTTP\/1\.1 20/g)?.length, 5);
+  assert.deepEqual([...starts, await startOf(log), await startOf(batched)], [0, 0, 1, 1]);
 });
 
 suite('on a disk that is nearly full', () => {

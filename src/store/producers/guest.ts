@@ -176,6 +176,7 @@ export class Producer {
       return this.#lane;
     },
     pending: () => this.#lane.pending,
+    appending: (streamId) => this.#lane.producer.words.markBacklog(streamId),
     hasFailed: () => this.#lane.failure !== undefined,
     release: (stream) => this.#release(stream),
     publisher: async (streamId, reference) =>
@@ -277,6 +278,8 @@ interface ProducerStreamHost {
   /** Throws a coded error when nothing can be appended. */
   lane(): Lane;
   pending(): Lane['pending'];
+  /** Lets a trim in the store's thread know that the stream may have pending appends. */
+  appending(streamId: number): void;
   hasFailed(): boolean;
   release(stream: ProducerStream): Promise<void>;
   /** The latest record of a publisher, as the store knows it. */
@@ -349,7 +352,11 @@ export class ProducerStream {
       stream: this.state,
       pending: this.#host.pending(),
       lane: () => this.#lane(),
-      references: () => (this.#references ??= new HeldPublishers((named) => this.#markOf(named))),
+      references: () => {
+        // A publisher's first call asks for these long before it asks for the lane.
+        this.#host.appending(this.state.streamId);
+        return (this.#references ??= new HeldPublishers((named) => this.#markOf(named)));
+      },
       released: (named) => this.#references?.released(named, this.#host.hasFailed()),
     });
     return this.#publishers.get(reference);
@@ -386,6 +393,7 @@ export class ProducerStream {
 
   #lane(): Lane {
     const lane = this.#host.lane();
+    this.#host.appending(this.state.streamId);
     if (!this.#barred) return lane;
     throw new MillraceError(
       'ERR_MILLRACE_CLOSED',

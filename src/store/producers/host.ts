@@ -165,13 +165,13 @@ export class ProducerHost {
   async earlierAppends(streamId: number): Promise<void> {
     if (this.#failure !== undefined) return;
     const { view } = this;
-    if (this.#ending === undefined && view.words.hasBacklog) {
+    if (this.#ending === undefined && view.words.hasBacklog(streamId)) {
       try {
         await this.#calls.call({ type: 'appends', streamId });
         return;
       } catch (error) {
         if (!isMillraceError(error, 'ERR_MILLRACE_CLOSED')) throw error;
-        if (view.words.hasBacklog) throw this.#failure ?? notTrimmed('may have ended with its thread', error);
+        if (view.words.hasBacklog(streamId)) throw this.#failure ?? notTrimmed('may have ended with its thread', error);
       }
     }
     await this.#whenSeen(view.words.closedBlocks(view.nextBlock)).finally(systemTimers.hold());
