@@ -178,6 +178,17 @@ export interface StreamTotals {
   readonly heldBytes: number;
 }
 
+/** A stream that may be far above its `retention.maxBytes`. */
+export interface OversizedStream {
+  readonly streamId: number;
+  readonly maxBytes: number;
+  /** As in `StreamTotals`. */
+  readonly userBytes: number;
+  readonly firstOffset: number;
+  /** Of its oldest readable run with records. */
+  readonly objectKey: string;
+}
+
 export interface Trimmed {
   /** The log start afterwards. */
   readonly firstOffset: number;
@@ -426,6 +437,11 @@ export interface Coordinator extends SteppedJobs {
    * `retention.maxAge`. Optional, like `streamRules`: without them, timers list the configured streams.
    */
   dueStreams?(unit: 'runs' | 'records'): Promise<number[]>;
+  /**
+   * The streams that may hold over 1.25 times their `retention.maxBytes`, and whose oldest run compaction wrote, by
+   * ascending id. Optional: without it, a timer asks for the totals of each stream with that limit.
+   */
+  oversizedStreams?(): Promise<OversizedStream[]>;
   /** Sums up the configs of all streams, at a cost that does not grow with their number. */
   streamRules?(): Promise<StreamRules>;
   /**

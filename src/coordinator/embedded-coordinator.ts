@@ -50,6 +50,7 @@ import {
   type ObjectFilter,
   type PublisherMark,
   type Reservation,
+  type OversizedStream,
   type RetentionResult,
   type RunsAnswer,
   type RunsQuestion,
@@ -80,6 +81,7 @@ import {
   runsOfObjectSliced,
   statsOf,
 } from './queries/object-queries.ts';
+import { oversizedStreams } from './queries/oversized-streams.ts';
 import {
   describeStream,
   findRuns,
@@ -298,6 +300,10 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
       const due = yield* (unit === 'runs' ? streamsWithExcessRuns : streamsWithExpiredRecords)(state, now);
       return yield* mapped(due, 0.2, (streamId) => streamId);
     });
+  }
+
+  oversizedStreams(): Promise<OversizedStream[]> {
+    return this.#ledger.scan(oversizedStreams);
   }
 
   streamRules(): Promise<StreamRules> {

@@ -19,7 +19,7 @@ import { openOver } from './fixture.ts';
 const START = 1_000_000;
 const OPTIONAL = new Set(
   `storesMetadata commitBatches findManyRuns findRunsBefore dueStreams streamRules cutRuns correctClock identity
-  hasRoomForDates takesStreamRanges objectRunsFrom cutStamps reconfiguredStreams
+  hasRoomForDates takesStreamRanges objectRunsFrom cutStamps reconfiguredStreams oversizedStreams
   declareFeed feedJournal journalSizes previewJob`.split(/\s+/),
 );
 const REQUIRED = Object.getOwnPropertyNames(EmbeddedCoordinator.prototype).filter(

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
 import { Slicer } from '../../src/base/slices.ts';
 import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
+import { findOversized } from '../../src/coordinator/complete/oversized-streams.ts';
 import { PAGE_RUNS } from '../../src/coordinator/complete/run-pages.ts';
 import { type Coordinator, ONE_RUN } from '../../src/coordinator/coordinator.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
@@ -24,6 +25,7 @@ export function optionalCalls(open: OpenCoordinator): void {
   manyRuns(open);
   runsBefore(open);
   dueStreams(open);
+  oversizedStreams(open);
   deadlinesOfOutputs(open);
   test('batches are supported, so the contract has tested them', async (t) => {
     const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
@@ -216,6 +218,31 @@ function dueStreams(open: OpenCoordinator): void {
     const hidden = await make('behind the future', { maxAge: 1_000 }, [-YEAR, -YEAR], [5_000, 2_000]);
     assert.deepEqual(await coordinator.dueStreams?.('runs'), [overfull, old]);
     assert.deepEqual(await coordinator.dueStreams?.('records'), [old, partly, hidden]);
+  });
+}
+
+function oversizedStreams(open: OpenCoordinator): void {
+  test('streams are oversized while a merged run keeps them far above their limit', async (t) => {
+    const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
+    t.after(() => opened.dispose());
+    const { coordinator } = opened;
+    const limits = [100, 600, 791, 792];
+    const ids: number[] = [];
+    for (const maxBytes of limits) ids.push(await makeStream(coordinator, `s${maxBytes}`, { retention: { maxBytes } }));
+    for (const streamId of ids) await commitRuns(coordinator, [sampleRun(streamId, 0, 100)]);
+    const named = async (): Promise<number[]> => {
+      const found = await findOversized(coordinator);
+      assert.deepEqual(await coordinator.oversizedStreams?.(), found);
+      return found.map(({ maxBytes }) => maxBytes);
+    };
+    assert.deepEqual(await named(), []);
+    const inputKeys = (await coordinator.listObjects({})).map(({ key }) => key);
+    const job = (await coordinator.claimJob('worker', { kind: 'merge', inputKeys, hints: {} }, 60_000))!;
+    const outputs = [mergedOutput(job, await reserveKey(coordinator))];
+    await coordinator.commitJob({ jobId: job.jobId, token: job.token, outputs, dropped: [] });
+    assert.deepEqual(await named(), [100, 600, 791]);
+    for (const streamId of ids) await coordinator.trim(streamId, 95);
+    assert.deepEqual(await named(), [100], 'its last five records could hold most of the bytes');
   });
 }
 

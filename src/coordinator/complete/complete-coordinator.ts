@@ -13,6 +13,7 @@ import { findEachAlone } from '../many-runs.ts';
 import { BackwardSearch } from './backward-search.ts';
 import { type ConfigChanges, ConfigWatch, streamsWithRetention } from './configs.ts';
 import { type CutBlock, cutBlocks } from './cut-runs.ts';
+import { findOversized } from './oversized-streams.ts';
 import { runPages } from './run-pages.ts';
 import { BatchedLookups, SharedLookups } from './shared-lookups.ts';
 
@@ -127,6 +128,7 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
     hasRoomForDates: () => inner.hasRoomForDates?.() ?? Promise.resolve(false),
     cutBlocks: () => cutBlocks(inner),
     dueStreams: async (unit) => (await inner.dueStreams?.(unit)) ?? streamsWithRetention(inner, unit),
+    oversizedStreams: () => inner.oversizedStreams?.() ?? findOversized(inner),
     async expiringStreams(clock) {
       const due = await inner.dueStreams?.('records');
       // A coordinator whose time is ahead takes a run from the future for a young one, and looks no further.

@@ -26,6 +26,7 @@ import {
   type ObjectFilter,
   type PublisherMark,
   type Reservation,
+  type OversizedStream,
   type RetentionResult,
   type RunsAnswer,
   type RunsQuestion,
@@ -45,7 +46,7 @@ import { openConnections } from './connections.ts';
 import { correctClock } from './correct-clock.ts';
 import { Database } from './database.ts';
 import { declareFeed } from './declare-feed.ts';
-import { dueStreams } from './due-streams.ts';
+import { dueStreams, oversizedStreams } from './due-streams.ts';
 import { limitedEncoding, type LimitedEncoding } from './encoding.ts';
 import { feedJournal, journalSizes } from './feed-queries.ts';
 import { readIdentity } from './identity.ts';
@@ -281,6 +282,10 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
 
   dueStreams(unit: 'runs' | 'records'): Promise<number[]> {
     return dueStreams(this.#database, unit);
+  }
+
+  oversizedStreams(): Promise<OversizedStream[]> {
+    return oversizedStreams(this.#database);
   }
 
   truncateStream(truncation: Truncation): Promise<void> {

@@ -116,7 +116,7 @@ export async function excessEnd(coordinator: Coordinator, streamId: number, maxB
 }
 
 /** From the log start on, each with its first readable offset. Ends early when the stream changes in between. */
-async function* runsOf(
+export async function* runsOf(
   coordinator: Coordinator,
   streamId: number,
 ): AsyncGenerator<{ run: FoundRun; from: number; epoch: number }> {

@@ -31,6 +31,7 @@ const UNRATIONED = {
   publisherMark: direct,
   pendingTrims: direct,
   dueStreams: direct,
+  oversizedStreams: direct,
   streamRules: direct,
   streamEnds: direct,
   watermarks: direct,

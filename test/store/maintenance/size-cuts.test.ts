@@ -1,0 +1,107 @@
+/** `retention.maxBytes` inside the runs that compaction has joined. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { RecordInput, Store, Stream } from '../../../src/index.ts';
+import { SegmentAccess } from '../../../src/read/segment-access.ts';
+import { noise, SimulatedHost } from '../../support/simulated-host.ts';
+import { numbered } from '../../support/test-store.ts';
+
+const MINUTE = 60_000;
+const records = (length: number, bytes = 100): Buffer[] => Array.from({ length }, () => noise(bytes));
+const countOf = async (stream: Stream) => (await stream.info()).records;
+
+/** Makes one run of the flushes in each stream. Compaction is paused afterwards. */
+async function merge(store: Store, streams: Stream[], ...flushes: RecordInput[][]): Promise<void> {
+  store.pauseCompaction();
+  for (const flush of flushes) {
+    await Promise.all(streams.map((stream) => stream.appendMany(flush)));
+    await store.flush();
+  }
+  await store.compact({ force: true });
+  assert.equal((await streams[0]!.info()).runs, 1);
+}
+
+for (const kind of ['default merges', 'forced merges', 'key compaction']) {
+  test(`a slow stream stays near its limit through ${kind}`, async (t) => {
+    const host = new SimulatedHost(t);
+    const store = await host.open();
+    store.pauseCompaction();
+    const cleanup = kind === 'key compaction' ? 'compact' : 'delete';
+    const log = await store.stream('log', { cleanup, retention: { maxBytes: 2_000 } });
+    for (let count = 1; count <= 100; count += 1) {
+      await log.append(noise(80), { key: noise(10), headers: [['é', noise(8)]] });
+      await store.flush();
+      await host.pass(20 * MINUTE, 1);
+      await store.compact({ force: kind === 'forced merges' });
+      const kept = await countOf(log);
+      assert.ok(kept >= Math.min(count, 20) && kept <= 26, `${kept} of ${count}`);
+    }
+  });
+}
+
+test('a limit that is set or lowered cuts a large run, down to the newest record', async (t) => {
+  const host = new SimulatedHost(t);
+  const store = await host.open();
+  const log = await store.stream('log');
+  await merge(store, [log], records(300, 1_000), records(300, 1_000));
+  for (const maxBytes of [400_000, 10_001, 1]) {
+    await log.configure({ retention: { maxBytes } });
+    await host.pass(MINUTE, 6);
+    assert.equal(await countOf(log), Math.ceil(maxBytes / 1_000));
+  }
+});
+
+test('the run of one flush stays whole', async (t) => {
+  const store = await new SimulatedHost(t).open();
+  const log = await store.stream('log', { retention: { maxBytes: 1_000 } });
+  await log.appendMany(records(100));
+  await store.flush();
+  await store.compact();
+  assert.equal(await countOf(log), 100);
+});
+
+test('truncated records do not count towards what a cut keeps', async (t) => {
+  const store = await new SimulatedHost(t).open();
+  const log = await store.stream('log');
+  await merge(store, [log], records(20), records(20));
+  await log.appendMany(records(19));
+  await store.flush();
+  await log.truncate({ after: 40 });
+  await store.flush();
+  await log.configure({ retention: { maxBytes: 2_000 } });
+  await store.compact();
+  assert.equal(await countOf(log), 21);
+});
+
+test('records of uneven size are cut exactly, and not read again until the stream has grown', async (t) => {
+  const host = new SimulatedHost(t);
+  const store = await host.open();
+  const log = await store.stream('log');
+  await merge(store, [log], records(2, 50_000), records(100));
+  await log.configure({ retention: { maxBytes: 8_000 } });
+  const reads = t.mock.method(SegmentAccess.prototype, 'chunks');
+  const after = async (appended: number): Promise<number[]> => {
+    await log.appendMany(records(appended));
+    await store.flush();
+    await host.pass(MINUTE, 6);
+    return [await countOf(log), reads.mock.callCount()];
+  };
+  assert.deepEqual(await after(0), [80, 1]);
+  assert.deepEqual(await after(20), [100, 1]);
+  assert.deepEqual(await after(2), [80, 2]);
+});
+
+test('the next process reads nothing of idle streams that were cut', async (t) => {
+  const host = new SimulatedHost(t);
+  const store = await host.open();
+  const streams = await Promise.all(numbered(100, 's').map((name) => store.stream(name)));
+  await merge(store, streams, records(8), records(8));
+  await Promise.all(streams.map((stream) => stream.configure({ retention: { maxBytes: 1_000 } })));
+  await host.pass(MINUTE, 6);
+  assert.deepEqual(new Set(await Promise.all(streams.map(countOf))), new Set([10]));
+  await store.close();
+  const reads = t.mock.method(SegmentAccess.prototype, 'chunks');
+  await host.open();
+  await host.pass(MINUTE, 6);
+  assert.equal(reads.mock.callCount(), 0);
+});
