@@ -1,4 +1,4 @@
-/** What key compaction writes depends on the streams that change, and not on those beside them or on the store's age. */
+/** What key compaction writes depends on the streams that change, not on those beside them or on the store's age. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { COMPACTED_GENERATION } from '../../src/compaction/common/generation.ts';

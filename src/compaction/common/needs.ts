@@ -19,5 +19,5 @@ export type Needs = Readonly<{
 }>;
 
 export function needsOf({ hints }: Pick<JobPlan, 'hints'>): Needs {
-  return hints as Needs;
+  return hints;
 }
