@@ -27,8 +27,8 @@ const NEEDS_OWN_PROCESS = [
   /process\.env\S* = |assign\(process\.env|process\.chdir/,
 ];
 
-/** A file that speaks of threads keeps them, wherever it is. */
-const NEEDS_THREADS = /(?<!single.|openIn)thread|worker|\.producer\(|attachProducer/i;
+/** A file that speaks of threads or asks for the system's environment keeps its threads, wherever it is. */
+const NEEDS_THREADS = /(?<!single.|openIn)thread|worker|\.producer\(|attachProducer|systemEnvironment/i;
 
 /** Calls `run` with the files to start, one for each process. */
 export async function withSharedProcesses(files, run) {

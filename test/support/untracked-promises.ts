@@ -4,7 +4,6 @@
  * uncaught error fails the test that started last. The function of a suite must declare its tests before any `await`.
  */
 import { type AsyncResource, createHook, executionAsyncResource } from 'node:async_hooks';
-import type { EventEmitter } from 'node:events';
 import { promiseHooks } from 'node:v8';
 
 const original = { ...promiseHooks };
@@ -25,9 +24,9 @@ createHook({
   },
 }).enable();
 
-const events: EventEmitter = process;
+const events: { emit(name: string, ...values: unknown[]): unknown } = process;
 const emit = events.emit.bind(events);
-events.emit = (name, ...values: unknown[]): boolean =>
+events.emit = (name, ...values: unknown[]): unknown =>
   latest !== undefined && (name === 'uncaughtException' || name === 'unhandledRejection')
     ? latest.runInAsyncScope(() => emit(name, ...values))
     : emit(name, ...values);
