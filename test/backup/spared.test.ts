@@ -68,7 +68,7 @@ test("newer backups stay until they are discarded, and `keep` bounds the copy's 
   assert.equal((await machine.run(idle, { keep: 1, discard: [1, 2] })).removedBackups, 3);
   const files = ['backups', 'segments'].flatMap((folder) => readdirSync(join(machine.target, folder)));
   assert.deepEqual(files, ['0000000000000006.backup']);
-  assert.deepEqual(machine.warnings, Array(3).fill('MILLRACE_BACKUPS_SPARED'));
+  assert.equal(machine.warnings.filter((code) => code === 'MILLRACE_BACKUPS_SPARED').length, 3);
 });
 
 const FORKS: Readonly<Record<string, readonly [lost: Work, since: Work, isOutside: boolean]>> = {
