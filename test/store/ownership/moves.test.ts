@@ -29,8 +29,14 @@ suite('segments that were moved out of the directory', () => {
   const endings: Readonly<Record<string, (site: Site) => unknown>> = {
     'is still there': () => undefined,
     'is deleted': remove,
-    'is emptied': (site) => (remove(site), mkdirSync(site.path('objects'))),
-    'is a link to the new one': (site) => (remove(site), symlinkSync(site.objects, site.path('objects'))),
+    'is emptied': (site) => {
+      remove(site);
+      mkdirSync(site.path('objects'));
+    },
+    'is a link to the new one': (site) => {
+      remove(site);
+      symlinkSync(site.objects, site.path('objects'));
+    },
     'is deleted, and a version that made no claim has written since': async (site) => {
       remove(site);
       await fill(site.open());
