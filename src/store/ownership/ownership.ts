@@ -78,7 +78,7 @@ export class Ownership {
   #held: Claim | undefined;
   /** The same of any owner's. */
   #seen: Claim | undefined;
-  /** Whether this process may make the first claim, as the store is blank or has moved; `undefined` until that matters. */
+  /** Whether this process may make the first claim, for a blank or moved store; `undefined` until that matters. */
   #isFounder: boolean | undefined;
   #doubt: MillraceError | undefined;
   #reason = '';
