@@ -30,6 +30,9 @@ const NEEDS_OWN_PROCESS = [
 /** A file that speaks of threads or asks for the system's environment keeps its threads, wherever it is. */
 const NEEDS_THREADS = /(?<!single.|openIn)thread|worker|\.producer\(|attachProducer|systemEnvironment/i;
 
+/** The single-thread environment would load the engine before such a file has replaced a part of Node. */
+const PATCHES_NODE = /syncBuiltinESMExports|emulated-platform/;
+
 /** Calls `run` with the files to start, one for each process. */
 export async function withSharedProcesses(files, run) {
   const folder = mkdtempSync(join(ROOT, 'dist/shared-'));
@@ -59,7 +62,8 @@ function processesOf(files) {
 
 function preloadsOf(file, text) {
   const names = ['untracked-promises'];
-  if (!isListed(file, REAL_THREADS) && !NEEDS_THREADS.test(text)) names.push('single-thread-default');
+  const hasThreads = isListed(file, REAL_THREADS) || NEEDS_THREADS.test(text) || PATCHES_NODE.test(text);
+  if (!hasThreads) names.push('single-thread-default');
   return names.map((name) => `dist/test/support/${name}.js`);
 }
 
