@@ -67,7 +67,8 @@ export class Task {
   #pass: Pass | undefined;
   #cancelTimer: (() => void) | undefined;
   #isWoken = false;
-  #reported: unknown;
+  /** In the running pass, which may reject with one of them. */
+  #reported: Set<unknown> | undefined;
 
   constructor(background: Background, origin: Origin) {
     this.#background = background;
@@ -114,15 +115,16 @@ export class Task {
   /** Runs a pass in its turn and records the outcome. Also after `stop`, for a last pass. */
   run<T>(pass: () => Promise<T>): Promise<T> {
     return this.turns.take(async () => {
-      const { stats } = this;
-      const { failures } = stats;
+      const reported = (this.#reported = new Set());
       try {
         const result = await pass();
-        if (result !== 'skipped' && stats.failures === failures) stats.lastSuccessAt = this.#background.clock.now();
+        if (result !== 'skipped' && reported.size === 0) this.stats.lastSuccessAt = this.#background.clock.now();
         return result;
       } catch (error) {
-        if (stats.failures === failures || error !== this.#reported) this.failed(error);
+        if (!reported.has(error)) this.failed(error);
         throw error;
+      } finally {
+        this.#reported = undefined;
       }
     });
   }
@@ -135,7 +137,7 @@ export class Task {
   /** Counts and announces a failure. Work that was cancelled or cut off by closing has not failed. */
   readonly failed: (error: unknown, where?: Origin['where']) => void = (error, where = this.#origin.where) => {
     if (isMillraceError(error, 'ERR_MILLRACE_CLOSED') || isMillraceError(error, 'ERR_MILLRACE_ABORTED')) return;
-    this.#reported = error;
+    this.#reported?.add(error);
     this.stats.failures += 1;
     this.stats.lastError = isMillraceError(error) ? error.code : String(error);
     this.#background.announcer?.tell('error', () => ({ ...this.#origin, where, error }));

@@ -143,7 +143,7 @@ export class CompactionAgent {
       await this.#moveInline(true, signal);
       const spentAt = counters.readBytes + budget;
       const isOver = (): boolean => counters.readBytes >= spentAt;
-      while (!signal.aborted && budget > 0) {
+      while (!signal.aborted && budget > 0 && !isOver()) {
         if ((await this.#driver.round({ planner, budget, signal, isOver })).reports.length === 0) break;
       }
       // Short processes take a sample as seldom as they have other work.

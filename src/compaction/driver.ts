@@ -75,7 +75,11 @@ export class Driver {
     this.#options = options;
     this.#task = task;
     this.#committed = committed;
-    this.#views = new ViewLoader(options.coordinator, options.settings, options.readFooter);
+    this.#views = new ViewLoader(
+      options.coordinator,
+      options.settings,
+      options.readFooter && reporting(options.readFooter, task),
+    );
     this.#ceiling = new JobCeiling(options.clock);
     this.resting = new RestingInputs(options.clock);
     this.limits = options.coordinator.takesStreamRanges ? { ...JOB_LIMITS, ...options.limits } : WHOLE_JOB_LIMITS;
@@ -104,7 +108,8 @@ export class Driver {
     const work = async (): Promise<Round> => {
       const startedAt = clock.monotonic();
       const run: RunStep = (step) => this.step(step, signal);
-      const options = { lanes: settings.maxConcurrentJobs, limits: this.limits, signal, run };
+      const failed = this.#failed.bind(this);
+      const options = { lanes: settings.maxConcurrentJobs, limits: this.limits, signal, run, failed };
       const done = await runJobs(jobs, { ...options, isOver: () => isOver?.(clock.monotonic() - startedAt) === true });
       this.unfinished = [...this.unfinished, ...begun].filter(({ hasEnded }) => !hasEnded);
       return done;
@@ -121,7 +126,7 @@ export class Driver {
     });
   }
 
-  /** Runs, counts and announces one step. Inline objects and the indexes of feeds need no view, and come here directly. */
+  /** Runs, counts and announces one step. Inline objects and the indexes of feeds need no view, and start here. */
   async step(plan: JobPlan, signal: AbortSignal, deadEntries?: DeadEntries): Promise<JobReport | undefined> {
     const { clock, announcer } = this.#options;
     let inputBytes = Infinity;
@@ -185,4 +190,13 @@ export class Driver {
     if (isMillraceError(error, 'ERR_MILLRACE_CONFLICT')) this.counters.conflicts += 1;
     this.#task.failed(error);
   }
+}
+
+/** A view does without a footer that it cannot read, so a corrupt one might never meet a job that reports it. */
+function reporting(readFooter: FooterReader, task: Task): FooterReader {
+  return (key, keep) =>
+    readFooter(key, keep).catch((error: unknown) => {
+      if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) task.failed(error);
+      throw error;
+    });
 }

@@ -53,6 +53,7 @@ export class Reclaimer {
     roomBytes: number,
   ): Promise<Choice | undefined> {
     if (roomBytes === 0) return undefined;
+    const awaited = await room.awaitedBytes();
     const slicer = new Slicer();
     const objects = new Map(request.view.objects.map((object) => [object.key, object]));
     const current = new Map<string, number>();
@@ -67,7 +68,7 @@ export class Reclaimer {
         this.#measured.set(name, bytes);
         current.set(name, bytes);
         const freed = inputs.reduce((sum, input) => sum + input.bytes, 0);
-        if (bytes <= roomBytes && bytes < freed) return { plan, name, bytes };
+        if (bytes > awaited && bytes <= roomBytes && bytes < freed) return { plan, name, bytes };
       }
     }
     this.#measured = current;

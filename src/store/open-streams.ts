@@ -35,7 +35,10 @@ const CONFIGS_AT_ONCE = 8_192;
 /** Milliseconds that a deletion waits for earlier calls on its stream. */
 const DELETION_PATIENCE = 1_000;
 
-type Parts = Pick<StoreParts, 'coordinator' | 'writer' | 'wal' | 'shared' | 'compression' | 'recovered' | 'settings'>;
+type Parts = Pick<
+  StoreParts,
+  'coordinator' | 'writer' | 'wal' | 'shared' | 'compression' | 'recovered' | 'settings' | 'background'
+>;
 
 export class OpenStreams {
   readonly #parts: Parts;
@@ -61,7 +64,10 @@ export class OpenStreams {
     writer.trackers.attach({
       find: (streamId) => this.#streams.find(streamId),
       // After a failure the snapshot waits for the next opening, which reports what is wrong.
-      reopen: (streamId) => void this.#reopening.take(() => this.#reopen(streamId)).catch(() => undefined),
+      reopen: (streamId) =>
+        void this.#reopening
+          .take(() => this.#reopen(streamId))
+          .catch((error: unknown) => parts.background.task('housekeeping').failed(error)),
       keepUntilFlushed: (stream) => holds.keep(stream),
     });
     // A store with stranded lanes has failed from the start, and never flushes them.

@@ -22,9 +22,12 @@ export function trimmingOf(parts: StoreParts, writer: StoreWriter, removals: Rem
   });
   // Looking after all streams at each commit of each process is too much: there the janitors do.
   if (shared) return trimming;
+  let requested: Promise<void> | undefined;
   writer.onCommitted = () => {
+    const enforcement = trimming.enforce();
     // What fails now is tried again by the janitor.
-    trimming.enforce().catch(background.task('housekeeping').failed);
+    if (enforcement !== requested) enforcement.catch(background.task('housekeeping').failed);
+    requested = enforcement;
   };
   return trimming;
 }

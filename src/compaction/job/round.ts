@@ -22,6 +22,8 @@ export interface RoundOptions {
   readonly limits: JobLimits;
   readonly signal: AbortSignal;
   readonly run: (step: JobPlan) => Promise<JobReport | undefined>;
+  /** Told of failures between steps. Those of `run` are its own to report. */
+  readonly failed: (plan: JobPlan, error: unknown) => void;
   /** Once it says so, a job leaves its further steps to another round. */
   readonly isOver: () => boolean;
 }
@@ -31,14 +33,17 @@ export async function runJobs(jobs: readonly SteppedJob[], options: RoundOptions
   const reports: JobReport[] = [];
   const errors: MillraceError[] = [];
   const work = async (job: SteppedJob): Promise<void> => {
+    let step: ReturnType<typeof run> | undefined;
     try {
       while (!signal.aborted && !job.hasEnded) {
-        const report = await job.advance(run, signal);
+        const report = await job.advance((plan) => (step = run(plan)), signal);
         if (report !== undefined) reports.push(report);
         if (isOver()) return;
       }
     } catch (error) {
       errors.push(codedError(error));
+      const [{ status }] = await Promise.allSettled([step]);
+      if (status === 'fulfilled' && !signal.aborted) options.failed(job.plan, error);
     }
   };
   const large = new Turns();

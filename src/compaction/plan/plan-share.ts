@@ -12,6 +12,8 @@ export interface Room {
   jobBytes(): number;
   /** What a claim would answer, without its write. */
   previewJob(plan: JobPlan): Promise<Job | undefined>;
+  /** Garbage that waits out a grace. A job that writes no more gets no loan, which would be gone for as long. */
+  awaitedBytes(): Promise<number>;
   /** Runs a job with `bytes` set aside for it; `undefined` when they are not there. */
   lend<T>(job: () => Promise<T>, bytes: number): Promise<T | undefined>;
   /** Lets the reserve follow the store's size. On a roomy disk it grows by at most `stepBytes`; default no limit. */

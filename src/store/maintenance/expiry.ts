@@ -38,7 +38,7 @@ export class Expiry {
   }
 
   /** Trims the streams whose turn it is, or `all`. */
-  async pass(all: boolean): Promise<void> {
+  async pass(all: boolean): Promise<unknown> {
     const { coordinator } = this.#source;
     this.#causes.clear();
     // Also when nothing is due: a jump counts from the look that notices it.
@@ -48,10 +48,10 @@ export class Expiry {
     await this.#endRests(expiring, monotonic);
     const due: number[] = [];
     await inSlices(visit(expiring, 0.25, (streamId) => (all || !this.#restsUntil.has(streamId)) && due.push(streamId)));
-    if (due.length === 0) return;
+    if (due.length === 0) return undefined;
     // Neither a process nor a coordinator whose clock is ahead expires anything early.
     const now = Math.min((await coordinator.stats()).now, this.#clock.now());
-    if (!this.#trimming.clockTrust.check()) return;
+    if (!this.#trimming.clockTrust.check()) return 'skipped';
     const slicer = new Slicer();
     for await (const page of pagesOfStreams(coordinator, due)) {
       for (let from = 0; from < page.length; from += STREAMS_AT_ONCE) {
@@ -63,6 +63,7 @@ export class Expiry {
         await slicer.spend(40 * streams.length);
       }
     }
+    return undefined;
   }
 
   /** A rest also ends with the run that was cut, and with a new config, which may have a shorter period. */

@@ -51,7 +51,11 @@ export class Janitor {
   constructor(parts: JanitorParts) {
     this.#parts = parts;
     this.#task = parts.background.task('housekeeping');
-    parts.collector.onFailure = (error) => this.#task.failed(error, 'deletion');
+    parts.collector.onFailure = (error) => {
+      // To keep what may be another store's is no failure, and has a metric of its own.
+      if (!isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER')) this.#task.failed(error, 'deletion');
+      else parts.background.announcer?.tell('error', () => ({ where: 'deletion' as const, error }));
+    };
   }
 
   get counters(): JanitorCounters {

@@ -45,7 +45,7 @@ export class JournalMoves {
 
   constructor(parts: JournalMoveParts) {
     this.#parts = parts;
-    this.#task = parts.background.task('journals', 'compaction');
+    this.#task = parts.background.task('journals');
   }
 
   start(): void {
@@ -86,7 +86,7 @@ export class JournalMoves {
         if (isOutage(error)) break;
       }
     }
-    if (errors.length > 0) throw errors.at(-1);
+    if (errors.length > 0) throw errors[0];
   }
 
   async #step(streamId: number, takesRest: boolean): Promise<void> {
@@ -114,7 +114,7 @@ export class JournalMoves {
   }
 
   #report(error: unknown, size: JournalSize): void {
-    this.#task.failed(error);
+    this.#task.failed(error, 'compaction');
     if (this.#hasWarned || shareOfDue(size) < OVERDUE_FACTOR) return;
     this.#hasWarned = true;
     const problem = `the journal of a feed has grown to ${size.bytes} bytes, because millrace cannot move it`;

@@ -12,8 +12,8 @@ import type { Watcher } from '../../read/watcher.ts';
 const INTERVAL = 100;
 /** Milliseconds between looks at how streams are configured. */
 const CONFIG_INTERVAL = 5_000;
-/** Failures in a row that readers do not notice: five seconds of them, where each comes at once. */
-const FAILURES_TOLERATED = 50;
+/** For so long readers do not notice that every look fails. */
+const TOLERATED = 5_000;
 
 export interface RefreshingParts {
   readonly coordinator: Pick<Coordinator, 'refresh'>;
@@ -24,7 +24,8 @@ export interface RefreshingParts {
 
 export class Refreshing {
   readonly #parts: RefreshingParts;
-  #failures = 0;
+  #failingSince: number | undefined;
+  #isStale = false;
   #error: unknown;
 
   constructor(parts: RefreshingParts) {
@@ -32,26 +33,28 @@ export class Refreshing {
   }
 
   start(background: Background, takeOverConfigs: () => Promise<void>): void {
-    background.task('refresh').every(INTERVAL, () => this.#look());
+    background.task('refresh').every(INTERVAL, () => this.#look(background));
     background.task('settings').every(CONFIG_INTERVAL, takeOverConfigs);
   }
 
   /** Throws what keeps this process from seeing anything new. */
   check(): void {
-    if (this.#failures >= FAILURES_TOLERATED) throw this.#error;
+    if (this.#isStale) throw this.#error;
   }
 
-  async #look(): Promise<void> {
+  async #look({ clock }: Background): Promise<void> {
     const { coordinator, followers, removals, watcher } = this.#parts;
     try {
       await coordinator.refresh().finally(() => void watcher?.look());
       removals.suspected();
-      this.#failures = 0;
+      this.#failingSince = undefined;
+      this.#isStale = false;
     } catch (error) {
-      this.#failures += 1;
+      this.#failingSince ??= clock.monotonic() - INTERVAL;
+      this.#isStale = clock.monotonic() - this.#failingSince >= TOLERATED;
       this.#error = error;
       // Followers look again, and learn why there is nothing more to read.
-      if (this.#failures >= FAILURES_TOLERATED) followers.wakeAll();
+      if (this.#isStale) followers.wakeAll();
       throw error;
     }
   }

@@ -130,11 +130,12 @@ export class GarbageWatch implements Room {
     return this.#parts.coordinator.previewJob?.(plan);
   }
 
+  async awaitedBytes(): Promise<number> {
+    return this.#parts.settings.isGraceGiven ? (await this.#parts.coordinator.stats()).deletingBytes : 0;
+  }
+
   async lend<T>(job: () => Promise<T>, bytes: number): Promise<T | undefined> {
-    const { settings, coordinator, reserve } = this.#parts;
-    // The loan would be gone for a whole grace, and as much room is already on its way.
-    if (settings.isGraceGiven && (await coordinator.stats()).deletingBytes >= bytes) return undefined;
-    return reserve?.lendToJob(async () => {
+    return this.#parts.reserve?.lendToJob(async () => {
       const result = await job();
       // What a failed job has written must go before the loan can be taken back.
       await this.collector.prompt();

@@ -5,7 +5,7 @@ import { test, type TestContext } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { MillraceError, type Store } from '../../../src/index.ts';
 import { openIn, SimulatedDisk, SimulatedEnvironment, SimulatedTime } from '../../../src/testing/index.ts';
-import { DAY, World } from '../../compaction/world.ts';
+import { DAY, plain, World } from '../../compaction/world.ts';
 import { StoreFolder } from '../../support/test-store.ts';
 
 function failedTasks(store: Store): string[] {
@@ -14,7 +14,7 @@ function failedTasks(store: Store): string[] {
   return tasks;
 }
 
-for (const options of [{}, { wal: false }] as const) {
+for (const options of [{ wal: {} }, { wal: false }] as const) {
   test(`retention goes as far as a corrupt chunk, and reports it, with ${JSON.stringify(options)}`, async (t) => {
     const folder = new StoreFolder(t);
     const writer = await folder.open(options);
@@ -26,9 +26,10 @@ for (const options of [{}, { wal: false }] as const) {
       await (await writer.stream(name, { compression: 'none' })).appendMany(records);
       await writer.flush();
     }
-    const file = folder.path('objects', (await writer.objects())[0]?.key ?? '');
+    const files = (await writer.objects()).map(({ key }) => folder.path('objects', key));
     await writer.close();
-    writeFileSync(file, readFileSync(file, 'latin1').replace('bad 999;', 'bad 998;'), 'latin1');
+    for (const file of files)
+      writeFileSync(file, readFileSync(file, 'latin1').replace('bad 999;', 'bad 998;'), 'latin1');
 
     const store = await folder.open({ ...options, compaction: false });
     const tasks = failedTasks(store);
@@ -51,6 +52,7 @@ for (const options of [{}, { wal: false }] as const) {
 async function sharedStore(t: TestContext, streams: number) {
   const world = await World.open();
   for (let at = 0; at < streams; at += 1) await world.stream(`s${at}`);
+  await world.append({ streamId: await world.stream('s0'), records: plain(1) });
   const service = { isDown: false, calls: 0 };
   const coordinator = new Proxy(world.coordinator, {
     get: (target, name): unknown => {
@@ -106,4 +108,23 @@ test('idle tasks make no more calls beside ten times as many streams', async (t)
   }
   t.diagnostic(`calls in a minute: ${calls.join(', ')}`);
   assert.equal(calls[0], calls[1]);
+});
+
+test('a job that cannot be divided into steps is a failure of compaction', async () => {
+  const world = await World.open();
+  const streamId = await world.stream('s');
+  for (let flush = 0; flush < 3; flush += 1) await world.append({ streamId, records: plain(1) });
+  const refusal = new MillraceError('ERR_MILLRACE_REFUSED', 'denied');
+  let isRefused = false;
+  const coordinator = new Proxy(world.coordinator, {
+    get: (target, name): unknown =>
+      isRefused && name === 'runPages' ? () => assert.fail(refusal) : Reflect.get(target, name),
+  });
+  const agent = world.agent({}, { coordinator, limits: { stepRuns: 2 } });
+  await agent.compact();
+  const { lastSuccessAt } = agent.counters;
+  isRefused = true;
+  world.clock.advance(DAY);
+  await assert.rejects(agent.compact(), refusal);
+  assert.deepEqual([agent.counters.failures, agent.counters.lastSuccessAt], [1, lastSuccessAt]);
 });
