@@ -1,6 +1,6 @@
 /**
- * Applies `retention.maxAge` record by record. The coordinator expires only whole runs, and a merged run may span weeks
- * or hold a record from the far future.
+ * Applies retention record by record. The coordinator removes only whole runs, and a merged run may span weeks, hold a
+ * record from the far future, or be larger than `retention.maxBytes`.
  */
 import { messageOf } from '../../base/any-error.ts';
 import type { Background, Task } from '../../base/background.ts';
@@ -13,6 +13,7 @@ import type { ConfigChanges } from '../../coordinator/complete/configs.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import { expiredPrefixes, type RecordSource, type RetainedFrom, type StoredPrefix } from './retained.ts';
+import { SizeCuts } from './size-cuts.ts';
 import type { Trimming } from './trimming.ts';
 
 /** Streams that are looked at side by side, and whose trims share a sync. */
@@ -22,6 +23,7 @@ export class Expiry {
   readonly task: Task;
   readonly #source: RecordSource;
   readonly #trimming: Trimming;
+  readonly #sizeCuts: SizeCuts;
   readonly #clock: Clock;
   /** Of the streams that were looked at lately, the monotonic time of their next turn. */
   readonly #restsUntil = new Map<number, number>();
@@ -33,14 +35,33 @@ export class Expiry {
     this.#source = source;
     this.#configChanges = source.coordinator.watchConfigs();
     this.#trimming = trimming;
+    this.#sizeCuts = new SizeCuts(source);
     this.#clock = background.clock;
     this.task = background.task('expiry');
   }
 
   /** Trims the streams whose turn it is, or `all`. */
   async pass(all: boolean): Promise<unknown> {
-    const { coordinator } = this.#source;
     this.#causes.clear();
+    const outcome = await this.#byAge(all);
+    await this.#bySize();
+    return outcome;
+  }
+
+  async #bySize(): Promise<void> {
+    const due = await this.#sizeCuts.due();
+    for (let from = 0; from < due.length; from += STREAMS_AT_ONCE) {
+      const starts = new Map<number, RetainedFrom>();
+      const looks = due.slice(from, from + STREAMS_AT_ONCE).map(async (stream) => {
+        const start = await this.#sizeCuts.find(stream);
+        if (start !== undefined) starts.set(stream.streamId, start);
+      });
+      await this.#trim(looks, starts);
+    }
+  }
+
+  async #byAge(all: boolean): Promise<unknown> {
+    const { coordinator } = this.#source;
     // Also when nothing is due: a jump counts from the look that notices it.
     this.#trimming.clockTrust.check();
     const monotonic = this.#clock.monotonic();
@@ -93,12 +114,18 @@ export class Expiry {
       if (young !== undefined) await dates.ensure({ streamId, config }, young.epoch, young.endOffset, this.#clock);
       done.add(streamId);
     };
+    for (const streamId of await this.#trim(streams.map(look), starts)) done.delete(streamId);
+    return done;
+  }
+
+  /** Trims to the `starts` that the `looks` fill in, and reports what fails. Returns the streams left untrimmed. */
+  async #trim(looks: readonly Promise<void>[], starts: ReadonlyMap<number, RetainedFrom>): Promise<number[]> {
     const errors: unknown[] = [];
     const failed = (error: unknown): void => void errors.push(error);
-    await Promise.all(streams.map((stream) => look(stream).catch(failed)));
-    if (starts.size > 0) for (const id of await this.#trimming.trimUnlessTruncated(starts, failed)) done.delete(id);
+    await Promise.all(looks.map((look) => look.catch(failed)));
+    const left = starts.size > 0 ? await this.#trimming.trimUnlessTruncated(starts, failed) : [];
     for (const error of errors) await this.#report(error);
-    return done;
+    return left;
   }
 
   /** A stream that was deleted meanwhile, or an object that was replaced, is no failure. */
