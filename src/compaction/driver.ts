@@ -16,7 +16,6 @@ import { RestingInputs } from './job/resting-inputs.ts';
 import { type Round, runJobs } from './job/round.ts';
 import { type RunStep, SteppedJob } from './job/stepped-job.ts';
 import type { Plan, PlanRequest } from './plan/plan-groups.ts';
-import type { Room } from './plan/plan-share.ts';
 import type { DeadEntries } from './rewrite/page-rewriter.ts';
 import type { FooterReader } from './view/dead-records.ts';
 import { surveyOf } from './view/survey.ts';
@@ -118,9 +117,9 @@ export class Driver {
   }
 
   /** The bytes that a job would write; `undefined` if it cannot run. */
-  measure(plan: Plan, request: PlanRequest, room: Room, signal: AbortSignal): Promise<number | undefined> {
+  measure(plan: Plan, request: PlanRequest, signal: AbortSignal): Promise<number | undefined> {
     const job = this.#jobsOf([plan], request)[0] as SteppedJob;
-    return dryRun(job, room, { ...this.#options, settings: this.#settings, signal }).catch((error: unknown) => {
+    return dryRun(job, { ...this.#options, settings: this.#settings, signal }).catch((error: unknown) => {
       if (!signal.aborted) this.#failed(plan, error);
       return undefined;
     });

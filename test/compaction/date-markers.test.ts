@@ -3,7 +3,6 @@ import { test } from 'node:test';
 import { DateMarkers } from '../../src/compaction/common/date-markers.ts';
 import { dryRun } from '../../src/compaction/job/dry-run.ts';
 import { runPlan } from '../../src/compaction/job/job-run.ts';
-import type { Room } from '../../src/compaction/plan/plan-share.ts';
 import type { RunStep, SteppedJob } from '../../src/compaction/job/stepped-job.ts';
 import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
@@ -101,7 +100,6 @@ test('a dry run stores no marker', async () => {
       return run({ kind: 'rewrite', inputKeys, hints: {} });
     },
   };
-  const room = coordinator as unknown as Room;
-  assert.ok(await dryRun(job as unknown as SteppedJob, room, { ...world.jobEnvironment(), coordinator }));
+  assert.ok(await dryRun(job as unknown as SteppedJob, { ...world.jobEnvironment(), coordinator }));
   assert.deepEqual(await new DateMarkers(coordinator).read(streamId), []);
 });

@@ -4,16 +4,15 @@ import type { CommitJob } from '../../coordinator/job.ts';
 import { formatObjectKey } from '../../coordinator/object-key.ts';
 import { type JobEnvironment, runPlan } from './job-run.ts';
 import { LOGGED_BYTES } from '../plan/plan-reclaim.ts';
-import type { Room } from '../plan/plan-share.ts';
 import type { CompactionRunner } from '../rewrite/rewrite-job.ts';
 import type { SteppedJob } from './stepped-job.ts';
 
 /** Bytes of its outputs and commits; `undefined` when its inputs were not to be had. Rejects as the job would. */
-export async function dryRun(job: SteppedJob, room: Room, environment: JobEnvironment): Promise<number | undefined> {
+export async function dryRun(job: SteppedJob, environment: JobEnvironment): Promise<number | undefined> {
   let bytes = 0;
   const pretended: Partial<Coordinator> = {
     hasRoomForDates: () => Promise.resolve(false),
-    claimJob: (_, plan) => room.previewJob(plan),
+    claimJob: (_, plan) => environment.coordinator.previewJob(plan),
     renewJob: async () => true,
     releaseJob: async () => true,
     abortObject: async () => true,

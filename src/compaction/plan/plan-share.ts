@@ -1,6 +1,5 @@
 /** Plans for little time: jobs small enough to finish. Pure. */
 import type { Sliced } from '../../base/slices.ts';
-import type { Job, JobPlan } from '../../coordinator/job.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
 import { findJobs } from './plan.ts';
 import { liveBytesOf, liveRunsOf, type Plan, type PlanRequest } from './plan-groups.ts';
@@ -10,8 +9,6 @@ export interface Room {
   isFull(): boolean;
   /** What a job may write while it is full, to objects and to the manifest. */
   jobBytes(): number;
-  /** What a claim would answer, without its write. */
-  previewJob(plan: JobPlan): Promise<Job | undefined>;
   /** Garbage that waits out a grace. A job that writes no more gets no loan, which would be gone for as long. */
   awaitedBytes(): Promise<number>;
   /** Runs a job with `bytes` set aside for it; `undefined` when they are not there. */

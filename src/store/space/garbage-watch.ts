@@ -2,8 +2,6 @@
 import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import type { Coordinator, ObjectCommit } from '../../coordinator/coordinator.ts';
-import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
-import type { Job, JobPlan } from '../../coordinator/job.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { isReservationEnded } from '../../flush/scheduler.ts';
@@ -22,7 +20,7 @@ import type { OwnerGuard } from '../ownership/owner-guard.ts';
 export interface GarbageWatchParts {
   readonly environment: StoreEnvironment;
   readonly settings: Settings;
-  readonly coordinator: CompleteCoordinator & Partial<Pick<EmbeddedCoordinator, 'previewJob'>>;
+  readonly coordinator: CompleteCoordinator;
   readonly objects: ObjectStore;
   readonly guard: OwnerGuard | undefined;
   readonly descriptor: ObjectStoreDescriptor;
@@ -124,10 +122,6 @@ export class GarbageWatch implements Room {
 
   jobBytes(): number {
     return this.#parts.reserve?.jobBytes() ?? 0;
-  }
-
-  async previewJob(plan: JobPlan): Promise<Job | undefined> {
-    return this.#parts.coordinator.previewJob?.(plan);
   }
 
   async awaitedBytes(): Promise<number> {
