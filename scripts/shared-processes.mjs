@@ -27,8 +27,8 @@ const NEEDS_OWN_PROCESS = [
   /process\.env\S* = |assign\(process\.env|process\.chdir/,
 ];
 
-/** A file that speaks of threads or asks for the system's environment keeps its threads, wherever it is. */
-const NEEDS_THREADS = /(?<!single.|openIn)thread|worker|\.producer\(|attachProducer|systemEnvironment/i;
+/** A file that speaks of threads, asks for the system's environment or watches a running job keeps its threads. */
+const NEEDS_THREADS = /(?<!single.|openIn)thread|worker|\.producer\(|attachProducer|systemEnvironment|\.running\b/i;
 
 /** The single-thread environment would load the engine before such a file has replaced a part of Node. */
 const PATCHES_NODE = /syncBuiltinESMExports|emulated-platform/;

@@ -1,11 +1,11 @@
 /**
- * When a stream is so far above `retention.maxBytes` that its oldest run has to be read and cut, because waiting for the
+ * When a stream is so far above `retention.maxBytes` that its oldest run must be read and cut, because waiting for the
  * whole run to go would take too long. Only runs that compaction wrote are cut. `postgres/due-streams.ts` has the same
  * rule in SQL.
  */
 import type { FoundRun, OversizedStream } from './coordinator.ts';
 
-/** Multiples of `maxBytes`. The slack limits how often a run is read: once per quarter of the limit that is appended. */
+/** Multiples of `maxBytes`. The slack limits how often a run is read: once per quarter of the limit appended. */
 export const CUT_ABOVE = 1.25;
 /** Metadata tells the trimmed bytes of a run only by their share of its offsets. That is believed up to this much. */
 export const ESTIMATE_MAX = 0.75;

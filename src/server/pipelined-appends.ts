@@ -1,4 +1,4 @@
-/** The appending requests of one connection. A trim in the same pipeline could otherwise reach the store before them. */
+/** The appending requests of one connection. A trim in the same pipeline could otherwise reach the store first. */
 import { PendingAppends } from '../append/pending-appends.ts';
 import { Signal } from '../base/signal.ts';
 

@@ -104,9 +104,9 @@ async function rangeTarget(): Promise<Target> {
   const range = { from: 1, to: 2 };
   const job = (await writer.claimJob('worker', { kind: 'merge', inputKeys, hints: {}, range }, 1_000))!;
   await writer.commitJob({ ...job, outputs: [mergedOutput(job, await reserveKey(writer))], dropped: [], range });
-  await writer.close();
-  written.removeSync(CLOSE_MARK_PATH);
+  // Closing replaces this log with a snapshot.
   const [disk, log] = [written.snapshot(), written.contentOf(pathOf(1, 'log')).slice()];
+  await writer.close();
   return {
     name: 'manifest log with a range',
     samples: [log],

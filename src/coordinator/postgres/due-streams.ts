@@ -47,7 +47,8 @@ export async function oversizedStreams(database: Database): Promise<OversizedStr
       ORDER BY end_offset, position LIMIT 1
     ) AS oldest JOIN ${objects} AS object ON object.number = object_number
     WHERE config ->> 'retention' <> '{}' AND stream.user_bytes > ${CUT_ABOVE} * ${MAX_BYTES} AND generation > 0
-      AND stream.user_bytes - least(trimmed, ${ESTIMATE_MAX} * ${MAX_BYTES}) - record_bytes > ${CUT_ABOVE} * ${MAX_BYTES}
+      AND stream.user_bytes - least(trimmed, ${ESTIMATE_MAX} * ${MAX_BYTES}) - record_bytes
+        > ${CUT_ABOVE} * ${MAX_BYTES}
     ORDER BY stream_id`;
   return database.read((session) => session.list(text, [], (row: OversizedStream) => ({ ...row })));
 }

@@ -1,5 +1,5 @@
 /**
- * Finds where `retention.maxBytes` cuts a merged run. The coordinator removes only whole runs, and merges keep joining a
+ * Finds where `retention.maxBytes` cuts a merged run. The coordinator removes only whole runs, and merges join a
  * slow stream's oldest records to its newest.
  */
 import { inSlices, Slicer, visit } from '../../base/slices.ts';
