@@ -3,8 +3,9 @@ import { once } from 'node:events';
 import { describe, test } from 'node:test';
 import { succeed } from '../../cli/cli-process.ts';
 import { makeCertificate } from '../../support/certificates.ts';
+import { until } from '../../support/child-processes.ts';
 import { startKafka } from '../../support/kafka.ts';
-import { collect, numbered, StoreFolder, texts } from '../../support/test-store.ts';
+import { collect, numbered, openStore, StoreFolder, texts } from '../../support/test-store.ts';
 import { kcat, serve, tryKcat, whyNoKafkaClients } from './programs.ts';
 
 const TO_END = '-e -X fetch.wait.max.ms=20';
@@ -77,16 +78,15 @@ describe('kcat', { skip: whyNoKafkaClients(), concurrency: 3 }, () => {
   });
 
   test('reaches the end of a topic whose last records were compacted away', async (t) => {
-    const { store, broker } = await startKafka(t);
+    const { store, broker } = await startKafka(t, {}, await openStore(t, { compaction: { tombstoneRetention: 0 } }));
     const stream = await store.stream('table', { cleanup: 'compact' });
     await stream.appendMany(['a', 'b', 'b', 'c'].map((key) => ({ key, value: key, timestamp: 1 })));
     await stream.append(null, { key: 'c', timestamp: 1 });
     await store.flush();
-    await store.compact({ force: true });
-    assert.deepEqual(
-      (await collect(stream.read())).map(({ offset }) => offset),
-      [0, 2],
-    );
+    await until('the tombstone is gone', async () => {
+      await store.compact({ force: true });
+      return (await collect(stream.read())).length === 2;
+    });
     assert.deepEqual(await kcat(t, broker.address, `-C -t table ${TO_END} -f %o:%s\\n`), ['0:a', '2:b']);
     assert.deepEqual(await kcat(t, broker.address, `-C -t table ${TO_END} -o 3`), []);
   });
