@@ -71,7 +71,7 @@ export class CompactionAgent {
     this.#reclaimer = new Reclaimer(this.#driver);
     this.#inline = new InlineMoves(options.coordinator, (plan, signal) => this.#driver.step(plan, signal));
     this.#backlog = new RunBacklog({ ...parts, wake: () => this.#wakeForRuns() });
-    this.#indexes = new IndexPruner(options.coordinator.takesStreamRanges ? parts : { ...parts, segments: undefined });
+    this.#indexes = new IndexPruner(parts.limits.sweeps ? parts : { ...parts, segments: undefined });
   }
 
   get counters(): CompactionCounters {

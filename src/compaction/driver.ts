@@ -5,7 +5,7 @@ import type { CompleteCoordinator } from '../coordinator/complete/complete-coord
 import { COORDINATOR_TIMES_DEFAULT } from '../coordinator/coordinator.ts';
 import type { JobPlan } from '../coordinator/job.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import { JOB_LIMITS, type JobLimits, WHOLE_JOB_LIMITS } from './common/job-limits.ts';
+import { type GivenLimits, type JobLimits, jobLimitsOf, WHOLE_JOBS } from './common/job-limits.ts';
 import { needsOf } from './common/needs.ts';
 import type { CompactionSettings } from './common/settings.ts';
 import { countJob, type JobCounters, newCounters } from './counters.ts';
@@ -36,7 +36,7 @@ export interface DriverOptions
   /** On the disk that holds the objects, if that is known. */
   readonly freeBytes?: () => number | undefined;
   /** For tests: smaller limits are hit sooner. */
-  readonly limits?: Partial<JobLimits> | undefined;
+  readonly limits?: GivenLimits | undefined;
 }
 
 export interface RoundRequest {
@@ -81,7 +81,7 @@ export class Driver {
     );
     this.#ceiling = new JobCeiling(options.clock);
     this.resting = new RestingInputs(options.clock);
-    this.limits = options.coordinator.takesStreamRanges ? { ...JOB_LIMITS, ...options.limits } : WHOLE_JOB_LIMITS;
+    this.limits = jobLimitsOf(options.coordinator.takesStreamRanges ? options.limits : WHOLE_JOBS);
   }
 
   /** Plans once, runs the plans, and goes on with unfinished jobs. Call it in a turn of the task. */

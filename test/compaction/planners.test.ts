@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { atOnce } from '../../src/base/slices.ts';
 import { planJobs } from '../../src/compaction/plan/plan.ts';
 import { deadlineStart } from '../../src/compaction/view/deadlines.ts';
-import { JOB_LIMITS, type JobLimits, WHOLE_JOB_LIMITS } from '../../src/compaction/common/job-limits.ts';
+import { JOB_LIMITS, type JobLimits, jobLimitsOf, WHOLE_JOBS } from '../../src/compaction/common/job-limits.ts';
 import { planShare } from '../../src/compaction/plan/plan-share.ts';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import { COMPACTED_GENERATION } from '../../src/compaction/common/generation.ts';
@@ -312,7 +312,7 @@ test('no plan takes an object twice, a claimed one, or more than a job may have'
   fc.assert(
     fc.property(fc.array(anyObject, { maxLength: 120 }), fc.boolean(), fc.boolean(), (objects, force, hasSteps) => {
       const byKey = new Map(objects.map((facts) => [facts.key, facts]));
-      const jobs = plan(objects, { force, limits: hasSteps ? JOB_LIMITS : WHOLE_JOB_LIMITS });
+      const jobs = plan(objects, { force, limits: hasSteps ? JOB_LIMITS : jobLimitsOf(WHOLE_JOBS) });
       const all = jobs.flatMap(({ inputKeys }) => inputKeys);
       assert.equal(new Set(all).size, all.length);
       planned += jobs.length;

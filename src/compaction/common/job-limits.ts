@@ -16,7 +16,7 @@ export interface JobLimits {
   /** Runs and objects of a job with several inputs. */
   readonly jobRuns: number;
   readonly jobInputs: number;
-  /** Whether key compaction can take one stream out of objects that it shares with others. */
+  /** Whether a step can take one stream out of objects that it shares with others. */
   readonly sweeps: boolean;
 }
 
@@ -32,15 +32,18 @@ export const JOB_LIMITS: JobLimits = {
   sweeps: true,
 };
 
-/** For a coordinator that takes no ranges of streams: a job is one step, and so the store's runs have no bound. */
-export const WHOLE_JOB_LIMITS: JobLimits = {
-  ...JOB_LIMITS,
-  stepRuns: 65_536,
-  storeRuns: Infinity,
-  jobRuns: 65_536,
-  jobInputs: JOB_LIMITS.streamInputs,
-  sweeps: false,
-};
+/** What a test may change. Without steps, a job takes whole objects. */
+export type GivenLimits = Partial<JobLimits> & { readonly hasSteps?: boolean };
+
+/** For a coordinator that takes no ranges of streams. */
+export const WHOLE_JOBS: GivenLimits & Pick<JobLimits, 'stepRuns'> = { stepRuns: 65_536, hasSteps: false };
+
+/** A whole job must stay within the limits of a step, and so the store's runs have no bound. */
+export function jobLimitsOf({ hasSteps = true, ...given }: GivenLimits = {}): JobLimits {
+  const limits = { ...JOB_LIMITS, ...given };
+  if (hasSteps) return limits;
+  return { ...limits, storeRuns: Infinity, jobRuns: limits.stepRuns, jobInputs: limits.streamInputs, sweeps: false };
+}
 
 /** The most runs that a store has at rest. */
 export function runBound(streams: number, liveBytes: number, { storeRuns, streamRuns }: JobLimits): number {
