@@ -7,7 +7,7 @@ import { SeededRandom } from '../../src/base/random.ts';
 import { atOnce } from '../../src/base/slices.ts';
 import { JOB_LIMITS } from '../../src/compaction/common/job-limits.ts';
 import { layOut } from '../../src/compaction/job/layout-planner.ts';
-import { planJobs } from '../../src/compaction/plan/plan.ts';
+import { findJobs } from '../../src/compaction/plan/plan.ts';
 import { CLEANER_INTERVAL } from '../../src/compaction/view/deadlines.ts';
 import type { CompactionSettings } from '../../src/compaction/common/settings.ts';
 import { cutSteps, fitsOneStep, InputRuns } from '../../src/compaction/job/step-planner.ts';
@@ -151,7 +151,7 @@ export class Fleet {
     this.#tick();
     const { settings } = this.#options;
     const view = this.#view.load();
-    const plans = planJobs({ view, settings }).reverse();
+    const plans = atOnce(findJobs({ view, settings })).reverse();
     this.#waiting = plans.map((plan) => {
       assert(plan.sweep === undefined, 'the keys of a simulated stream fit in one step');
       const keys = new Set(plan.inputKeys);

@@ -1,4 +1,5 @@
 /** Copies many segments at once, through a runner, and tells how far it is. */
+import { sideBySide } from '../base/side-by-side.ts';
 import { throwIfAborted } from '../errors/aborted.ts';
 import { checksumText, type CopyJob, type CopyRunner } from './copy-job.ts';
 
@@ -25,25 +26,15 @@ export async function copyAll(
 ): Promise<Map<string, string>> {
   const total = jobs.reduce((sum, { bytes }) => sum + bytes, 0);
   const checksums = new Map<string, string>();
-  const queue = jobs.values();
-  const failures: unknown[] = [];
   let done = 0;
-  const work = async (): Promise<void> => {
-    for (const job of queue) {
-      if (failures.length > 0) return;
-      try {
-        throwIfAborted(signal);
-        const { checksum } = await runner.copy(job);
-        checksums.set(job.key, checksumText(checksum));
-        copied(job);
-        done += job.bytes;
-        progress?.(done, total);
-      } catch (error) {
-        failures.push(error);
-      }
-    }
+  const copy = async (job: CopyJob): Promise<void> => {
+    throwIfAborted(signal);
+    const { checksum } = await runner.copy(job);
+    checksums.set(job.key, checksumText(checksum));
+    copied(job);
+    done += job.bytes;
+    progress?.(done, total);
   };
-  await Promise.all(Array.from({ length: AT_ONCE }, work));
-  if (failures.length > 0) throw failures[0];
+  await sideBySide(jobs, copy, AT_ONCE);
   return checksums;
 }

@@ -5,6 +5,7 @@
 import type { Background, Task } from '../base/background.ts';
 import { isShortage } from '../base/descriptors.ts';
 import { inSlices } from '../base/slices.ts';
+import { Turns } from '../base/turns.ts';
 import type { InlineTotals } from '../coordinator/inline-objects.ts';
 import { throwIfAborted } from '../errors/aborted.ts';
 import { flag } from '../errors/argument-checks.ts';
@@ -16,7 +17,7 @@ import type { CompactionCounters } from './counters.ts';
 import { Driver, type DriverOptions, type RoundRequest } from './driver.ts';
 import type { RunAccess } from './feeds/entry-judge.ts';
 import { IndexPruner, type Pruning } from './feeds/index-pruner.ts';
-import { fillsMerge, InlineMoves } from './inline-moves.ts';
+import { fillsMerge, moveInline } from './inline-moves.ts';
 import type { Round } from './job/round.ts';
 import { findJobs } from './plan/plan.ts';
 import { planShare, type Room } from './plan/plan-share.ts';
@@ -54,7 +55,7 @@ export class CompactionAgent {
   readonly #driver: Driver;
   readonly #reclaimer: Reclaimer;
   readonly #backlog: RunBacklog;
-  readonly #inline: InlineMoves;
+  readonly #inline = new Turns();
   readonly #indexes: IndexPruner;
   readonly #quietKeys = { dirt: new QuietKeys(), deadlines: new QuietKeys() };
   readonly #due: RoundRequest['planner'] = (request) => inSlices(findJobs({ ...request, quietKeys: this.#quietKeys }));
@@ -69,7 +70,6 @@ export class CompactionAgent {
     this.#driver = new Driver(options, this.#task, ({ runsRemoved }) => this.#backlog.removed(runsRemoved));
     const parts = { ...options, limits: this.#driver.limits, failed: this.#task.failed };
     this.#reclaimer = new Reclaimer(this.#driver);
-    this.#inline = new InlineMoves(options.coordinator, (plan, signal) => this.#driver.step(plan, signal));
     this.#backlog = new RunBacklog({ ...parts, wake: () => this.#wakeForRuns() });
     this.#indexes = new IndexPruner(parts.limits.sweeps ? parts : { ...parts, segments: undefined });
   }
@@ -114,7 +114,7 @@ export class CompactionAgent {
 
   /** So much waits inline. Whole merges of it start now, beside any round: a long job must not hold them up. */
   noteInline(totals: InlineTotals): void {
-    if (!this.isEnabled || this.#inline.isBusy || !fillsMerge(totals)) return;
+    if (!this.isEnabled || !this.#inline.isIdle || !fillsMerge(totals)) return;
     this.#options.coordinator
       .compactionPaused()
       .then((isPaused) => (isPaused ? undefined : this.#moveInline(false)))
@@ -191,9 +191,8 @@ export class CompactionAgent {
     const streamId = await checkRequest(this.#options.coordinator, request);
     const force = flag('force', request.force);
     const isOver = (): boolean => request.signal?.aborted === true;
-    const moving = { signal: this.#task.signal, takesRest: true, isOver };
     const move = async (): Promise<Round> => {
-      const round = await this.#inline.move(moving);
+      const round = await this.#moveInline(true, this.#task.signal, request);
       // Under steady appends there is always more.
       return { ...round, planned: round.planned - round.reports.length };
     };
@@ -202,7 +201,7 @@ export class CompactionAgent {
     if (streamId === undefined) {
       const { jobs } = summary;
       const prune = async (): Promise<Round> => {
-        const pass = await this.#indexes.prune({ ...this.#pruning(moving.signal, isOver), force });
+        const pass = await this.#indexes.prune({ ...this.#pruning(this.#task.signal, isOver), force });
         addRound(summary, pass);
         // Under steady removals every pass has jobs, so they earn it no further attempts.
         return { ...pass, reports: [] };
@@ -232,8 +231,15 @@ export class CompactionAgent {
     return { signal, isOver, run: (plan, dead) => this.#driver.step(plan, signal, dead) };
   }
 
-  #moveInline(takesRest: boolean, signal: AbortSignal = this.#task.signal): Promise<Round> {
-    return this.#inline.move({ signal, takesRest, skips: (key) => this.#driver.resting.isResting(key) });
+  #moveInline(takesRest: boolean, signal: AbortSignal = this.#task.signal, call?: CompactRequest): Promise<Round> {
+    return this.#inline.take(() =>
+      moveInline(this.#options.coordinator, {
+        takesRest,
+        skips: (key) => call === undefined && this.#driver.resting.isResting(key),
+        isOver: () => signal.aborted || call?.signal?.aborted === true,
+        run: (plan) => this.#driver.step(plan, signal),
+      }),
+    );
   }
 
   async #untilDone(next: () => Promise<Round>, request: CompactRequest, summary: CompactSummary): Promise<void> {

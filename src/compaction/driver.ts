@@ -162,8 +162,8 @@ export class Driver {
   }
 
   #requestFor(view: CompactionView, budget: number = Infinity): PlanRequest {
-    const lowered = this.#ceiling.lower(this.#settings);
-    const settings = { ...lowered, maxBytes: Math.min(lowered.maxBytes, budget) };
+    const maxBytes = Math.min(this.#options.settings.maxBytes, this.#ceiling.bytes, budget);
+    const settings = { ...this.#settings, maxBytes };
     const readable = (settings.bytesPerSecond / settings.maxConcurrentJobs) * KEY_PASS_SECONDS;
     const keyedBytes = Math.min(this.limits.keyedBytes, this.#ceiling.bytes, readable);
     const limits = this.limits.sweeps ? { ...this.limits, keyedBytes } : this.limits;

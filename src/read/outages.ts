@@ -2,15 +2,11 @@
 import { backoff } from '../base/backoff.ts';
 import type { Announcer } from '../base/channels.ts';
 import type { Timers } from '../base/timers.ts';
-import { isMillraceError } from '../errors/millrace-error.ts';
+import { isOutage } from '../object/retry.ts';
 import type { Halt } from './halt.ts';
 
 const PAUSE_FIRST = 100;
 const PAUSE_MAX = 1_000;
-
-export function isOutage(error: unknown): boolean {
-  return isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE');
-}
 
 /** All followers of a store pause together: their next attempt is shared too, and each pause is announced once. */
 export class Outages {

@@ -8,7 +8,8 @@ import type { FoundRun, FoundRuns, RunsQuestion } from '../coordinator/coordinat
 import type { RecordBatch } from '../record/record-batch.ts';
 import { ANY_COMMIT, type Follower, type Followers } from './followers.ts';
 import { FIND_LIMITS } from './locator.ts';
-import { isOutage, type Outages } from './outages.ts';
+import { isOutage } from '../object/retry.ts';
+import type { Outages } from './outages.ts';
 import type { Prefetch } from './prefetch.ts';
 import type { Removals } from './removals.ts';
 import type { SegmentAccess } from './segment-access.ts';

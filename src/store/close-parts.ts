@@ -2,12 +2,11 @@
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { CallOrder } from '../stream/call-order.ts';
 import { closeAll } from './closing.ts';
-import type { Janitor } from './maintenance/janitor.ts';
 import type { Upkeep } from './maintenance/upkeep.ts';
 import type { StoreParts } from './parts.ts';
 import type { StoreWriter } from './writer/store-writer.ts';
 
-export function closeParts(parts: StoreParts, order: CallOrder, upkeep?: Upkeep, janitor?: Janitor): Promise<void> {
+export function closeParts(parts: StoreParts, order: CallOrder, upkeep?: Upkeep): Promise<void> {
   const { writer, coordinator, objects, lock, closePool } = parts;
   // A disk that has failed is left alone; one that is only full needs what is deleted.
   const failure = writer?.lane.failure;
@@ -17,7 +16,7 @@ export function closeParts(parts: StoreParts, order: CallOrder, upkeep?: Upkeep,
     async () => writer && closeWriter(parts, order, writer),
     async () => upkeep?.stopCompaction(writer?.lane.failure),
     async () => {
-      await Promise.all([janitor?.stop(isSound), parts.journals?.stop(isSound)]);
+      await Promise.all([upkeep?.janitor.stop(isSound), parts.journals?.stop(isSound)]);
     },
     closePool,
     () => coordinator.close(),

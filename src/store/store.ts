@@ -34,7 +34,6 @@ import type { FeedOptions } from './feed-rules.ts';
 import { OpenFeeds } from './open-feeds.ts';
 import { type DescribedObject, describeObject } from './maintenance/describe-object.ts';
 import { ExitFlush } from '../tracking/exit-flush.ts';
-import { Janitor } from './maintenance/janitor.ts';
 import { checkObjectFilter } from './maintenance/object-filter.ts';
 import { OpenStreams } from './open-streams.ts';
 import type { StoreParts } from './parts.ts';
@@ -75,9 +74,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   readonly #feeds: OpenFeeds;
   readonly #context: StreamContext;
   readonly #exitFlush: ExitFlush;
-  /** Absent in a read-only store, like the janitor. */
+  /** Absent in a read-only store, like the upkeep. */
   readonly #trimming: Trimming | undefined;
-  readonly #janitor: Janitor | undefined;
   readonly #upkeep: Upkeep | undefined;
   /** What was found when orphans were last looked for. */
   #orphans: OrphanReport | undefined;
@@ -123,21 +121,15 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     // Not enumerable, and not among the methods: programs walk both.
     Object.defineProperties(this, { catalogue: { value: this.#streams }, externalConsumers: { value: external } });
     const source = lagSource(context, this.#streams, this.#feeds, external);
-    const lags = new LagGauge(
-      { ...source, failed: parts.background.task('statistics').failed },
-      parts.clock,
-      parts.timers,
-    );
-    Object.defineProperty(this, 'lagGauge', { value: lags });
+    Object.defineProperty(this, 'lagGauge', { value: new LagGauge(source, parts.background) });
     if (parts.wal !== undefined) parts.wal.producers.openStream = (...request) => this.#feeds.hand(...request);
     if (context.watcher !== undefined) {
       this.#refreshing = new Refreshing({ ...parts, removals, watcher: context.watcher });
       this.#refreshing.start(parts.background, () => this.#streams.takeOverConfigs());
     }
     if (this.#trimming !== undefined) {
-      this.#janitor = new Janitor({ ...parts, trimming: this.#trimming, time: this.#steadyTime });
       const compaction = required(parts.compaction, 'a writable store compacts');
-      this.#upkeep = new Upkeep({ ...parts, trimming: this.#trimming, janitor: this.#janitor, compaction });
+      this.#upkeep = new Upkeep({ ...parts, trimming: this.#trimming, time: this.#steadyTime, compaction });
       this.#upkeep.start(parts.settings.compactInBackground);
     }
   }
@@ -362,9 +354,9 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    */
   async backup(target: BackupTarget, options: BackupOptions = {}): Promise<BackupReport> {
     this.#check();
-    const { writer, wal, backupSource } = this.#parts;
+    const { writer, wal, backupSource, collector } = this.#parts;
     const source = await backupSource?.(writer && { flush: () => this.#flush(writer), rings: wal?.rings });
-    const release = await this.#janitor?.hold();
+    const release = writer && (await collector.hold());
     try {
       return await backUp(source, target, options);
     } finally {
@@ -391,7 +383,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    */
   stats(): StoreStats {
     this.#check();
-    const housekeeping = this.#janitor?.counters;
+    const housekeeping = this.#upkeep?.janitor.counters;
     const { latest: objects, inline } = this.#gauge;
     return { ...statsOf(this.#parts, { objects, housekeeping, orphans: this.#orphans }), ...(inline && { inline }) };
   }
@@ -446,7 +438,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     for (const name of ['refresh', 'settings', 'statistics'] as const) this.#parts.background.task(name).stop();
     this.#exitFlush.stop();
     this.#ending.abort(closed());
-    const closing = closeParts(this.#parts, this.#context.order, this.#upkeep, this.#janitor);
+    const closing = closeParts(this.#parts, this.#context.order, this.#upkeep);
     await closing.finally(() => emitLater(this, 'close'));
   }
 

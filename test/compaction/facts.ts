@@ -1,4 +1,7 @@
 /** Facts about objects for tests of the planners. */
+import { atOnce } from '../../src/base/slices.ts';
+import { findJobs } from '../../src/compaction/plan/plan.ts';
+import type { PlanRequest } from '../../src/compaction/plan/plan-groups.ts';
 import { type StreamPart, StreamParts } from '../../src/compaction/view/stream-parts.ts';
 import type { CompactionView, ObjectFacts } from '../../src/compaction/view/view.ts';
 import { MIB } from '../../src/limits/limits.ts';
@@ -41,3 +44,5 @@ export function partsOf(parts: readonly Partial<StreamPart>[]): StreamParts {
   }
   return packed;
 }
+
+export const planJobs = (request: PlanRequest) => atOnce(findJobs(request));

@@ -53,6 +53,7 @@ const ranges: fc.Arbitrary<ByteRange[]> = fc
 
 interface Counted {
   readonly sources: readonly InputSource[];
+  readonly read: InputSource['read'];
   readonly account: BufferAccount;
   readonly requests: () => number;
   /** Reads into memory beside the pages of windows. */
@@ -84,16 +85,16 @@ function inputsOf(runs: readonly ByteRange[], inputs: number, budget: number): C
   );
   const memory = new WindowMemory(plan);
   const sources = plan.inputs.map((input) => new InputSource({ size: bytes, read, plan: input, memory, account }));
-  return { sources, account, requests: () => requests, elsewhere: () => elsewhere, budget };
+  return { sources, read, account, requests: () => requests, elsewhere: () => elsewhere, budget };
 }
 
 /** As a job goes through its inputs: run by run, each of them in all inputs, some of them again. */
-async function readAll({ sources }: Counted, runs: readonly ByteRange[], again: number): Promise<void> {
+async function readAll({ sources, read }: Counted, runs: readonly ByteRange[], again: number): Promise<void> {
   for (const source of sources) source.begin();
   for (const { position, length } of runs) {
     for (let time = 0; time <= again; time += 1) {
       for (const source of sources) {
-        const bytes = await source.sourceFor(length).read(position, length);
+        const bytes = await (source.isWindowed(length) ? source : { read }).read(position, length);
         assert.equal(Buffer.compare(bytes, CONTENT.subarray(position, position + length)), 0);
       }
     }

@@ -3,13 +3,12 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { SeededRandom } from '../../src/base/random.ts';
-import { planJobs } from '../../src/compaction/plan/plan.ts';
 import type { CompactionRunner } from '../../src/compaction/rewrite/rewrite-job.ts';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
 import { Crowd, type PartOf } from './crowd.ts';
-import { object, viewOf } from './facts.ts';
+import { object, planJobs, viewOf } from './facts.ts';
 import { HOUR, MINUTE, plain } from './world.ts';
 
 const STREAMS = 24;

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
 import { atOnce } from '../../src/base/slices.ts';
-import { planJobs } from '../../src/compaction/plan/plan.ts';
 import { deadlineStart } from '../../src/compaction/view/deadlines.ts';
 import { JOB_LIMITS, type JobLimits, jobLimitsOf, WHOLE_JOBS } from '../../src/compaction/common/job-limits.ts';
 import { planShare } from '../../src/compaction/plan/plan-share.ts';
@@ -13,7 +12,7 @@ import type { StreamPart } from '../../src/compaction/view/stream-parts.ts';
 import type { ObjectFacts } from '../../src/compaction/view/view.ts';
 import type { JobPlan } from '../../src/coordinator/job.ts';
 import { GIB, KIB, MIB } from '../../src/limits/limits.ts';
-import { object, partsOf, viewOf } from './facts.ts';
+import { object, partsOf, planJobs, viewOf } from './facts.ts';
 import { DAY, HOUR, MINUTE, START } from './world.ts';
 import { anyShare } from '../support/any-share.ts';
 

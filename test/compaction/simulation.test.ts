@@ -5,7 +5,6 @@
  */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { planJobs } from '../../src/compaction/plan/plan.ts';
 import { type CompactionSettings, compactionSettings } from '../../src/compaction/common/settings.ts';
 import { outputsFor } from '../../src/compaction/common/sizes.ts';
 import { bucketOf, classOf } from '../../src/compaction/common/stream-class.ts';
@@ -13,7 +12,7 @@ import type { ObjectFacts } from '../../src/compaction/view/view.ts';
 import type { JobPlan } from '../../src/coordinator/job.ts';
 import { GIB, MIB } from '../../src/limits/limits.ts';
 import { STREAM_CONFIG_DEFAULT } from '../../src/record/stream-config.ts';
-import { object, viewOf } from './facts.ts';
+import { object, planJobs, viewOf } from './facts.ts';
 import { DAY, MINUTE, START } from './world.ts';
 
 /** What the fleet writes: shares of all bytes, by how long they live. */

@@ -9,7 +9,7 @@ async function jobsToRewrite(hasSteps: boolean) {
     const streams = await Promise.all(Array.from({ length: 12 }, (_, index) => store.stream(`s${index}`)));
     await Promise.all(streams.map((stream) => stream.appendMany(['old', 'new'])));
     await store.flush();
-    await Promise.all(streams.map((stream) => stream.trim({ before: 1 })));
+    await Promise.all(streams.map((stream) => stream.trim(1)));
     return (await store.compact({ force: true })).jobs;
   } finally {
     await store.close();

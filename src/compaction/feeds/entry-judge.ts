@@ -2,6 +2,7 @@
  * Finds the dead entries of a feed's index: those that have lost all of their records. Only committed state counts, so
  * no crash revives a dead entry, and a verdict holds however late it is used.
  */
+import { sideBySide } from '../../base/side-by-side.ts';
 import { required } from '../../base/assert.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import type { FindLimits, FoundRun, FoundRuns } from '../../coordinator/coordinator.ts';
@@ -12,7 +13,6 @@ import { GAP } from '../../record/feed-entries.ts';
 import { readEntries } from '../../record/feed-page.ts';
 import type { RecordBatch } from '../../record/record-batch.ts';
 import type { SegmentFooter } from '../../segment/footer.ts';
-import { sideBySide } from '../view/view-poll.ts';
 
 /** How the store's thread reads segments. */
 export interface RunAccess {

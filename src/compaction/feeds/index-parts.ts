@@ -1,11 +1,11 @@
 /** Divides a feed's index into parts that one job can take, and finds out how much of them is dead. */
+import { sideBySide } from '../../base/side-by-side.ts';
 import { SeededRandom } from '../../base/random.ts';
 import { PAGE_RUNS } from '../../coordinator/complete/run-pages.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { runName } from '../common/tracking-runs.ts';
-import { sideBySide } from '../view/view-poll.ts';
 import { addEntries, chunkFrom, type Entry, isUnreadable, judgeEntries, type Judging } from './entry-judge.ts';
 import type { DeadEntries } from '../rewrite/page-rewriter.ts';
 

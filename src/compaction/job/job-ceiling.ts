@@ -2,7 +2,6 @@
 import type { Clock } from '../../base/clock.ts';
 import { COORDINATOR_TIMES_DEFAULT } from '../../coordinator/coordinator.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import type { CompactionSettings } from '../common/settings.ts';
 
 const { reservationTtl: RESERVATION_TIME } = COORDINATOR_TIMES_DEFAULT;
 /** The link may be faster by then, or the job was held up by an outage. */
@@ -21,11 +20,6 @@ export class JobCeiling {
   /** The most input of one step for now. */
   get bytes(): number {
     return this.#clock.monotonic() >= this.#until ? Infinity : this.#bytes;
-  }
-
-  /** The settings to plan with. */
-  lower(settings: CompactionSettings): CompactionSettings {
-    return { ...settings, maxBytes: Math.min(settings.maxBytes, this.bytes) };
   }
 
   /** Aims at half a reservation, at the pace of the job that failed. */

@@ -1,4 +1,5 @@
 /** The life of one job: claimed, kept alive, run, committed; or given up, with nothing left behind. */
+import { sideBySide } from '../../base/side-by-side.ts';
 import type { Clock } from '../../base/clock.ts';
 import { inSlices, Slicer } from '../../base/slices.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
@@ -19,7 +20,6 @@ import type { CompactionSettings } from '../common/settings.ts';
 import { needsOf } from '../common/needs.ts';
 import { isCompacted, keepsTombstones } from '../common/generation.ts';
 import { neededTracking } from '../common/tracking-runs.ts';
-import { sideBySide } from '../view/view-poll.ts';
 
 export interface JobEnvironment {
   readonly coordinator: CompleteCoordinator;

@@ -1,4 +1,5 @@
 /** Runs the jobs of one round, a few at a time. */
+import { sideBySide } from '../../base/side-by-side.ts';
 import { Turns } from '../../base/turns.ts';
 import type { JobPlan } from '../../coordinator/job.ts';
 import { isMillraceError, type MillraceError, packError, unpackError } from '../../errors/millrace-error.ts';
@@ -47,15 +48,8 @@ export async function runJobs(jobs: readonly SteppedJob[], options: RoundOptions
     }
   };
   const large = new Turns();
-  const queue = jobs.values();
-  await Promise.all(
-    Array.from({ length: Math.min(jobs.length, lanes) }, async () => {
-      for (const job of queue) {
-        const isLarge = Math.min(limits.stepRuns, liveRunsOf(job.inputs)) > LARGE_JOB_RUNS;
-        await (isLarge ? large.take(() => work(job)) : work(job));
-      }
-    }),
-  );
+  const isLarge = ({ inputs }: SteppedJob): boolean => Math.min(limits.stepRuns, liveRunsOf(inputs)) > LARGE_JOB_RUNS;
+  await sideBySide(jobs, (job) => (isLarge(job) ? large.take(() => work(job)) : work(job)), lanes);
   return { planned: jobs.length, reports, errors };
 }
 

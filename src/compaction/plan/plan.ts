@@ -1,7 +1,7 @@
 /**
  * Decides what is to be done: pure, from a view of the objects to jobs, most urgent first. No object is in two of them.
  */
-import { atOnce, type Sliced } from '../../base/slices.ts';
+import type { Sliced } from '../../base/slices.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
 import type { Plan, Planner, PlanRequest } from './plan-groups.ts';
 import { planKeyCompaction, planKeyDeadlines } from './plan-keys.ts';
@@ -47,9 +47,4 @@ export function* findJobs(request: PlanRequest): Sliced<Plan[]> {
     free = free.filter(({ key }) => !taken.has(key));
   }
   return yield* expiringTombstones(plans, view);
-}
-
-/** As `findJobs`, in one piece. */
-export function planJobs(request: PlanRequest): Plan[] {
-  return atOnce(findJobs(request));
 }

@@ -127,11 +127,6 @@ export class InputSource implements SegmentSource {
     return runBytes <= this.#options.plan.windowBytes;
   }
 
-  /** Where a run of this length is read from. */
-  sourceFor(runBytes: number): SegmentSource {
-    return this.isWindowed(runBytes) ? this : { size: this.size, read: this.#options.read };
-  }
-
   async read(position: number, length: number): Promise<Uint8Array> {
     const index = this.#indexOf(position, length);
     const window = this.#window?.index === index ? this.#window : await this.#turnTo(index);

@@ -2,13 +2,14 @@
  * Finds what the coordinator's totals do not show: the dead records inside live runs. They are summed up by object for
  * each block of streams, and a block is read again only when one of its streams has changed.
  */
+import { sideBySide } from '../../base/side-by-side.ts';
 import type { CutBlock } from '../../coordinator/complete/cut-runs.ts';
 import type { CutRun } from '../../coordinator/coordinator.ts';
 import { CHUNK_HEADER_BYTES } from '../../segment/chunk-format.ts';
 import type { SegmentFooter } from '../../segment/footer.ts';
 import { DeadDates } from './deadlines.ts';
 import { NumberRows } from './number-rows.ts';
-import { configsOf, type Poll, sideBySide } from './view-poll.ts';
+import { configsOf, type Poll } from './view-poll.ts';
 
 /** `keep`: whether the footer is worth a place in a cache. */
 export type FooterReader = (objectKey: string, keep: boolean) => Promise<SegmentFooter>;

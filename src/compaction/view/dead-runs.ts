@@ -1,4 +1,5 @@
 /** Finds whose the dead runs of objects were, to date them. The coordinator has forgotten them, but footers tell. */
+import { sideBySide } from '../../base/side-by-side.ts';
 import { Turns } from '../../base/turns.ts';
 import { PAGE_RUNS } from '../../coordinator/complete/run-pages.ts';
 import type { ObjectDescription } from '../../coordinator/coordinator.ts';
@@ -6,7 +7,7 @@ import type { SegmentFooter } from '../../segment/footer.ts';
 import { mayBeDue } from '../../coordinator/object-deadline.ts';
 import { DeadDates } from './deadlines.ts';
 import { NumberRows } from './number-rows.ts';
-import { configsOf, type Poll, sideBySide } from './view-poll.ts';
+import { configsOf, type Poll } from './view-poll.ts';
 
 const COLUMN = { streamId: 0, firstTimestamp: 1 };
 /** The footer of an object with more runs takes megabytes, so it is read alone and not cached. */

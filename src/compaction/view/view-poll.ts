@@ -18,9 +18,6 @@ export interface Poll extends Omit<ConfigChanges, 'changed'> {
   footer(objectKey: string, keep: boolean): Promise<SegmentFooter | undefined>;
 }
 
-/** On S3 a footer takes several round trips, and closing has five seconds for all of its work. */
-const FOOTERS_AT_ONCE = 16;
-
 /** Deleted streams are left out. Configs are those of the poll where it knows them: changes are told from these. */
 export async function configsOf(
   { coordinator, known, slicer }: Pick<Poll, 'coordinator' | 'known' | 'slicer'>,
@@ -29,14 +26,4 @@ export async function configsOf(
   const streams = streamIds.length === 0 ? [] : await selectStreams(coordinator, { streamIds });
   await slicer.spend(2 * streamIds.length);
   return new Map(streams.map(({ streamId, config }) => [streamId, known?.get(streamId) ?? config]));
-}
-
-/** For work that reads a footer. A failure is thrown when nothing runs any more. */
-export async function sideBySide<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
-  const queue = items.values();
-  const workers = Array.from({ length: Math.min(items.length, FOOTERS_AT_ONCE) }, async () => {
-    for (const item of queue) await work(item);
-  });
-  await Promise.allSettled(workers);
-  await Promise.all(workers);
 }

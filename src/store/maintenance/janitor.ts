@@ -86,11 +86,6 @@ export class Janitor {
     }, CLOSING_TIME);
   }
 
-  /** Deletes no object until the returned function is called. Resolves when no deletion is under way. */
-  hold(): Promise<() => void> {
-    return this.#parts.collector.hold();
-  }
-
   /** One round, whatever the timer says. With the default grace, garbage under a deletion deadline does not wait. */
   round(): Promise<void> {
     return this.#task.run(() => this.#round(DELETE_AT_ONCE, true));

@@ -1,15 +1,14 @@
 /** Runs retention, compaction and garbage collection in their order: on timers, on request, and at close. */
-import type { Background, Task } from '../../base/background.ts';
+import type { Task } from '../../base/background.ts';
 import type { CompactionAgent, CompactRequest, CompactSummary } from '../../compaction/agent.ts';
 import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { MIB } from '../../limits/limits.ts';
 import { Expiry } from './expiry.ts';
-import type { Janitor } from './janitor.ts';
+import { Janitor, type JanitorParts } from './janitor.ts';
 import type { JournalMoves } from './journal-moves.ts';
 import type { RecordSource } from './retained.ts';
-import type { Trimming } from './trimming.ts';
 
 const INTERVAL = 10_000;
 /** How long closing works on what is due, and how long it then waits for the jobs to give up. */
@@ -18,16 +17,14 @@ const GIVE_UP_TIME = 1_000;
 /** What closing adds to the reserve on a roomy disk, where all processes may be too short for a round. */
 const RESERVE_STEP_BYTES: number = 4 * MIB;
 
-export interface UpkeepParts extends RecordSource {
-  readonly background: Background;
-  readonly trimming: Trimming;
-  readonly janitor: Janitor;
+export interface UpkeepParts extends RecordSource, Omit<JanitorParts, 'coordinator'> {
   readonly room: Room;
   readonly compaction: CompactionAgent;
   readonly journals?: JournalMoves | undefined;
 }
 
 export class Upkeep {
+  readonly janitor: Janitor;
   readonly #parts: UpkeepParts;
   readonly #expiry: Expiry;
   /** Frees space on a full disk, and keeps the reserve at its size. */
@@ -35,13 +32,14 @@ export class Upkeep {
 
   constructor(parts: UpkeepParts) {
     this.#parts = parts;
+    this.janitor = new Janitor(parts);
     this.#expiry = new Expiry(parts, parts.trimming, parts.background);
     this.#space = parts.background.task('space');
   }
 
   start(compactInBackground: boolean): void {
-    const { janitor, compaction, journals, room } = this.#parts;
-    janitor.start();
+    const { compaction, journals, room } = this.#parts;
+    this.janitor.start();
     journals?.start();
     this.#expiry.task.every(INTERVAL, () => this.#expiry.pass(false));
     this.#space.every(INTERVAL, async (signal) => {
@@ -53,8 +51,8 @@ export class Upkeep {
 
   /** Does all that is due. */
   async compact(request: CompactRequest): Promise<CompactSummary> {
-    const { janitor, compaction, room } = this.#parts;
-    await janitor.round();
+    const { compaction, room } = this.#parts;
+    await this.janitor.round();
     await this.#expiry.task.run(() => this.#expiry.pass(true));
     const reclaimed = await compaction.reclaim(room, undefined, request);
     // Compaction goes on if this fails, and is the one to refuse an invalid request.
@@ -62,7 +60,7 @@ export class Upkeep {
       this.#parts.journals?.moveAll((request as CompactRequest | null)?.signal),
     ]);
     const summary = await compaction.compact(request, reclaimed);
-    await janitor.round();
+    await this.janitor.round();
     await room.adjustReserve();
     if (moved.status === 'rejected') throw moved.reason;
     return summary;

@@ -8,14 +8,10 @@ import type { JobContext } from '../config/job-context.ts';
 import type { ClockTrust } from '../maintenance/clock-trust.ts';
 
 export function makeCompactionAgent(parts: JobContext, segments: SegmentAccess, trust: ClockTrust): CompactionAgent {
-  const { environment, settings, storeId, announcer, background, coordinator, pool, objects } = parts;
+  const { environment, settings, pool, objects } = parts;
   return new CompactionAgent({
-    coordinator,
+    ...parts,
     runner: pool,
-    objects,
-    storeId,
-    announcer,
-    background,
     readFooter: (objectKey, keep) => segments.footer(objectKey, keep),
     segments,
     trustsClock: () => trust.check(),

@@ -2,9 +2,8 @@
  * The largest consumer lags as they were last surveyed. A survey may read the tracking of every stream, so it runs only
  * when metrics are asked for, and long ones are followed by a longer rest.
  */
+import type { Background } from '../../base/background.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Timers } from '../../base/timers.ts';
 import type { Metric } from '../../metrics/exposition.ts';
 import { INDEX_NAME_PREFIX, isIndexName } from '../../record/feed-definition.ts';
 import type { ConsumerOffset } from '../../tracking/consumers.ts';
@@ -25,7 +24,6 @@ export interface LagSource {
   all(): AsyncIterable<StreamLags>;
   /** Some streams that memory answers for. */
   atHand(): Iterable<StreamLags>;
-  failed?(error: unknown): void;
 }
 
 interface Lag extends ConsumerOffset {
@@ -36,8 +34,7 @@ type NamedLag = Lag | (ConsumerOffset & { readonly feed: string });
 
 export class LagGauge {
   readonly #source: LagSource;
-  readonly #clock: Clock;
-  readonly #timers: Timers;
+  readonly #background: Background;
   #largest: readonly Lag[] = [];
   #surveyedAt: number | undefined;
   #surveying: Promise<boolean> | undefined;
@@ -45,16 +42,15 @@ export class LagGauge {
   /** Milliseconds that the last complete survey took. */
   #duration = 0;
 
-  constructor(source: LagSource, clock: Clock, timers: Timers) {
+  constructor(source: LagSource, background: Background) {
     this.#source = source;
-    this.#clock = clock;
-    this.#timers = timers;
+    this.#background = background;
   }
 
   /** Starts a survey if one is due. Resolves when it ends or has taken long; never rejects. */
   async refresh(): Promise<void> {
-    if (this.#surveying === undefined && this.#clock.monotonic() >= this.#restsUntil)
-      this.#surveying = finishesWithin(this.#survey(), PATIENCE, this.#timers);
+    if (this.#surveying === undefined && this.#background.clock.monotonic() >= this.#restsUntil)
+      this.#surveying = finishesWithin(this.#survey(), PATIENCE, this.#background.timers);
     await this.#surveying;
   }
 
@@ -101,19 +97,20 @@ export class LagGauge {
   }
 
   async #survey(): Promise<void> {
-    const [startedAt, begun] = [this.#clock.now(), this.#clock.monotonic()];
+    const { clock } = this.#background;
+    const [startedAt, begun] = [clock.now(), clock.monotonic()];
     const usual = this.#duration;
     const lags: Lag[] = [];
     try {
       for await (const stream of this.#source.all()) add(lags, stream);
       this.#largest = keepLargest(lags);
       this.#surveyedAt = startedAt;
-      this.#duration = this.#clock.monotonic() - begun;
+      this.#duration = clock.monotonic() - begun;
     } catch (error) {
       // An outage leaves the lags as they were, and their timestamp tells of it.
-      this.#source.failed?.(error);
+      this.#background.task('statistics').failed(error);
     }
-    const ended = this.#clock.monotonic();
+    const ended = clock.monotonic();
     // Time spent waiting out an outage must not be multiplied.
     this.#restsUntil = ended + REST_FACTOR * (Math.min(ended - begun, usual) - SHORT_SURVEY);
     this.#surveying = undefined;

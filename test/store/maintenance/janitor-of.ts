@@ -14,7 +14,8 @@ export function janitorOf(
   trimming: Trimming,
   time: SteadyTime,
   timers = new SimulatedTime(),
+  collector = new Collector(coordinator, objects),
 ): Janitor {
-  const [collector, background] = [new Collector(coordinator, objects), new Background(timers, timers)];
+  const background = new Background(timers, timers);
   return new Janitor({ coordinator, objects, trimming, time, collector, background, shared: false });
 }

@@ -9,6 +9,7 @@ import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { open } from '../../../src/index.ts';
 import type { ObjectStore } from '../../../src/object/object-store.ts';
 import type { Janitor } from '../../../src/store/maintenance/janitor.ts';
+import { Collector } from '../../../src/store/maintenance/collector.ts';
 import { Trimming } from '../../../src/store/maintenance/trimming.ts';
 import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
 import { HOUR, plain, World } from '../../compaction/world.ts';
@@ -19,6 +20,7 @@ const OBJECTS = 3;
 
 interface House {
   readonly janitor: Janitor;
+  readonly collector: Collector;
   readonly world: World;
   /** Deletions that have reached the object store, and wait there. */
   readonly deletions: (() => void)[];
@@ -42,7 +44,9 @@ async function house(time?: SimulatedTime): Promise<House> {
   const { coordinator, clock } = world;
   const nothing = (): Promise<void> => Promise.resolve();
   const trimming = new Trimming({ coordinator, clock, hasTruncations: () => false, trimmed: nothing });
-  return { janitor: janitorOf(coordinator, objects, trimming, new SteadyTime(clock), time), world, deletions };
+  const collector = new Collector(coordinator, objects);
+  const janitor = janitorOf(coordinator, objects, trimming, new SteadyTime(clock), time, collector);
+  return { janitor, collector, world, deletions };
 }
 
 /** Lets deletions go, one after the other, until `work` has ended. */
@@ -73,7 +77,7 @@ suite('rounds of the janitor at once', () => {
     // The one that came last ends first.
     deletions.pop()?.();
     let held = false;
-    const hold = janitor.hold().then((release) => {
+    const hold = made.collector.hold().then((release) => {
       held = true;
       return release;
     });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
+import { Background } from '../../../src/base/background.ts';
 import { ManualClock } from '../../../src/base/clock.ts';
 import { systemTimers } from '../../../src/base/timers.ts';
 import type { Store } from '../../../src/index.ts';
@@ -94,7 +95,7 @@ function gaugeOver(streams: StreamLags[]) {
     if (world.isDown) throw new Error('down');
     yield* streams;
   }
-  const gauge = new LagGauge({ all, atHand: () => [] }, clock, systemTimers);
+  const gauge = new LagGauge({ all, atHand: () => [] }, new Background(clock, systemTimers));
   const values = () => gauge.metrics().map(({ samples }) => samples.map(({ value }) => value));
   return { gauge, clock, world, values };
 }
@@ -152,7 +153,7 @@ suite('LagGauge', () => {
   test('does not keep a scrape waiting for a survey that hangs', async () => {
     const all = () => ({ [Symbol.asyncIterator]: () => ({ next: () => new Promise<never>(() => undefined) }) });
     const timers = { ...systemTimers, after: (_: number, action: () => void) => (action(), () => undefined) };
-    const gauge = new LagGauge({ all, atHand: () => [streamWith(4)] }, new ManualClock(), timers);
+    const gauge = new LagGauge({ all, atHand: () => [streamWith(4)] }, new Background(new ManualClock(), timers));
     await gauge.refresh();
     assert.deepEqual(
       gauge.metrics().map(({ samples }) => samples.length),
