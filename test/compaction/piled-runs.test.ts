@@ -131,6 +131,8 @@ test('force joins the runs of objects that no single step can take', () => {
   const view = viewOf(objects, undefined, 20_000);
   assert.deepEqual(planJobs({ view, settings }), []);
   assert.equal(planJobs({ view, settings, force: true })[0]?.inputKeys.length, 3);
+  const again = planJobs({ view, settings, force: true, hasMergedInVain: true });
+  assert.ok(again.every(({ hints }) => hints['removesRuns'] !== true));
 });
 
 test('a call ends although flushes that came after it lie between runs that others have merged', async (t) => {

@@ -19,7 +19,8 @@ export function planPiledRuns(context: PlanContext): JobPlan[] {
   const ripeBy = isAgeGiven && !force ? view.now - settings.minFirstGenerationAge : Infinity;
   const ripe = available.filter(({ generation, committedAt }) => generation > 0 || committedAt <= ripeBy);
   const small = ripe.filter(({ liveBytes, liveRuns }) => liveBytes < liveRuns * largeRunBytes(settings));
-  if (force) {
+  // The gain is an estimate, so a call that has merged in vain would go on for ever.
+  if (force && context.hasMergedInVain !== true) {
     const inputs = small.filter((object) => mayMergeAgain(object, settings));
     const runs = liveRunsOf(inputs);
     const gain = gainOf(inputs, context) - runsBetween(inputs, context, ripeBy);
