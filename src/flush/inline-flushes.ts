@@ -26,6 +26,7 @@ export interface InlineParts {
   readonly keep: (key: string, content: Uint8Array) => void;
   /** Hears what waits to be moved to the object store. */
   readonly waiting: (totals: InlineTotals) => void;
+  readonly failed: (error: unknown) => void;
 }
 
 export class InlineFlushes {
@@ -55,8 +56,7 @@ export class InlineFlushes {
   }
 
   takes({ ring, geometry }: Pick<FlushJob, 'ring' | 'geometry'>, slots: readonly SealedSlot[]): boolean {
-    // The commit meets the same failure, and reports it.
-    if (this.#parts.clock.monotonic() - this.#lookedAt >= LOOK_INTERVAL) this.#look().catch(() => undefined);
+    if (this.#parts.clock.monotonic() - this.#lookedAt >= LOOK_INTERVAL) this.#look().catch(this.#parts.failed);
     const view = new DataView(ring);
     let bytes = 0;
     for (const { slotSequence, endPosition } of slots) {

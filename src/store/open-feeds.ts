@@ -37,7 +37,7 @@ export class OpenFeeds {
   }
 
   /** Must end before the first append. It reads no segment, so that appends depend on none. */
-  async start(): Promise<void> {
+  async start(failed: (error: unknown) => void): Promise<void> {
     const lane = this.#wal?.lane;
     if (lane === undefined || lane.failure !== undefined) return;
     for (const feed of await this.#definitions()) {
@@ -47,7 +47,7 @@ export class OpenFeeds {
         lane.memtable.durableNextOffset(streamId, Infinity) ??
         (await this.#context.coordinator.findRuns(streamId, 0, ONE_RUN)).nextOffset;
       // If this fails, as on a full disk, the next opening or declaration tries again.
-      if (feed.isUnfinished) await this.#remove(feed.name).catch(() => undefined);
+      if (feed.isUnfinished) await this.#remove(feed.name).catch(failed);
       else
         lane.feeds.add(
           feed,

@@ -412,7 +412,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   /** @internal Resolves when the store can answer everything at once. */
   async ready(): Promise<this> {
-    await this.#feeds.start();
+    await this.#feeds.start((error) => this.#parts.background.task('housekeeping').failed(error));
     await this.#gauge.refresh();
     return this;
   }

@@ -203,7 +203,7 @@ function journalMovesOf(
 }
 
 async function openInline(
-  { settings, coordinator, environment }: JobContext,
+  { settings, coordinator, environment, background }: JobContext,
   { blocks, guard }: OpenedObjects,
   compaction: CompactionAgent | undefined,
 ): Promise<InlineFlushes | undefined> {
@@ -215,6 +215,7 @@ async function openInline(
     clock: environment.clock,
     keep: (key, content) => blocks?.keep(key, content),
     waiting: (totals) => compaction?.noteInline(totals),
+    failed: background.task('statistics').failed,
   });
 }
 
