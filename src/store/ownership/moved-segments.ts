@@ -40,10 +40,23 @@ export async function hasMovedSegments(parts: MoveParts): Promise<boolean> {
   if (!entries.some(({ key, modifiedAt }) => key === proof.key && proof.writtenAt <= modifiedAt + ROUNDING))
     return false;
   const classes = await coordinator.classifyKeys(entries.map(({ key }) => key));
+  const unused = await unusedKeys(parts);
   for (const [index, entry] of entries.entries()) {
-    if (classes[index] === 'unknown' && (await isSegmentOf(objects, storeId, entry))) return false;
+    if ((classes[index] === 'unknown' || unused.has(entry.key)) && (await isSegmentOf(objects, storeId, entry)))
+      return false;
   }
   return true;
+}
+
+/** Keys that this directory has only reserved. A clone of a running store shares them with its original. */
+async function unusedKeys({ fileSystem, paths, coordinator }: MoveParts): Promise<Set<string>> {
+  const keys = new Set<string>();
+  const hasFolder = isOwnFolder(fileSystem, paths);
+  for (const state of ['reserved', 'deleting', 'gone'] as const) {
+    for (const { key } of await coordinator.listObjects({ state, committedBefore: 0 }))
+      if (!hasFolder || fileSystem.statSync(join(paths.objects, key)) === undefined) keys.add(key);
+  }
+  return keys;
 }
 
 async function findProof({ fileSystem, paths, coordinator }: MoveParts): Promise<Proof | undefined> {

@@ -4,6 +4,7 @@ import { cpSync, mkdirSync, renameSync, rmSync, symlinkSync, utimesSync } from '
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import { MillraceError } from '../../../src/errors/millrace-error.ts';
+import type { Store } from '../../../src/index.ts';
 import { steered } from '../../support/steered-object-store.ts';
 import { coded, listing } from '../../support/test-store.ts';
 import { until } from '../../support/child-processes.ts';
@@ -67,6 +68,38 @@ suite('segments that were moved out of the directory', () => {
     cpSync(join(dir, 'objects'), site.objects, { recursive: true });
     await assertNotOwner(site.open());
     assert.ok(await owns(site.open({ dir })));
+  });
+
+  /** Leaves a block-level clone of a running store, which has flushed once more since, in the store's place. */
+  async function cloneBeforeFlush(site: Site, opening: Promise<Store>): Promise<void> {
+    const store = await opening;
+    const stream = await store.stream('s');
+    await stream.append('common');
+    await store.flush();
+    for (const name of ['manifest', 'wal']) site.copy(site.path(name), name);
+    await stream.append('later');
+    await store.close();
+    for (const name of ['manifest', 'wal']) {
+      rmSync(site.path(name), { recursive: true });
+      renameSync(site.beside(name), site.path(name));
+    }
+  }
+
+  test('are not claimed by a clone once the original has used a key that both have reserved', async (t) => {
+    const site = await copiedOut(t);
+    await cloneBeforeFlush(site, site.open({ compaction: false }));
+    site.unclaim();
+    const before = site.segments();
+    await deleteAll(site.open());
+    await assertNotOwner(site.open());
+    assert.deepEqual(site.segments(), before);
+  });
+
+  test('may include one that a crash left uncommitted', async (t) => {
+    const site = await copiedOut(t);
+    await cloneBeforeFlush(site, site.openPlain({ compaction: false }));
+    cpSync(site.path('objects'), site.objects, { recursive: true });
+    assert.ok(await owns(site.open()));
   });
 
   test('are not claimed by a directory that the location knows to be younger than they are', async (t) => {
