@@ -20,6 +20,17 @@ function append(count: number, text: string, name: string = 's'): Work {
   return async (store) => (await store.stream(name)).appendMany(numbered(count, text));
 }
 
+const trimAll: Work = async (store) => {
+  const stream = await store.stream('s');
+  await stream.trim((await stream.info()).nextOffset);
+};
+
+function skewedBy(skew: () => number): typeof SINGLE_THREAD {
+  const { clock } = SINGLE_THREAD;
+  const skewed = { ...clock, now: () => clock.now() + skew(), monotonic: () => clock.monotonic() };
+  return { ...SINGLE_THREAD, clock: skewed };
+}
+
 class Machine extends StoreFolder {
   readonly target: string = join(this.parent, 'target');
   readonly warnings: string[] = [];
@@ -40,8 +51,16 @@ class Machine extends StoreFolder {
   /** Leaves the store as it was at backup 1, and `lost` only in backup 2. */
   async lose(lost: Work, isOutside: boolean = false, first: Work = append(10, 'common ')): Promise<void> {
     await this.run(first);
-    cpSync(this.dir, `${this.dir}-snapshot`, { recursive: true });
+    this.snapshot();
     await this.run(lost, {}, isOutside);
+    this.goBack();
+  }
+
+  snapshot(): void {
+    cpSync(this.dir, `${this.dir}-snapshot`, { recursive: true, filter: (path) => !path.includes('LOCK') });
+  }
+
+  goBack(): void {
     rmSync(this.dir, { recursive: true });
     cpSync(`${this.dir}-snapshot`, this.dir, { recursive: true });
   }
@@ -92,6 +111,24 @@ for (const [name, [lost, since, isOutside]] of Object.entries(FORKS)) {
   });
 }
 
+test('a snapshot of a running store is recognized after the keys that it had reserved have expired', async (t) => {
+  let skew = 0;
+  const machine = new Machine(
+    t,
+    skewedBy(() => skew),
+  );
+  const running = await machine.open({ compaction: false });
+  await append(10, 'common ')(running);
+  await running.flush();
+  machine.snapshot();
+  await append(20, 'lost ')(running);
+  await running.backup(machine.target).finally(() => running.close());
+  machine.goBack();
+  skew = 2 * 3_600_000;
+  await machine.run(merged((store) => merged(append(50, 'new '))(store).then(() => trimAll(store))));
+  assert.equal(await machine.listed(), '1 spared,2');
+});
+
 test('one stream that differs is found among more than are compared', async (t) => {
   const machine = new Machine(t);
   const names = numbered(3 * SAMPLES_MAX, 's');
@@ -137,9 +174,10 @@ test('no backup is ahead of its own store, through removals, crashes, moves and 
   const random = new SeededRandom(SEED);
   const below = (limit: number): number => random.uint32() % limit;
   let skew = 0;
-  const { clock } = SINGLE_THREAD;
-  const skewed = { ...clock, now: () => clock.now() + skew, monotonic: () => clock.monotonic() };
-  const machine = new Machine(t, { ...SINGLE_THREAD, clock: skewed });
+  const machine = new Machine(
+    t,
+    skewedBy(() => skew),
+  );
   const crashed = `${machine.dir}-crashed`;
   const change: Work = async (store) => {
     const name = `s${below(3)}`;

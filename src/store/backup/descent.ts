@@ -113,7 +113,7 @@ async function isNeverCommitted(
   for (const state of ['reserved', 'deleting', 'gone'] as const) {
     const listed = await coordinator.listObjects({ state, ...from, limit: 2 });
     const known = listed.find((object) => parseObjectKey(object.key)?.number === number);
-    if (known !== undefined) return known.key !== key || (state !== 'gone' && known.committedAt === 0);
+    if (known !== undefined) return known.key !== key || known.committedAt === 0;
   }
   return false;
 }
