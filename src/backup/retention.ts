@@ -23,6 +23,9 @@ export async function planRetention(
   // A version that does not compare may have put the older copy's backups on top of the newer ones.
   const isVouched = latestFollowsAll && own().at(-1) === numbers.at(-1);
   const suspects = new Set(isVouched || keep === Infinity ? own().slice(-1) : own());
+  // The latest may have trimmed what shows a lost history. Comparing all that go would grow while removals fail.
+  const lastToGo = surplus().findLast((number) => !suspects.has(number));
+  if (lastToGo !== undefined) suspects.add(lastToGo);
   for (const number of suspects) {
     if (!(await isAhead(number))) continue;
     spared.add(number);

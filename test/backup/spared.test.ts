@@ -129,6 +129,16 @@ test('a snapshot of a running store is recognized after the keys that it had res
   assert.equal(await machine.listed(), '1 spared,2');
 });
 
+test('lost records are found beneath a backup that has trimmed them', async (t) => {
+  const machine = new Machine(t);
+  await machine.run(append(10, 'common '));
+  machine.snapshot();
+  for (const work of [append(20, 'lost '), trimAll]) await machine.run(work, { keep: 2 });
+  machine.goBack();
+  await machine.run((store) => append(50, 'new ')(store).then(() => trimAll(store)), { keep: 2 });
+  assert.equal(await machine.listed(), '2 spared,3,4');
+});
+
 test('one stream that differs is found among more than are compared', async (t) => {
   const machine = new Machine(t);
   const names = numbered(3 * SAMPLES_MAX, 's');
