@@ -421,8 +421,13 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
   }
 
   /** For backups: whether the catalogue changes beside the flushes, and what a copy of it takes. */
-  catalogueFacts(): Promise<Pick<State, 'edits' | 'catalogueBytes'>> {
-    return this.#ledger.read(({ edits, catalogueBytes }) => ({ edits, catalogueBytes }));
+  catalogueFacts(): Promise<Pick<State, 'edits' | 'revisedAt' | 'now' | 'catalogueBytes'>> {
+    return this.#ledger.read(({ edits, revisedAt, catalogueBytes }, now) => ({
+      edits,
+      revisedAt,
+      now,
+      catalogueBytes,
+    }));
   }
 
   /** Signs of deletion deadlines that no stream has any more. */

@@ -6,7 +6,7 @@ import { test, type TestContext } from 'node:test';
 import { BACKUP_HEAD_BYTES, backupKey, decodeHead, encodeHead, sparedKey } from '../../src/backup/format.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { backups, restore, verifyBackup } from '../../src/index.ts';
-import type { BackupOptions, BackupReport, Store } from '../../src/index.ts';
+import type { BackupOptions, BackupReport, OpenOptions, Store, Stream } from '../../src/index.ts';
 import { SAMPLES_MAX } from '../../src/store/backup/descent.ts';
 import { SEED } from '../support/seed.ts';
 import { SINGLE_THREAD } from '../support/single-thread.ts';
@@ -34,15 +34,17 @@ function skewedBy(skew: () => number): typeof SINGLE_THREAD {
 class Machine extends StoreFolder {
   readonly target: string = join(this.parent, 'target');
   readonly warnings: string[] = [];
+  readonly #mode: Partial<OpenOptions>;
 
-  constructor(t: TestContext, environment = SINGLE_THREAD) {
+  constructor(t: TestContext, environment = SINGLE_THREAD, mode: Partial<OpenOptions> = {}) {
     super(t, environment);
+    this.#mode = mode;
     t.mock.method(process, 'emitWarning', (_text: string, { code }: { code: string }) => this.warnings.push(code));
   }
 
   /** Opens the store, works, backs up and closes. */
   async run(work: Work, options: BackupOptions = { keep: 1 }, isOutside: boolean = false): Promise<BackupReport> {
-    const store = await this.open({ compaction: { deleteGrace: 0 } });
+    const store = await this.open({ ...this.#mode, compaction: { deleteGrace: 0 } });
     await work(store);
     const source = isOutside ? await this.open({ readOnly: true }) : store;
     return source.backup(this.target, options).finally(() => Promise.all([source.close(), store.close()]));
@@ -96,6 +98,8 @@ const FORKS: Readonly<Record<string, readonly [lost: Work, since: Work, isOutsid
   'lacks a stream': [append(1, 'lost ', 'a'), idle, true],
   'has given its id to another stream': [append(1, 'lost ', 'a'), append(1, 'lost ', 'b'), true],
   'lacks a truncation': [async (store) => (await store.stream('s')).truncate({ after: 4 }), idle, true],
+  'lacks a trim': [trimAll, append(1, 'new '), false],
+  'lacks a deletion': [(store) => store.deleteStream('s'), append(1, 'new ', 'a'), false],
   'has written more, and deleted it': [
     append(20, 'lost '),
     merged((store) => merged(append(50, 'new '))(store).then(() => store.deleteStream('s'))),
@@ -138,6 +142,38 @@ test('lost records are found beneath a backup that has trimmed them', async (t) 
   await machine.run((store) => append(50, 'new ')(store).then(() => trimAll(store)), { keep: 2 });
   assert.equal(await machine.listed(), '2 spared,3,4');
 });
+
+const REVISIONS: Readonly<Record<string, (stream: Stream, value: number) => Promise<unknown>>> = {
+  'a setting': (stream, value) => stream.configure({ retention: { maxBytes: value * 1e9 } }),
+  metadata: (stream, value) => stream.configure({ metadata: { value: `${value}` } }),
+  'a consumer offset': (stream, value) => stream.storeOffset('reader', value),
+};
+for (const [name, revise] of Object.entries(REVISIONS)) {
+  for (const mode of [{}, { wal: false }] as const) {
+    test(`${name} that was lost is told from a later change${'wal' in mode ? ', without a WAL' : ''}`, async (t) => {
+      let skew = 0;
+      const machine = new Machine(
+        t,
+        skewedBy(() => skew),
+        mode,
+      );
+      const set =
+        (value: number): Work =>
+        async (store) => ((skew += 1_000), revise(await store.stream('s'), value));
+      await machine.lose(set(1));
+      await machine.run(append(1, 'new '));
+      assert.equal(await machine.listed(), '2 spared,3');
+      for (const [index, days] of [0, 2, -2, 0].entries()) {
+        skew += days * 86_400_000;
+        await machine.run(set(2 + index), { keep: 2 }, index % 2 === 1);
+      }
+      rmSync(machine.dir, { recursive: true });
+      await restore(machine.target, { dir: machine.dir, sameStore: true });
+      await machine.run(idle);
+      assert.equal(await machine.listed(), '2 spared,8');
+    });
+  }
+}
 
 test('one stream that differs is found among more than are compared', async (t) => {
   const machine = new Machine(t);

@@ -100,7 +100,7 @@ export class StateLoader {
 
   #addHead(row: HeadRow): void {
     const state = this.#state;
-    state.now = Math.max(state.now, row.now);
+    state.revisedAt = state.now = Math.max(state.now, row.now);
     state.nextStreamId = row.nextStreamId;
     state.nextObjectNumber = row.nextObjectNumber;
     state.nextJobId = row.nextJobId;

@@ -62,6 +62,8 @@ export class State {
   readonly reconfigured: number[] = [];
   /** Counts the events that change a stream without passing through the WAL. */
   edits = 0;
+  /** No stream's settings, metadata or consumers have changed after this time. Date markers do not count. */
+  revisedAt = 0;
   /** A stream with a deletion deadline was deleted since the state was loaded. */
   hasErasedStream = false;
   readonly deadMetadata: DeadMetadata = new DeadMetadata();
@@ -131,6 +133,7 @@ export class State {
     if (offset === undefined) consumers.delete(reference);
     else consumers.set(reference, offset);
     if (isDateMarker(reference)) this.dateMarkers += consumers.size - before;
+    else this.revisedAt = this.now;
   }
 
   setConfig(stream: StreamRow, config: StreamConfig): void {
@@ -138,11 +141,13 @@ export class State {
     if (isConfigured(config)) this.configured.add(stream);
     else this.configured.delete(stream);
     this.deadMetadata.configured(stream, this.now);
+    this.revisedAt = this.now;
   }
 
   /** Throws `ERR_MILLRACE_TOO_MANY_STREAMS` when the heap cannot hold it. */
   setMetadata(stream: StreamRow, metadata: string | undefined): void {
     this.deadMetadata.replaced(stream, this.now);
+    this.revisedAt = this.now;
     const growth = metadataHeapBytes(metadata) - metadataHeapBytes(stream.metadata);
     (stream.extras ??= {}).metadata = metadata;
     this.feeds.define(stream.streamId, metadata);

@@ -1,6 +1,7 @@
 /**
  * Whether a backup is ahead of a store: whether it holds a state that the store never passed through. Only what cannot
- * happen within one history counts, so neither clocks nor totals do. See `docs/internals/formats/backup.md`.
+ * happen within one history counts, so a later date or a larger total does not.
+ * See `docs/internals/formats/backup.md`.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { NewBackup } from '../../backup/backup.ts';
@@ -20,7 +21,6 @@ import { formatObjectKey, parseObjectKey } from '../../coordinator/object-key.ts
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
 import { SegmentAccess } from '../../read/segment-access.ts';
-import { isIndexName } from '../../record/feed-definition.ts';
 import { Outline } from './outline.ts';
 
 /** Streams whose last record is compared. Those with the newest records are taken, as a lost history ends in them. */
@@ -33,7 +33,7 @@ interface Sample {
 }
 
 interface Reading {
-  isAhead: boolean;
+  readonly theirs: Outline;
   /** The newest object that the store itself committed. */
   newest: ObjectFacts | undefined;
   samples: Sample[];
@@ -48,9 +48,12 @@ export async function comparisonWith(
   const outline = new Outline();
   await visitFresh(fresh, (row) => outline.add(row));
   await coordinator.refresh();
+  const { revisedAt, now } = await coordinator.catalogueFacts();
   return async (head) => {
-    const { isAhead, newest, samples } = await readAgainst(outline, target, head);
-    if (isAhead || (newest !== undefined && (await isNeverCommitted(coordinator, outline, newest)))) return true;
+    const { theirs, newest, samples } = await readAgainst(outline, target, head);
+    // A backup from the future was dated by a clock that has been set back since.
+    if (outline.isBehind(theirs, revisedAt < theirs.now && theirs.now <= now)) return true;
+    if (newest !== undefined && (await isNeverCommitted(coordinator, outline, newest))) return true;
     return samples.length > 0 && hasOtherRecords(target, fresh, outline, samples);
   };
 }
@@ -66,30 +69,24 @@ function visitFresh({ head: { storeId, number }, image }: NewBackup, add: (row: 
 }
 
 async function readAgainst(outline: Outline, target: ObjectStore, head: BackupHead): Promise<Reading> {
-  const reading: Reading = { isAhead: false, newest: undefined, samples: [] };
-  const keys = new Map<number, string>();
-  let now = 0;
+  const theirs = new Outline();
+  const { keys } = theirs;
+  const reading: Reading = { theirs, newest: undefined, samples: [] };
   let stream: StreamFacts | undefined;
   let last: RunSnapshotRow | undefined;
   const thinOut = (): void => {
     reading.samples.sort((left, right) => right.run.lastTimestamp - left.run.lastTimestamp).splice(SAMPLES_MAX);
   };
   const endStream = (): void => {
-    // The index of a feed follows from the other streams.
-    if (stream === undefined || isIndexName(stream.name)) return;
-    reading.isAhead ||= outline.isBehind(stream);
-    if (last === undefined || !outline.covers(stream.streamId, last.endOffset - 1)) return;
+    if (stream === undefined || last === undefined || !outline.covers(stream.streamId, last.endOffset - 1)) return;
     if (keys.get(last.objectNumber) === outline.keys.get(last.objectNumber)) return;
     if (reading.samples.push({ run: foundRun(last, keys), epoch: stream.epoch }) === 2 * SAMPLES_MAX) thinOut();
   };
   await visitBackup(target, head, (row) => {
-    if (row.type === 'head') {
-      now = row.now;
-      reading.isAhead = row.nextStreamId > outline.nextStreamId;
-    } else if (row.type === 'object') {
-      keys.set(row.number, formatObjectKey(row.number, row.nonce));
+    theirs.add(row);
+    if (row.type === 'object') {
       // Time stands still while a backup makes segments of the WAL's records.
-      if (head.hasOnlyCopies || row.committedAt < now) reading.newest = row;
+      if (head.hasOnlyCopies || row.committedAt < theirs.now) reading.newest = row;
     } else if (row.type === 'stream') {
       endStream();
       [stream, last] = [row, undefined];

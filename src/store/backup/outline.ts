@@ -2,11 +2,15 @@
 import { xxh64 } from '../../codec/checksum.ts';
 import type { SnapshotRow, StreamFacts } from '../../coordinator/manifest/snapshot-rows.ts';
 import { formatObjectKey } from '../../coordinator/object-key.ts';
+import { isConfigured } from '../../coordinator/select-streams.ts';
+import { isIndexName } from '../../record/feed-definition.ts';
+import { isDateMarker } from '../../record/tracking-eviction.ts';
 
-/** Of one stream: id, hash of the name, epoch, first offset and next offset. */
-const FIELDS = 5;
+/** Of one stream: id, hash of the name, epoch, first and next offset, and hash of settings, metadata and consumers. */
+const FIELDS = 6;
 
 export class Outline {
+  now = 0;
   nextStreamId = 1;
   nextObjectNumber = 1;
   /** By object number. */
@@ -16,25 +20,42 @@ export class Outline {
   #count = 0;
 
   add(row: SnapshotRow): void {
-    if (row.type === 'head') [this.nextStreamId, this.nextObjectNumber] = [row.nextStreamId, row.nextObjectNumber];
+    if (row.type === 'head')
+      [this.now, this.nextStreamId, this.nextObjectNumber] = [row.now, row.nextStreamId, row.nextObjectNumber];
     if (row.type === 'object') this.keys.set(row.number, formatObjectKey(row.number, row.nonce));
-    if (row.type !== 'stream') return;
+    if (row.type === 'stream') this.#addStream(row);
+    if (row.type === 'metadata' || (row.type === 'consumer' && !isDateMarker(row.reference))) this.#addDetail(row);
+  }
+
+  #addStream({ streamId, name, config, epoch, firstOffset, nextOffset }: StreamFacts): void {
     const at = this.#count * FIELDS;
     if (at === this.#streams.length) {
       const grown = new Float64Array(2 * at);
       grown.set(this.#streams);
       this.#streams = grown;
     }
-    this.#streams.set([row.streamId, hashOf(row.name), row.epoch, row.firstOffset, row.nextOffset], at);
+    // The index of a feed follows from the other streams.
+    this.#streams.set([streamId, hashOf(name), ...(isIndexName(name) ? [] : [epoch, firstOffset, nextOffset])], at);
     this.#count += 1;
+    if (isConfigured(config)) this.#addDetail(config);
   }
 
-  /** Whether the stream of that id cannot be a later state of `other`. A deleted one can. */
-  isBehind(other: StreamFacts): boolean {
-    const [id, name, epoch = 0, , nextOffset = 0] = this.#find(other.streamId);
-    if (id !== other.streamId) return false;
-    if (name !== hashOf(other.name)) return true;
-    return epoch === other.epoch ? nextOffset < other.nextOffset : epoch < other.epoch;
+  /** Of the last stream, in any order. */
+  #addDetail(detail: object): void {
+    const at = this.#count * FIELDS - 1;
+    this.#streams[at] = (this.#streams[at] ?? 0) ^ (hashOf(JSON.stringify(detail)) / 2 ** 32);
+  }
+
+  /** Whether this cannot be a later state of `other`. `isUnrevised`: no setting, metadata or consumer changed since. */
+  isBehind(other: Outline, isUnrevised: boolean): boolean {
+    for (let at = 0; at < this.#count * FIELDS; at += FIELDS) {
+      const [id = 0, name, epoch = 0, first = 0, next = 0, details] = this.#streams.subarray(at, at + FIELDS);
+      if (id >= other.nextStreamId) break;
+      const [otherId, otherName, otherEpoch = 0, otherFirst = 0, otherNext = 0, otherDetails] = other.#find(id);
+      if (id !== otherId || name !== otherName || (isUnrevised && details !== otherDetails)) return true;
+      if (epoch === otherEpoch ? first < otherFirst || next < otherNext : epoch < otherEpoch) return true;
+    }
+    return this.nextStreamId < other.nextStreamId;
   }
 
   covers(streamId: number, offset: number): boolean {
@@ -54,6 +75,6 @@ export class Outline {
   }
 }
 
-function hashOf(name: string): number {
-  return Number(xxh64(Buffer.from(name)));
+function hashOf(text: string): number {
+  return Number(xxh64(Buffer.from(text)));
 }
