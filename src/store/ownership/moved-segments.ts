@@ -68,15 +68,19 @@ async function findProof({ fileSystem, paths, coordinator }: MoveParts): Promise
   const committed = await coordinator.listObjects({ state: 'committed' });
   // A copy that has compacted still knows what it has inherited, because it may not delete that.
   const kept = await coordinator.listObjects({ state: 'deleting' });
-  const [oldest] = [...committed, ...kept]
+  const known = [...committed, ...kept]
     .filter(({ committedAt }) => committedAt > 0)
     .sort((left, right) => left.committedAt - right.committedAt);
-  const proof = oldest && proofOf(identity, oldest);
+  const proof = known[0] && proofOf(identity, known[0]);
   // Behind a link, the original and its copy see the same files.
-  if (proof !== undefined || !hasSegments || !isOwnFolder(fileSystem, paths)) return proof;
+  if (!isOwnFolder(fileSystem, paths)) return proof;
+  const newest = known.findLast(({ key }) => fileSystem.statSync(join(paths.objects, key)) !== undefined);
+  if (newest === undefined) return proof;
+  const path = join(paths.objects, newest.key);
+  // A mirror may have got `STORE` long ago, but it gets each segment after its commit.
+  if ((writtenInPlaceAt(path) ?? 0) > newest.committedAt) return undefined;
   // A directory that once was a copy has become a store of its own by writing a segment into itself.
-  const newest = committed.findLast(({ key }) => fileSystem.statSync(join(paths.objects, key)) !== undefined);
-  return newest && proofOf(join(paths.objects, newest.key), newest);
+  return proof ?? proofOf(path, newest);
 }
 
 function isOwnFolder(fileSystem: FileSystem, { objects }: StorePaths): boolean {

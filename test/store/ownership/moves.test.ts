@@ -102,6 +102,21 @@ suite('segments that were moved out of the directory', () => {
     assert.ok(await owns(site.open()));
   });
 
+  test('are not claimed by a mirror whose `STORE` is older than they are', async (t) => {
+    const site = new Site(t);
+    const dir = site.beside('mirror');
+    await (await site.openPlain()).close();
+    cpSync(site.dir, dir, { recursive: true });
+    await fill(site.openPlain());
+    await nextTick();
+    cpSync(site.dir, dir, { recursive: true, filter: (path) => path !== site.path('STORE') });
+    cpSync(site.path('objects'), site.objects, { recursive: true });
+    await assertNotOwner(site.open({ dir }));
+    await deleteAll(site.open({ dir }));
+    await assertNotOwner(site.open({ dir }));
+    assert.ok(await owns(site.open()));
+  });
+
   test('are not claimed by a directory that the location knows to be younger than they are', async (t) => {
     const site = await copiedOut(t);
     for (const key of site.segments()) utimesSync(join(site.objects, key), 1, 1);
