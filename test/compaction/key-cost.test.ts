@@ -111,3 +111,15 @@ test('a table that an earlier release compacted into one object with a tiny stre
   assertAtMost(later, TINY_BYTES);
   assert.equal((await world.read(tiny)).length, 5);
 });
+
+for (const config of [{ deletionDeadline: HOUR }, { deletionDeadline: 4 * HOUR }, { retention: { maxBytes: MIB } }]) {
+  test(`a stream with ${JSON.stringify(config)} does not set the pace for tables of its size`, async () => {
+    const world = await World.open();
+    const slow = { deletionDeadline: 30 * DAY };
+    const urgent = await world.stream('urgent', { cleanup: 'compact', compression: 'none', ...slow, ...config });
+    const all: Part = { streamId: urgent, records: keyed(4, 4, 'x'.repeat(20 * KIB)), compression: 'none' };
+    await world.append(all);
+    const [table = 0] = await load(world, [4 * MIB], slow);
+    assertAtMost(await writtenByDay(world, 2, () => [all, status(table)]), 7 * MIB);
+  });
+}

@@ -8,6 +8,7 @@ import type { StreamConfig } from '../../record/stream-config.ts';
 /** Data that expires. `bucket` numbers intervals of `expiryBucket` since the epoch. */
 const EXPIRING = 'expires:';
 const COMPACTED = 'compacted:';
+const HOUR = 3_600_000;
 
 /**
  * Names the class of a stream's data. `lastTimestamp` is the newest record's: with age-bound retention all of the data
@@ -15,11 +16,19 @@ const COMPACTED = 'compacted:';
  */
 export function classOf(config: StreamConfig, lastTimestamp: number, expiryBucket: number): string {
   const { retention, cleanup, deletionDeadline } = config;
+  if (cleanup === 'compact') return paceOf(config);
   if (deletionDeadline !== undefined) return 'deadline';
-  if (cleanup === 'compact') return 'keys';
   if (retention.maxBytes !== undefined) return 'size';
   if (retention.maxAge === undefined) return 'infinite';
   return `${EXPIRING}${Math.floor((lastTimestamp + retention.maxAge) / expiryBucket)}`;
+}
+
+/** Keyed streams whose jobs cannot wait for a day would have their neighbours copied as often. */
+function paceOf({ retention, deletionDeadline = Infinity }: StreamConfig): string {
+  if (deletionDeadline <= HOUR) return 'deadline:minutes';
+  if (deletionDeadline < 24 * HOUR) return 'deadline:hours';
+  const className = deletionDeadline < Infinity ? 'deadline' : 'keys';
+  return retention.maxBytes === undefined ? className : `${className}:size`;
 }
 
 /** So little keyed data is cheap to copy for the sake of any stream. */

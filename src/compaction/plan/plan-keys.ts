@@ -25,7 +25,9 @@ export function* planKeyCompaction(context: PlanContext): Sliced<Plan[]> {
     const dirtyBytes = bytesOf(prefix.filter(({ object }) => !isCompacted(object)));
     if (dirtyBytes === 0) return 'no';
     if (force || since < horizon) return 'urgent';
-    return dirtyBytes >= bytesOf(prefix) * settings.dirtyRatio ? 'by bytes' : 'no';
+    if (dirtyBytes < bytesOf(prefix) * settings.dirtyRatio) return 'no';
+    // Replaced records count towards the limit, so that waiting would have retention remove live keys.
+    return prefix.some(({ part }) => part.hasMaxBytes) ? 'urgent' : 'by bytes';
   };
   let earliest = Infinity;
   yield* visitStreams(view, dirty, (parts, streamId) => {

@@ -105,10 +105,12 @@ function mayHold({ streamIds }: RunFacts, streamId: number): boolean {
 }
 
 /** Deadlines depend on the keyed parts, so these follow a config at once. */
-function isKeyedAs({ keyedParts }: RunFacts, streamId: number, { cleanup, deletionDeadline }: StreamConfig): boolean {
+function isKeyedAs({ keyedParts }: RunFacts, streamId: number, config: StreamConfig): boolean {
   const index = findSorted(keyedParts.length, (at) => keyedParts.streamIdAt(at), streamId);
-  if (index === undefined) return cleanup !== 'compact';
-  return cleanup === 'compact' && keyedParts.at(index).deletionDeadline === deletionDeadline;
+  if (index === undefined) return config.cleanup !== 'compact';
+  const { deletionDeadline, hasMaxBytes } = keyedParts.at(index);
+  if (hasMaxBytes !== (config.retention.maxBytes !== undefined)) return false;
+  return config.cleanup === 'compact' && deletionDeadline === config.deletionDeadline;
 }
 
 async function configsOfRuns({ coordinator }: Poll, runs: readonly FoundRun[]): Promise<ConfigLookup> {

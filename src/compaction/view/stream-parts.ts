@@ -14,12 +14,22 @@ export interface StreamPart {
   readonly firstTimestamp: number;
   /** Of its stream. */
   readonly deletionDeadline: number | undefined;
+  readonly hasMaxBytes: boolean;
 }
 
 type PartRun = Pick<FoundRun, 'streamId' | 'firstOffset' | 'endOffset' | 'byteLength' | 'records' | 'firstTimestamp'>;
 
-const COLUMN = { streamId: 0, firstOffset: 1, endOffset: 2, bytes: 3, records: 4, firstTimestamp: 5, deadline: 6 };
-const COLUMNS = 7;
+const COLUMN = {
+  streamId: 0,
+  firstOffset: 1,
+  endOffset: 2,
+  bytes: 3,
+  records: 4,
+  firstTimestamp: 5,
+  deadline: 6,
+  hasMaxBytes: 7,
+};
+const COLUMNS = 8;
 const NO_ROWS = new Float64Array(0);
 
 /** By ascending stream id. Filled once, before any planner sees it. */
@@ -33,7 +43,7 @@ export class StreamParts {
   #rows: Float64Array = NO_ROWS;
 
   /** Runs come in the order of their segment. */
-  add(run: PartRun, deletionDeadline: number = Infinity): void {
+  add(run: PartRun, deletionDeadline: number = Infinity, hasMaxBytes: boolean = false): void {
     const isNew = this.length === 0 || this.streamIdAt(this.length - 1) !== run.streamId;
     if (isNew) this.#begin(run, deletionDeadline);
     const index = this.length - 1;
@@ -41,6 +51,7 @@ export class StreamParts {
     this.#rows[at + COLUMN.endOffset] = Math.max(this.#get(index, COLUMN.endOffset), run.endOffset);
     this.#rows[at + COLUMN.bytes] = this.#get(index, COLUMN.bytes) + run.byteLength;
     this.#rows[at + COLUMN.records] = this.#get(index, COLUMN.records) + run.records;
+    this.#rows[at + COLUMN.hasMaxBytes] = Number(hasMaxBytes);
     this.bytes += run.byteLength;
     if (run.records === 0) return;
     this.#rows[at + COLUMN.firstTimestamp] = Math.min(this.#get(index, COLUMN.firstTimestamp), run.firstTimestamp);
@@ -62,6 +73,7 @@ export class StreamParts {
       records: this.#get(index, COLUMN.records),
       firstTimestamp: this.#get(index, COLUMN.firstTimestamp),
       deletionDeadline: deadline === Infinity ? undefined : deadline,
+      hasMaxBytes: this.#get(index, COLUMN.hasMaxBytes) === 1,
     };
   }
 
