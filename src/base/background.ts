@@ -1,5 +1,7 @@
 /** Runs a store's background work. A task supplies its pass; timing, overlap, failures and closing are decided here. */
 import { isMillraceError } from '../errors/millrace-error.ts';
+import { warn } from '../errors/warnings.ts';
+import { messageOf } from './any-error.ts';
 import { backoff } from './backoff.ts';
 import { finishesWithin } from './bounded-wait.ts';
 import type { Announcer, ErrorMessage } from './channels.ts';
@@ -67,6 +69,7 @@ export class Task {
   #pass: Pass | undefined;
   #cancelTimer: (() => void) | undefined;
   #isWoken = false;
+  #hasWarned = false;
   /** In the running pass, which may reject with one of them. */
   #reported: Set<unknown> | undefined;
 
@@ -140,7 +143,11 @@ export class Task {
     this.#reported?.add(error);
     this.stats.failures += 1;
     this.stats.lastError = isMillraceError(error) ? error.code : String(error);
-    this.#background.announcer?.tell('error', () => ({ ...this.#origin, where, error }));
+    const { announcer } = this.#background;
+    announcer?.tell('error', () => ({ ...this.#origin, where, error }));
+    if (this.#hasWarned || announcer?.isHeard('error') !== false || (isMillraceError(error) && error.retryable)) return;
+    this.#hasWarned = true;
+    warn('MILLRACE_BACKGROUND_FAILED', `millrace's task ${this.#origin.task} failed: ${messageOf(error)}`);
   };
 
   /** Starts no further background pass, and signals the running one to end. Final. */

@@ -2,6 +2,8 @@ import type { ErrorCode } from './codes.ts';
 
 /** The stable codes of process warnings. `npm run docs` copies the comments into the error reference. */
 type WarningCode =
+  /** A [task](diagnostics.md#background-tasks) met an error that is not retryable, and nothing listens to failures. */
+  | 'MILLRACE_BACKGROUND_FAILED'
   /** A [backup](../guides/backup.md) may lack records that were only in the WAL. */
   | 'MILLRACE_BACKUP_INCOMPLETE'
   /** The target holds [backups](../guides/backup.md#spared-backups) of a history that the store lacks. */
