@@ -19,7 +19,7 @@ export function configureCommand(): Command {
     .summary('change the settings of a stream')
     .description(
       'Changes the given settings and keeps the others. Requires exclusive access to the directory, or a URL. ' +
-        'Retention applies from the next flush; --max-bytes removes whole runs of records and keeps the newest.',
+        'Retention applies from the next flush; --max-bytes removes the oldest records and keeps the newest run.',
     )
     .argument('<stream>', 'name of the stream', parseStreamName);
   return withStreamSettings(command)

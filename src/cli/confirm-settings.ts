@@ -121,7 +121,7 @@ function sizeLoss({ maxBytes }: StreamSettings, { config, userBytes }: StreamInf
     return undefined;
   }
   const excess = bytes(userBytes - maxBytes);
-  return `--max-bytes ${size(maxBytes)} deletes the oldest ${excess}, in whole runs: now, or as new records arrive.`;
+  return `--max-bytes ${size(maxBytes)} deletes the oldest ${excess}: now, or as new records arrive.`;
 }
 
 /** The terminal keeps its own line editing, so Ctrl-C arrives as a signal and Ctrl-D as the end of the input. */

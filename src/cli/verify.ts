@@ -58,7 +58,8 @@ async function verify(place: Place, json: boolean): Promise<void> {
   }
   for (const problem of problems) await print(problemLine(problem));
   if (overdueBytes > 0) {
-    await print(`overdue: ${bytes(overdueBytes)} of segments past a deletion deadline; run millrace compact\n`);
+    const advice = problems.length === 0 ? 'run' : 'trim past the corrupt records or restore them, then run';
+    await print(`overdue: ${bytes(overdueBytes)} of segments past a deletion deadline; ${advice} millrace compact\n`);
   }
   await print(`${problems.length === 0 ? 'intact' : counted(problems.length, 'problem')}: ${summary(report, log)}\n`);
 }

@@ -226,7 +226,7 @@ function oversizedStreams(open: OpenCoordinator): void {
     const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
     t.after(() => opened.dispose());
     const { coordinator } = opened;
-    const limits = [100, 600, 791, 792];
+    const limits = [100, 600, 799, 800];
     const ids: number[] = [];
     for (const maxBytes of limits) ids.push(await makeStream(coordinator, `s${maxBytes}`, { retention: { maxBytes } }));
     for (const streamId of ids) await commitRuns(coordinator, [sampleRun(streamId, 0, 100)]);
@@ -240,7 +240,9 @@ function oversizedStreams(open: OpenCoordinator): void {
     const job = (await coordinator.claimJob('worker', { kind: 'merge', inputKeys, hints: {} }, 60_000))!;
     const outputs = [mergedOutput(job, await reserveKey(coordinator))];
     await coordinator.commitJob({ jobId: job.jobId, token: job.token, outputs, dropped: [] });
-    assert.deepEqual(await named(), [100, 600, 791]);
+    assert.deepEqual(await named(), [], 'the newest run stays whole');
+    for (const streamId of ids) await commitRuns(coordinator, [sampleRun(streamId, 100, 1)]);
+    assert.deepEqual(await named(), [100, 600, 799]);
     for (const streamId of ids) await coordinator.trim(streamId, 95);
     assert.deepEqual(await named(), [100], 'its last five records could hold most of the bytes');
   });

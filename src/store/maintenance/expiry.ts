@@ -3,6 +3,7 @@
  * record from the far future, or be larger than `retention.maxBytes`.
  */
 import { messageOf } from '../../base/any-error.ts';
+import { required } from '../../base/assert.ts';
 import type { Background, Task } from '../../base/background.ts';
 import type { Clock } from '../../base/clock.ts';
 import { inSlices, Slicer, visit } from '../../base/slices.ts';
@@ -43,20 +44,25 @@ export class Expiry {
   /** Trims the streams whose turn it is, or `all`. */
   async pass(all: boolean): Promise<unknown> {
     this.#causes.clear();
-    const outcome = await this.#byAge(all);
-    await this.#bySize();
-    return outcome;
+    return this.#byAge(all).finally(() => this.#bySize());
   }
 
   async #bySize(): Promise<void> {
-    const due = await this.#sizeCuts.due();
-    for (let from = 0; from < due.length; from += STREAMS_AT_ONCE) {
-      const starts = new Map<number, RetainedFrom>();
-      const looks = due.slice(from, from + STREAMS_AT_ONCE).map(async (stream) => {
-        const start = await this.#sizeCuts.find(stream);
-        if (start !== undefined) starts.set(stream.streamId, start);
-      });
-      await this.#trim(looks, starts);
+    const due = new Map((await this.#sizeCuts.due()).map((stream) => [stream.streamId, stream]));
+    await this.#inGroups([...due.keys()], (streams) =>
+      this.#trim(streams, ({ streamId, config }, trimTo) =>
+        this.#sizeCuts.find(required(due.get(streamId), 'it is due'), config).then(trimTo),
+      ),
+    );
+  }
+
+  async #inGroups(streamIds: number[], work: (streams: StreamDescription[]) => Promise<unknown>): Promise<void> {
+    const slicer = new Slicer();
+    for await (const page of pagesOfStreams(this.#source.coordinator, streamIds)) {
+      for (let from = 0; from < page.length; from += STREAMS_AT_ONCE) {
+        await work(page.slice(from, from + STREAMS_AT_ONCE));
+        await slicer.spend(40 * STREAMS_AT_ONCE);
+      }
     }
   }
 
@@ -73,17 +79,11 @@ export class Expiry {
     // Neither a process nor a coordinator whose clock is ahead expires anything early.
     const now = Math.min((await coordinator.stats()).now, this.#clock.now());
     if (!this.#trimming.clockTrust.check()) return 'skipped';
-    const slicer = new Slicer();
-    for await (const page of pagesOfStreams(coordinator, due)) {
-      for (let from = 0; from < page.length; from += STREAMS_AT_ONCE) {
-        const streams = page.slice(from, from + STREAMS_AT_ONCE);
-        const done = await this.#expire(streams, now);
-        for (const { streamId, config } of streams) {
-          if (done.has(streamId)) this.#restsUntil.set(streamId, monotonic + periodOf(config));
-        }
-        await slicer.spend(40 * streams.length);
+    await this.#inGroups(due, async (streams) => {
+      for (const { streamId, config } of await this.#expire(streams, now)) {
+        this.#restsUntil.set(streamId, monotonic + periodOf(config));
       }
-    }
+    });
     return undefined;
   }
 
@@ -100,32 +100,37 @@ export class Expiry {
     );
   }
 
-  /** Returns the streams that need no other try: one unreadable segment must not stop the others. */
-  async #expire(streams: readonly StreamDescription[], now: number): Promise<Set<number>> {
-    const done = new Set<number>();
-    const starts = new Map<number, RetainedFrom>();
+  #expire(streams: readonly StreamDescription[], now: number): Promise<StreamDescription[]> {
     const dates = new DateMarkers(this.#source.coordinator);
-    const look = async ({ streamId, config }: StreamDescription): Promise<void> => {
+    return this.#trim(streams, async ({ streamId, config }, trimTo) => {
       const cutoff = now - (config.retention.maxAge ?? Infinity);
       let young: StoredPrefix | undefined;
-      // What lies in front of an unreadable chunk goes all the same.
-      for await (const start of expiredPrefixes(this.#source, streamId, cutoff, now, (future) => (young = future)))
-        starts.set(streamId, start);
+      let start: RetainedFrom | undefined;
+      // A trim up to a corrupt chunk would make a rewrite due that cannot succeed, and `compact` would reject.
+      for await (const prefix of expiredPrefixes(this.#source, streamId, cutoff, now, (future) => (young = future)))
+        start = prefix;
+      trimTo(start);
       if (young !== undefined) await dates.ensure({ streamId, config }, young.epoch, young.endOffset, this.#clock);
-      done.add(streamId);
-    };
-    for (const streamId of await this.#trim(streams.map(look), starts)) done.delete(streamId);
-    return done;
+    });
   }
 
-  /** Trims to the `starts` that the `looks` fill in, and reports what fails. Returns the streams left untrimmed. */
-  async #trim(looks: readonly Promise<void>[], starts: ReadonlyMap<number, RetainedFrom>): Promise<number[]> {
+  /** Returns the streams that need no other try: one unreadable segment must not stop the others. */
+  async #trim(
+    streams: readonly StreamDescription[],
+    look: (stream: StreamDescription, trimTo: (start: RetainedFrom | undefined) => void) => Promise<void>,
+  ): Promise<StreamDescription[]> {
     const errors: unknown[] = [];
     const failed = (error: unknown): void => void errors.push(error);
-    await Promise.all(looks.map((look) => look.catch(failed)));
-    const left = starts.size > 0 ? await this.#trimming.trimUnlessTruncated(starts, failed) : [];
+    const seen: StreamDescription[] = [];
+    const starts = new Map<StreamDescription, RetainedFrom>();
+    await Promise.all(
+      streams.map((stream) =>
+        look(stream, (start) => start && starts.set(stream, start)).then(() => seen.push(stream), failed),
+      ),
+    );
+    const trimmed = starts.size > 0 ? await this.#trimming.trimUnlessChanged(starts, failed) : [];
     for (const error of errors) await this.#report(error);
-    return left;
+    return seen.filter((stream) => !starts.has(stream) || trimmed.includes(stream));
   }
 
   /** A stream that was deleted meanwhile, or an object that was replaced, is no failure. */

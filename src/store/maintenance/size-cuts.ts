@@ -3,11 +3,13 @@
  * slow stream's oldest records to its newest.
  */
 import { inSlices, Slicer, visit } from '../../base/slices.ts';
+import { isCompacted } from '../../compaction/common/generation.ts';
 import type { FoundRun, OversizedStream } from '../../coordinator/coordinator.ts';
 import { CUT_ABOVE } from '../../coordinator/oversized.ts';
 import { BackwardScan } from '../../read/backward-scan.ts';
 import type { RecordBatch } from '../../record/record-batch.ts';
 import { BatchMemory } from '../../record/record-index.ts';
+import type { StreamConfig } from '../../record/stream-config.ts';
 import { type RecordSource, type RetainedFrom, runsOf } from './retained.ts';
 
 /** What reading a run has shown. It holds while the stream starts at `offset` of that object. */
@@ -41,7 +43,10 @@ export class SizeCuts {
   }
 
   /** The last record of the oldest run from which on the stream holds `maxBytes`; `undefined` if it starts there. */
-  async find({ streamId, maxBytes, objectKey, firstOffset }: OversizedStream): Promise<RetainedFrom | undefined> {
+  async find(stream: OversizedStream, { cleanup, retention }: StreamConfig): Promise<RetainedFrom | undefined> {
+    const { streamId, maxBytes, objectKey, firstOffset } = stream;
+    if (maxBytes !== retention.maxBytes) return undefined;
+    const isKeyed = cleanup === 'compact';
     let oldest: { run: FoundRun; from: number; epoch: number } | undefined;
     let [countedBytes, laterBytes] = [0, 0];
     for await (const found of runsOf(this.#source.coordinator, streamId)) {
@@ -51,14 +56,22 @@ export class SizeCuts {
       if (oldest === undefined) oldest = run.records > 0 ? found : undefined;
       // A merge came in between, so records would count twice.
       else if (run.firstOffset < from) return undefined;
-      // How much is left of a truncated run is not known.
-      else if (run.endOffset === run.nextOffset) laterBytes += run.userBytes;
+      // How much is left of a truncated run is not known, nor what key compaction will leave.
+      else if (run.endOffset === run.nextOffset && !isKeyed) laterBytes += run.userBytes;
     }
-    if (oldest?.run.objectKey !== objectKey) return undefined;
-    const { offset = firstOffset, behindBytes } = await this.#suffix(oldest.run, oldest.from, maxBytes - laterBytes);
+    if (oldest?.run.objectKey !== objectKey || oldest.run.userBytes === countedBytes) return undefined;
+    const isSpared = isKeyed && (oldest.run.userBytes <= maxBytes || !(await this.#isCompacted(objectKey)));
+    const { offset = firstOffset, behindBytes = maxBytes } = isSpared
+      ? {}
+      : await this.#suffix(oldest.run, oldest.from, maxBytes - laterBytes);
     const cut = { offset, epoch: oldest.epoch, objectKey, sparedBytes: countedBytes - laterBytes - behindBytes };
     this.#cuts.set(streamId, cut);
     return offset > firstOffset ? cut : undefined;
+  }
+
+  async #isCompacted(key: string): Promise<boolean> {
+    const [object] = await this.#source.coordinator.listObjects({ after: key.slice(0, -1), limit: 1 });
+    return object?.key === key && isCompacted(object);
   }
 
   /** Reads backwards until it has `bytes` and a record. Returns the record's offset, and the bytes behind it. */

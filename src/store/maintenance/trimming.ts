@@ -2,6 +2,7 @@
  * Moves log starts: by retention and by hand. Retention leaves out streams that are being truncated, for it must never
  * pass the offset where a truncation in the ring lets its stream go on: the flush could not commit that any more.
  */
+import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
 import { Slicer } from '../../base/slices.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
@@ -82,25 +83,25 @@ export class Trimming {
   }
 
   /**
-   * Moves log starts, by stream id, to flushed offsets that were chosen earlier: together, so that they share a sync.
-   * Returns the streams for which that failed, or a truncation came in between.
+   * Moves log starts to flushed offsets that were chosen earlier: together, so that they share a sync. Leaves out the
+   * streams that were truncated or given another retention since. Returns the trimmed ones.
    */
-  trimUnlessTruncated(starts: ReadonlyMap<number, RetainedFrom>, failed: (error: unknown) => void): Promise<number[]> {
+  trimUnlessChanged(
+    starts: ReadonlyMap<StreamDescription, RetainedFrom>,
+    failed: (error: unknown) => void,
+  ): Promise<StreamDescription[]> {
     const { coordinator } = this.#host;
-    const trim = async (streamId: number, { offset, epoch }: RetainedFrom): Promise<number[]> => {
-      if (this.#isTruncated(streamId) || (await coordinator.findRuns(streamId, 0, ONE_RUN)).epoch !== epoch)
-        return [streamId];
-      await this.#trimFlushed(streamId, offset);
-      return [];
-    };
     return this.#turns.alone(async () => {
-      const trims = [...starts].map(([streamId, start]) =>
-        trim(streamId, start).catch((error: unknown) => {
-          failed(error);
-          return [streamId];
-        }),
-      );
-      return (await Promise.all(trims)).flat();
+      const trimmed: StreamDescription[] = [];
+      const trim = async (stream: StreamDescription, { offset, epoch }: RetainedFrom): Promise<void> => {
+        const { streamId, name, config } = stream;
+        if (this.#isTruncated(streamId) || (await coordinator.findRuns(streamId, 0, ONE_RUN)).epoch !== epoch) return;
+        if (!isDeepStrictEqual((await coordinator.findStream(name))?.config.retention, config.retention)) return;
+        await this.#trimFlushed(streamId, offset);
+        trimmed.push(stream);
+      };
+      await Promise.all(Array.from(starts, ([stream, start]) => trim(stream, start).catch(failed)));
+      return trimmed;
     });
   }
 

@@ -15,7 +15,7 @@ function failedTasks(store: Store): string[] {
 }
 
 for (const options of [{ wal: {} }, { wal: false }] as const) {
-  test(`retention goes as far as a corrupt chunk, and reports it, with ${JSON.stringify(options)}`, async (t) => {
+  test(`retention reports a corrupt chunk, and goes on with other streams, with ${JSON.stringify(options)}`, async (t) => {
     const folder = new StoreFolder(t);
     const writer = await folder.open(options);
     for (const name of ['bad', 'good']) {
@@ -32,13 +32,20 @@ for (const options of [{ wal: {} }, { wal: false }] as const) {
       writeFileSync(file, readFileSync(file, 'latin1').replace('bad 999;', 'bad 998;'), 'latin1');
 
     const store = await folder.open({ ...options, compaction: false });
-    const tasks = failedTasks(store);
-    const bad = await store.stream('bad', { retention: { maxAge: DAY } });
+    const warned = t.mock.method(process, 'emitWarning', () => undefined);
+    const bad = await store.stream('bad', { retention: { maxAge: DAY }, deletionDeadline: DAY });
     const good = await store.stream('good', { retention: { maxAge: DAY } });
+    await store.compact();
+    await store.compact();
+    assert.deepEqual(
+      warned.mock.calls.map((call) => call.arguments[1]),
+      [{ code: 'MILLRACE_BACKGROUND_FAILED' }],
+    );
+    const tasks = failedTasks(store);
     await store.compact();
     await nextTurn();
     assert.deepEqual(new Set(tasks), new Set(['expiry']));
-    assert.deepEqual([await bad.get(0), (await good.info()).firstOffset], [undefined, 1_000]);
+    assert.equal((await good.info()).firstOffset, 1_000);
     assert.match(store.metrics(), /^millrace_background_failures_total\{loop="expiry"\} [1-9]/m);
     assert.match(store.metrics(), /^millrace_housekeeping_failures_total [1-9]/m);
     assert.doesNotMatch(store.metrics(), /last_success_timestamp_seconds\{loop="expiry"/);

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { RecordInput, Store, Stream } from '../../../src/index.ts';
 import { SegmentAccess } from '../../../src/read/segment-access.ts';
 import { noise, SimulatedHost } from '../../support/simulated-host.ts';
-import { numbered } from '../../support/test-store.ts';
+import { collect, numbered } from '../../support/test-store.ts';
 
 const MINUTE = 60_000;
 const records = (length: number, bytes = 100): Buffer[] => Array.from({ length }, () => noise(bytes));
@@ -21,6 +21,11 @@ async function merge(store: Store, streams: Stream[], ...flushes: RecordInput[][
   assert.equal((await streams[0]!.info()).runs, 1);
 }
 
+async function flushOneMore(store: Store, streams: Stream[], bytes = 100): Promise<void> {
+  await Promise.all(streams.map((stream) => stream.append(noise(bytes))));
+  await store.flush();
+}
+
 for (const kind of ['default merges', 'forced merges', 'key compaction']) {
   test(`a slow stream stays near its limit through ${kind}`, async (t) => {
     const host = new SimulatedHost(t);
@@ -34,7 +39,7 @@ for (const kind of ['default merges', 'forced merges', 'key compaction']) {
       await host.pass(20 * MINUTE, 1);
       await store.compact({ force: kind === 'forced merges' });
       const kept = await countOf(log);
-      assert.ok(kept >= Math.min(count, 20) && kept <= 26, `${kept} of ${count}`);
+      assert.ok(kept >= Math.min(count, 20) && kept <= (cleanup === 'compact' ? 42 : 26), `${kept} of ${count}`);
     }
   });
 }
@@ -44,6 +49,7 @@ test('a limit that is set or lowered cuts a large run, down to the newest record
   const store = await host.open();
   const log = await store.stream('log');
   await merge(store, [log], records(300, 1_000), records(300, 1_000));
+  await flushOneMore(store, [log], 1_000);
   for (const maxBytes of [400_000, 10_001, 1]) {
     await log.configure({ retention: { maxBytes } });
     await host.pass(MINUTE, 6);
@@ -51,11 +57,13 @@ test('a limit that is set or lowered cuts a large run, down to the newest record
   }
 });
 
-test('the run of one flush stays whole', async (t) => {
+test('the newest run stays whole, also when another stream has it rewritten', async (t) => {
   const store = await new SimulatedHost(t).open();
   const log = await store.stream('log', { retention: { maxBytes: 1_000 } });
   await log.appendMany(records(100));
   await store.flush();
+  await flushOneMore(store, [await store.stream('other')]);
+  assert.ok((await store.compact({ force: true })).jobs > 0);
   await store.compact();
   assert.equal(await countOf(log), 100);
 });
@@ -86,7 +94,7 @@ test('records of uneven size are cut exactly, and not read again until the strea
     await host.pass(MINUTE, 6);
     return [await countOf(log), reads.mock.callCount()];
   };
-  assert.deepEqual(await after(0), [80, 1]);
+  assert.deepEqual(await after(1), [80, 1]);
   assert.deepEqual(await after(20), [100, 1]);
   assert.deepEqual(await after(2), [80, 2]);
 });
@@ -96,6 +104,7 @@ test('the next process reads nothing of idle streams that were cut', async (t) =
   const store = await host.open();
   const streams = await Promise.all(numbered(100, 's').map((name) => store.stream(name)));
   await merge(store, streams, records(8), records(8));
+  await flushOneMore(store, streams);
   await Promise.all(streams.map((stream) => stream.configure({ retention: { maxBytes: 1_000 } })));
   await host.pass(MINUTE, 6);
   assert.deepEqual(new Set(await Promise.all(streams.map(countOf))), new Set([10]));
@@ -105,3 +114,50 @@ test('the next process reads nothing of idle streams that were cut', async (t) =
   await host.pass(MINUTE, 6);
   assert.equal(reads.mock.callCount(), 0);
 });
+
+for (const [keys, idleTables] of [
+  [70, 0],
+  [20, 10],
+] as const) {
+  test(`a table at ${keys}% of its limit keeps its keys while one is hot, beside ${idleTables} others`, async (t) => {
+    const host = new SimulatedHost(t);
+    const store = await host.open();
+    store.pauseCompaction();
+    const rows = (count: number) => numbered(count, 'k').map((key) => ({ key, value: noise(1_000) }));
+    const config = { cleanup: 'compact', retention: { maxBytes: 100_000 } } as const;
+    for (const name of numbered(idleTables, 'idle')) await (await store.stream(name, config)).appendMany(rows(40));
+    const table = await store.stream('table', config);
+    await table.appendMany(rows(keys));
+    for (let turn = 0; turn < 40; turn += 1) {
+      await store.flush();
+      await host.pass(20 * MINUTE, 1);
+      await store.compact();
+      await table.appendMany([1, 1, 1, 1].flatMap(rows));
+    }
+    assert.equal(new Set((await collect(table.read())).map(({ key }) => String(key))).size, keys);
+  });
+}
+
+for (const [name, reading] of [
+  ['maxBytes', 'chunks'],
+  ['maxAge', 'findTimestamp'],
+] as const) {
+  test(`a ${name} that is raised while its run is read removes nothing`, async (t) => {
+    const store = await new SimulatedHost(t).open();
+    const log = await store.stream('log');
+    await merge(store, [log], [{ value: 'old', timestamp: 1 }], records(50));
+    await flushOneMore(store, [log]);
+    await log.configure({ retention: { [name]: 1_000 } });
+    const read = t.mock.method(
+      SegmentAccess.prototype,
+      reading,
+      async function (this: SegmentAccess, ...given: unknown[]) {
+        read.mock.restore();
+        await log.configure({ retention: { [name]: 1e13 } });
+        return Reflect.apply(this[reading], this, given) as unknown;
+      },
+    );
+    await store.compact();
+    assert.deepEqual([read.mock.callCount(), await countOf(log)], [1, 52]);
+  });
+}
