@@ -116,10 +116,9 @@ for (const config of [{ deletionDeadline: HOUR }, { deletionDeadline: 4 * HOUR }
   test(`a stream with ${JSON.stringify(config)} does not set the pace for tables of its size`, async () => {
     const world = await World.open();
     const slow = { deletionDeadline: 30 * DAY };
-    const urgent = await world.stream('urgent', { cleanup: 'compact', compression: 'none', ...slow, ...config });
+    const urgent = await world.stream('s0', { cleanup: 'compact', compression: 'none', ...slow, ...config });
     const all: Part = { streamId: urgent, records: keyed(4, 4, 'x'.repeat(20 * KIB)), compression: 'none' };
-    await world.append(all);
-    const [table = 0] = await load(world, [4 * MIB], slow);
+    const [, table = 0] = await load(world, [80 * KIB, 4 * MIB], slow);
     assertAtMost(await writtenByDay(world, 2, () => [all, status(table)]), 7 * MIB);
   });
 }
