@@ -27,7 +27,7 @@ export const STEP_BUGS: readonly PlantedBug[] = [
     source: `if (range !== undefined) dateCopies(state, plan);`,
     replacement: ``,
     breaks: 'deleted records are erased from the inputs of an unfinished job',
-    caughtBy: test('compaction/steps', 'the copies in its inputs meet their deadline'),
+    caughtBy: test('coordinator/embedded-coordinator', 'starts the deletion deadline of the copies'),
   },
   {
     name: 'job step takes the whole stream for swept',
