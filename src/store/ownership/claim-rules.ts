@@ -50,5 +50,6 @@ export function isBehind(recorded: Claim | undefined, { key }: Claim): boolean {
 /** Whether a new claim of the same owner would say nothing more. */
 export function isComplete(claim: Claim, owner: Facts, here: Location): boolean {
   const knows = (known: Facts, facts: Facts): boolean => Object.keys(facts).every((name) => name in known);
+  if (claim.location.beside === undefined && here.beside !== undefined) return false;
   return knows(claim.owner, owner) && knows(claim.location.facts, here.facts) && claim.location.stamp === here.stamp;
 }

@@ -1,6 +1,6 @@
 /** Segments that leave the store's directory, volumes that are restored, and the option `requireOwner`. */
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, renameSync, rmSync, symlinkSync, utimesSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import { MillraceError } from '../../../src/errors/millrace-error.ts';
@@ -140,6 +140,19 @@ suite('a directory and its objects that are restored at their paths', () => {
     await deleteAll(site.open());
     assert.deepEqual(site.segments(), []);
     await assertWhole(site.open({ dir: site.beside('lost'), objects: site.beside('lost-tier') }));
+  });
+
+  test('are owned after one idle open has completed a claim of 0.3.0', async (t) => {
+    const site = await filled(t);
+    const older = readFileSync(site.path('OWNER'), 'utf8').replace(/,"beside":"\w+"/, '');
+    const { key } = JSON.parse(older) as { key: string };
+    for (const path of [site.path('OWNER'), join(site.objects, key)]) writeFileSync(path, older);
+    await (await site.open()).close();
+    const completed = listing(site.objects);
+    await (await site.open()).close();
+    assert.deepEqual(listing(site.objects), completed);
+    restoreInPlace(site);
+    assert.ok(await owns(site.open()));
   });
 
   test('need a takeover if the directory is older than the objects', async (t) => {
