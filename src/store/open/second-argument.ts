@@ -2,6 +2,7 @@
 import { resolve } from 'node:path';
 import { messageOf } from '../../base/any-error.ts';
 import type { FileSystem } from '../../base/file-system.ts';
+import { flag } from '../../errors/argument-checks.ts';
 import type { ErrorCode } from '../../errors/codes.ts';
 import { warnIgnored } from '../../errors/ignored-options.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
@@ -17,7 +18,7 @@ const MISFITS: ReadonlySet<ErrorCode> = new Set([
   'ERR_MILLRACE_DIRECTORY_UNUSABLE',
 ]);
 
-/** Opens with both arguments or, where the second does not fit, with a warning and only its `readOnly`. */
+/** Opens with both arguments or, if the second does not fit, with a warning and only `readOnly` and `requireOwner`. */
 export async function openWithBoth(
   fileSystem: FileSystem,
   first: string | OpenOptions,
@@ -26,11 +27,15 @@ export async function openWithBoth(
 ): Promise<Store> {
   const alone = settingsOf(first);
   const options = typeof first === 'string' ? { dir: first } : first;
-  const more = withoutInvalid(options, knownOptions(second));
+  const known = knownOptions(second);
+  const requireOwner = flag('requireOwner', known.requireOwner) || alone.requireOwner;
+  const more = withoutInvalid(options, known);
   if (Object.keys(more).length === 0) return open(alone);
   const without = async (reason: string): Promise<Store> => {
-    const store = await open(more.readOnly ? settingsOf({ ...options, readOnly: true, takeOver: false }) : alone);
-    warnIgnored(`the second argument of open(${alone.dir ?? ''}), except for readOnly`, reason);
+    const settings = more.readOnly ? settingsOf({ ...options, readOnly: true, takeOver: false }) : alone;
+    const store = await open({ ...settings, requireOwner });
+    const kept = requireOwner ? 'readOnly and requireOwner' : 'readOnly';
+    warnIgnored(`the second argument of open(${alone.dir ?? ''}), except for ${kept}`, reason);
     return store;
   };
   if (more.coordinator !== undefined && alone.dir !== undefined && hasIdentity(fileSystem, resolve(alone.dir))) {

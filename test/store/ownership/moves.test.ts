@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, utime
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import { MillraceError } from '../../../src/errors/millrace-error.ts';
-import type { Store } from '../../../src/index.ts';
+import { open, type Store } from '../../../src/index.ts';
 import { steered } from '../../support/steered-object-store.ts';
 import { coded, listing } from '../../support/test-store.ts';
 import { until } from '../../support/child-processes.ts';
@@ -183,6 +183,20 @@ suite('requireOwner', () => {
     await assertWhole(site.open({ dir, requireOwner, takeOver: true }));
     await assert.rejects(site.open({ requireOwner }), coded('ERR_MILLRACE_NOT_OWNER'));
     await assert.rejects(site.open({ requireOwner: 1 as never }), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
+  });
+
+  test('is never ignored in the second argument', async (t) => {
+    const site = await filled(t);
+    const [dir, { objects }] = [site.copy(), site];
+    const refused = (opening: Promise<Store>): Promise<void> =>
+      assert.rejects(
+        opening.then((store) => store.close()),
+        coded('ERR_MILLRACE_INVALID_ARGUMENT'),
+      );
+    await refused(open(dir, { objects, requireOwner: 'true' as never }));
+    rmSync(join(dir, 'objects'), { recursive: true, force: true });
+    symlinkSync(objects, join(dir, 'objects'));
+    await refused(open(dir, { requireOwner, cacheBytes: -1, maxRecordBytes: -1 }));
   });
 
   test('lets only the recorded owner open while claims cannot be listed for an outage', async (t) => {
