@@ -64,7 +64,7 @@ export interface Instant {
 export interface BackupOptions extends CopyOptions {
   /**
    * How many backups the target keeps, this one included; older ones are removed with what only they needed. Default
-   * all. Spared backups, which hold a history that the store lacks, are neither counted nor removed.
+   * all. Spared backups, which were ahead of the store or of a copy, are neither counted nor removed.
    */
   readonly keep?: number;
   /**
@@ -92,7 +92,7 @@ export interface BackupReport {
   readonly copiedBytes: number;
   /** Older backups that were removed. */
   readonly removedBackups: number;
-  /** Numbers of the backups that hold a history which the store lacks, and that stay; absent if there are none. */
+  /** Numbers of the backups that were ahead of the store or of a copy, and that stay; absent if there are none. */
   readonly sparedBackups?: readonly number[];
   /** Why older backups or their segments are still there; absent if none are. The next backup tries again. */
   readonly deletionError?: MillraceError;

@@ -40,3 +40,9 @@ export async function planRetention(
     removed: numbers.filter((number) => removed.has(number)),
   };
 }
+
+/** A marker does not say which copy was behind. */
+export function describeSpared(numbers: readonly number[]): string {
+  const reason = 'the store or a copy of it was later backed up without all that they hold';
+  return `these backups are spared, as ${reason}: ${numbers.join(', ')}`;
+}

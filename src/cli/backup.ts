@@ -1,8 +1,10 @@
 /** `millrace backup`: a consistent copy of a store, incremental by segment. */
 import { Command } from 'commander';
 import type { BackupReport } from '../backup/backup.ts';
+import { describeSpared } from '../backup/retention.ts';
 import type { ErrorCode } from '../errors/codes.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
+import { silence } from '../errors/warnings.ts';
 import type { OpenOptions } from '../store/config/options.ts';
 import type { Store } from '../store/store.ts';
 import { open } from './engine.ts';
@@ -13,7 +15,7 @@ import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { inspectLog, unflushedTotal } from './log-inspection.ts';
 import { openExisting } from './open-existing.ts';
-import { note, print, printJson } from './output.ts';
+import { note, print, printJson, warn } from './output.ts';
 import { objectsGiven, objectsOption } from './place.ts';
 import { withProgress } from './progress.ts';
 import { bytes, counted } from './text.ts';
@@ -37,7 +39,7 @@ export function backupCommand(): Command {
     .argument('<dir>', 'directory of the store', parseDirectory)
     .argument('<target>', `${TARGET_HELP}; one target per store`, parseTarget)
     .option('--keep <n>', 'keep the latest n backups and remove the others', parsePositive)
-    .option('--discard <n,...>', 'remove these spared backups, which hold a history that the store lacks', parseNumbers)
+    .option('--discard <n,...>', 'remove these spared backups, which --keep leaves alone', parseNumbers)
     .addOption(objectsOption())
     .option('--json', 'print the report as a JSON object')
     .addHelpText(
@@ -56,6 +58,7 @@ async function backup(
   target: string,
   { keep, discard = [], objects, json }: BackupOptions,
 ): Promise<void> {
+  silence('MILLRACE_BACKUPS_SPARED');
   const store = await openEitherWay({ dir, ...(await objectsGiven(objects)) });
   let report: BackupReport;
   let unflushed: number;
@@ -75,8 +78,14 @@ async function backup(
   const { deletionError, ...done } = report;
   if (json === true) await printJson({ ...done, unflushedRecords: unflushed });
   else await print(describe(done));
+  if (report.sparedBackups !== undefined) warnOfSpared(report.sparedBackups, json === true);
   // The backup is complete, and that is what its exit code says.
   if (deletionError !== undefined) noteRemaining('older backups or their segments', deletionError, json === true);
+}
+
+function warnOfSpared(numbers: readonly number[], json: boolean): void {
+  const advice = `Restore what you need of them by number, then remove them with --discard ${numbers.join(',')}`;
+  warn(`${describeSpared(numbers)}. ${advice}`, json);
 }
 
 /**

@@ -1,6 +1,7 @@
 /** `millrace backups`: what backups a target holds, and whether they are intact. */
 import { existsSync } from 'node:fs';
 import { Command } from 'commander';
+import { describeSpared } from '../backup/retention.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { parsePositive } from './arguments.ts';
 import { isBucket, parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
@@ -61,7 +62,7 @@ async function list(target: string, json: boolean): Promise<void> {
   ]);
   await print(rows.length === 0 ? `no backups in ${target}\n` : table(HEADING, rows));
   const spared = found.filter((each) => each.spared).map(({ backup }) => backup);
-  if (spared.length > 0) note(`spared, as they hold a history that the store lacks: ${spared.join(', ')}`, false);
+  if (spared.length > 0) note(describeSpared(spared), false);
 }
 
 /** A target that was mistyped must not pass for one that is still empty. */

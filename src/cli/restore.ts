@@ -1,10 +1,11 @@
 /** `millrace restore`: makes a store of a backup. */
 import { Command, Option } from 'commander';
+import { describeSpared } from '../backup/retention.ts';
 import { parseDirectory, parsePositive } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
-import { print, printJson } from './output.ts';
+import { note, print, printJson } from './output.ts';
 import { objectsGiven, PLACES } from './place.ts';
 import { withProgress } from './progress.ts';
 import { bytes, counted, time } from './text.ts';
@@ -42,6 +43,7 @@ export function restoreCommand(): Command {
 
 async function restoreStore(target: string, dir: string, options: RestoreCommandOptions): Promise<void> {
   const { restore } = await import('../store/backup/restore.ts');
+  const { backups } = await import('../store/backup/backup.ts');
   const place = await targetOf(target);
   const { backup, sameStore, json } = options;
   const chosen = {
@@ -52,6 +54,10 @@ async function restoreStore(target: string, dir: string, options: RestoreCommand
   const report = await interruptible((signal) =>
     withProgress('restore', (progress) => restore(place, { dir, ...chosen, signal, progress })),
   );
+  // Another backup that is corrupt must not fail a restore.
+  const listed = backup === undefined ? await backups(place).catch(() => []) : [];
+  const spared = listed.filter((each) => each.spared).map((each) => each.backup);
+  if (spared.length > 0) note(`${describeSpared(spared)}. Restore one of them with --backup`, json === true);
   if (json === true) {
     await printJson(report);
     return;

@@ -6,7 +6,7 @@ type WarningCode =
   | 'MILLRACE_BACKGROUND_FAILED'
   /** A [backup](../guides/backup.md) may lack records that were only in the WAL. */
   | 'MILLRACE_BACKUP_INCOMPLETE'
-  /** The target holds [backups](../guides/backup.md#spared-backups) of a history that the store lacks. */
+  /** The target holds [backups](../guides/backup.md#spared-backups) that were ahead of the store or of a copy. */
   | 'MILLRACE_BACKUPS_SPARED'
   /** A callback in the options of [`serveKafka`](kafka.md) threw. The listener carries on. */
   | 'MILLRACE_CALLBACK_FAILED'
@@ -43,7 +43,14 @@ type WarningCode =
   /** The last id of a [publisher](offset-tracking.md) may be out of date, because the coordinator did not answer. */
   | 'MILLRACE_UNCONFIRMED_ID';
 
+const silenced = new Set<string>();
+
+/** For a command that reports the matter in its own form. */
+export function silence(code: WarningCode): void {
+  silenced.add(code);
+}
+
 /** Emits a process warning. An error that has no caller to reject keeps its own code. */
 export function warn(code: WarningCode | ErrorCode, message: string): void {
-  process.emitWarning(message, { code });
+  if (!silenced.has(code)) process.emitWarning(message, { code });
 }

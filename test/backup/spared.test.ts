@@ -34,12 +34,16 @@ function skewedBy(skew: () => number): typeof SINGLE_THREAD {
 class Machine extends StoreFolder {
   readonly target: string = join(this.parent, 'target');
   readonly warnings: string[] = [];
+  lastWarning: string = '';
   readonly #mode: Partial<OpenOptions>;
 
   constructor(t: TestContext, environment = SINGLE_THREAD, mode: Partial<OpenOptions> = {}) {
     super(t, environment);
     this.#mode = mode;
-    t.mock.method(process, 'emitWarning', (_text: string, { code }: { code: string }) => this.warnings.push(code));
+    t.mock.method(process, 'emitWarning', (text: string, { code }: { code: string }) => {
+      this.warnings.push(code);
+      this.lastWarning = text;
+    });
   }
 
   /** Opens the store, works, backs up and closes. */
@@ -90,6 +94,16 @@ test("newer backups stay until they are discarded, and `keep` bounds the copy's 
   const files = ['backups', 'segments'].flatMap((folder) => readdirSync(join(machine.target, folder)));
   assert.deepEqual(files, ['0000000000000006.backup']);
   assert.equal(machine.warnings.filter((code) => code === 'MILLRACE_BACKUPS_SPARED').length, 3);
+});
+
+test('the original is not told that it lacks what an older copy has spared', async (t) => {
+  const machine = new Machine(t);
+  await machine.lose(append(1, 'lost '));
+  await machine.run(idle);
+  rmSync(machine.dir, { recursive: true });
+  await restore(machine.target, { dir: machine.dir, backup: 2, sameStore: true });
+  await machine.run(idle);
+  assert.match(machine.lastWarning, /the store or a copy of it was later backed up .*: 2\./);
 });
 
 const FORKS: Readonly<Record<string, readonly [lost: Work, since: Work, isOutside: boolean]>> = {

@@ -34,8 +34,10 @@ suite('backup, backups, restore', () => {
     await host.succeed(['restore', target, older, '--backup', '1', '--same-store']);
     const { code, stdout, stderr } = await runCli(['backup', older, target, '--keep', '1', '--json']);
     assert.deepEqual([code, (JSON.parse(stdout) as { sparedBackups: unknown }).sparedBackups], [0, [2, 3]]);
-    assert.match(stderr, /--discard 2,3/);
+    assert.match((JSON.parse(stderr) as { warning: string }).warning, /--discard 2,3/);
     assert.match((await host.run(['backups', target])).stderr, /spared.*: 2, 3/);
+    assert.match((await host.run(['restore', target, `${older}-4`])).stderr, /note: .*spared.*: 2, 3.*--backup/);
+    await host.succeed(['restore', target, `${older}-3`, '--backup', '3']);
     assert.match(await host.succeed(['backup', older, target, '--discard', '2,3']), /2 older backups removed/);
   });
 

@@ -10,6 +10,7 @@ import {
 } from '../../backup/backup.ts';
 import { chooseBackup, readCatalogue, readHead, readState } from '../../backup/catalogue.ts';
 import type { BackupHead } from '../../backup/format.ts';
+import { describeSpared } from '../../backup/retention.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
@@ -52,7 +53,7 @@ export interface BackupDescription {
   readonly bytes: number;
   /** Whether the store has a WAL. */
   readonly wal: boolean;
-  /** In the result of `backups()`: it holds a history that the store lost, so `keep` does not remove it. */
+  /** In the result of `backups()`: it was ahead of the store or of a copy, so `keep` does not remove it. */
   readonly spared?: true;
 }
 
@@ -158,9 +159,7 @@ export async function backUp(
 function warnOfSpared(numbers: readonly number[]): void {
   warn(
     'MILLRACE_BACKUPS_SPARED',
-    'the target holds a history that this store lacks, as after a restore from an older snapshot, so these backups ' +
-      `are spared: ${numbers.join(', ')}. Restore what you need of them by number, then remove them with option ` +
-      `discard, or "millrace backup --discard ${numbers.join(',')}"`,
+    `${describeSpared(numbers)}. Restore what you need of them by number, then remove them with option discard`,
   );
 }
 
