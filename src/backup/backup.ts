@@ -92,6 +92,8 @@ export interface BackupReport {
   readonly copiedBytes: number;
   /** Older backups that were removed. */
   readonly removedBackups: number;
+  /** Of them, the numbers of those that `discard` named; absent if there are none. */
+  readonly discardedBackups?: readonly number[];
   /** Numbers of the backups that were ahead of the store or of a copy, and that stay; absent if there are none. */
   readonly sparedBackups?: readonly number[];
   /** Why older backups or their segments are still there; absent if none are. The next backup tries again. */
@@ -149,7 +151,8 @@ export async function takeBackup(
   }
   const parts = [encodeHead({ ...head, followsAll: retention.followsAll && walProblem === undefined }), encoded];
   await repeatIfLost(() => writeObject(place.objects, backupKey(number), parts));
-  const removal = await removeOld(place, catalogue, retention, image);
+  const { gone, ...failure } = await removeOld(place, catalogue, retention, image);
+  const discardedBackups = gone.filter((each) => options.discard?.includes(each));
   return {
     backup: number,
     streams,
@@ -158,7 +161,9 @@ export async function takeBackup(
     bytes,
     copiedObjects: copied.objects,
     copiedBytes: copied.bytes,
-    ...removal,
+    removedBackups: gone.length,
+    ...(discardedBackups.length === 0 ? {} : { discardedBackups }),
+    ...failure,
     ...(retention.spared.length === 0 ? {} : { sparedBackups: retention.spared }),
     ...(walProblem === undefined ? {} : { walProblem }),
   };
@@ -272,18 +277,19 @@ async function refuseNamesake(place: BackupPlace, key: string, checksum: string)
   }
 }
 
-/** Removes the backups that do not stay, then the objects that no remaining one names. Returns how many went. */
+/** Removes the backups that do not stay, then the objects that no remaining one names. Returns which went. */
 async function removeOld(
   place: BackupPlace,
   { numbers, marked }: Catalogue,
   { removed: old, spared }: Retention,
   latest: StateFacts,
-): Promise<Pick<BackupReport, 'removedBackups' | 'deletionError'>> {
-  if (old.length === 0) return { removedBackups: 0 };
+): Promise<{ gone: readonly number[]; deletionError?: MillraceError }> {
+  if (old.length === 0) return { gone: [] };
   const target = place.objects;
   // First the backups: one whose objects are gone must not be found.
   const heads = await checkedDelete(target, old.map(backupKey));
-  if (heads.error !== undefined) return { removedBackups: heads.gone.length, deletionError: heads.error };
+  if (heads.error !== undefined)
+    return { gone: old.filter((number) => heads.gone.includes(backupKey(number))), deletionError: heads.error };
   const named = new Set(latest.objects.map(({ key }) => key));
   for (const number of numbers.filter((each) => !old.includes(each))) {
     for (const key of (await readSegments(target, await readHead(place, number))).keys()) named.add(key);
@@ -291,7 +297,7 @@ async function removeOld(
   const unnamed = [...marked].filter((number) => !spared.includes(number)).map(sparedKey);
   for await (const { key } of target.list(SEGMENT_PREFIX)) if (!named.has(key)) unnamed.push(key);
   const { error } = await checkedDelete(target, unnamed);
-  return { removedBackups: old.length, ...(error === undefined ? {} : { deletionError: error }) };
+  return { gone: old, ...(error === undefined ? {} : { deletionError: error }) };
 }
 
 async function writeObject(target: ObjectStore, key: string, parts: readonly Uint8Array[]): Promise<void> {

@@ -12,6 +12,7 @@ import { parseDirectory, parsePositive } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { noteRemaining } from './deletion-note.ts';
 import { examples } from './help.ts';
+import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { inspectLog, unflushedTotal } from './log-inspection.ts';
 import { openExisting } from './open-existing.ts';
@@ -81,6 +82,11 @@ async function backup(
   if (report.sparedBackups !== undefined) warnOfSpared(report.sparedBackups, json === true);
   // The backup is complete, and that is what its exit code says.
   if (deletionError !== undefined) noteRemaining('older backups or their segments', deletionError, json === true);
+  else
+    for (const number of new Set(discard)) {
+      if (!report.discardedBackups?.includes(number))
+        warnIgnored(`--discard ${number}`, 'as the target had no such backup', json);
+    }
 }
 
 function warnOfSpared(numbers: readonly number[], json: boolean): void {
@@ -118,8 +124,12 @@ async function openEitherWay(where: OpenOptions & { readonly dir: string }): Pro
 }
 
 function describe(report: BackupReport): string {
-  const { copiedObjects, copiedBytes, objects, removedBackups } = report;
-  const removed = removedBackups === 0 ? '' : `, ${counted(removedBackups, 'older backup')} removed`;
+  const { copiedObjects, copiedBytes, objects, removedBackups, discardedBackups = [] } = report;
+  const part = (count: number, what: string, how: string): string =>
+    count === 0 ? '' : `, ${counted(count, what)} ${how}`;
+  const removed =
+    part(removedBackups - discardedBackups.length, 'older backup', 'removed') +
+    part(discardedBackups.length, 'spared backup', 'discarded');
   return (
     `backup ${report.backup}: ${counted(report.records, 'record')} of ${counted(report.streams, 'stream')} in ` +
     `${counted(objects, 'segment')} (${bytes(report.bytes)}), ${copiedObjects} new (${bytes(copiedBytes)})${removed}\n`

@@ -38,7 +38,10 @@ suite('backup, backups, restore', () => {
     assert.match((await host.run(['backups', target])).stderr, /spared.*: 2, 3/);
     assert.match((await host.run(['restore', target, `${older}-4`])).stderr, /note: .*spared.*: 2, 3.*--backup/);
     await host.succeed(['restore', target, `${older}-3`, '--backup', '3']);
-    assert.match(await host.succeed(['backup', older, target, '--discard', '2,3']), /2 older backups removed/);
+    const last = await host.run(['backup', older, target, '--keep', '1', '--discard', '2,3,99']);
+    assert.match(last.stdout, /, 1 older backup removed, 2 spared backups discarded\n$/);
+    assert.match(last.stderr, /^millrace: warning: --discard 99 is ignored .*\n$/);
+    assert.equal(last.code, 0);
   });
 
   test('a store is backed up, listed, checked and restored', async (t) => {
