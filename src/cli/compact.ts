@@ -52,7 +52,7 @@ export function compactCommand(): Command {
       new Option('--pause', 'pause background compaction in all processes').conflicts(['resume', 'stream', 'force']),
     )
     .addOption(new Option('--resume', 'resume background compaction').conflicts(['stream', 'force']))
-    .addOption(requireOwnerOption())
+    .addOption(requireOwnerOption().conflicts(['pause', 'resume']))
     .option('--json', 'print the summary as a JSON object')
     .addHelpText(
       'after',

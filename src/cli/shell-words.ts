@@ -5,7 +5,7 @@ type Topic = keyof typeof ADVICE;
 
 const SHELL_ADVICE: Readonly<Record<Topic, string>> = {
   locked: 'this command needs exclusive access, so stop that process first',
-  notOwner: 'if no other copy of the store is still needed, run "millrace take-over" once',
+  notOwner: 'if no other copy of the store is still needed, run "millrace take-over" on it once, with --objects',
   copyOutdated: 'check --objects, copy the store again, or add --salvage to take over without them',
   objectsElsewhere:
     'set --objects to their location, restore a backup, or run ' +

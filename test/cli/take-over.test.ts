@@ -19,7 +19,7 @@ test('commands that write succeed with one note on a copy until it takes over, a
   const assertNoted = async (...args: string[]): Promise<void> => {
     const { code, stderr } = await host.run([...args, ...place]);
     assert.equal(stderr.match(/deletes only objects that it has written itself/g)?.length, 1);
-    assert.match(stderr, /millrace take-over/);
+    assert.match(stderr, /millrace take-over.*--objects/);
     assert.equal(code, 0);
   };
 
@@ -30,6 +30,8 @@ test('commands that write succeed with one note on a copy until it takes over, a
     assert.match(refused.stderr, /does not own its objects.*millrace take-over/);
     assert.equal(refused.code, 1);
   }
+  for (const flag of ['--pause', '--resume'])
+    assert.equal((await host.run(['compact', copy, flag, '--require-owner', ...place])).code, 2);
   cpSync(copy, `${copy}-trimmed`, { recursive: true });
   await assertNoted('trim', `${copy}-trimmed`, 's', '2');
   await assertNoted('compact', `${copy}-trimmed`, '--json');
