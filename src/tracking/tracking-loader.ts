@@ -77,7 +77,7 @@ interface RunEntries {
   readonly isSnapshot: boolean;
 }
 
-async function entriesOf(segments: SegmentAccess, run: FoundRun): Promise<RunEntries> {
+export async function entriesOf(segments: SegmentAccess, run: FoundRun): Promise<RunEntries> {
   const chunk = await segments.trackingChunk(run);
   const tracking = chunkTracking(chunk);
   const entries = decodeTracking(tracking);

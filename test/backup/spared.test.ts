@@ -147,6 +147,45 @@ test('a snapshot of a running store is recognized after the keys that it had res
   assert.equal(await machine.listed(), '1 spared,2');
 });
 
+test('snapshots of a running store that recover its WAL are of one history', async (t) => {
+  const [live, machine] = [new StoreFolder(t, SINGLE_THREAD), new Machine(t)];
+  const running = await live.open({ compaction: false });
+  await running.feed('all', { prefix: 's' });
+  const stream = await running.stream('s');
+  for (const [round, work] of [idle, idle, merged(idle), idle, () => stream.trim(15), merged(idle)].entries()) {
+    await work(running);
+    await append(5, `${round} `)(running);
+    await stream.storeOffset('reader', 5 * round, { durable: true });
+    await append(1, `${round} `, `s${round % 2}`)(running);
+    rmSync(machine.dir, { recursive: true, force: true });
+    cpSync(live.dir, machine.dir, { recursive: true, filter: (path) => !path.includes('LOCK') });
+    await machine.run(idle, { keep: 2 });
+  }
+  assert.equal(await machine.listed(), '5,6');
+  await running.backup(machine.target, { keep: 1 });
+  assert.equal(await machine.listed(), '7');
+});
+
+test('a lost record is found before a last one that is the same', async (t) => {
+  const machine = new Machine(t);
+  const replay =
+    (text: string): Work =>
+    async (store) =>
+      (await store.stream('s')).appendMany([text, 'last'].map((value) => ({ value, timestamp: 1 })));
+  await machine.lose(replay('lost'));
+  assert.deepEqual((await machine.run(replay('anew'))).sparedBackups, [2]);
+});
+
+test('a lost rewind of a consumer is not taken for progress', async (t) => {
+  const machine = new Machine(t);
+  const moveTo =
+    (offset: number): Work =>
+    async (store) =>
+      (await store.stream('s')).storeOffset('reader', offset);
+  await machine.lose(moveTo(2), false, (store) => append(10, 'common ')(store).then(() => moveTo(8)(store)));
+  assert.deepEqual((await machine.run(idle)).sparedBackups, [2]);
+});
+
 test('lost records are found beneath a backup that has trimmed them', async (t) => {
   const machine = new Machine(t);
   await machine.run(append(10, 'common '));

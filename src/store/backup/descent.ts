@@ -7,20 +7,15 @@ import { isDeepStrictEqual } from 'node:util';
 import type { NewBackup } from '../../backup/backup.ts';
 import { visitBackup } from '../../backup/catalogue.ts';
 import { BACKUP_HEAD_BYTES, type BackupHead } from '../../backup/format.ts';
-import { required } from '../../base/assert.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { visitImage } from '../../coordinator/manifest/image.ts';
-import type {
-  ObjectFacts,
-  RunSnapshotRow,
-  SnapshotRow,
-  StreamFacts,
-} from '../../coordinator/manifest/snapshot-rows.ts';
+import type { RunSnapshotRow, SnapshotRow, StreamFacts } from '../../coordinator/manifest/snapshot-rows.ts';
 import { formatObjectKey, parseObjectKey } from '../../coordinator/object-key.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
 import { SegmentAccess } from '../../read/segment-access.ts';
+import { holdsForeignRuns } from './foreign-runs.ts';
 import { Outline } from './outline.ts';
 
 /** Streams whose last record is compared. Those with the newest records are taken, as a lost history ends in them. */
@@ -34,8 +29,8 @@ interface Sample {
 
 interface Reading {
   readonly theirs: Outline;
-  /** The newest object that the store itself committed. */
-  newest: ObjectFacts | undefined;
+  /** Number of the newest object that the store itself committed. */
+  newest: number | undefined;
   samples: Sample[];
 }
 
@@ -53,7 +48,18 @@ export async function comparisonWith(
     const { theirs, newest, samples } = await readAgainst(outline, target, head);
     // A backup from the future was dated by a clock that has been set back since.
     if (outline.isBehind(theirs, revisedAt < theirs.now && theirs.now <= now)) return true;
-    if (newest !== undefined && (await isNeverCommitted(coordinator, outline, newest))) return true;
+    if (newest !== undefined && (await isNeverCommitted(coordinator, outline, theirs, newest))) {
+      const foreign = new Set<string>();
+      for (const [number, key] of theirs.keys)
+        if (await isNeverCommitted(coordinator, outline, theirs, number)) foreign.add(key);
+      const holds = await holdsForeignRuns(
+        new SegmentAccess(target, head.storeId, 0),
+        { outline, visit: (add) => visitFresh(fresh, add) },
+        { outline: theirs, visit: (add) => visitBackup(target, head, add) },
+        foreign,
+      ).catch(unlessOutage);
+      if (holds !== true) return true;
+    }
     return samples.length > 0 && hasOtherRecords(target, fresh, outline, samples);
   };
 }
@@ -80,13 +86,13 @@ async function readAgainst(outline: Outline, target: ObjectStore, head: BackupHe
   const endStream = (): void => {
     if (stream === undefined || last === undefined || !outline.covers(stream.streamId, last.endOffset - 1)) return;
     if (keys.get(last.objectNumber) === outline.keys.get(last.objectNumber)) return;
-    if (reading.samples.push({ run: foundRun(last, keys), epoch: stream.epoch }) === 2 * SAMPLES_MAX) thinOut();
+    if (reading.samples.push({ run: theirs.foundRun(last), epoch: stream.epoch }) === 2 * SAMPLES_MAX) thinOut();
   };
   await visitBackup(target, head, (row) => {
     theirs.add(row);
     if (row.type === 'object') {
       // Time stands still while a backup makes segments of the WAL's records.
-      if (head.hasOnlyCopies || row.committedAt < theirs.now) reading.newest = row;
+      if (head.hasOnlyCopies || row.committedAt < theirs.now) reading.newest = row.number;
     } else if (row.type === 'stream') {
       endStream();
       [stream, last] = [row, undefined];
@@ -101,10 +107,11 @@ async function readAgainst(outline: Outline, target: ObjectStore, head: BackupHe
 async function isNeverCommitted(
   coordinator: EmbeddedCoordinator,
   outline: Outline,
-  { number, nonce }: ObjectFacts,
+  theirs: Outline,
+  number: number,
 ): Promise<boolean> {
   if (number >= outline.nextObjectNumber) return true;
-  const key = formatObjectKey(number, nonce);
+  const key = theirs.keys.get(number);
   if (outline.keys.has(number)) return outline.keys.get(number) !== key;
   const from = number === 1 ? {} : { after: formatObjectKey(number - 1, 0) };
   for (const state of ['reserved', 'deleting', 'gone'] as const) {
@@ -128,7 +135,7 @@ async function hasOtherRecords(
     if (row.type !== 'run') return;
     const sample = byStream.get(row.run.streamId);
     if (sample !== undefined && row.run.firstOffset < sample.run.endOffset && sample.run.endOffset <= row.endOffset)
-      pairs.push([sample, foundRun(row, outline.keys)]);
+      pairs.push([sample, outline.foundRun(row)]);
   });
   const segments = new SegmentAccess(target, fresh.head.storeId, 0);
   for (const [{ run, epoch }, ownRun] of pairs) {
@@ -139,11 +146,6 @@ async function hasOtherRecords(
       return true;
   }
   return false;
-}
-
-function foundRun({ run, endOffset, objectNumber }: RunSnapshotRow, keys: ReadonlyMap<number, string>): FoundRun {
-  const objectKey = required(keys.get(objectNumber), 'an image lists the objects of its runs');
-  return { trackingSnapshot: false, ...run, endOffset, objectKey };
 }
 
 /** A segment that is corrupt, missing or archived shows nothing, and must not prevent the next backup. */

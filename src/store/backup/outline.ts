@@ -1,6 +1,8 @@
 /** How far the streams of an image have come. They are kept off the heap, which may have no room for a second copy. */
+import { required } from '../../base/assert.ts';
 import { xxh64 } from '../../codec/checksum.ts';
-import type { SnapshotRow, StreamFacts } from '../../coordinator/manifest/snapshot-rows.ts';
+import type { FoundRun } from '../../coordinator/coordinator.ts';
+import type { RunSnapshotRow, SnapshotRow, StreamFacts } from '../../coordinator/manifest/snapshot-rows.ts';
 import { formatObjectKey } from '../../coordinator/object-key.ts';
 import { isConfigured } from '../../coordinator/select-streams.ts';
 import { isIndexName } from '../../record/feed-definition.ts';
@@ -56,6 +58,11 @@ export class Outline {
       if (epoch === otherEpoch ? first < otherFirst || next < otherNext : epoch < otherEpoch) return true;
     }
     return this.nextStreamId < other.nextStreamId;
+  }
+
+  foundRun({ run, endOffset, objectNumber }: RunSnapshotRow): FoundRun {
+    const objectKey = required(this.keys.get(objectNumber), 'an image lists the objects of its runs');
+    return { trackingSnapshot: false, ...run, endOffset, objectKey };
   }
 
   covers(streamId: number, offset: number): boolean {
