@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { COMPACTED_GENERATION } from '../../src/compaction/common/generation.ts';
+import { ONE_RUN } from '../../src/coordinator/coordinator.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
@@ -115,10 +116,30 @@ test('a table that an earlier release compacted into one object with a tiny stre
 for (const config of [{ deletionDeadline: HOUR }, { deletionDeadline: 4 * HOUR }, { retention: { maxBytes: MIB } }]) {
   test(`a stream with ${JSON.stringify(config)} does not set the pace for tables of its size`, async () => {
     const world = await World.open();
-    const slow = { deletionDeadline: 30 * DAY };
+    const slow = { deletionDeadline: 30 * DAY, retention: { maxBytes: 100 * MIB } };
     const urgent = await world.stream('s0', { cleanup: 'compact', compression: 'none', ...slow, ...config });
     const all: Part = { streamId: urgent, records: keyed(4, 4, 'x'.repeat(20 * KIB)), compression: 'none' };
     const [, table = 0] = await load(world, [80 * KIB, 4 * MIB], slow);
     assertAtMost(await writtenByDay(world, 2, () => [all, status(table)]), 7 * MIB);
   });
 }
+
+test('the divisions of keyed streams leave each day of expiring data its own object', async () => {
+  const world = await World.open();
+  const parts: Part[] = [];
+  const add = async (config: Partial<StreamConfig>, bytes: number) => {
+    const streamId = await world.stream(`s${parts.length}`, config);
+    parts.push({ streamId, records: keyed(1, 1, 'x'.repeat(bytes)), compression: 'none' });
+  };
+  for (const days of [2, 30, 365]) await add({ retention: { maxAge: days * DAY } }, 10);
+  for (const config of [{}, ...[1, 4, 48].map((hours) => ({ deletionDeadline: hours * HOUR }))]) {
+    for (const bytes of [10, 100 * KIB]) await add({ cleanup: 'compact', ...config }, bytes);
+  }
+  await world.append(...parts);
+  world.clock.advance(HOUR);
+  await world.agent().compact();
+  const found = await Promise.all(
+    parts.slice(0, 3).map(({ streamId }) => world.coordinator.findRuns(streamId, 0, ONE_RUN)),
+  );
+  assert.equal(new Set(found.map(({ runs }) => runs[0]?.objectKey)).size, 3);
+});

@@ -16,7 +16,7 @@ const HOUR = 3_600_000;
  */
 export function classOf(config: StreamConfig, lastTimestamp: number, expiryBucket: number): string {
   const { retention, cleanup, deletionDeadline } = config;
-  if (cleanup === 'compact') return paceOf(config);
+  if (cleanup === 'compact') return paceOf(deletionDeadline);
   if (deletionDeadline !== undefined) return 'deadline';
   if (retention.maxBytes !== undefined) return 'size';
   if (retention.maxAge === undefined) return 'infinite';
@@ -24,32 +24,30 @@ export function classOf(config: StreamConfig, lastTimestamp: number, expiryBucke
 }
 
 /** Keyed streams whose jobs cannot wait for a day would have their neighbours copied as often. */
-function paceOf({ retention, deletionDeadline = Infinity }: StreamConfig): string {
+function paceOf(deletionDeadline: number = Infinity): string {
   if (deletionDeadline <= HOUR) return 'deadline:minutes';
   if (deletionDeadline < 24 * HOUR) return 'deadline:hours';
-  const className = deletionDeadline < Infinity ? 'deadline' : 'keys';
-  return retention.maxBytes === undefined ? className : `${className}:size`;
+  return deletionDeadline < Infinity ? 'deadline' : 'keys';
 }
 
 /** So little keyed data is cheap to copy for the sake of any stream. */
 export const SMALL_KEYED_BYTES: number = 64 * KIB;
 /** A keyed stream of this size has objects of its own. */
 const LARGE_KEYED_BYTES: number = 8 * MIB;
-const OWN = ':stream ';
 
 /**
- * Divides the class of keyed streams by size, because small ones are due far more often than large ones. `isIdle` sets
- * a stream apart that was copied only for the sake of others.
+ * Divides the class of keyed streams by size, because small ones are due far more often than large ones. A stream is
+ * set `apart` if it was copied only for the sake of others, or would have others copied for its own.
  */
-export function keyedClass(className: string, streamId: number, bytes: number, isIdle = false): string {
-  if (bytes >= LARGE_KEYED_BYTES) return `${className}${OWN}${streamId}`;
-  if (isIdle) return `${className}:idle`;
+export function keyedClass(className: string, streamId: number, bytes: number, apart?: 'idle' | 'busy'): string {
+  if (bytes >= LARGE_KEYED_BYTES) return `${className}:stream ${streamId}`;
+  if (apart !== undefined) return `${className}:${apart}`;
   return bytes > SMALL_KEYED_BYTES ? `${className}:medium` : className;
 }
 
-/** Whether the class holds one stream only. */
-export function isOwnClass(className: string): boolean {
-  return className.includes(OWN);
+/** The class without the divisions of keyed streams. */
+export function undivided(className: string): string {
+  return className.replace(/(keys|deadline):.*/, '$1');
 }
 
 /** The class of key-compacted data, which never lies beside data that is not. */

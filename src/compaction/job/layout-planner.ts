@@ -15,7 +15,7 @@ import { compactedGeneration, isCompacted, jointGeneration, keepsTombstones, mer
 import { classOf, compactedClass, keyedClass, largeClass } from '../common/stream-class.ts';
 import { runName } from '../common/tracking-runs.ts';
 
-type LayoutSettings = Pick<CompactionSettings, 'targetBytes' | 'maxBytes' | 'expiryBucket'>;
+type LayoutSettings = Pick<CompactionSettings, 'targetBytes' | 'maxBytes' | 'expiryBucket' | 'dirtyRatio'>;
 type NeededRuns = ReadonlyMap<number, readonly FoundRun[]>;
 
 /** Parents that become one run. */
@@ -89,8 +89,12 @@ function classify(
   const bytes = parents.reduce((sum, { run }) => sum + run.byteLength, 0);
   const byRules = classOf(config, lastTimestamp, settings.expiryBucket);
   const { removesRuns = false, compacted = false, separatesIdle = false, sweptTo } = needsOf(job);
-  const isIdle = separatesIdle && parents.every(isCompacted);
-  const ownClass = config.cleanup === 'compact' ? keyedClass(byRules, streamId, bytes, isIdle) : byRules;
+  const cleanBytes = parents.reduce((sum, parent) => sum + (isCompacted(parent) ? parent.run.byteLength : 0), 0);
+  const isDue = cleanBytes > 0 && bytes - cleanBytes >= bytes * settings.dirtyRatio;
+  // Its jobs are never put off, however much of others they copy.
+  const isBusy = isDue && job.kind === 'keyCompaction' && config.retention.maxBytes !== undefined;
+  const apart = separatesIdle && cleanBytes === bytes ? 'idle' : isBusy ? 'busy' : undefined;
+  const ownClass = config.cleanup === 'compact' ? keyedClass(byRules, streamId, bytes, apart) : byRules;
   const className = removesRuns && bytes >= largeRunBytes(settings) ? largeClass(ownClass) : ownClass;
   const records = parents.reduce((sum, { run }) => sum + run.records, 0);
   // A sweep exceeds the limit only with an object that does so alone.

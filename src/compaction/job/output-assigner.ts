@@ -3,7 +3,7 @@ import { required } from '../../base/assert.ts';
 import type { PlacedParent, StreamParents } from '../rewrite/layout.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { outputsFor } from '../common/sizes.ts';
-import { bucketOf, isOwnClass } from '../common/stream-class.ts';
+import { bucketOf, undivided } from '../common/stream-class.ts';
 
 /**
  * Classes of one job. Each has an output open while the job goes through the streams, and so takes memory: beyond this
@@ -62,8 +62,8 @@ export function combineClasses(bytes: ReadonlyMap<string, number>, most: number 
     if (bucketOf(name) === undefined) groups.push([name]);
     else buckets.push({ names: [name], bytes: size });
   }
-  // The output of a single stream is open only during that stream's turn.
-  const shared = groups.filter((names) => !names.some(isOwnClass)).length;
+  // Keyed streams must not take the outputs of expiring data, which would then outlive its day.
+  const shared = new Set(groups.flat().map(undivided)).size;
   while (buckets.length > 1 && shared + buckets.length > most) {
     let smallest = 0;
     const pairBytes = (index: number): number => (buckets[index]?.bytes ?? 0) + (buckets[index + 1]?.bytes ?? 0);
