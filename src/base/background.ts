@@ -145,7 +145,8 @@ export class Task {
     this.stats.lastError = isMillraceError(error) ? error.code : String(error);
     const { announcer } = this.#background;
     announcer?.tell('error', () => ({ ...this.#origin, where, error }));
-    if (this.#hasWarned || announcer?.isHeard('error') !== false || (isMillraceError(error) && error.retryable)) return;
+    const mayPass = isMillraceError(error) && error.retryable;
+    if (this.#hasWarned || mayPass || announcer?.isHeard('error', where) !== false) return;
     this.#hasWarned = true;
     warn('MILLRACE_BACKGROUND_FAILED', `millrace's task ${this.#origin.task} failed: ${messageOf(error)}`);
   };

@@ -129,7 +129,8 @@ const channels: { readonly [Name in keyof Messages]: MessageChannel<Messages[Nam
 
 /** Hears one store's messages, beside the channels. */
 export interface Listener {
-  hears(name: keyof Messages): boolean;
+  /** With `where`: a task's failure there, and not just any error. */
+  hears(name: keyof Messages, where?: ErrorMessage['where']): boolean;
   tell<Name extends keyof Messages>(name: Name, message: Messages[Name]): void;
 }
 
@@ -144,8 +145,8 @@ export class Announcer {
   }
 
   /** Whether anybody hears it: a message that costs something to make need not be made. */
-  isHeard(name: keyof Messages): boolean {
-    return channels[name].hasSubscribers || this.listener?.hears(name) === true;
+  isHeard(name: keyof Messages, where?: ErrorMessage['where']): boolean {
+    return channels[name].hasSubscribers || this.listener?.hears(name, where) === true;
   }
 
   /** `facts` are asked for only when somebody listens. */

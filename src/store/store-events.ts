@@ -71,9 +71,11 @@ const FAILURES: { readonly [Where in ErrorMessage['where']]?: keyof StoreEvents 
 /** Makes `emitter` emit what the store's parts tell. */
 export function emitMessages(emitter: EventEmitter<StoreEvents>, announcer: Announcer): void {
   announcer.listener = {
-    hears: (name) =>
+    hears: (name, where) =>
       name === 'error'
-        ? [...Object.values(FAILURES), 'backgroundFailed'].some((event) => emitter.listenerCount(event) > 0)
+        ? [...(where === undefined ? Object.values(FAILURES) : [FAILURES[where] ?? '']), 'backgroundFailed'].some(
+            (event) => emitter.listenerCount(event) > 0,
+          )
         : emitter.listenerCount(EVENTS[name] ?? '') > 0,
     tell: (name, message) => {
       const event = name === 'error' ? FAILURES[(message as ErrorMessage).where] : EVENTS[name];

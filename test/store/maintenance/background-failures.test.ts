@@ -32,6 +32,7 @@ for (const options of [{ wal: {} }, { wal: false }] as const) {
       writeFileSync(file, readFileSync(file, 'latin1').replace('bad 999;', 'bad 998;'), 'latin1');
 
     const store = await folder.open({ ...options, compaction: false });
+    store.on('failed', () => assert.fail('appends go on'));
     const warned = t.mock.method(process, 'emitWarning', () => undefined);
     const bad = await store.stream('bad', { retention: { maxAge: DAY }, deletionDeadline: DAY });
     const good = await store.stream('good', { retention: { maxAge: DAY } });
