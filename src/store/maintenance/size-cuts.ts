@@ -63,7 +63,7 @@ export class SizeCuts {
     const isSpared = isKeyed && (oldest.run.userBytes <= maxBytes || !(await this.#isCompacted(objectKey)));
     const { offset = firstOffset, behindBytes = maxBytes } = isSpared
       ? {}
-      : await this.#suffix(oldest.run, oldest.from, maxBytes - laterBytes);
+      : await this.#suffix(oldest.run, oldest.from, maxBytes - laterBytes, isKeyed);
     const cut = { offset, epoch: oldest.epoch, objectKey, sparedBytes: countedBytes - laterBytes - behindBytes };
     this.#cuts.set(streamId, cut);
     return offset > firstOffset ? cut : undefined;
@@ -75,11 +75,18 @@ export class SizeCuts {
   }
 
   /** Reads backwards until it has `bytes` and a record. Returns the record's offset, and the bytes behind it. */
-  async #suffix(run: FoundRun, from: number, bytes: number): Promise<{ offset?: number; behindBytes: number }> {
+  async #suffix(
+    run: FoundRun,
+    from: number,
+    bytes: number,
+    isKeyed: boolean,
+  ): Promise<{ offset?: number; behindBytes: number }> {
     const scan = new BackwardScan(this.#source.segments, new BatchMemory());
     let behindBytes = 0;
     for await (const batch of scan.batches(run, from, run.endOffset)) {
       for (let index = batch.length - 1; index >= 0; index -= 1) {
+        // Tombstones go by themselves, and must not push live keys out.
+        if (isKeyed && batch.key(index) !== null && batch.value(index) === null) continue;
         const withRecord = behindBytes + userBytesOf(batch, index);
         if (withRecord >= bytes) return { offset: batch.offset(index), behindBytes };
         behindBytes = withRecord;

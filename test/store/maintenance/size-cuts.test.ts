@@ -161,3 +161,14 @@ for (const [name, reading] of [
     assert.deepEqual([read.mock.callCount(), await countOf(log)], [1, 52]);
   });
 }
+
+test('tombstones that wait for their expiry push no live key out', async (t) => {
+  const store = await new SimulatedHost(t).open();
+  const table = await store.stream('table', { cleanup: 'compact' });
+  const tombstones = records(40).map((key) => ({ key, value: null }));
+  await merge(store, [table], [{ key: 'live', value: 'value' }], tombstones);
+  await table.configure({ retention: { maxBytes: 1_000 } });
+  await flushOneMore(store, [table]);
+  await store.compact();
+  assert.equal((await table.info()).firstOffset, 0);
+});
