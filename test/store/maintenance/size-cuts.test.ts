@@ -154,7 +154,7 @@ for (const [name, reading] of [
       async function (this: SegmentAccess, ...given: unknown[]) {
         read.mock.restore();
         await log.configure({ retention: { [name]: 1e13 } });
-        return Reflect.apply(this[reading], this, given) as unknown;
+        return Reflect.apply(Reflect.get(this, reading), this, given) as unknown;
       },
     );
     await store.compact();
