@@ -10,6 +10,7 @@ export class HeldFillings {
   readonly #hasRoom: boolean;
   readonly #streamsMin: number;
   readonly #held: SealedSlot[] = [];
+  #streams = 0;
 
   /** `slots` of the ring. Fillings with records of fewer streams than `streamsMin` do not wait. */
   constructor(slots: number, streamsMin: number) {
@@ -21,9 +22,15 @@ export class HeldFillings {
     return this.#held.length === 0;
   }
 
+  /** Streams with records in the filling that waits. */
+  get streams(): number {
+    return this.isEmpty ? 0 : this.#streams;
+  }
+
   /** Adds the filling that follows, with records of so many streams. Returns whether it waits for the next one. */
   add(slot: SealedSlot, streams: number): boolean {
     this.#held.push(slot);
+    this.#streams = streams;
     const isMany = streams >= this.#streamsMin && streams <= HELD_STREAMS_MAX;
     return this.#hasRoom && isMany && this.#held.length === 1;
   }

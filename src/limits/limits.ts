@@ -98,7 +98,6 @@ export const JSON_DEPTH_MAX = 100_000;
 export const JSON_VALUES_MAX = 10_000_000;
 export const QUEUED_BYTES_DEFAULT: number = 64 * MIB;
 export const CACHE_BYTES_DEFAULT: number = 32 * MIB;
-export const FLUSH_INTERVAL_DEFAULT = 10_000;
 
 assert(BLOCK_BYTES_TARGET % PAGE_BYTES === 0, 'a block target is whole pages');
 assert(WRITE_BYTES_MAX >= BLOCK_BYTES_TARGET, 'one write takes at least one block');

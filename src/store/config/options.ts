@@ -1,11 +1,11 @@
 /** What `open` takes: plain data, checked once, with every default in one place. */
+import type { FlushInterval } from '../../append/flush-interval.ts';
 import type { CoordinatorComponent } from '../../coordinator/component.ts';
 import { warnIgnored } from '../../errors/ignored-options.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import {
   CACHE_BYTES_DEFAULT,
-  FLUSH_INTERVAL_DEFAULT,
   QUEUED_BYTES_DEFAULT,
   SLOT_BYTES_MAX,
   SLOT_BYTES_MIN,
@@ -135,7 +135,9 @@ export interface Settings {
   readonly salvage: boolean;
   readonly takeOver: boolean;
   readonly requireOwner: boolean;
-  readonly wal: Required<Pick<WalOptions, 'flushInterval' | 'maxQueuedBytes' | 'compression' | 'preallocate'>>;
+  readonly wal: Required<Pick<WalOptions, 'maxQueuedBytes' | 'compression' | 'preallocate'>> & {
+    readonly flushInterval: FlushInterval;
+  };
   /** How to do without a WAL; `undefined` with one. */
   readonly diskless: DisklessSettings | undefined;
   /** As given; see `chooseGeometry`. */
@@ -219,7 +221,7 @@ export function settingsOf(input: string | OpenOptions): Settings {
     takeOver,
     requireOwner: flag('requireOwner', options.requireOwner),
     wal: {
-      flushInterval: whole('wal.flushInterval', flushInterval, FLUSH_INTERVAL_DEFAULT, 1, 2 ** 31 - 1),
+      flushInterval: flushIntervalGiven(flushInterval),
       maxQueuedBytes: whole('wal.maxQueuedBytes', maxQueuedBytes, QUEUED_BYTES_DEFAULT, 0, Number.MAX_SAFE_INTEGER),
       compression: compressionGiven(given),
       preallocate: flag('wal.preallocate', given.preallocate),
@@ -302,6 +304,11 @@ function disklessGiven({ wal, diskless, coordinator }: OpenOptions): DisklessSet
     'ERR_MILLRACE_UNSUPPORTED',
     'option coordinator requires `wal: false`: with a WAL, one process assigns the offsets',
   );
+}
+
+function flushIntervalGiven(given: FlushInterval | undefined): FlushInterval {
+  if (given === 'auto') return given;
+  return optional('wal.flushInterval', given, 1, 2 ** 31 - 1) ?? 'auto';
 }
 
 function compressionGiven({ compression = 'auto' }: WalOptions): WalCompression {

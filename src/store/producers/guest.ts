@@ -92,6 +92,7 @@ export class Producer {
     this.#age = new FillingAge(
       {
         isEmpty: () => this.#lane.failure !== undefined || this.#lane.producer.slotUsedBytes === 0,
+        streams: () => this.#lane.memtable.streamsIn(this.#lane.producer.slotSequence),
         end: () => void this.#lane.seal(),
       },
       limits.flushInterval,

@@ -1,5 +1,6 @@
 /** What a producer thread is given, and what it and the store say to each other. Plain data, but for the port. */
 import type { MessagePort } from 'node:worker_threads';
+import type { FlushInterval } from '../../append/flush-interval.ts';
 import type { ErrorData } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneIdentity, LaneStart } from '../../ring/producer.ts';
@@ -47,7 +48,7 @@ export interface LaneHandover {
   readonly doorbell: SharedArrayBuffer;
   readonly maxRecordBytes: number;
   readonly maxQueuedBytes: number;
-  readonly flushInterval: number;
+  readonly flushInterval: FlushInterval;
   /** One word, 0 until somebody attaches: two writers of one ring would overwrite each other's records. */
   readonly claim: SharedArrayBuffer;
 }

@@ -424,6 +424,7 @@ export class LocalWriter implements WalStoreWriter {
   #filling(): AgingFilling {
     return {
       isEmpty: () => this.lane.failure !== undefined || (this.lane.producer.slotUsedBytes === 0 && this.#held.isEmpty),
+      streams: () => Math.max(this.#held.streams, this.lane.memtable.streamsIn(this.lane.producer.slotSequence)),
       end: () => {
         this.#endFilling();
       },

@@ -2,6 +2,7 @@
  * Decides when the WAL is flushed and erased for deletion deadlines. Streams share the WAL, so the shortest deadline
  * applies to all of it: a record waits at most a quarter of it for its flush, and another quarter for its erasure.
  */
+import { type FlushInterval, flushIntervalFor } from '../../append/flush-interval.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { Timers } from '../../base/timers.ts';
 import { Turns } from '../../base/turns.ts';
@@ -35,7 +36,7 @@ export interface ErasureHost {
   readonly wal: WalRunner;
   readonly timers: Timers;
   readonly storeId: Uint8Array;
-  readonly flushInterval: number;
+  readonly flushInterval: FlushInterval;
   /** All lanes that have files. */
   lanes(): readonly { readonly lane: number; readonly geometry: RingGeometry }[];
   failure(): MillraceError | undefined;
@@ -88,7 +89,8 @@ export class WalErasure {
     this.#wait = wait;
     const { timers, flushInterval } = this.#host;
     this.#cancelSealing?.();
-    if (wait < flushInterval) this.#cancelSealing = timers.every(wait, () => this.#host.seal());
+    const longest = flushIntervalFor(flushInterval, Infinity);
+    if (wait < longest) this.#cancelSealing = timers.every(wait, () => this.#host.seal());
     this.#isDue = true;
     this.#eraseInBackground();
   }
