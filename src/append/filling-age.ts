@@ -8,6 +8,8 @@ export interface AgingFilling {
   isEmpty(): boolean;
   /** How many streams have records in it. Only the interval `'auto'` depends on it. */
   streams?(): number;
+  /** Its streams have lengthened the wait. */
+  extended?(): void;
   end(): void;
 }
 
@@ -41,8 +43,9 @@ export class FillingAge {
     this.#cancel = this.#timers.after(until - age, () => {
       this.#cancel = undefined;
       const due = flushIntervalFor(this.#interval, this.#filling.streams?.() ?? 0);
-      if (due > until) this.#wait(until, due);
-      else this.#filling.end();
+      if (due <= until) return this.#filling.end();
+      this.#wait(until, due);
+      if (age === 0) this.#filling.extended?.();
     });
   }
 }

@@ -21,7 +21,16 @@ export interface TaskStats {
 
 /** `docs/reference/diagnostics.md` says what each does. */
 type TaskName =
-  'compaction' | 'housekeeping' | 'expiry' | 'space' | 'journals' | 'offsets' | 'refresh' | 'settings' | 'statistics';
+  | 'compaction'
+  | 'housekeeping'
+  | 'expiry'
+  | 'flushes'
+  | 'space'
+  | 'journals'
+  | 'offsets'
+  | 'refresh'
+  | 'settings'
+  | 'statistics';
 
 /** A pass that resolves with `'skipped'` is neither a success nor a failure. */
 type Pass = (signal: AbortSignal) => Promise<unknown>;

@@ -68,7 +68,12 @@ import type { Ledger } from './ledger.ts';
 import { PauseMark } from './manifest/pause-mark.ts';
 import { imageOf, type StateImage } from './manifest/image.ts';
 import { NONCE_BYTES } from './object-key.ts';
-import { streamRules, streamsWithExpiredRecords } from './queries/due-queries.ts';
+import {
+  type ConfiguredStream,
+  someConfigured,
+  streamRules,
+  streamsWithExpiredRecords,
+} from './queries/due-queries.ts';
 import { feedJournal, journalSizes } from './queries/feed-queries.ts';
 import {
   classifyKey,
@@ -308,6 +313,11 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
 
   streamRules(): Promise<StreamRules> {
     return this.#ledger.scan(streamRules);
+  }
+
+  /** Whether any of the streams that have settings of their own passes the test. */
+  someConfigured(streamIds: Iterable<number>, test: (stream: ConfiguredStream) => boolean): Promise<boolean> {
+    return this.#ledger.scan((state) => someConfigured(state, streamIds, test));
   }
 
   /** For recovery: looks up where a stream's runs end, without a promise. Valid until the next change. */

@@ -8,7 +8,8 @@ import { startSlices, visit } from '../base/slices.ts';
 import type { LogPositions } from '../ring/log-positions.ts';
 import { viewOf } from '../base/bytes.ts';
 import { cutFrame } from '../record/frame-cut.ts';
-import { readFrameHeader } from '../record/frame-reader.ts';
+import { type FrameHeader, readFrameHeader } from '../record/frame-reader.ts';
+import { frameTimes, type TimeRange } from '../record/frame-times.ts';
 import { numberAt } from '../record/run-columns.ts';
 import { StreamIndex } from './stream-index.ts';
 
@@ -25,6 +26,8 @@ const NOBODY: Followed = new Set<number>();
 
 /** Frames are indexed in batches: between two appends, copying records evicts the indexes from the CPU's cache. */
 const RECENT_FRAMES_MAX = 8_192;
+/** The time range of a frame with fewer records is not worth keeping. */
+const TIMED_RECORDS_MIN = 16;
 
 export class Memtable {
   readonly #positions: LogPositions;
@@ -45,6 +48,8 @@ export class Memtable {
   /** Frames before this log position are flushed. While a sweep is under way, an index may still have some. */
   #flushedEnd: number = -Infinity;
   #sweeps: number = 0;
+  /** Of the durable frames that `totals` has walked since the last flush, by log position. */
+  readonly #times = new Map<number, TimeRange>();
 
   constructor(ring: SharedArrayBuffer, positions: LogPositions, followed: Followed = NOBODY) {
     this.#followed = followed;
@@ -62,6 +67,12 @@ export class Memtable {
       this.#streams.size,
       [...this.#slots.values()].reduce((sum, { length }) => sum + length, 0),
     );
+  }
+
+  /** Their ids. */
+  *streamIds(): Iterable<number> {
+    this.#indexRecent();
+    for (const streamId of this.#streams.keys()) if (this.#find(streamId) !== undefined) yield streamId;
   }
 
   /** Streams with frames in a filling. */
@@ -179,6 +190,7 @@ export class Memtable {
   /** The filling is in a segment: forgets its frames, and those of any older one. */
   dropThrough(slotSequence: number): void {
     this.#indexRecent();
+    this.#times.clear();
     this.#flushedEnd = Math.max(this.#flushedEnd, this.#positions.of(slotSequence + 1, 0));
     for (const [sequence, members] of this.#slots) {
       if (sequence > slotSequence) continue;
@@ -218,15 +230,15 @@ export class Memtable {
 
   /**
    * User records and bytes of the stream in frames before `durableEnd`, without those that segments hold: what lies
-   * below their end in an epoch that they know. The bytes of a frame that the log start cuts count whole.
+   * below their end in an epoch that they know. The bytes and times of a frame that the log start cuts count whole.
    */
   totals(
     streamId: number,
     stored: { readonly firstOffset: number; readonly nextOffset: number; readonly epoch: number },
     durableEnd: number,
-  ): { records: number; userBytes: number } {
+  ): { records: number; userBytes: number } & TimeRange {
     const index = this.#indexOf(streamId);
-    const totals = { records: 0, userBytes: 0 };
+    const totals = { records: 0, userBytes: 0, firstTimestamp: Infinity, lastTimestamp: -Infinity };
     const durable = index?.countBefore(durableEnd) ?? 0;
     for (let frame = 0; index !== undefined && frame < durable; frame += 1) {
       const copy = this.#frame(index, frame);
@@ -236,8 +248,19 @@ export class Memtable {
       if (trimmed >= header.recordCount) continue;
       totals.records += header.recordCount - trimmed;
       totals.userBytes += header.userBytes;
+      const times = this.#timesOf(index.position(frame), copy.view, copy.at, header);
+      totals.firstTimestamp = Math.min(totals.firstTimestamp, times.firstTimestamp);
+      totals.lastTimestamp = Math.max(totals.lastTimestamp, times.lastTimestamp);
     }
     return totals;
+  }
+
+  #timesOf(position: number, view: DataView, at: number, header: FrameHeader): TimeRange {
+    const isCut = view !== this.#view;
+    if (isCut || header.recordCount < TIMED_RECORDS_MIN) return frameTimes(view, at, header);
+    let times = this.#times.get(position);
+    if (times === undefined) this.#times.set(position, (times = frameTimes(view, at, header)));
+    return times;
   }
 
   /**

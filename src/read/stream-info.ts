@@ -4,6 +4,7 @@
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import { type FoundRun, ONE_RUN, type StreamTotals } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
+import type { TimeRange } from '../record/frame-times.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { SegmentAccess } from './segment-access.ts';
 
@@ -37,9 +38,9 @@ export interface StreamInfo {
   readonly segments: number;
   /** Runs of consecutive chunks in them. */
   readonly runs: number;
-  /** Smallest timestamp in segments; `undefined` without records there. */
+  /** Smallest timestamp of the durable records, counted as `userBytes` is; `undefined` without any. */
   readonly firstTimestamp: number | undefined;
-  /** Largest timestamp in segments; `undefined` without records there. */
+  /** Largest timestamp of the same records. */
   readonly lastTimestamp: number | undefined;
   /** How often the stream was truncated: its records from then on carry this epoch. */
   readonly epoch: number;
@@ -57,7 +58,7 @@ export interface StoredRange extends StoredEnd {
 }
 
 /** What is in the ring of a stream and in no segment that `StoredEnd` covers. */
-export interface UnflushedTotals {
+export interface UnflushedTotals extends Partial<TimeRange> {
   readonly records: number;
   readonly userBytes: number;
   /** From here on, what segments hold is void: a truncation is still in the ring. `Infinity` without one. */
@@ -104,6 +105,8 @@ async function countStream(
     const { nextOffset, epoch } = assigned;
     const excess = await excessOf(source, streamId, totals, Math.max(unflushed.voidFrom, totals.firstOffset));
     if (excess === undefined) continue;
+    const first = Math.min(totals.firstTimestamp ?? Infinity, unflushed.firstTimestamp ?? Infinity);
+    const last = Math.max(totals.lastTimestamp ?? -Infinity, unflushed.lastTimestamp ?? -Infinity);
     return {
       firstOffset: totals.firstOffset,
       nextOffset: Math.max(durableOffset, nextOffset),
@@ -115,8 +118,8 @@ async function countStream(
       heldBytes: totals.heldBytes,
       segments: totals.segments,
       runs: totals.runs,
-      firstTimestamp: totals.firstTimestamp,
-      lastTimestamp: totals.lastTimestamp,
+      firstTimestamp: first === Infinity ? undefined : first,
+      lastTimestamp: last === -Infinity ? undefined : last,
       epoch: Math.max(totals.epoch, epoch),
     };
   }

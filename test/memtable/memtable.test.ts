@@ -102,8 +102,13 @@ class Model {
 
   #checkTotals(streamId: number, entries: readonly Entry[], first: number, durable: number): void {
     const kept = entries.slice(first, Math.max(first, durable));
+    const { records, userBytes } = this.lane.memtable.totals(
+      streamId,
+      { firstOffset: 0, nextOffset: 0, epoch: 0 },
+      this.lane.durableEnd,
+    );
     assert.deepEqual(
-      this.lane.memtable.totals(streamId, { firstOffset: 0, nextOffset: 0, epoch: 0 }, this.lane.durableEnd),
+      { records, userBytes },
       {
         records: kept.length,
         userBytes: kept.reduce((sum, { value }) => sum + value.length, 0),
@@ -232,9 +237,11 @@ describe('a memtable', () => {
       [...batch].map(({ value }) => String(value)),
       ['a', 'bb'],
     );
-    assert.deepEqual(lane.memtable.totals(1, { firstOffset: 0, nextOffset: 0, epoch: 0 }, lane.durableEnd), {
-      records: 2,
-      userBytes: 3,
-    });
+    const { records, userBytes } = lane.memtable.totals(
+      1,
+      { firstOffset: 0, nextOffset: 0, epoch: 0 },
+      lane.durableEnd,
+    );
+    assert.deepEqual({ records, userBytes }, { records: 2, userBytes: 3 });
   });
 });

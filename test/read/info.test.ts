@@ -90,7 +90,7 @@ test('segments, stored bytes and timestamps tell where the records are', async (
   const stream = await store.stream('a');
   await stream.append('x'.repeat(1_000), { timestamp: 500 });
   const inMemory = await stream.info();
-  assert.deepEqual([inMemory.segments, inMemory.storedBytes, inMemory.firstTimestamp], [0, 0, undefined]);
+  assert.deepEqual([inMemory.segments, inMemory.storedBytes, inMemory.firstTimestamp], [0, 0, 500]);
   await store.flush();
   await stream.append('x', { timestamp: 700 });
   await store.flush();

@@ -1,5 +1,5 @@
 /** What timers ask about all streams. Each answer costs its size. */
-import type { Sliced } from '../../base/slices.ts';
+import { type Sliced, visit } from '../../base/slices.ts';
 import { haveSameSettings, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
 import type { StreamRules } from '../coordinator.ts';
 import type { StreamRow } from '../state/rows.ts';
@@ -33,6 +33,21 @@ function unlikeModel(state: State, { config }: StreamRow): number {
   const model = models.get(state) ?? config;
   if (model === config) models.set(state, model);
   return haveSameSettings(model, config) ? Infinity : 0;
+}
+
+export type ConfiguredStream = Readonly<Pick<StreamRow, 'streamId' | 'config' | 'userBytes'>>;
+
+export function* someConfigured(
+  state: State,
+  streamIds: Iterable<number>,
+  test: (stream: ConfiguredStream) => boolean,
+): Sliced<boolean> {
+  let isFound = false;
+  yield* visit(state.configured.size === 0 ? [] : streamIds, 1, (streamId) => {
+    const stream = isFound ? undefined : state.streams.get(streamId);
+    if (stream !== undefined && state.configured.has(stream)) isFound = test(stream);
+  });
+  return isFound;
 }
 
 /** Streams whose oldest records may be past `retention.maxAge`. */

@@ -171,7 +171,7 @@ function drawAbout(info) {
     ['Retention', limits.length === 0 ? 'unlimited' : limits.join(', ')],
     ['Compression', compression],
     ...(deletionDeadline === undefined ? [] : [['Deletion deadline', span(deletionDeadline)]]),
-    ...(info.lastTimestamp === undefined ? [] : [['Newest in segments', `${time(info.lastTimestamp)} UTC`]]),
+    ...(info.lastTimestamp === undefined ? [] : [['Newest record', `${time(info.lastTimestamp)} UTC`]]),
   ]);
 }
 

@@ -33,8 +33,8 @@ import { warn } from '../../errors/warnings.ts';
 import { TRACKING_SETTINGS_DEFAULT, type TrackingSettings } from '../../tracking/tracking-policy.ts';
 import { WAL_COMPRESSION_MODES, type WalCompression } from '../../wal/compression-state.ts';
 
-/** The ring in memory and its image on disk. */
-export interface WalOptions {
+/** The ring in memory and its image on disk. `Interval` is the type of `flushInterval`. */
+export interface WalOptions<Interval extends number | 'auto' = number> {
   /**
    * Slots of the ring, and WAL files. More slots ride out longer pauses of the flush. Default: what the store has, 4 in
    * a new one. Given another number than it has, the store is flushed and its WAL files made anew.
@@ -47,9 +47,10 @@ export interface WalOptions {
   readonly slotBytes?: number;
   /**
    * Milliseconds until records are flushed though their slot is not full, or waits for the next one as those of
-   * thousands of streams do. Default 10,000.
+   * thousands of streams do. The default, `'auto'`, is 10 s for each 1,000 streams in the slot: at least 10 s, at most
+   * five minutes, and less when retention or compaction needs the records.
    */
-  readonly flushInterval?: number;
+  readonly flushInterval?: Interval;
   /** Bytes of appends that may wait while the ring is full. Default 64 MiB. */
   readonly maxQueuedBytes?: number;
   /**
@@ -65,8 +66,8 @@ export interface WalOptions {
   readonly preallocate?: boolean;
 }
 
-/** What `open` takes. */
-export interface OpenOptions {
+/** What `open` takes. `OpenOptions<number | 'auto'>` also lets `wal.flushInterval` name its default. */
+export interface OpenOptions<Interval extends number | 'auto' = number> {
   /**
    * Directory of the store; made when it does not exist. Not needed where both `objects` and `coordinator` say where
    * the store is.
@@ -94,7 +95,7 @@ export interface OpenOptions {
    * The write-ahead log; `false` for a store without one, whose appends are durable when their objects are. See
    * `docs/reference/diskless.md`. A store keeps to what it was made with.
    */
-  readonly wal?: WalOptions | false;
+  readonly wal?: WalOptions<Interval> | false;
   /** How appends become objects where there is no WAL. */
   readonly diskless?: DisklessOptions;
   /**
@@ -198,7 +199,7 @@ export const OBJECTS_EXPECTED: string =
 const warnedOfModule = new WeakSet<ObjectStoreComponent>();
 
 /** Checks options; throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option and its range. */
-export function settingsOf(input: string | OpenOptions): Settings {
+export function settingsOf(input: string | OpenOptions<FlushInterval>): Settings {
   if ((input as unknown) instanceof URL) {
     throw invalid('open expects a directory path, not a URL: convert a file URL with fileURLToPath');
   }
@@ -242,7 +243,7 @@ export function settingsOf(input: string | OpenOptions): Settings {
   };
 }
 
-function warnOfIdle(options: OpenOptions, readOnly: boolean): void {
+function warnOfIdle(options: OpenOptions<FlushInterval>, readOnly: boolean): void {
   if (!readOnly) {
     if (options.wal !== false || options.tracking?.budget === undefined) return;
     warnIgnored('option tracking.budget without a WAL', 'offsets are written every tracking.maxInterval');
@@ -255,7 +256,7 @@ function warnOfIdle(options: OpenOptions, readOnly: boolean): void {
   }
 }
 
-function directoryGiven({ dir, objects, coordinator }: OpenOptions): string | undefined {
+function directoryGiven({ dir, objects, coordinator }: OpenOptions<FlushInterval>): string | undefined {
   if (dir === undefined && objects !== undefined && coordinator !== undefined) return undefined;
   if (!isDirectoryPath(dir)) {
     throw invalid(
@@ -293,7 +294,7 @@ function coordinatorGiven(coordinator: OpenOptions['coordinator']): CoordinatorC
   return coordinator;
 }
 
-function disklessGiven({ wal, diskless, coordinator }: OpenOptions): DisklessSettings | undefined {
+function disklessGiven({ wal, diskless, coordinator }: OpenOptions<FlushInterval>): DisklessSettings | undefined {
   if (diskless?.inline === true && coordinator === undefined) {
     throw invalid('option diskless.inline requires `coordinator: postgres(...)`');
   }
@@ -311,13 +312,13 @@ function flushIntervalGiven(given: FlushInterval | undefined): FlushInterval {
   return optional('wal.flushInterval', given, 1, 2 ** 31 - 1) ?? 'auto';
 }
 
-function compressionGiven({ compression = 'auto' }: WalOptions): WalCompression {
+function compressionGiven({ compression = 'auto' }: WalOptions<FlushInterval>): WalCompression {
   if (WAL_COMPRESSION_MODES.includes(compression)) return compression;
   throw invalid(`option wal.compression must be 'auto', 'always' or 'never', got ${shown(compression)}`);
 }
 
 /** The geometry as far as it is given. */
-function geometryGiven(given: WalOptions): Settings['geometry'] {
+function geometryGiven(given: WalOptions<FlushInterval>): Settings['geometry'] {
   const slots = optional('wal.slots', given.slots, SLOTS_MIN, SLOTS_MAX);
   const slotBytes = optional('wal.slotBytes', given.slotBytes, SLOT_BYTES_MIN, SLOT_BYTES_MAX);
   return { ...(slots === undefined ? {} : { slots }), ...(slotBytes === undefined ? {} : { slotBytes }) };

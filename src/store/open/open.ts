@@ -50,7 +50,9 @@ const RETRY_MAX = 500;
  * with a process warning. With two or more invalid options, or `wal: false` on a store that has a WAL, even the valid
  * options are ignored, except `readOnly`.
  */
-export function open(dir: string, options: Omit<OpenOptions, 'dir'> | undefined): Promise<Store>;
+export function open(dir: string, options: Omit<OpenOptions<number | 'auto'>, 'dir'> | undefined): Promise<Store>;
+/** As `open(options)`, where `wal.flushInterval` may be `'auto'`. */
+export function open(options: OpenOptions<number | 'auto'>): Promise<Store>;
 /**
  * Opens the store in a directory, or makes one there.
  * `ERR_MILLRACE_LOCKED`: it has a writer already. `ERR_MILLRACE_WAL_CORRUPT`, `ERR_MILLRACE_MANIFEST_CORRUPT`:
@@ -71,7 +73,7 @@ export function open(dir: string, options: Omit<OpenOptions, 'dir'> | undefined)
  */
 export function open(options: string | OpenOptions): Promise<Store>;
 /** The form with one argument comes last, so that `dirs.map(open)` has its type. */
-export function open(options: string | OpenOptions, more?: unknown): Promise<Store> {
+export function open(options: string | OpenOptions<number | 'auto'>, more?: unknown): Promise<Store> {
   return openBoth(systemEnvironment, options, more);
 }
 
@@ -79,16 +81,26 @@ export function open(options: string | OpenOptions, more?: unknown): Promise<Sto
 export function openIn(
   environment: StoreEnvironment,
   dir: string,
-  options: Omit<OpenOptions, 'dir'> | undefined,
+  options: Omit<OpenOptions<number | 'auto'>, 'dir'> | undefined,
 ): Promise<Store>;
+/** As `openIn(environment, options)`, where `wal.flushInterval` may be `'auto'`. */
+export function openIn(environment: StoreEnvironment, options: OpenOptions<number | 'auto'>): Promise<Store>;
 /** As `open`, on the system that the environment is: a simulated one, for tests. */
 export function openIn(environment: StoreEnvironment, options: string | OpenOptions): Promise<Store>;
 /** Both forms, as for `open`. */
-export function openIn(environment: StoreEnvironment, options: string | OpenOptions, more?: unknown): Promise<Store> {
+export function openIn(
+  environment: StoreEnvironment,
+  options: string | OpenOptions<number | 'auto'>,
+  more?: unknown,
+): Promise<Store> {
   return openBoth(environment, options, more);
 }
 
-function openBoth(environment: StoreEnvironment, first: string | OpenOptions, second: unknown): Promise<Store> {
+function openBoth(
+  environment: StoreEnvironment,
+  first: string | OpenOptions<number | 'auto'>,
+  second: unknown,
+): Promise<Store> {
   return openWithBoth(environment.fileSystem, first, second, (settings) => openPatiently(environment, settings));
 }
 

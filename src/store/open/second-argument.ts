@@ -21,7 +21,7 @@ const MISFITS: ReadonlySet<ErrorCode> = new Set([
 /** Opens with both arguments or, if the second does not fit, with a warning and only `readOnly` and `requireOwner`. */
 export async function openWithBoth(
   fileSystem: FileSystem,
-  first: string | OpenOptions,
+  first: string | OpenOptions<number | 'auto'>,
   second: unknown,
   open: (settings: Settings) => Promise<Store>,
 ): Promise<Store> {
@@ -54,8 +54,11 @@ export async function openWithBoth(
 }
 
 /** One mistake must not cost the options that say where the store is kept. */
-function withoutInvalid(options: OpenOptions, more: OpenOptions): OpenOptions {
-  const problemOf = (given: OpenOptions): string | undefined => {
+function withoutInvalid(
+  options: OpenOptions<number | 'auto'>,
+  more: OpenOptions<number | 'auto'>,
+): OpenOptions<number | 'auto'> {
+  const problemOf = (given: OpenOptions<number | 'auto'>): string | undefined => {
     try {
       settingsOf({ ...options, ...given });
       return undefined;
@@ -81,7 +84,7 @@ async function lacksObjects(store: Store): Promise<boolean> {
   return described?.state === 'committed' && described.storedBytes === undefined;
 }
 
-function knownOptions(second: unknown): OpenOptions {
+function knownOptions(second: unknown): OpenOptions<number | 'auto'> {
   // A number is the index that `dirs.map(open)` passes.
   if (second === undefined || second === null || typeof second === 'number') return {};
   if (typeof second !== 'object' || Array.isArray(second)) {

@@ -158,6 +158,14 @@ export class Producers {
     for (const host of this.#hosts()) host.sealSoon();
   }
 
+  /** What each producer has in no segment. */
+  unflushed(): (Pick<LaneView, 'memtable' | 'durableEnd'> & { seal(): void })[] {
+    return this.#hosts().map((host) => {
+      host.look();
+      return { memtable: host.view.memtable, durableEnd: host.view.durableEnd, seal: () => host.sealSoon() };
+    });
+  }
+
   /** Gives the flush what producers have had acknowledged, without asking them. The WAL worker has ended. */
   endDurable(): void {
     for (const host of this.#hosts()) host.view.endDurable();

@@ -45,6 +45,7 @@ import { Signal } from '../../base/signal.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { slotFileName } from '../../wal/slot-files.ts';
 import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
+import { DueFlushes, type DueFlushesHost } from './due-flushes.ts';
 import { type ErasureHost, type ErasureStart, WalErasure } from './wal-erasure.ts';
 
 export interface LocalWriterOptions extends JobContext, FirstFormat {
@@ -83,6 +84,7 @@ export class LocalWriter implements WalStoreWriter {
   readonly trackers: LogTrackers;
   readonly producers: Producers;
   readonly erasure: WalErasure;
+  readonly dueFlushes: DueFlushes;
   readonly compression: CompressionState;
   readonly manifest: WalStoreWriter['manifest'];
   readonly usualSlotBytes: number;
@@ -165,6 +167,7 @@ export class LocalWriter implements WalStoreWriter {
     this.producers = new Producers(this.#producersHost(), options.idleLanes);
     this.trackers = new LogTrackers(options.coordinator, this.producers, environment, settings.tracking);
     this.erasure = new WalErasure(this.#erasureHost(), options.erasure);
+    this.dueFlushes = new DueFlushes(this.#dueFlushesHost());
   }
 
   #startWal(logFence: FenceData | undefined): void {
@@ -267,6 +270,7 @@ export class LocalWriter implements WalStoreWriter {
   /** Appends are refused from now on; what was acknowledged is safe. */
   fail(error: MillraceError): void {
     this.#age.stop();
+    this.dueFlushes.task.stop();
     this.trackers.discard();
     const isFirst = this.lane.failure === undefined;
     this.lane.fail(error);
@@ -280,6 +284,7 @@ export class LocalWriter implements WalStoreWriter {
    */
   async close(): Promise<void> {
     this.#closing = true;
+    this.dueFlushes.task.stop();
     try {
       if (this.lane.failure === undefined) await this.#flushLast();
     } finally {
@@ -420,11 +425,27 @@ export class LocalWriter implements WalStoreWriter {
     };
   }
 
+  #dueFlushesHost(): DueFlushesHost {
+    const { background, manifest, settings } = this.#options;
+    return {
+      background,
+      manifest,
+      flushInterval: settings.wal.flushInterval,
+      compaction: settings.compaction,
+      lanes: () => [
+        { memtable: this.lane.memtable, durableEnd: this.lane.durableEnd, seal: () => this.#endFilling() },
+        ...this.producers.unflushed(),
+      ],
+      flushAll: () => this.flushAll(),
+    };
+  }
+
   /** What grows old: the filling, and those that are held back. */
   #filling(): AgingFilling {
     return {
       isEmpty: () => this.lane.failure !== undefined || (this.lane.producer.slotUsedBytes === 0 && this.#held.isEmpty),
       streams: () => Math.max(this.#held.streams, this.lane.memtable.streamsIn(this.lane.producer.slotSequence)),
+      extended: () => this.dueFlushes.task.wake(),
       end: () => {
         this.#endFilling();
       },

@@ -5,6 +5,7 @@ import type { Memtable } from '../../memtable/memtable.ts';
 import type { Lane } from '../../append/lane.ts';
 import type { Producers } from '../producers/producers.ts';
 import type { Trackers } from '../../tracking/trackers.ts';
+import type { DueFlushes } from './due-flushes.ts';
 import type { WalErasure } from './wal-erasure.ts';
 import type { CompressionState } from '../../wal/compression-state.ts';
 
@@ -35,12 +36,13 @@ export interface StoreWriter {
 /** What only a writer with a WAL has. */
 export interface WalStoreWriter extends StoreWriter {
   /** The store's coordinator, which is always the embedded one. */
-  readonly manifest: Pick<EmbeddedCoordinator, 'findRuns' | 'trimUnflushed'>;
+  readonly manifest: Pick<EmbeddedCoordinator, 'findRuns' | 'trimUnflushed' | 'someConfigured'>;
   /** The rings of all lanes that were in use since the opening, by lane. */
   readonly rings: ReadonlyMap<number, SharedArrayBuffer>;
   /** Lanes of other threads. */
   readonly producers: Producers;
   readonly erasure: Pick<WalErasure, 'noteDeadline' | 'catchUp'>;
+  readonly dueFlushes: Pick<DueFlushes, 'catchUp'>;
   /** How the WAL is written; `starting` until its worker has probed its files. */
   readonly mode: 'starting' | 'direct' | 'buffered';
   readonly compression: CompressionState;

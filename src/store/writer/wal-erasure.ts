@@ -17,7 +17,7 @@ const WAIT_MIN = 1_000;
 /** Under steady ingest most slots are reused within this time, and so need no erasure. */
 const ERASURE_WAIT_MAX = 30_000;
 /** How long `catchUp` waits for a flush, which an outage or a busy producer may hold up. */
-const FLUSH_PATIENCE = 5_000;
+export const FLUSH_PATIENCE = 5_000;
 const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 
 /** What opening found. */

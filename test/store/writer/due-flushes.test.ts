@@ -1,0 +1,214 @@
+/** `wal.flushInterval: 'auto'`: a slot of many streams waits, but not while anything needs its records. */
+import assert from 'node:assert/strict';
+import { suite, test, type TestContext } from 'node:test';
+import { FillingAge } from '../../../src/append/filling-age.ts';
+import { attachProducer, type OpenOptions, type Store, type Stream, type StreamOptions } from '../../../src/index.ts';
+import { systemTimers } from '../../../src/base/timers.ts';
+import { Memtable } from '../../../src/memtable/memtable.ts';
+import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
+import { SimulatedHost } from '../../support/simulated-host.ts';
+
+/** They wait for 40 s. */
+const NAMES = Array.from({ length: 4_000 }, (_, index) => `device-${index}`);
+const DAY = 86_400_000;
+const WAL = { slots: 4, slotBytes: 1 << 20 };
+
+interface Fleet {
+  readonly host: SimulatedHost;
+  readonly store: Store;
+  readonly streams: Stream[];
+  /** Appends a record to each stream. */
+  readonly round: () => Promise<unknown>;
+  /** Lets the seconds pass, and returns how many records were flushed in them. */
+  readonly pass: (seconds: number) => Promise<number>;
+}
+
+async function fleet(
+  t: TestContext,
+  config: StreamOptions = {},
+  options: OpenOptions<number | 'auto'> = {},
+): Promise<Fleet> {
+  const host = new SimulatedHost(t);
+  const store = await host.open({ wal: WAL, ...options });
+  const streams = await Promise.all(NAMES.map((name) => store.stream(name, config)));
+  const pass = async (seconds: number): Promise<number> => {
+    const before = store.stats().flush!.records;
+    await host.pass(seconds * 1_000, seconds);
+    await host.pass(0, 5);
+    return store.stats().flush!.records - before;
+  };
+  // The slot's timer and those of the tasks are out of step.
+  await pass(3);
+  return { host, store, streams, pass, round: () => Promise.all(streams.map((stream) => stream.append('reading'))) };
+}
+
+suite('the automatic flush interval', () => {
+  test('is 10 s for each 1,000 streams, from 10 s to five minutes, and counts streams that join', () => {
+    const secondsFor = (streamsAt: (second: number) => number): number => {
+      const time = new SimulatedTime();
+      const filling = { second: 0, hasEnded: false };
+      const end = (): void => void (filling.hasEnded = true);
+      new FillingAge(
+        { isEmpty: () => false, streams: () => streamsAt(filling.second), end },
+        'auto',
+        time.process(),
+      ).start();
+      for (; !filling.hasEnded; filling.second += 1) time.passAtOnce(1_000);
+      return filling.second;
+    };
+    assert.deepEqual(
+      [1, 1_000, 1_500, 20_000, 90_000].map((streams) => secondsFor(() => streams)),
+      [10, 10, 15, 200, 300],
+    );
+    assert.equal(
+      secondsFor((second) => (second < 15 ? 2_000 : 7_000)),
+      70,
+    );
+  });
+
+  test('is the default, also under distant limits, and info() is current meanwhile', async (t) => {
+    const config = { retention: { maxAge: DAY, maxBytes: 1 << 20 }, deletionDeadline: DAY };
+    const { host, store, streams, round, pass } = await fleet(t, config);
+    await store.stream('idle', { retention: { maxAge: 1_000 } });
+    const start = host.time.now();
+    await round();
+    assert.equal(await pass(39), 0);
+    await round();
+    await store.compact();
+    const { records, userBytes, firstTimestamp, lastTimestamp, runs } = await streams[0]!.info();
+    assert.deepEqual([records, userBytes, firstTimestamp, lastTimestamp, runs], [2, 14, start, start + 39_000, 0]);
+    assert.equal(await pass(1), 2 * NAMES.length);
+
+    await Promise.all(streams.slice(0, 1_100).map((stream) => stream.append('reading')));
+    const visit = t.mock.method(Memtable.prototype, 'visit');
+    await pass(9);
+    assert.equal(new Set(visit.mock.calls.map((call) => call.arguments[0])).size, 1_100, 'idle streams cost nothing');
+  });
+
+  test('gives way to a number, whatever the streams and their retention', async (t) => {
+    const { round, pass } = await fleet(
+      t,
+      { retention: { maxAge: 1_000 } },
+      { wal: { ...WAL, flushInterval: 25_000 } },
+    );
+    await round();
+    assert.deepEqual([await pass(24), await pass(1)], [0, NAMES.length]);
+  });
+
+  test('holds in the lane of a producer, until retention needs a record', async (t) => {
+    const { host, store, streams, pass } = await fleet(t, {}, { wal: { ...WAL, flushInterval: 'auto' } });
+    const timers = host.time.process();
+    t.mock.method(systemTimers, 'after', timers.after.bind(timers));
+    const producer = await attachProducer(await store.producer());
+    const held = await Promise.all(NAMES.map((name) => producer.stream(name)));
+    const round = (): Promise<unknown> => Promise.all(held.map((stream) => stream.append('reading', { timestamp: 5 })));
+    await round();
+    assert.equal((await streams[0]!.info()).lastTimestamp, 5);
+    assert.deepEqual([await pass(39), await pass(1)], [0, NAMES.length]);
+    await round();
+    await streams[0]!.configure({ retention: { maxAge: DAY } });
+    await pass(10);
+    assert.equal((await streams[0]!.info()).firstOffset, 2);
+    await producer.close();
+  });
+});
+
+test('retention takes no more than 10 s in a slot of many streams', async (t) => {
+  const { host, store, round, pass } = await fleet(t);
+  const startOf = async (
+    retention: NonNullable<StreamOptions['retention']>,
+    write: (stream: Stream) => Promise<unknown>,
+  ): Promise<number> => {
+    await store.deleteStream('limited');
+    const stream = await store.stream('limited', { retention });
+    await write(stream);
+    await round();
+    await pass(10);
+    return (await stream.info()).firstOffset;
+  };
+  const old = { timestamp: host.time.now() - 2 * DAY };
+  assert.equal(await startOf({ maxAge: 1_000 }, (stream) => stream.append('a')), 1);
+  assert.equal(await startOf({ maxAge: DAY }, (stream) => stream.append('a', old)), 1);
+  const exceed = async (stream: Stream): Promise<void> => {
+    for (const bytes of [5, 95]) await stream.append('x'.repeat(bytes)).then(() => store.flush());
+    await stream.append('12345');
+  };
+  assert.equal(await startOf({ maxBytes: 100 }, exceed), 1);
+  const truncate = async (stream: Stream): Promise<void> => {
+    await stream.appendMany(['a', 'b']);
+    await store.flush();
+    await stream.truncate(1);
+  };
+  assert.equal(await startOf({ maxAge: 1_000 }, truncate), 1);
+  await (await store.stream('fast', { retention: { maxBytes: 100 } })).append('x'.repeat(30));
+  await round();
+  assert.equal(await pass(10), NAMES.length + 1, 'a run stays small beside its limit');
+});
+
+suite('a replaced record in a slot of many streams', () => {
+  async function replaced(
+    t: TestContext,
+    config: StreamOptions,
+    options?: OpenOptions,
+  ): Promise<Fleet & { table: Stream }> {
+    const made = await fleet(t, {}, options);
+    const table = await made.store.stream('table', { cleanup: 'compact', compression: 'none', ...config });
+    for (const value of ['the secret', 'the successor']) await table.append(value, { key: 'k' });
+    await made.round();
+    return { ...made, table };
+  }
+
+  test('is erased well within its deadline', async (t) => {
+    const { host, table, pass } = await replaced(t, { deletionDeadline: 200_000 });
+    assert.equal(await pass(10), NAMES.length + 2);
+    await pass(29);
+    assert.equal((await table.info()).records, 1);
+    await pass(100);
+    assert.deepEqual([host.holds('the secret'), host.holds('the successor')], [false, true]);
+  });
+
+  test('goes as soon as short compaction settings say', async (t) => {
+    const { table, pass } = await replaced(
+      t,
+      {},
+      { compaction: { minFirstGenerationAge: 0, maxFirstGenerationAge: 0, tombstoneRetention: 0 } },
+    );
+    await pass(30);
+    assert.equal((await table.info()).records, 1);
+  });
+
+  test('otherwise waits, but not for a forced compaction', async (t) => {
+    const { store, table, pass } = await replaced(t, {});
+    assert.equal(await pass(20), 0);
+    await store.compact({ force: true });
+    assert.equal((await table.info()).records, 1);
+  });
+
+  test('leaves the WAL within the deadline of its deleted stream', async (t) => {
+    const { host, store, pass } = await replaced(t, { deletionDeadline: 60_000 });
+    const wal = '/data/store/wal';
+    const isLogged = (): boolean =>
+      host.disk.listSync(wal).some((name) => Buffer.from(host.disk.contentOf(`${wal}/${name}`)).includes('the secret'));
+    await store.deleteStream('table');
+    assert.equal(isLogged(), true);
+    await pass(32);
+    assert.deepEqual([isLogged(), host.holds('the secret')], [false, false]);
+  });
+});
+
+test('the time range of info() follows unflushed appends and truncations', async (t) => {
+  const store = await new SimulatedHost(t).open();
+  const stream = await store.stream('a');
+  const range = (): Promise<unknown[]> => stream.info().then((info) => [info.firstTimestamp, info.lastTimestamp]);
+  assert.deepEqual(await range(), [undefined, undefined]);
+  await stream.append('a', { timestamp: 500 });
+  await store.flush();
+  await stream.appendMany(
+    Array.from({ length: 100 }, (_, index) => ({ value: 'b', timestamp: 500 + (index % 2 === 0 ? index : -index) })),
+  );
+  assert.deepEqual(await range(), [401, 598]);
+  await stream.truncate(51);
+  assert.deepEqual(await range(), [451, 548]);
+  await store.flush();
+  assert.deepEqual(await range(), [451, 548]);
+});
