@@ -1,15 +1,21 @@
-/** What millrace has to reach beside the best engine that makes the same promise, and beside another build. */
+/** What millrace has to reach beside the best engine that makes the same promise, and beside the reference. */
+import { MIB } from '../../src/limits/limits.ts';
 import { figureLabel, formatValue } from '../format.ts';
 import { spreadOf } from '../statistics.ts';
 import type { Figure, Unit } from '../workload.ts';
 import { AGAINST } from './peer.ts';
 import type { PeerResults, PeerRow } from './results.ts';
+import { SHORT_READS } from './services/workloads.ts';
 
 interface Budget {
   readonly workload: string;
   readonly figure: string;
   /** The engine whose median millrace's is divided by. Default: the durable one that is best in this figure. */
   readonly rival?: string;
+  /** The rival's figure, if it is another one. */
+  readonly rivalFigure?: string;
+  /** The limit is a value in the figure's unit, and there is no rival. */
+  readonly absolute?: boolean;
   readonly bound: 'at least' | 'at most';
   readonly limit: number;
 }
@@ -40,9 +46,25 @@ const INGEST_RATIOS: Readonly<Record<string, { rate: number; p99?: number }>> = 
   'streams-1000': { rate: 8.5, p99: 1 },
   'ingest-100-4096': { rate: 3.5, p99: 1 },
 };
-const NO_WORSE = { rival: AGAINST, bound: 'at most', limit: 1 } as const;
+const CPU_TIME = 'CPU time per operation';
 
-const BUDGETS: readonly Budget[] = [
+const TARGETS: readonly Budget[] = [
+  ...['orders', 'accounts'].flatMap((workload): Budget[] => [
+    { workload, figure: 'rate', bound: 'at least', limit: 2.5 },
+    { workload, figure: CPU_TIME, bound: 'at most', limit: 1 },
+    { workload, figure: 'peak memory', absolute: true, bound: 'at most', limit: 250 * MIB },
+  ]),
+  { workload: 'gateway', figure: 'rate', bound: 'at least', limit: 8 },
+  { workload: 'topic', figure: 'rate', bound: 'at least', limit: 3 },
+  { workload: 'trickle', figure: CPU_TIME, rival: 'better-sqlite3', bound: 'at most', limit: 0.4 },
+  ...SHORT_READS.map((figure): Budget => ({
+    workload: 'short-reads',
+    figure,
+    rival: JUDGED,
+    rivalFigure: 'get',
+    bound: 'at most',
+    limit: 4,
+  })),
   ...Object.entries(INGEST_RATIOS).flatMap(([workload, { rate, p99 }]): Budget[] => [
     { workload, figure: 'rate', bound: 'at least', limit: rate },
     ...(p99 === undefined ? [] : [{ workload, figure: 'ack p99', bound: 'at most', limit: p99 } as const]),
@@ -54,11 +76,39 @@ const BUDGETS: readonly Budget[] = [
   { workload: 'read-1k', figure: 'scan', bound: 'at least', limit: 2.5 },
   { workload: 'read-1k', figure: 'scan', rival: 'lmdb', bound: 'at least', limit: 3 },
   { workload: 'read-1k', figure: 'get p50', rival: 'lmdb', bound: 'at most', limit: 6 },
-  { workload: 'ingest-1k-1', figure: 'ack p50', ...NO_WORSE },
-  { workload: 'ingest-1k-4096', figure: 'peak memory', ...NO_WORSE },
-  { workload: 'ingest-1k-4096', figure: 'processor time a million records', ...NO_WORSE },
-  { workload: 'reopen', figure: 'time', ...NO_WORSE },
 ];
+
+/** These hold against 0.3.0, and go when a later release becomes the reference. */
+const GAINS: readonly Budget[] = [
+  { workload: 'orders', figure: CPU_TIME, rival: AGAINST, bound: 'at most', limit: 0.6 },
+  { workload: 'accounts', figure: CPU_TIME, rival: AGAINST, bound: 'at most', limit: 0.6 },
+  { workload: 'trickle', figure: CPU_TIME, rival: AGAINST, bound: 'at most', limit: 0.35 },
+];
+
+/** The figures that may be at most a tenth worse than the reference's. */
+const WATCHED: readonly Pick<Budget, 'workload' | 'figure' | 'bound'>[] = [
+  ...TARGETS,
+  { workload: 'gateway', figure: CPU_TIME, bound: 'at most' },
+  { workload: 'topic', figure: CPU_TIME, bound: 'at most' },
+  { workload: 'short-reads', figure: 'get', bound: 'at most' },
+  { workload: 'ingest-real-4096', figure: 'rate', bound: 'at least' },
+  { workload: 'ingest-1k-1', figure: 'ack p50', bound: 'at most' },
+  { workload: 'ingest-1k-4096', figure: 'peak memory', bound: 'at most' },
+  { workload: 'ingest-1k-4096', figure: 'processor time a million records', bound: 'at most' },
+  { workload: 'reopen', figure: 'time', bound: 'at most' },
+];
+
+const BUDGETS: readonly Budget[] = [...TARGETS, ...referenceBudgets()];
+
+/** One for each figure. */
+function referenceBudgets(): Budget[] {
+  const budgets = [...GAINS];
+  for (const { workload, figure, bound } of WATCHED) {
+    if (budgets.some((budget) => budget.workload === workload && budget.figure === figure)) continue;
+    budgets.push({ workload, figure, rival: AGAINST, bound, limit: bound === 'at least' ? 0.9 : 1.1 });
+  }
+  return budgets;
+}
 
 /** One for each budget whose figure was asked for. */
 export function judgeBudgets({ peers, workloads }: PeerResults): JudgedBudget[] {
@@ -81,8 +131,9 @@ export const BUDGET_HEADING: readonly string[] = ['target', 'verdict', 'millrace
 export function budgetCells(budget: JudgedBudget): string[] {
   const { workload, figure, rival = 'the best', bound, limit, unit, millrace, best, verdict } = budget;
   const sign = bound === 'at least' ? '>=' : '<=';
+  const goal = budget.absolute === true ? formatValue(limit, unit) : `${limit} x ${budget.rivalFigure ?? rival}`;
   return [
-    `${workload} ${figureLabel(figure)} ${sign} ${limit} x ${rival}`,
+    `${workload} ${figureLabel(figure)} ${sign} ${goal}`,
     verdict,
     millrace === undefined ? '-' : formatValue(millrace, unit),
     best === undefined ? '-' : `${best.peer} ${formatValue(best.value, unit)}`,
@@ -96,13 +147,14 @@ function judge(
   rows: readonly PeerRow[],
   rivals: ReadonlySet<string>,
 ): JudgedBudget {
-  const medians = rows.flatMap(({ peer, samples }) => {
-    const taken = samples[budget.figure] ?? [];
-    return taken.length === 0 ? [] : [{ peer, value: spreadOf(taken).median }];
-  });
-  const millrace = medians.find(({ peer }) => peer === JUDGED)?.value;
+  const medians = (figure: string): { peer: string; value: number }[] =>
+    rows.flatMap(({ peer, samples }) => {
+      const taken = samples[figure] ?? [];
+      return taken.length === 0 ? [] : [{ peer, value: spreadOf(taken).median }];
+    });
+  const millrace = medians(budget.figure).find(({ peer }) => peer === JUDGED)?.value;
   const sign = better === 'higher' ? -1 : 1;
-  const [best] = medians
+  const [best] = (budget.absolute === true ? [] : medians(budget.rivalFigure ?? budget.figure))
     .filter(({ peer }) => (budget.rival === undefined ? rivals.has(peer) : peer === budget.rival))
     .sort((left, right) => sign * (left.value - right.value));
   const judged: JudgedBudget = {
@@ -112,8 +164,9 @@ function judge(
     ...(best === undefined ? {} : { best }),
     verdict: 'not measured',
   };
-  if (millrace === undefined || best === undefined) return judged;
-  const value = millrace / best.value;
+  const divisor = budget.absolute === true ? 1 : best?.value;
+  if (millrace === undefined || divisor === undefined) return judged;
+  const value = millrace / divisor;
   const meets = budget.bound === 'at least' ? value >= budget.limit : value <= budget.limit;
   return { ...judged, verdict: meets ? 'met' : 'missed' };
 }

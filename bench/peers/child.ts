@@ -1,4 +1,5 @@
 /** The process of one step of one peer. */
+import { FastClock } from '../fast-clock.ts';
 import { answer, jobOf } from '../processes.ts';
 import { KIB } from '../../src/limits/limits.ts';
 import { allPeers } from './adapters.ts';
@@ -11,10 +12,13 @@ import type { Peer, PeerLog, PeerOptions, PeerWriter } from './peer.ts';
 import { processorSeconds } from './processor.ts';
 import { getMany, getOneByOne, scanAll } from './reading.ts';
 import type { RunLength } from './run-length.ts';
+import { measureService, measureTrickle } from './services/measure.ts';
+import type { ServiceName } from './services/service.ts';
+import { measureShortReads } from './services/short-reads.ts';
 
 export interface PeerJob {
   readonly peer: string;
-  readonly step: 'ingest' | 'open loop' | 'load' | 'load and die' | 'read' | 'reopen';
+  readonly step: 'ingest' | 'open loop' | 'load' | 'load and die' | 'read' | 'reopen' | 'short reads' | ServiceName;
   readonly dir: string;
   readonly against: string | undefined;
   readonly corpus: Corpus;
@@ -44,11 +48,33 @@ const MILLION = 1e6;
 const job = jobOf<PeerJob>();
 const peer = allPeers(job.against).find(({ name }) => name === job.peer);
 if (peer === undefined) throw new Error(`unknown peer ${job.peer}`);
+const clock = job.step === 'trickle' ? new FastClock() : undefined;
 await peer.load?.();
 await answer(await stepOf(job.step)(peer, job));
 
 function stepOf(step: PeerJob['step']): (peer: Peer, job: PeerJob) => Promise<PeerValues> {
-  return { ingest, 'open loop': openLoop, load, 'load and die': loadAndDie, read, reopen }[step];
+  if (step === 'orders' || step === 'accounts' || step === 'gateway' || step === 'topic') {
+    return async ({ openService }, job) => measureService(await openService!(job.dir), step, job);
+  }
+  const steps = {
+    ingest,
+    'open loop': openLoop,
+    load,
+    'load and die': loadAndDie,
+    read,
+    reopen,
+    trickle,
+    'short reads': shortReads,
+  };
+  return steps[step];
+}
+
+async function trickle({ openService }: Peer, job: PeerJob): Promise<PeerValues> {
+  return measureTrickle(await openService!(job.dir), clock!, job);
+}
+
+async function shortReads({ openStore }: Peer, { dir, streams, reads }: PeerJob): Promise<PeerValues> {
+  return measureShortReads(await openStore!(dir), streams, reads);
 }
 
 function ingest({ open, openText, groups }: Peer, job: PeerJob): Promise<PeerValues> {

@@ -7,10 +7,12 @@ import { commandOf, millraceVersion } from '../provenance.ts';
 import { writeResults } from '../results.ts';
 import { summariseSteal } from '../steal.ts';
 import { allPeers } from './adapters.ts';
+import { CHECKOUT } from './adapters/millrace.ts';
 import { chosen, parsePeerOptions, PEER_HELP, type PeerBenchOptions } from './options.ts';
 import { peerResultsText } from './output.ts';
 import { ensurePackages, installedVersion } from './packages.ts';
 import { AGAINST, type Peer } from './peer.ts';
+import { buildRelease, LAST_RELEASE } from './release.ts';
 import { type AbsentPeer, PEER_RESULTS_VERSION, type PeerDescription, type PeerResults } from './results.ts';
 import { runRounds } from './rounds.ts';
 import { absenceOf, programVersion } from './servers/program.ts';
@@ -21,10 +23,16 @@ const EXIT_USAGE = 2;
 try {
   const options = parsePeerOptions(process.argv.slice(2));
   if (options.help) process.stdout.write(PEER_HELP);
-  else await comparePeers(options, interruption());
+  else await comparePeers(withReference(options), interruption());
 } catch (error) {
   process.stderr.write(`npm run bench:peers: ${error instanceof Error ? error.message : String(error)}\n`);
   process.exitCode = EXIT_USAGE;
+}
+
+function withReference(options: PeerBenchOptions): PeerBenchOptions {
+  if (!options.judged || options.against !== undefined) return options;
+  const say = (text: string): void => void process.stderr.write(`npm run bench:peers: ${text}\n`);
+  return { ...options, against: buildRelease(CHECKOUT, LAST_RELEASE, makeDirectory(options.dir), say) };
 }
 
 async function comparePeers(options: PeerBenchOptions, signal: AbortSignal): Promise<void> {

@@ -1,6 +1,7 @@
 /** Records as applications send them: strings, which each engine encodes in its own time. */
 import { SeededRandom } from '../../src/base/random.ts';
 import { recordPool } from '../../src/cli/load/records.ts';
+import { recordsOf } from '../start/corpus.ts';
 
 /** What is stored beside the text: nothing, the key, the key and both headers, or the publisher's last id. */
 export type Shape = 'alone' | 'key' | 'headers' | 'publisher';
@@ -19,8 +20,16 @@ const CUSTOMERS = 1_000_000;
 
 /** The same in every run. */
 export function messagePool(valueBytes: number): Message[] {
-  const random = new SeededRandom(valueBytes);
-  return recordPool(valueBytes).map((record) => {
+  return messagesOf(recordPool(valueBytes), new SeededRandom(valueBytes));
+}
+
+/** Results of football matches as JSON. One in nine is not ASCII. */
+export function realMessages(): Message[] {
+  return messagesOf(recordsOf('football.json'), new SeededRandom(1));
+}
+
+function messagesOf(records: readonly Buffer[], random: SeededRandom): Message[] {
+  return records.map((record) => {
     const bytes = Buffer.from(random.bytes(16));
     return {
       value: record.toString(),

@@ -13,6 +13,8 @@ export interface PeerBenchOptions {
   readonly peers: readonly string[];
   /** Of engines that acknowledge what is on disk; the others have one. */
   readonly rounds: number;
+  /** Of engines other than millrace, at most. */
+  readonly peerRounds: number;
   /** Of a run with too much steal time, at most. */
   readonly repeats: number;
   /** Only the judged workloads. */
@@ -36,14 +38,16 @@ Compares millrace with other storage engines and a raw-disk baseline, using the 
 machine. Rounds are interleaved, and each run has its own process.
 
   --quick           smoke test with tiny sizes; its figures are meaningless
-  --rounds <n>      rounds (default 3, quick 1); engines that acknowledge before syncing run only one
+  --rounds <n>      rounds (default 3, quick 1); the trickle, and engines that acknowledge before syncing, run only one
+  --peer-rounds <n> run engines other than millrace in at most this many rounds (default all)
   --repeats <n>     repeat an engine's round with over 5% steal time at most this often (default 2, quick 0)
   --judged          run only the judged workloads, each with the engines that can decide it, unless --peers is given
-  --against <dir>   also run the millrace build in this checkout, and judge regressions against it
+  --against <dir>   also run the millrace build in this checkout, and judge regressions against it; without it,
+                    --judged builds the last release from git history, and keeps it in the working directory
   --cap <n>         judged runs last at least 5 s and 1 GB or 5 million records; stop other engines after this many
                     seconds (default 10)
   --seconds <n>     time limit for every ingest, judged or not (default 1, quick 0.15, for those not judged);
-                    loading data for reads takes up to four times as long
+                    loading data for reads takes up to four times as long; the trickle has no time limit
   --minutes <n>     skip rounds that would probably end after this limit (default 25), and repeat none after it;
                     the first round and the open loop always run
   --only <names>    run workloads whose name contains one of these comma-separated names; open-loop also runs
@@ -66,6 +70,7 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
     options: {
       quick: { type: 'boolean', default: false },
       rounds: { type: 'string' },
+      'peer-rounds': { type: 'string' },
       repeats: { type: 'string' },
       judged: { type: 'boolean', default: false },
       against: { type: 'string' },
@@ -87,6 +92,7 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
     only: split(values.only),
     peers: split(values.peers),
     rounds: values.rounds === undefined ? (quick ? ROUNDS_QUICK : ROUNDS_DEFAULT) : parseCount('rounds', values.rounds),
+    peerRounds: values['peer-rounds'] === undefined ? Infinity : parseCount('peer-rounds', values['peer-rounds']),
     repeats: parseRepeats(values.repeats, quick),
     judged: values.judged,
     against: parseCheckout(values.against),

@@ -1,8 +1,10 @@
 /** What a peer is: an engine behind one interface, whichever it is. */
+import type { Store } from '../../src/index.ts';
 import type { Message, Shape } from './messages.ts';
 import type { ServerProgram } from './servers/program.ts';
+import type { ServiceStore } from './services/service.ts';
 
-/** The name of the other millrace build that `--against` adds. */
+/** The name of the reference: the last release, or the build that `--against` names. */
 export const AGAINST = 'millrace (other build)';
 
 export interface Peer {
@@ -30,6 +32,10 @@ export interface Peer {
   readonly open: (options: PeerOptions) => Promise<PeerLog>;
   /** Opens a new log for messages. Without it, the engine takes no part in their workloads. */
   readonly openText?: (options: PeerOptions, shape: Shape) => Promise<PeerWriter<Message>>;
+  /** Opens a new store for a service. Without it, the engine takes no part in their workloads. */
+  readonly openService?: (dir: string) => Promise<ServiceStore>;
+  /** Only a build of millrace has it. */
+  readonly openStore?: (dir: string) => Promise<Store>;
 }
 
 export interface PeerOptions {

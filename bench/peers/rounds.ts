@@ -13,10 +13,11 @@ import { paceOf } from './pace.ts';
 import type { Peer } from './peer.ts';
 import type { PeerRow } from './results.ts';
 import { endLeftServers } from './servers/server.ts';
-import { jobFor, PACED_BY, type PeerWorkload, takesPart } from './workloads.ts';
+import { jobFor, PACED_BY, type PeerWorkload, roundsFor, takesPart } from './workloads.ts';
 
 const ENTRY = 'peers/child.js';
 const TIMEOUT = 3 * 60_000;
+const TRICKLE_TIMEOUT = 20 * 60_000;
 
 /** The samples of a peer in a workload, as they come in. */
 export interface GrowingRow extends PeerRow {
@@ -42,7 +43,7 @@ interface Context {
   readonly elapsed: () => number;
 }
 
-/** Rows by workload. An engine that acknowledges early has one round: it is beside the comparison, not in it. */
+/** Rows by workload. */
 export async function runRounds(
   options: PeerBenchOptions,
   peers: readonly Peer[],
@@ -70,7 +71,6 @@ export async function runRounds(
 
 async function takeRounds(first: readonly Run[], minutes: number, context: Context): Promise<void> {
   const { options, signal, ballast, elapsed } = context;
-  const others = first.filter(({ peer }) => peer.durable);
   let next = 0;
   for (let round = 1; round <= options.rounds; round += 1) {
     if (elapsed() + next > minutes) {
@@ -78,7 +78,7 @@ async function takeRounds(first: readonly Run[], minutes: number, context: Conte
       break;
     }
     next = 0;
-    const runs = round === 1 ? first : others;
+    const runs = first.filter(({ peer, workload }) => round <= roundsFor(peer, workload, options));
     for (const [index, run] of runs.entries()) {
       const runBegun = elapsed();
       const place = `round ${round} of ${options.rounds}, run ${index + 1} of ${runs.length}`;
@@ -87,7 +87,8 @@ async function takeRounds(first: readonly Run[], minutes: number, context: Conte
       await takeSample(run, context);
       signal.throwIfAborted();
       // What the next round will take, if it repeats nothing.
-      if (run.peer.durable) next += (elapsed() - runBegun) / (1 + (run.row.steal.at(-1)?.repeats ?? 0));
+      if (round === roundsFor(run.peer, run.workload, options)) continue;
+      next += (elapsed() - runBegun) / (1 + (run.row.steal.at(-1)?.repeats ?? 0));
     }
   }
 }
@@ -139,19 +140,10 @@ async function valuesOf({ kind }: PeerWorkload, job: Omit<PeerJob, 'step'>, sign
   const step = async (name: PeerJob['step'], { records = job.records }: PeerValues = {}): Promise<PeerValues> => {
     const dies = name === 'load and die';
     const child = { ...job, records, step: name } satisfies PeerJob;
-    return (await runChild(ENTRY, child, { timeout: TIMEOUT, dies, sourceMaps: false, signal })) as PeerValues;
+    const timeout = name === 'trickle' ? TRICKLE_TIMEOUT : TIMEOUT;
+    return (await runChild(ENTRY, child, { timeout, dies, sourceMaps: false, signal })) as PeerValues;
   };
-  switch (kind) {
-    case 'ingest':
-    case 'open loop':
-      return step(kind);
-    case 'read': {
-      const loaded = await step('load');
-      return { ...(await step('read', loaded)), ...loaded };
-    }
-    case 'reopen': {
-      const loaded = await step('load and die');
-      return { ...(await step('reopen', loaded)), ...loaded };
-    }
-  }
+  if (kind !== 'read' && kind !== 'reopen') return step(kind);
+  const loaded = await step(kind === 'read' ? 'load' : 'load and die');
+  return { ...(await step(kind, loaded)), ...loaded };
 }

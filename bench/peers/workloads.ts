@@ -8,8 +8,10 @@ import type { Shape } from './messages.ts';
 import { chosen, type PeerBenchOptions } from './options.ts';
 import { AGAINST, type Peer } from './peer.ts';
 import type { RunLength } from './run-length.ts';
+import type { ServiceName } from './services/service.ts';
+import { SERVICE_WORKLOADS } from './services/workloads.ts';
 
-export type PeerWorkloadKind = 'ingest' | 'open loop' | 'read' | 'reopen';
+export type PeerWorkloadKind = 'ingest' | 'open loop' | 'read' | 'reopen' | 'short reads' | ServiceName;
 
 export interface PeerWorkload {
   readonly name: string;
@@ -100,30 +102,37 @@ export const PACED_BY = 'ingest-1k-4096';
 const RIVALS = ['lmdb', 'better-sqlite3'];
 /** With small records in one stream, and in scans, SQLite has about half of lmdb's rate. */
 const BESIDE_LOG = ['lmdb', 'async-append-only-log'];
-/** The judged workloads, and the engines that `--judged` runs beside millrace: those that can decide a verdict. */
+/** The judged workloads, and the engines that can decide them. `--judged` runs these, millrace and the reference. */
 export const JUDGED_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map([
+  ['orders', RIVALS],
+  ['accounts', RIVALS],
+  ['gateway', RIVALS],
+  ['topic', RIVALS],
+  ['trickle', ['better-sqlite3']],
+  ['short-reads', []],
   ['text-publisher', RIVALS],
   ['text-headers', RIVALS],
   ['text-key', RIVALS],
   ['text-alone', RIVALS],
   ['text-10000', RIVALS],
-  ['ingest-1k-4096', [...RIVALS, AGAINST]],
+  ['ingest-1k-4096', RIVALS],
   ['ingest-random-4096', RIVALS],
   ['ingest-real-4096', BESIDE_LOG],
   ['ingest-100-4096', BESIDE_LOG],
   ['ingest-1k-64', RIVALS],
   ['ingest-1k-8', RIVALS],
-  ['ingest-1k-1', [...RIVALS, AGAINST]],
+  ['ingest-1k-1', RIVALS],
   ['streams-1000', RIVALS],
   ['conditional-10000', ['better-sqlite3']],
   ['open-loop', RIVALS],
   ['read-1k', BESIDE_LOG],
-  ['reopen', [AGAINST]],
+  ['reopen', []],
 ]);
 
 const WIDE_INGEST = { kind: 'ingest', window: WIDE, streams: 1, bytes: INGEST_BYTES, figures: INGEST_FIGURES } as const;
 
 export const PEER_WORKLOADS: readonly PeerWorkload[] = [
+  ...SERVICE_WORKLOADS,
   ...TEXTS.map(({ how, ...text }): PeerWorkload => ({
     ...WIDE_INGEST,
     ...text,
@@ -220,10 +229,12 @@ export function workloadsFor({ judged, only }: PeerBenchOptions): PeerWorkload[]
 /** Whether a peer can do it at all, and is wanted: `--peers` overrides the choice that `--judged` makes. */
 export function takesPart(peer: Peer, workload: PeerWorkload, options: PeerBenchOptions): boolean {
   const { name, kind, streams, conditional, shape } = workload;
+  if (SERVICE_WORKLOADS.includes(workload) && peer.openService === undefined) return false;
+  if (kind === 'short reads' && peer.openStore === undefined) return false;
   if (shape !== undefined && peer.openText === undefined) return false;
   if (conditional === true && peer.conditions !== true) return false;
   if (streams > (peer.streamsMax ?? Infinity) || (kind !== 'ingest' && !peer.reads)) return false;
-  if (!options.judged || options.peers.length > 0 || peer.name === 'millrace') return true;
+  if (!options.judged || options.peers.length > 0 || peer.name === 'millrace' || peer.name === AGAINST) return true;
   return JUDGED_WORKLOADS.get(name)?.includes(peer.name) ?? false;
 }
 
@@ -234,7 +245,7 @@ export function jobFor(
   dir: string,
   options: PeerBenchOptions,
 ): Omit<PeerJob, 'step'> {
-  const { kind, corpus = 'json', recordBytes, window, streams, conditional = false, bytes } = workload;
+  const { corpus = 'json', recordBytes, window, streams, conditional = false, bytes } = workload;
   const share = options.quick ? QUICK_SHARE : 1;
   return {
     peer: peer.name,
@@ -247,10 +258,22 @@ export function jobFor(
     streams,
     conditional,
     records: Math.floor((bytes * share) / recordBytes),
-    seconds: ingestSeconds(options) * (kind === 'ingest' || kind === 'open loop' ? 1 : LOAD_SHARE),
+    seconds: secondsFor(peer, workload, options),
     timed: judgedLength(peer, workload, options),
     reads: Math.floor(READS * share),
   };
+}
+
+function secondsFor(peer: Peer, workload: PeerWorkload, options: PeerBenchOptions): number {
+  if (SERVICE_WORKLOADS.includes(workload))
+    return options.seconds ?? (isOwn(peer.name) ? UNLIMITED : options.capSeconds);
+  return ingestSeconds(options) * (workload.kind === 'ingest' || workload.kind === 'open loop' ? 1 : LOAD_SHARE);
+}
+
+/** An engine that acknowledges early is beside the comparison, not in it. One trickle takes minutes. */
+export function roundsFor(peer: Peer, { kind }: PeerWorkload, { rounds, peerRounds }: PeerBenchOptions): number {
+  if (!peer.durable || kind === 'trickle') return 1;
+  return isOwn(peer.name) ? rounds : Math.min(rounds, peerRounds);
 }
 
 /** The time limit of an ingest that is not judged. */
@@ -277,6 +300,7 @@ export function lengthText(options: PeerBenchOptions): string {
   const { seconds, bytes, records } = JUDGED_MIN;
   return (
     `Judged ingests and scans last at least ${seconds} s and, with over ${FEW} in flight, ${bytes / 1e9} GB or ` +
-    `${records / 1e6} million records. Other engines stop at ${options.capSeconds} s. Other ingests last ${limit}.`
+    `${records / 1e6} million records. Services do a fixed number of operations. ` +
+    `Other engines stop at ${options.capSeconds} s, except in the trickle. Other ingests last ${limit}.`
   );
 }

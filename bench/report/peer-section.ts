@@ -2,13 +2,22 @@
 import { figureLabel, formatSpread, formatTick, formatValue, peerLabel } from '../format.ts';
 import { isOwn } from '../peers/budgets.ts';
 import type { PeerDescription, PeerResults, PeerRow, PeerWorkloadResult } from '../peers/results.ts';
+import { SHORT_READS } from '../peers/services/workloads.ts';
 import { spreadOf } from '../statistics.ts';
 import type { Figure } from '../workload.ts';
 import { type Bar, barChart } from './bars.ts';
 import { type Cell, escape, htmlTable } from '../../src/report/html.ts';
 
 /** Figures that get a chart; all others are in the tables. */
-const CHARTED = new Set(['rate', 'scan', 'gets', 'time', 'disk bytes a user byte']);
+const CHARTED = new Set([
+  'rate',
+  'scan',
+  'gets',
+  'time',
+  'disk bytes a user byte',
+  'CPU time per operation',
+  ...SHORT_READS,
+]);
 const OVERVIEW = 'rate';
 
 export function peerSection({ peers, absent, workloads }: PeerResults): string {
@@ -68,8 +77,8 @@ function overview(workloads: readonly PeerWorkloadResult[], peers: readonly Peer
   ]);
   return [
     '<h3>Ingest throughput in records per second</h3>',
-    '<p>Medians; <strong>bold</strong>: the best durable engine other than millrace. Columns give record size and',
-    'records in flight.</p>',
+    '<p>Medians; <strong>bold</strong>: the best durable engine other than millrace. Columns give the workload, or',
+    'record size and records in flight.</p>',
     htmlTable(['engine', ...ingests.map(({ name }) => name.replace('ingest-', ''))], rows),
   ].join('\n');
 }

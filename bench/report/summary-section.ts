@@ -3,6 +3,7 @@ import { type Machine, machineText } from '../../src/cli/machine.ts';
 import { type Cell, escape, htmlTable } from '../../src/report/html.ts';
 import { figureLabel, formatValue } from '../format.ts';
 import { BUDGET_HEADING, budgetCells, judgeBudgets, type JudgedBudget } from '../peers/budgets.ts';
+import { AGAINST } from '../peers/peer.ts';
 import { lengthsOf, type PeerResults } from '../peers/results.ts';
 import { type Results, verdictOf } from '../results.ts';
 import { isNoisy, stealText } from '../steal.ts';
@@ -64,11 +65,11 @@ function budgetSection(peers: PeerResults): string[] {
   const met = budgets.filter(({ verdict }) => verdict === 'met').length;
   const whats = new Map(peers.workloads.map(({ name, what }) => [name, what]));
   const cards = budgets
-    .filter(({ figure }) => figure === 'rate' || figure === 'scan')
+    .filter(({ figure, rival }) => rival !== AGAINST && (figure === 'rate' || figure === 'scan'))
     .flatMap((budget) => card(budget, whats.get(budget.workload) ?? budget.workload));
   return [
     `<dl class="cards">${[...new Set(cards)].join('')}</dl>`,
-    '<h2 id="budgets">Targets against the best engine with the same durability</h2>',
+    '<h2 id="budgets">Targets against the best engine with the same durability, and the reference</h2>',
     `<p>${met} of ${budgets.length} met, based on medians. Only engines that sync before acknowledging`,
     'can count as the best. millrace is measured with one promise per record.</p>',
     htmlTable(
@@ -83,7 +84,8 @@ function budgetSection(peers: PeerResults): string[] {
 
 function card({ figure, unit, millrace, best }: JudgedBudget, what: string): string[] {
   if (millrace === undefined || best === undefined) return [];
-  const name = figure === 'rate' ? `ingest of ${what}` : `${figure} of ${what.replace(/,.*/, '')}`;
+  const work = unit === 'records/s' ? `ingest of ${what}` : what;
+  const name = figure === 'rate' ? work : `${figure} of ${what.replace(/,.*/, '')}`;
   return [
     `<div><dt>${escape(name)}</dt><dd>${escape(formatValue(millrace, unit))}</dd>` +
       `<dt>${escape(`${(millrace / best.value).toFixed(1)} times ${best.peer}`)}</dt></div>`,

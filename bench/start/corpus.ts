@@ -26,16 +26,17 @@ const FILES: Readonly<Record<string, readonly string[]>> = {
 
 /** All streams, always in the same order. */
 export function loadCorpus(): CorpusStream[] {
-  // The entry of the package lies in a folder beside the data.
-  const folder = join(dirname(createRequire(import.meta.url).resolve(PACKAGE)), '..', 'data');
   return Object.entries(FILES).map(([name, files]) => {
-    const records = files.flatMap((file) => recordsOf(file, readFileSync(join(folder, file), 'utf8')));
+    const records = files.flatMap(recordsOf);
     return { name, records, bytes: records.reduce((sum, record) => sum + record.length, 0) };
   });
 }
 
 /** One record per line of a CSV file, without the heading; one per element of a JSON file. */
-function recordsOf(file: string, text: string): Buffer[] {
+export function recordsOf(file: string): Buffer[] {
+  // The entry of the package lies in a folder beside the data.
+  const folder = join(dirname(createRequire(import.meta.url).resolve(PACKAGE)), '..', 'data');
+  const text = readFileSync(join(folder, file), 'utf8');
   if (file.endsWith('.csv')) {
     const [, ...lines] = text.split(/\r?\n/);
     return lines.filter((line) => line !== '').map((line) => Buffer.from(line));

@@ -3,11 +3,12 @@ import { join } from 'node:path';
 import { headersOf, type Message, PUBLISHER, type Shape } from '../messages.ts';
 import { loadPackage } from '../packages.ts';
 import type { Peer, PeerOptions, PeerWriter } from '../peer.ts';
+import { sqliteService } from '../services/sqlite.ts';
 
 /** What is used of the package. */
 export type Sqlite = new (path: string) => Database;
 
-interface Database {
+export interface Database {
   pragma(text: string): unknown;
   exec(text: string): void;
   prepare(text: string): Statement;
@@ -15,7 +16,8 @@ interface Database {
   close(): void;
 }
 
-interface Statement {
+export interface Statement {
+  pluck(): { get(...values: unknown[]): string | undefined; all(...values: unknown[]): string[] };
   run(...values: unknown[]): unknown;
   get(...values: unknown[]): Row | undefined;
   iterate(...values: unknown[]): Iterable<Row>;
@@ -51,6 +53,7 @@ export const betterSqlite3: Peer = {
   // The writer numbers the records, and the unique index refuses a number that is taken.
   conditions: true,
   openText,
+  openService: async (dir) => sqliteService(openDatabase(dir)),
   open: async ({ dir, streams, acknowledged }) => {
     const database = openDatabase(dir, streams === 1 ? SINGLE : MANY);
     const insert = database.prepare(

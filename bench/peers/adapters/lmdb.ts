@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { headersOf, type Message, type Shape } from '../messages.ts';
 import { loadPackage } from '../packages.ts';
 import type { Peer, PeerOptions, PeerWriter } from '../peer.ts';
+import { lmdbService } from '../services/lmdb.ts';
 
 /** What is used of the package. */
 interface Lmdb {
@@ -33,6 +34,7 @@ export const lmdb: Peer = {
   groups: 2,
   reads: true,
   openText,
+  openService: lmdbService,
   open: async ({ dir, streams, acknowledged, failed }) => {
     const { open } = loadPackage<Lmdb>('lmdb');
     const database = open({ path: join(dir, 'log.mdb'), encoding: 'binary', separateFlushed: true });

@@ -5,6 +5,7 @@ import type * as Millrace from '../../../src/index.ts';
 import { QUEUED_BYTES_DEFAULT } from '../../../src/limits/limits.ts';
 import { headersOf, type Message, PUBLISHER, type Shape } from '../messages.ts';
 import { AGAINST, type Peer, type PeerLog, type PeerOptions, type PeerWriter } from '../peer.ts';
+import { millraceService } from '../services/millrace.ts';
 
 /** Of this build. The code is loaded on demand, so that no process pays in memory for a build that it does not run. */
 export const CHECKOUT: string = join(import.meta.dirname, '..', '..', '..', '..');
@@ -20,6 +21,7 @@ export const millrace: Peer = {
   conditions: true,
   ...buildIn(CHECKOUT, appendEach),
   openText: textIn(CHECKOUT),
+  ...servicesIn(CHECKOUT),
 };
 
 export const millraceMany: Peer = {
@@ -38,9 +40,9 @@ export function millraceIn(checkout: string): Peer {
   return {
     ...millrace,
     name: AGAINST,
-    conditions: false,
     ...buildIn(checkout, appendEach),
     openText: textIn(checkout),
+    ...servicesIn(checkout),
   };
 }
 
@@ -63,6 +65,11 @@ type Append = (streams: readonly Millrace.Stream[], options: PeerOptions) => Pee
 
 function buildIn(checkout: string, append: Append): Pick<Peer, 'load' | 'open'> {
   return { load: () => load(checkout), open: (options) => openStore(checkout, options, append) };
+}
+
+function servicesIn(checkout: string): Pick<Peer, 'openStore' | 'openService'> {
+  const open = async (dir: string): Promise<Millrace.Store> => (await load(checkout)).open({ dir });
+  return { openStore: open, openService: async (dir) => millraceService(await open(dir)) };
 }
 
 function load(checkout: string): Promise<typeof Millrace> {

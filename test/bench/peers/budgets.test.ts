@@ -72,6 +72,28 @@ suite('budgets beside other engines', () => {
     assert.equal(judgedFigure('reopen', 'time', { millrace: 10, slow: 99 }).verdict, 'not measured');
   });
 
+  test('allow a tenth less than the reference', () => {
+    assert.equal(judgedFigure('ingest-real-4096', 'rate', { millrace: 90, [AGAINST]: 100 }).verdict, 'met');
+    assert.equal(judgedFigure('ingest-real-4096', 'rate', { millrace: 89, [AGAINST]: 100 }).verdict, 'missed');
+  });
+
+  test('hold the memory of a service to a size, whatever other engines take', () => {
+    const met = judgedFigure('orders', 'peak memory', { millrace: 250 * 2 ** 20, lean: 1 });
+    assert.deepEqual(budgetCells(met), ['orders peak memory <= 250 MiB', 'met', '250 MiB', '-', '-']);
+    assert.equal(judgedFigure('orders', 'peak memory', { millrace: 251 * 2 ** 20 }).verdict, 'missed');
+  });
+
+  test('compare a short read with a get of the same build', () => {
+    const rows = [
+      { peer: 'millrace', samples: { 'eight unflushed': [20], 'eight flushed': [21], get: [5] } },
+      { peer: AGAINST, samples: { get: [1] } },
+    ];
+    const workloads = [{ ...PEER_WORKLOADS.find(({ name }) => name === 'short-reads')!, rows }];
+    const text = peerResultsText(ratesOf({}, { workloads }));
+    assert.match(text, /eight unflushed <= 4 x get +met/);
+    assert.match(text, /eight flushed <= 4 x get +missed/);
+  });
+
   test('are judged by medians', () => {
     assert.equal(judgedRate({ millrace: [1, 510, 900], fast: [90, 100, 400] }).verdict, 'met');
     assert.equal(judgedRate({ millrace: [499, 499, 900], fast: [100, 100, 100] }).verdict, 'missed');
@@ -91,7 +113,7 @@ suite('budgets beside other engines', () => {
     );
     const text = peerResultsText(results);
     assert.match(text, /ingest-1k-4096 rate >= 5 x the best +met +510\/s +fast 100\/s +5\.10x/);
-    assert.match(text, /1 of 4 targets met/);
+    assert.match(text, /1 of 6 targets met/);
     assert.match(text, /skipped remote: remote-server is not installed/);
   });
 
@@ -101,8 +123,12 @@ suite('budgets beside other engines', () => {
       { workloads: PEER_WORKLOADS.map(({ name, what, figures }) => ({ name, what, figures, rows: [] })) },
     );
     const judged = judgeBudgets(everything);
-    assert.equal(judged.length, 30);
+    assert.equal(judged.length, 82);
     for (const budget of judged) assert.equal(budgetCells(budget)[1], 'not measured');
-    for (const { workload, rival = 'lmdb' } of judged) assert.ok(JUDGED_WORKLOADS.get(workload)?.includes(rival));
+    for (const { workload, rival = 'lmdb' } of judged) {
+      assert.ok(['millrace', AGAINST, ...JUDGED_WORKLOADS.get(workload)!].includes(rival));
+    }
+    const watched = judged.filter(({ rival }) => rival === AGAINST).map(({ workload }) => workload);
+    assert.deepEqual(new Set(watched), new Set(JUDGED_WORKLOADS.keys()));
   });
 });

@@ -15,6 +15,7 @@ import {
   lengthText,
   PEER_WORKLOADS,
   type PeerWorkload,
+  roundsFor,
   takesPart,
 } from '../../../bench/peers/workloads.ts';
 
@@ -66,10 +67,11 @@ suite('judged runs', () => {
   });
 
   test('have the engines that can decide them, unless --peers is given', () => {
-    assert.deepEqual(enginesOf('ingest-1k-64', '--judged'), ['millrace', 'lmdb', 'better-sqlite3']);
+    assert.deepEqual(enginesOf('ingest-1k-64', '--judged'), ['millrace', AGAINST, 'lmdb', 'better-sqlite3']);
     assert.deepEqual(enginesOf('reopen', '--judged'), ['millrace', AGAINST]);
     assert.ok(enginesOf('reopen', '--judged', '--peers', 'lmdb').includes('lmdb'));
     for (const [workload, engines] of JUDGED_WORKLOADS) {
+      assert.ok(enginesOf(workload, '--judged').includes(AGAINST), workload);
       assert.ok(
         PEER_WORKLOADS.some(({ name }) => name === workload),
         workload,
@@ -80,6 +82,15 @@ suite('judged runs', () => {
           engine,
         );
     }
+  });
+
+  test('can give other engines fewer rounds, and run the trickle once', () => {
+    const engines = PEERS.filter(({ name }) => ['millrace', AGAINST, 'lmdb'].includes(name));
+    const rounds = (workload: string, ...args: string[]): number[] =>
+      engines.map((peer) => roundsFor(peer, workloadOf(workload), parsePeerOptions(args)));
+    assert.deepEqual(rounds('orders'), [3, 3, 3]);
+    assert.deepEqual(rounds('orders', '--peer-rounds', '2'), [3, 3, 2]);
+    assert.deepEqual(rounds('trickle'), [1, 1, 1]);
   });
 
   test('scan in whole passes', async () => {
