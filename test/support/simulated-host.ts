@@ -16,7 +16,7 @@ const DIR = '/data/store';
 export const noise = (bytes: number): Buffer => randomBytes(bytes);
 
 export class SimulatedHost {
-  readonly disk: SimulatedDisk = new SimulatedDisk({ directories: ['/data'] });
+  readonly disk: SimulatedDisk = new SimulatedDisk({ directories: ['/data'], now: () => this.time.now() });
   readonly time: SimulatedTime = new SimulatedTime();
   readonly #t: TestContext;
   #opened = 0;

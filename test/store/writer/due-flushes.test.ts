@@ -5,8 +5,11 @@ import { FillingAge } from '../../../src/append/filling-age.ts';
 import { attachProducer, type OpenOptions, type Store, type Stream, type StreamOptions } from '../../../src/index.ts';
 import { systemTimers } from '../../../src/base/timers.ts';
 import { Memtable } from '../../../src/memtable/memtable.ts';
+import { systemEnvironment } from '../../../src/store/config/environment.ts';
 import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
+import { until } from '../../support/child-processes.ts';
 import { SimulatedHost } from '../../support/simulated-host.ts';
+import { StoreFolder } from '../../support/test-store.ts';
 
 /** They wait for 40 s. */
 const NAMES = Array.from({ length: 4_000 }, (_, index) => `device-${index}`);
@@ -74,7 +77,6 @@ suite('the automatic flush interval', () => {
     await round();
     assert.equal(await pass(39), 0);
     await round();
-    await store.compact();
     const { records, userBytes, firstTimestamp, lastTimestamp, runs } = await streams[0]!.info();
     assert.deepEqual([records, userBytes, firstTimestamp, lastTimestamp, runs], [2, 14, start, start + 39_000, 0]);
     assert.equal(await pass(1), 2 * NAMES.length);
@@ -96,25 +98,30 @@ suite('the automatic flush interval', () => {
   });
 
   test('holds in the lane of a producer, until retention needs a record', async (t) => {
-    const { host, store, streams, pass } = await fleet(t, {}, { wal: { ...WAL, flushInterval: 'auto' } });
-    const timers = host.time.process();
-    t.mock.method(systemTimers, 'after', timers.after.bind(timers));
+    const time = new SimulatedTime();
+    const timers = time.process();
+    const hold = (): (() => void) => systemTimers.hold();
+    const store = await new StoreFolder(t, { ...systemEnvironment, timers: Object.assign(timers, { hold }) }).open({
+      wal: WAL,
+    });
+    const after = t.mock.method(systemTimers, 'after', timers.after.bind(timers));
     const producer = await attachProducer(await store.producer());
     const held = await Promise.all(NAMES.map((name) => producer.stream(name)));
-    const round = (): Promise<unknown> => Promise.all(held.map((stream) => stream.append('reading', { timestamp: 5 })));
-    await round();
-    assert.equal((await streams[0]!.info()).lastTimestamp, 5);
-    assert.deepEqual([await pass(39), await pass(1)], [0, NAMES.length]);
-    await round();
-    await streams[0]!.configure({ retention: { maxAge: DAY } });
-    await pass(10);
-    assert.equal((await streams[0]!.info()).firstOffset, 2);
+    await Promise.all(held.map((stream) => stream.append('reading', { timestamp: 5 })));
+    time.passAtOnce(10_000);
+    assert.equal(after.mock.calls.at(-1)?.arguments[0], 30_000);
+    await until('the slot is checked', async () => store.stats().background['flushes']?.lastSuccessAt !== undefined);
+    const stream = await store.stream('device-0', { retention: { maxAge: DAY } });
+    const { lastTimestamp, runs } = await stream.info();
+    assert.deepEqual([lastTimestamp, runs], [5, 0]);
+    time.passAtOnce(10_000);
+    await until('the record expires', async () => (await stream.info()).firstOffset === 1, 30_000);
     await producer.close();
   });
 });
 
 test('retention takes no more than 10 s in a slot of many streams', async (t) => {
-  const { host, store, round, pass } = await fleet(t);
+  const { host, store, round, pass } = await fleet(t, {}, { wal: { ...WAL, flushInterval: 'auto' } });
   const startOf = async (
     retention: NonNullable<StreamOptions['retention']>,
     write: (stream: Stream) => Promise<unknown>,
@@ -137,7 +144,7 @@ test('retention takes no more than 10 s in a slot of many streams', async (t) =>
   const truncate = async (stream: Stream): Promise<void> => {
     await stream.appendMany(['a', 'b']);
     await store.flush();
-    await stream.truncate(1);
+    await stream.truncate({ after: 0 });
   };
   assert.equal(await startOf({ maxAge: 1_000 }, truncate), 1);
   await (await store.stream('fast', { retention: { maxBytes: 100 } })).append('x'.repeat(30));
@@ -180,6 +187,8 @@ suite('a replaced record in a slot of many streams', () => {
   test('otherwise waits, but not for a forced compaction', async (t) => {
     const { store, table, pass } = await replaced(t, {});
     assert.equal(await pass(20), 0);
+    await store.compact();
+    assert.equal((await table.info()).runs, 0);
     await store.compact({ force: true });
     assert.equal((await table.info()).records, 1);
   });
@@ -207,7 +216,7 @@ test('the time range of info() follows unflushed appends and truncations', async
     Array.from({ length: 100 }, (_, index) => ({ value: 'b', timestamp: 500 + (index % 2 === 0 ? index : -index) })),
   );
   assert.deepEqual(await range(), [401, 598]);
-  await stream.truncate(51);
+  await stream.truncate({ after: 50 });
   assert.deepEqual(await range(), [451, 548]);
   await store.flush();
   assert.deepEqual(await range(), [451, 548]);
