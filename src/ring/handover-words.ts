@@ -20,10 +20,6 @@ const BUSY = 2 * WORD_STRIDE;
 const BLOCK = 3 * WORD_STRIDE;
 const SLOT_SEQUENCE: number = BLOCK + 1;
 const POSITION: number = BLOCK + 2;
-const BREAK_EVEN: number = BLOCK + 3;
-
-/** A cost is stored in thousandths. */
-const COST_SCALE = 1_000;
 
 /** A block, and where it lies. */
 export interface BlockPlace {
@@ -92,15 +88,6 @@ export class HandoverWords {
     this.#store(SLOT_SEQUENCE, slotSequence);
     this.#store(POSITION, position);
     this.#store(BLOCK, block);
-  }
-
-  /** Writer: compressor. The disk cost above which compressing this lane pays; 0 before the first block. */
-  get breakEven(): number {
-    return this.#load(BREAK_EVEN) / COST_SCALE;
-  }
-
-  set breakEven(cost: number) {
-    this.#store(BREAK_EVEN, Math.min(Math.round(cost * COST_SCALE), Number.MAX_SAFE_INTEGER));
   }
 
   #load(word: number): number {

@@ -39,7 +39,7 @@ export class InProcessWal implements WalRunner {
     this.#fileSystem = fileSystem;
     this.#clock = clock;
     this.#schedule = schedule;
-    this.#compressor = new Compressor(clock);
+    this.#compressor = new Compressor();
   }
 
   readonly waitDurable: WaitDurable = (words, seen) =>

@@ -14,7 +14,7 @@ export function runCompressor(
   clock: Clock,
 ): void {
   const { state } = data;
-  const compressor = new Compressor(clock);
+  const compressor = new Compressor();
   const doorbell = new Doorbell(data.doorbell);
   const ownBell = new Doorbell(state.bell);
   const timeout = state.mode === 'auto' ? IDLE_TIMEOUT : Infinity;

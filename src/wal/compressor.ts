@@ -3,7 +3,6 @@
  * thread, or step by step in a simulation.
  */
 import { assert } from '../base/assert.ts';
-import type { Clock } from '../base/clock.ts';
 import { giveBackChunkMemory, type ChunkMemory, takeChunkMemory } from '../codec/chunk-memory.ts';
 import { COMPRESSED_SHARE_MAX } from '../limits/limits.ts';
 import { BLOCK_HEADER_BYTES, blockBytes, isBlockAt, markCompressed, payloadBytesAt } from '../ring/block-format.ts';
@@ -14,7 +13,6 @@ import { LaneWords } from '../ring/lane-words.ts';
 import { FRAME_FIELD } from '../record/frame-format.ts';
 import { followSlot } from './block-cursor.ts';
 import { PIECE_HEADER_BYTES, pieceBytes, writePieceHeader } from './compressed-block.ts';
-import { CompressionCost } from './compression-cost.ts';
 import { type PlannedPiece, planPieces, reusedBytesOf } from './piece-plan.ts';
 
 /** What the compressor needs of a lane: plain data that survives `postMessage`. */
@@ -26,17 +24,14 @@ export interface CompressedLane {
 class LaneCompressor {
   readonly handover: HandoverWords;
   readonly #geometry: RingGeometry;
-  readonly #clock: Clock;
   readonly #words: LaneWords;
   readonly #areas: CompressedAreas;
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
-  readonly #cost = new CompressionCost();
 
-  constructor({ ring, geometry }: CompressedLane, clock: Clock) {
+  constructor({ ring, geometry }: CompressedLane) {
     this.handover = new HandoverWords(ring);
     this.#geometry = geometry;
-    this.#clock = clock;
     this.#words = new LaneWords(ring);
     this.#areas = new CompressedAreas(ring, geometry);
     this.#bytes = new Uint8Array(ring);
@@ -73,7 +68,6 @@ class LaneCompressor {
 
   /** Leaves the area as it is when the block shrinks too little, or does not fit. */
   #compress(at: number, { position }: BlockPlace, area: Area): void {
-    const begun = this.#clock.monotonic();
     const rawBytes = payloadBytesAt(this.#view, at);
     const pieces = planPieces(this.#view, at + BLOCK_HEADER_BYTES, at + BLOCK_HEADER_BYTES + rawBytes);
     const payload = area.end + BLOCK_HEADER_BYTES;
@@ -89,8 +83,6 @@ class LaneCompressor {
     }
     const storedBytes = end - payload;
     const reusedBytes = reusedBytesOf(pieces);
-    this.#cost.note({ rawBytes, storedBytes, reusedBytes, took: this.#clock.monotonic() - begun });
-    this.handover.breakEven = this.#cost.breakEven;
     if (storedBytes >= rawBytes * COMPRESSED_SHARE_MAX) return;
     const blockEnd = area.end + blockBytes(storedBytes);
     assert(blockEnd <= area.limit, 'areas and blocks are whole pages');
@@ -119,12 +111,7 @@ class LaneCompressor {
 
 /** Serves all lanes in turn. */
 export class Compressor {
-  readonly #clock: Clock;
   readonly #lanes: LaneCompressor[] = [];
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
 
   /** Whether the WAL worker has handed over any lane. */
   get isWanted(): boolean {
@@ -132,7 +119,7 @@ export class Compressor {
   }
 
   add(lane: CompressedLane): void {
-    const compressor = new LaneCompressor(lane, this.#clock);
+    const compressor = new LaneCompressor(lane);
     this.#lanes.push(compressor);
     compressor.handover.served = true;
   }

@@ -64,7 +64,8 @@ export class Handover {
     const words = this.#words;
     if (this.#state === 'handed') {
       const writes = words.nextBlock > next.block;
-      const ends = writes && this.#policy?.ends(this.#waiting(next, closed, end), words.breakEven) === true;
+      const waiting = this.#waiting(next, closed, end);
+      const ends = writes && this.#policy?.ends(waiting, this.#reusedShare.bind(this, next, waiting)) === true;
       if (ends || !words.served) this.#takeBack();
     }
     const isBack = this.#state === 'returning' && !words.busy;
@@ -86,10 +87,10 @@ export class Handover {
     return cursor.at < area.end && blockSequenceAt(this.#view, cursor.at) === block ? cursor.at : undefined;
   }
 
-  /** So many blocks were written, in so many bytes. */
-  wrote(blocks: number, bytes: number, write: TimedWrite): void {
+  /** So many blocks were written. */
+  wrote(blocks: number, write: TimedWrite): void {
     this.#policy?.wrote(write);
-    countWrite(this.#link.state, blocks, write.rawBytes, write.isCompressed ? bytes : undefined);
+    countWrite(this.#link.state, blocks, write.rawBytes, write.isCompressed ? write.bytes : undefined);
   }
 
   /** No more blocks wait for the compressor than the one that it is at. */
@@ -107,7 +108,7 @@ export class Handover {
     const words = this.#words;
     const waiting = this.#waiting(next, closed, end);
     const reusedShare = this.#reusedShare.bind(this, next, waiting);
-    if (policy?.wouldBegin(waiting, words.breakEven, reusedShare) === false) return undefined;
+    if (policy?.wouldBegin(waiting, reusedShare) === false) return undefined;
     if (!words.served) {
       if (words.ask()) this.#link.start();
       return undefined;

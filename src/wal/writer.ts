@@ -67,11 +67,6 @@ interface Batch {
   readonly behind: BlockPlace;
 }
 
-/** Of any lane, on the monotonic clock. */
-interface LastWrite {
-  ended: number;
-}
-
 /** One lane: a cursor over its blocks, and its files. */
 class LaneWriter implements WrittenLane {
   readonly #assignment: LaneAssignment;
@@ -84,7 +79,6 @@ class LaneWriter implements WrittenLane {
   readonly #checksum: RangeChecksum;
   readonly #account: StreamAccount;
   readonly #eraser: SlotEraser;
-  readonly #lastWrite: LastWrite;
   readonly #files: GrowingFile[] = [];
   /** By slot index: the filling last written since the lane was added, and what it takes of the file. */
   readonly #written: { readonly slotSequence: number; readonly ranges: FileRange[] }[] = [];
@@ -92,13 +86,7 @@ class LaneWriter implements WrittenLane {
   /** The first block that is not written. */
   #next: BlockPlace;
 
-  constructor(
-    assignment: LaneAssignment,
-    target: WalTarget,
-    account: StreamAccount,
-    eraser: SlotEraser,
-    lastWrite: LastWrite,
-  ) {
+  constructor(assignment: LaneAssignment, target: WalTarget, account: StreamAccount, eraser: SlotEraser) {
     this.#assignment = assignment;
     this.#target = target;
     this.#words = new LaneWords(assignment.ring);
@@ -108,7 +96,6 @@ class LaneWriter implements WrittenLane {
     this.#checksum = checksumOfRanges(this.#bytes, assignment.memory);
     this.#account = account;
     this.#eraser = eraser;
-    this.#lastWrite = lastWrite;
     const { ring, geometry, start } = assignment;
     this.#handover = Handover.of(ring, geometry, target.compressor);
     this.#next = { block: start.blockSequence, slotSequence: start.slotSequence, position: FIRST_BLOCK_POSITION };
@@ -172,9 +159,8 @@ class LaneWriter implements WrittenLane {
     this.#write(from, next.position, length);
     this.#next = behind;
     const rawBytes = behind.position - next.position;
-    const idle = begun - this.#lastWrite.ended;
-    const busy = (this.#lastWrite.ended = this.#now()) - begun;
-    this.#handover?.wrote(behind.block - next.block, length, { rawBytes, isCompressed, busy, idle });
+    const busy = this.#now() - begun;
+    this.#handover?.wrote(behind.block - next.block, { bytes: length, rawBytes, isCompressed, busy });
     this.#words.publishDurable(behind.block);
     return length;
   }
@@ -282,7 +268,6 @@ class LaneWriter implements WrittenLane {
 export class WalWriter {
   readonly #target: WalTarget;
   readonly #lanes: LaneWriter[] = [];
-  readonly #lastWrite: LastWrite = { ended: -Infinity };
   readonly #commitTime = new CommitTime();
   readonly #eraser: SlotEraser;
   /** One for all lanes: a stream may move from lane to lane, and goes on where it ended. */
@@ -298,7 +283,7 @@ export class WalWriter {
 
   addLane(assignment: LaneAssignment): LaneWriter {
     this.#account ??= new StreamAccount(assignment.nextOffsets);
-    const lane = new LaneWriter(assignment, this.#target, this.#account, this.#eraser, this.#lastWrite);
+    const lane = new LaneWriter(assignment, this.#target, this.#account, this.#eraser);
     this.#lanes.push(lane);
     try {
       lane.open();

@@ -74,7 +74,7 @@ test('the words of the lane, the handover and the areas do not overlap in a ring
   const next = { block: 2 ** 40, slotSequence: 2 ** 33, position: PAGE_BYTES };
   for (const slot of slots) lane.publishSlotEnd(slot, slot, 2 * PAGE_BYTES);
   assert.deepEqual([handover.served, handover.wanted, handover.busy, handover.nextBlock], [false, false, false, 0]);
-  Object.assign(handover, { served: true, wanted: true, busy: true, next, breakEven: Infinity });
+  Object.assign(handover, { served: true, wanted: true, busy: true, next });
   assert.deepEqual(
     slots.map((slot) => areas.take(slot)?.index),
     slots,

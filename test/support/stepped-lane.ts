@@ -4,7 +4,7 @@
  * same disk.
  */
 import { join } from 'node:path';
-import { type Clock, ManualClock } from '../../src/base/clock.ts';
+import type { Clock } from '../../src/base/clock.ts';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import type { FileSystem } from '../../src/base/file-system.ts';
 import { Memtable } from '../../src/memtable/memtable.ts';
@@ -164,7 +164,7 @@ export class SteppedLane {
     for (const { streamId, nextOffset } of this.#streams.values()) nextOffsets[streamId] = nextOffset;
     this.areas = new CompressedAreas(ring, geometry);
     this.compression = newCompressionState(settings.compression);
-    this.compressor = new Compressor(settings.clock ?? new ManualClock(0));
+    this.compressor = new Compressor();
     this.compressor.add({ ring, geometry });
     const start = (): void => {
       this.compressorRequests += 1;

@@ -1,114 +1,72 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { KIB, MIB } from '../../src/limits/limits.ts';
-import { CompressionCost } from '../../src/wal/compression-cost.ts';
 import { CompressionPolicy } from '../../src/wal/compression-policy.ts';
 
 const BACKLOG = MIB;
-const allReused = (): number => 1;
+const reused = (): number => 1;
+const repeated = (): number => 0;
 
-/** A policy and its disk. Costs are nanoseconds per byte. */
-class Disk {
-  readonly policy = new CompressionPolicy();
+/** Writes at `speed` MB/s. */
+function write(
+  policy: CompressionPolicy,
+  count: number,
+  { speed = 300, bytes = MIB, isCompressed = false } = {},
+): CompressionPolicy {
+  const rawBytes = isCompressed ? 3 * bytes : bytes;
+  for (let index = 0; index < count; index += 1)
+    policy.wrote({ bytes, rawBytes, isCompressed, busy: bytes / speed / 1_000 });
+  return policy;
+}
 
-  write(count: number, { cost = 2, idle = 0, rawBytes = MIB, isCompressed = false } = {}): this {
-    const write = { rawBytes, isCompressed, busy: (cost * rawBytes) / 1e6, idle };
-    for (let index = 0; index < count; index += 1) this.policy.wrote(write);
-    return this;
-  }
-
-  /** Begins compressing, and returns the MiB that are written until it ends. */
-  compress(breakEven: (written: number) => number, waiting = BACKLOG): number {
-    this.policy.begin();
-    let written = 0;
-    for (; !this.policy.ends(waiting, breakEven(written)); written += 1) this.write(1, { isCompressed: true });
-    return written;
-  }
+function compressing(): CompressionPolicy {
+  const policy = write(new CompressionPolicy(), 16);
+  policy.begin();
+  return policy;
 }
 
 suite('automatic WAL compression', () => {
-  test('begins under a backlog on a busy disk that is slower than the compressor', () => {
-    const { policy } = new Disk().write(48);
-    assert.equal(policy.wouldBegin(BACKLOG, 1, allReused), true);
-    assert.equal(policy.wouldBegin(64 * KIB, 1, allReused), false);
-    assert.equal(policy.wouldBegin(BACKLOG, 3, allReused), false);
+  test('begins under a backlog on a slow disk, which must be slower if the flush compresses again', () => {
+    const begins = (share: () => number, waiting = BACKLOG): boolean[] =>
+      [100, 300, 3_000].map((speed) => write(new CompressionPolicy(), 16, { speed }).wouldBegin(waiting, share));
+    assert.deepEqual(begins(reused), [true, true, false]);
+    assert.deepEqual(begins(repeated), [true, false, false]);
+    assert.deepEqual(begins(reused, 700 * KIB), [false, false, false]);
   });
 
-  test('is not tried on a disk that is fast, often idle, or measured by small writes only', () => {
-    for (const disk of [{ cost: 0.4 }, { idle: 1 }, { cost: 30, rawBytes: 64 * KIB }]) {
-      assert.equal(new Disk().write(2_000, disk).policy.wouldBegin(BACKLOG, 0, allReused), false, JSON.stringify(disk));
-    }
+  test('takes neither a short burst, small writes nor a stall for a slow disk', () => {
+    const policies = [
+      write(new CompressionPolicy(), 15),
+      write(new CompressionPolicy(), 1_000, { bytes: 64 * KIB }),
+      write(write(new CompressionPolicy(), 16, { speed: 3_000 }), 12, { speed: 10 }),
+    ];
+    for (const policy of policies) assert.equal(policy.wouldBegin(BACKLOG, reused), false);
   });
 
-  test('does not count the pauses between bursts as idle time', () => {
-    assert.equal(new Disk().write(48, { idle: 1_000 }).policy.wouldBegin(BACKLOG, 1, allReused), true);
+  test('walks the waiting frames once in a sample', (t) => {
+    const [policy, share] = [write(new CompressionPolicy(), 15), t.mock.fn(repeated)];
+    for (let index = 0; index < 8; index += 1) write(policy, 1).wouldBegin(BACKLOG, share);
+    assert.equal(share.mock.callCount(), 2);
   });
 
-  test('is not tried after one stall of a fast disk, but when the disk stays slow', () => {
-    assert.equal(new Disk().write(8, { cost: 1_000 }).policy.wouldBegin(BACKLOG, 0, allReused), false);
-    const disk = new Disk().write(256, { cost: 0.4 }).write(8, { cost: 1_000 });
-    assert.equal(disk.policy.wouldBegin(BACKLOG, 0, allReused), false);
-    assert.equal(disk.write(24, { cost: 1.2 }).policy.wouldBegin(BACKLOG, 0, allReused), true);
+  test('lasts until the disk is fast, the streams interleave, or the queue stays shallow', () => {
+    const after = (speed: number): CompressionPolicy => write(compressing(), 2_000, { speed, isCompressed: true });
+    assert.equal(after(300).ends(BACKLOG, reused), false);
+    assert.equal(after(3_000).ends(BACKLOG, reused), true);
+    assert.equal(after(300).ends(BACKLOG, repeated), true);
+    const policy = compressing();
+    const queue = [KIB, KIB, BACKLOG, ...new Array<number>(8).fill(KIB)];
+    assert.equal(
+      queue.findIndex((waiting) => policy.ends(waiting, reused)),
+      10,
+    );
   });
 
-  test('needs a slower disk the more it waits for processors', () => {
-    const begins = (cost: number, idle: number): boolean =>
-      new Disk().write(64, { cost, idle }).policy.wouldBegin(BACKLOG, 0, allReused);
-    assert.deepEqual([begins(1, 0), begins(1, 0.25), begins(2, 0.5)], [true, false, true]);
-  });
-
-  test('is not tried on a disk that is busy only in half of the samples', () => {
-    const disk = new Disk();
-    for (let round = 0; round < 8; round += 1) disk.write(8, { idle: 2 }).write(8);
-    assert.equal(disk.policy.wouldBegin(BACKLOG, 0, allReused), false);
-  });
-
-  test('goes on while it beats the raw writes and the waits between them', () => {
-    const written = (breakEven: number): number => new Disk().write(64, { idle: 0.5 }).compress(() => breakEven);
-    assert.equal(written(2.1), 1_024);
-    assert.ok(written(2.4) <= 32);
-  });
-
-  test('is tried for bytes that the flush compresses again only on a much slower disk', (t) => {
-    const noneReused = t.mock.fn(() => 0);
-    const disk = new Disk().write(48, { cost: 1.5 });
-    for (let asked = 0; asked < 5; asked += 1) assert.equal(disk.policy.wouldBegin(BACKLOG, 0, noneReused), false);
-    assert.equal(noneReused.mock.callCount(), 1, 'frames are looked at once for each sample');
-    assert.equal(disk.write(48, { cost: 1.5 }).policy.wouldBegin(BACKLOG, 0, allReused), true);
-    assert.equal(new Disk().write(48, { cost: 4 }).policy.wouldBegin(BACKLOG, 0, noneReused), true);
-  });
-
-  test('ends when the queue is shallow, and begins again with the next backlog', () => {
-    const disk = new Disk().write(48);
-    const written = disk.compress(() => 1, 4 * KIB);
-    assert.equal(written, 7);
-    assert.equal(disk.policy.wouldBegin(BACKLOG, 1, allReused), true);
-  });
-
-  test('outlasts a slow start and slow moments, until the disk is due to be measured again', () => {
-    const disk = new Disk().write(48);
-    const written = disk.compress((mebibytes) => (mebibytes % 100 < 20 ? 4 : 1));
-    assert.equal(written, 1_024);
-    assert.equal(disk.policy.wouldBegin(BACKLOG, 1, allReused), false);
-    assert.equal(disk.write(8).policy.wouldBegin(BACKLOG, 1, allReused), false);
-    assert.equal(disk.write(40).policy.wouldBegin(BACKLOG, 1, allReused), true);
-  });
-
-  test('ends when it does not pay, and is tried again ever more rarely', () => {
-    const disk = new Disk().write(48);
-    for (const pause of [128, 256, 512]) {
-      assert.ok(disk.compress(() => Infinity) <= 32);
-      assert.equal(disk.write(pause - 1).policy.wouldBegin(BACKLOG, Infinity, allReused), false);
-      assert.equal(disk.write(1).policy.wouldBegin(BACKLOG, Infinity, allReused), true);
-    }
-  });
-
-  test('needs a slower disk for bytes that the flush compresses again, and never pays for random ones', () => {
-    const breakEven = (storedBytes: number, reusedBytes: number): number => {
-      const cost = new CompressionCost();
-      cost.note({ rawBytes: 1e6, storedBytes, reusedBytes, took: 1 });
-      return cost.breakEven;
-    };
-    assert.deepEqual([breakEven(25e4, 1e6), breakEven(25e4, 0), breakEven(1e6, 1e6)], [1, 3, Infinity]);
+  test('pauses for a GiB after data that does not shrink', () => {
+    const policy = compressing();
+    assert.equal(write(policy, 3).ends(BACKLOG, reused), false);
+    assert.equal(write(policy, 1).ends(BACKLOG, reused), true);
+    assert.equal(write(policy, 1_023).wouldBegin(BACKLOG, reused), false);
+    assert.equal(write(policy, 1).wouldBegin(BACKLOG, reused), true);
   });
 });

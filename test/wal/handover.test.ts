@@ -150,7 +150,7 @@ test('no block is written while it is with the compressor', async () => {
 
 test('the policy learns how much of the waiting blocks the flush would reuse', async (t) => {
   const tenths: number[] = [];
-  decide(t, (_waiting, _breakEven, reusedShare) => {
+  decide(t, (_waiting, reusedShare) => {
     tenths.push(Math.round(10 * reusedShare!()));
     return false;
   });

@@ -212,7 +212,7 @@ describe('a WAL writer', () => {
     assert.deepEqual([...recoveredText(ring, recovered)], [[2, ['0:of lane 1']]]);
   });
 
-  it('does not count the write of one lane as idle time of another', async (t) => {
+  it('times the writes of each lane by themselves', async (t) => {
     const clock = new ManualClock(0);
     const lane = await SteppedLane.open(disk, { compression: 'auto', clock });
     const other = await SteppedLane.open(disk, { compression: 'auto', lane: 1 });
@@ -232,8 +232,8 @@ describe('a WAL writer', () => {
       clock.advance(1);
       lane.writer.step();
     }
-    const times = wrote.mock.calls.map(({ arguments: [{ idle, busy }] }) => `${idle}+${busy}`);
-    assert.deepEqual(times, ['Infinity+5', '0+5', '1+5', '0+5']);
+    const times = wrote.mock.calls.map(({ arguments: [{ busy }] }) => busy);
+    assert.deepEqual(times, [5, 5, 5, 5]);
   });
 
   it('marks every lane as failed together', async () => {
