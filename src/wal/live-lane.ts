@@ -9,13 +9,19 @@ import { LiveSlot } from './live-slot.ts';
 import { fileError, type RecoveredLane, recoverSlots, type RecoveryInput } from './recovery.ts';
 import { existingGeometry, type LanePlace, slotFileName } from './slot-files.ts';
 
+interface OpenSlot {
+  readonly file: FileHandle;
+  readonly copy: LiveSlot;
+}
+
 export class LiveLane {
   readonly lane: number;
   readonly geometry: RingGeometry;
   /** Takes memory only where files are read into it. */
   readonly ring: SharedArrayBuffer;
+  readonly slots: readonly LiveSlot[];
   readonly #place: LanePlace;
-  readonly #slots: { readonly file: FileHandle; readonly copy: LiveSlot }[] = [];
+  readonly #opened: OpenSlot[] = [];
 
   /** Throws when no file of the lane can be read. */
   constructor(place: LanePlace) {
@@ -26,23 +32,30 @@ export class LiveLane {
     this.lane = lane;
     this.geometry = geometry;
     this.ring = new SharedArrayBuffer(ringBytes(geometry, false));
+    this.slots = Array.from({ length: geometry.slots }, (_, index) => {
+      const image = new Uint8Array(this.ring, slotBase(geometry, index), geometry.slotBytes);
+      return new LiveSlot(image, { lane, storeId: place.storeId });
+    });
   }
 
-  /** Opens the files until `close`. `scans`: they are read whole, which shows corruption behind the end of the log. */
-  async load(flushed: LaneStart, scans: boolean): Promise<void> {
-    const { fileSystem, directory, lane, storeId } = this.#place;
-    for (let index = 0; index < this.geometry.slots; index += 1) {
-      const file = await fileSystem.open(join(directory, slotFileName(lane, index)), { access: 'read' });
-      const image = new Uint8Array(this.ring, slotBase(this.geometry, index), this.geometry.slotBytes);
-      const copy = new LiveSlot(image, { lane, storeId });
-      this.#slots.push({ file, copy });
-      if (scans) await copy.load(file, flushed.slotSequence);
+  /** Opens the files that are not open, until `close`. The copy outlasts that. */
+  async open(): Promise<readonly OpenSlot[]> {
+    const { fileSystem, directory, lane } = this.#place;
+    for (const copy of this.slots.slice(this.#opened.length)) {
+      const path = join(directory, slotFileName(lane, this.#opened.length));
+      this.#opened.push({ file: await fileSystem.open(path, { access: 'read' }), copy });
     }
+    return this.#opened;
+  }
+
+  /** Opens the files. `scans`: they are read whole, which shows corruption behind the end of the log. */
+  async load(flushed: LaneStart, scans: boolean): Promise<void> {
+    for (const { file, copy } of await this.open()) if (scans) await copy.load(file, flushed.slotSequence);
   }
 
   /** For each file, what reads its new blocks and returns whether there were any. */
   readers(flushed: LaneStart): (() => Sliced<boolean>)[] {
-    return this.#slots.map(
+    return this.#opened.map(
       ({ file, copy }) =>
         () =>
           copy.advance(file, flushed.slotSequence),
@@ -55,7 +68,7 @@ export class LiveLane {
     stored: RecoveryInput['stored'],
     nextBlock: number = Infinity,
   ): Promise<RecoveredLane> {
-    const slots = this.#slots.map(({ file, copy: { blocks } }) => {
+    const slots = this.#opened.map(({ file, copy: { blocks } }) => {
       if (blocks.some(({ version }) => version > BLOCK_VERSION_MAX)) throw fileError(file.path, 'F4', 'too-new');
       return { blocks: blocks.filter(({ blockSequence }) => blockSequence < nextBlock), torn: [], usable: true };
     });
@@ -64,6 +77,6 @@ export class LiveLane {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#slots.map(({ file }) => file.close()));
+    await Promise.all(this.#opened.splice(0).map(({ file }) => file.close()));
   }
 }

@@ -2,8 +2,17 @@
 import { viewOf } from '../base/bytes.ts';
 import type { FileHandle } from '../base/file-system.ts';
 import { inSlices, type Sliced } from '../base/slices.ts';
-import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, blockBytes, readBlockHeader } from '../ring/block-format.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
+import {
+  BLOCK_HEADER_BYTES,
+  BLOCK_MAGIC,
+  BLOCK_VERSION_MAX,
+  blockBytes,
+  readBlockHeader,
+} from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
+import { expandInPlace, MALFORMED } from './expand.ts';
+import { fileError } from './recovery.ts';
 import { blockAt, checkingWork, findBlocksSliced, type FoundBlock, type ScanIdentity } from './scan.ts';
 
 const HEADER = new Uint8Array(BLOCK_HEADER_BYTES);
@@ -11,10 +20,12 @@ const HEADER = new Uint8Array(BLOCK_HEADER_BYTES);
 export class LiveSlot {
   readonly #image: Uint8Array;
   readonly #identity: ScanIdentity;
-  /** Of one filling, from its start and without a gap. */
+  /** Of one filling, from its start and without a gap. They lie uncompressed in the image. */
   #chain: FoundBlock[] = [];
-  /** Where the chain ends in the file. */
+  /** Where the chain ends in the image, and where the next write begins in the file. */
   #end = FIRST_BLOCK_POSITION;
+  /** Where it ends in the file: earlier after a compressed block, whose write may go on there. */
+  #storedEnd = FIRST_BLOCK_POSITION;
   /** Blocks behind a gap. Unless the writer fills it, they show a torn write or corruption. */
   #strays: FoundBlock[] = [];
 
@@ -29,32 +40,55 @@ export class LiveSlot {
     return [...this.#chain, ...this.#strays];
   }
 
+  get chain(): readonly FoundBlock[] {
+    return this.#chain;
+  }
+
+  /** That of the chain; -1 without one. */
+  get filling(): number {
+    return this.#chain[0]?.slotSequence ?? -1;
+  }
+
+  /** Whether an unflushed block here is of a later write than block `missing`, which therefore was not merely torn. */
+  showsWritten(missing: number, flushedFilling: number): boolean {
+    const isLater = (block: FoundBlock | undefined): boolean =>
+      block !== undefined && block.slotSequence > flushedFilling && block.blockSequence > missing;
+    const stray = this.#strays.at(-1);
+    return isLater(this.#chain[0]) || (isLater(stray) && (stray?.writeStart ?? 0) > this.#end);
+  }
+
   /** Reads the whole file unless it is erased or flushed: fillings up to `flushedFilling`, here and in `advance`. */
   async load(file: FileHandle, flushedFilling: number): Promise<void> {
     const filling = headerAt(file, FIRST_BLOCK_POSITION)?.slotSequence;
     if (filling === undefined ? HEADER.every((byte) => byte === 0) : filling <= flushedFilling) return;
     const image = this.#image;
-    for (let position = 0, count = 1; count > 0 && position < image.length; position += count) {
-      count = await file.read(image, position, image.length - position, position);
+    let size = 0;
+    for (let count = 1; count > 0 && size < image.length; size += count) {
+      count = await file.read(image, size, image.length - size, size);
     }
-    for (const block of await inSlices(findBlocksSliced(image, { ...this.#identity, flushedFilling }))) {
-      const filling = this.#chain[0]?.slotSequence ?? block.slotSequence;
-      if ((block.stored ?? block).position === this.#end && block.slotSequence === filling) this.#extend(block);
-      else this.#strays.push(block);
-    }
+    await inSlices(this.advance(file, flushedFilling));
+    const identity = { ...this.#identity, flushedFilling };
+    this.#strays = await inSlices(findBlocksSliced(image.subarray(0, size), identity, undefined, this.#end));
   }
 
-  /** Reads the blocks that were written since. Returns whether there were any. */
-  *advance(file: FileHandle, flushedFilling: number): Sliced<boolean> {
+  /**
+   * Reads the blocks that were written since. Returns whether there were any. `keeps`: the chain is in use, so a file
+   * that was reused is not read until `flushedFilling` covers the chain.
+   */
+  *advance(file: FileHandle, flushedFilling: number, keeps = false): Sliced<boolean> {
     const filling = headerAt(file, FIRST_BLOCK_POSITION)?.slotSequence ?? -1;
     if (!(filling > flushedFilling)) return false;
-    if (filling !== this.#chain[0]?.slotSequence) {
+    if (filling !== this.filling) {
+      if (keeps && this.filling > flushedFilling) return false;
       this.#chain = [];
-      this.#end = FIRST_BLOCK_POSITION;
+      this.#end = this.#storedEnd = FIRST_BLOCK_POSITION;
     }
     const known = this.#chain.length;
-    for (let block = this.#next(file, filling); block !== undefined; block = this.#next(file, filling)) {
-      this.#extend(block);
+    for (let found = this.#next(file, filling); found !== undefined; found = this.#next(file, filling)) {
+      const { stored = found, ...block } = found;
+      this.#chain.push(block);
+      this.#end += blockBytes(block.payloadBytes);
+      this.#storedEnd = stored.position + blockBytes(stored.payloadBytes);
       this.#strays = [];
       // Reading a block costs about twice as much as checking it.
       yield 3 * checkingWork(block);
@@ -63,17 +97,29 @@ export class LiveSlot {
   }
 
   #next(file: FileHandle, filling: number): FoundBlock | undefined {
-    const header = headerAt(file, this.#end);
-    const length = BLOCK_HEADER_BYTES + (header?.payloadBytes ?? Infinity);
-    if (header?.slotSequence !== filling || this.#end + length > this.#image.length) return undefined;
-    if (file.readSync(this.#image, this.#end, length, this.#end) < length) return undefined;
-    const block = blockAt(this.#image, this.#end, this.#identity);
-    return block?.slotSequence === filling ? block : undefined;
+    const inWrite = this.#storedEnd < this.#end ? this.#readAt(file, filling, this.#storedEnd) : undefined;
+    return inWrite ?? this.#readAt(file, filling, this.#end);
   }
 
-  #extend(block: FoundBlock): void {
-    this.#chain.push(block);
-    this.#end += blockBytes((block.stored ?? block).payloadBytes);
+  #readAt(file: FileHandle, filling: number, position: number): FoundBlock | undefined {
+    const image = this.#image;
+    const header = headerAt(file, position);
+    const length = BLOCK_HEADER_BYTES + (header?.payloadBytes ?? Infinity);
+    if (header?.slotSequence !== filling || position + length > image.length) return undefined;
+    // A compressed block may be stored where the image has the frames of its predecessors.
+    const covered = image.slice(position, Math.min(position + length, this.#end));
+    try {
+      if (file.readSync(image, position, length, position) < length) return undefined;
+      const block = blockAt(image, position, this.#identity);
+      if (block?.slotSequence !== filling) return undefined;
+      if (block.version > BLOCK_VERSION_MAX) throw fileError(file.path, 'F4', 'too-new');
+      const due = (this.#chain[0] ?? block).blockSequence + this.#chain.length;
+      if (block.position !== this.#end || block.blockSequence !== due) return undefined;
+      if (expandInPlace(image, block, this.#identity, false)) return block;
+      throw new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${file.path}: ${MALFORMED} at ${block.position}`);
+    } finally {
+      image.set(covered, position);
+    }
   }
 }
 
