@@ -65,8 +65,11 @@ function refuseFlag(name: string): never {
 class NodeFileHandle implements FileHandle {
   readonly path: string;
   readonly #descriptor: number;
+  /** Asking the journal changes the file's ctime, and fails on a read-only mount. */
+  readonly #asksJournal: boolean;
 
-  constructor(path: string, descriptor: number) {
+  constructor(path: string, descriptor: number, { access }: OpenMode) {
+    this.#asksJournal = access !== 'read';
     this.path = path;
     this.#descriptor = descriptor;
   }
@@ -86,7 +89,7 @@ class NodeFileHandle implements FileHandle {
 
   syncSync(): void {
     fdatasyncSync(this.#descriptor);
-    askJournalSync(this.#descriptor);
+    if (this.#asksJournal) askJournalSync(this.#descriptor);
   }
 
   sizeSync(): number {
@@ -113,7 +116,7 @@ class NodeFileHandle implements FileHandle {
 
   async sync(): Promise<void> {
     await fdatasyncPromise(this.#descriptor);
-    await askJournal(this.#descriptor);
+    if (this.#asksJournal) await askJournal(this.#descriptor);
   }
 
   close(): Promise<void> {
@@ -133,7 +136,7 @@ export class NodeFileSystem implements FileSystem {
     const flags = flagsOf(mode, this.#platform);
     try {
       const descriptor = withDescriptorSync(() => openSync(path, flags, permissionsOf(mode)));
-      return new NodeFileHandle(path, descriptor);
+      return new NodeFileHandle(path, descriptor, mode);
     } catch (error) {
       throw this.#openFailure(path, mode, error);
     }
@@ -142,7 +145,7 @@ export class NodeFileSystem implements FileSystem {
   async open(path: string, mode: OpenMode): Promise<NodeFileHandle> {
     const flags = flagsOf(mode, this.#platform);
     try {
-      return new NodeFileHandle(path, await withDescriptor(() => openPromise(path, flags, permissionsOf(mode))));
+      return new NodeFileHandle(path, await withDescriptor(() => openPromise(path, flags, permissionsOf(mode))), mode);
     } catch (error) {
       throw this.#openFailure(path, mode, error);
     }

@@ -2,6 +2,7 @@
  * The coordinator of one process: a pure state machine whose events are kept in a manifest log. It runs on the thread
  * that opened it; another process may follow its manifest read-only.
  */
+import { assert } from '../base/assert.ts';
 import { systemClock, type Clock } from '../base/clock.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { systemRandom, type Random } from '../base/random.ts';
@@ -62,7 +63,7 @@ import {
   type Truncation,
 } from './coordinator.ts';
 import type { FeedCoordinator, FeedJournal, JournalSize } from './feeds.ts';
-import { FollowingLedger } from './following-ledger.ts';
+import { FollowingLedger, type LogFollower } from './following-ledger.ts';
 import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan, StreamRange } from './job.ts';
 import type { Ledger } from './ledger.ts';
 import { PauseMark } from './manifest/pause-mark.ts';
@@ -422,6 +423,12 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
 
   refresh(): Promise<void> {
     return this.#ledger.refresh();
+  }
+
+  /** Makes a read-only coordinator refresh and close `log` with its own state. */
+  followLog(log: LogFollower): Promise<void> {
+    assert(this.#ledger instanceof FollowingLedger, 'only a read-only store follows a WAL');
+    return this.#ledger.followLog(log);
   }
 
   /** The durable state at this instant, as the image of that number which begins at `position` of what holds it. */

@@ -1,5 +1,6 @@
 /** Follows the manifest of another process, without writing or truncating anything. */
 import type { Clock } from '../base/clock.ts';
+import { setImmediate } from '../base/event-loop.ts';
 import { Turns } from '../base/turns.ts';
 import type { Sliced } from '../base/slices.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
@@ -8,7 +9,22 @@ import type { Ledger, Query } from './ledger.ts';
 import { loadManifest, readCurrent, type LoadedManifest } from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
 import { StateGate } from './state-gate.ts';
+import type { StateEvent } from './state/event.ts';
+import type { State } from './state/state.ts';
 import { checkSpareHeap, fitsTwice } from './state/stream-limit.ts';
+
+/** Passes of one refresh, beside a writer that flushes during each. */
+const PASSES_MAX = 3;
+
+/** Follows the WAL that continues the manifest. It reports its own failures. */
+export interface LogFollower {
+  /** Reads what the WAL has behind the flushed fillings, without showing it yet. */
+  read(flushed: State['lanes']): Promise<void>;
+  readonly applied: (event: StateEvent) => void;
+  /** Shows what was read, as far as it continues `state`. Resolves with whether a flush may let it read more. */
+  show(state: State, isReloaded: boolean): Promise<boolean>;
+  close(): Promise<void>;
+}
 
 export class FollowingLedger implements Ledger {
   readonly #place: ManifestPlace;
@@ -17,6 +33,7 @@ export class FollowingLedger implements Ledger {
   #loaded: LoadedManifest | undefined;
   #loadFailure: unknown;
   readonly #gate: StateGate = new StateGate();
+  #log: LogFollower | undefined;
   #closed = false;
   #hasWarned = false;
   readonly #refreshes = new Turns();
@@ -31,6 +48,14 @@ export class FollowingLedger implements Ledger {
 
   static async open(place: ManifestPlace, clock: Clock): Promise<FollowingLedger> {
     return new FollowingLedger(place, clock, await loadManifest(place, 'read'));
+  }
+
+  /** From now on, refreshes keep `log` in step with the state. Must end before the first of them. */
+  async followLog(log: LogFollower): Promise<void> {
+    this.#log = log;
+    await this.#showLog();
+    // It covers a flush since the manifest was loaded, and tells a race from corruption.
+    await this.refresh();
   }
 
   async change(): Promise<never> {
@@ -74,7 +99,7 @@ export class FollowingLedger implements Ledger {
     this.#refuseClosed();
     this.#waiting ??= this.#refreshes.take(async () => {
       this.#waiting = undefined;
-      if (!this.#closed) await this.#follow();
+      for (let pass = 0; pass < PASSES_MAX && !this.#closed; pass += 1) if (!(await this.#follow())) break;
     });
     await this.#waiting;
   }
@@ -83,20 +108,51 @@ export class FollowingLedger implements Ledger {
     if (this.#closed) return;
     this.#closed = true;
     await this.#refreshes.settled();
+    await this.#log?.close();
     await this.#loaded?.logHandle.close();
   }
 
-  async #follow(): Promise<void> {
+  /** Resolves with whether another pass may find more. */
+  async #follow(): Promise<boolean> {
     const current = await readCurrent(this.#place);
-    if (this.#loaded === undefined || current?.fileNumber !== this.#loaded.fileNumber) return this.#reload();
-    const { replay } = this.#loaded;
-    try {
-      await replay.advance(Infinity, this.#gate);
-    } catch (error) {
-      if (!isMillraceError(error, 'ERR_MILLRACE_MANIFEST_CORRUPT')) throw error;
-      // A block caught half written looks damaged once its successor is there; by now it is whole, or it is damaged.
-      await replay.advance(Infinity, this.#gate);
+    const log = this.#log;
+    if (this.#loaded === undefined || current?.fileNumber !== this.#loaded.fileNumber) {
+      await this.#reload();
+      return log !== undefined;
     }
+    if (log !== undefined) return this.#followWith(log, this.#loaded);
+    await advance(this.#loaded, Infinity, this.#gate);
+    return false;
+  }
+
+  async #followWith(log: LogFollower, loaded: LoadedManifest): Promise<boolean> {
+    const { state, replay, logHandle } = loaded;
+    // Measured first: a trim must not be seen without the appends that preceded it.
+    const limit = logHandle.sizeSync();
+    await log.read(state.lanes);
+    if (limit === replay.end.position) return log.show(state, false);
+    replay.applied = log.applied;
+    let mayHaveMore: boolean;
+    await this.#shut();
+    try {
+      await advance(loaded, limit);
+    } finally {
+      mayHaveMore = await log.show(state, false).finally(() => this.#gate.open());
+    }
+    return mayHaveMore;
+  }
+
+  /** Callers combine an answer with what the log shows, so those who have just got one get a turn to do that. */
+  async #shut(): Promise<void> {
+    await this.#gate.shut();
+    if (this.#log !== undefined) await new Promise<void>((resolve) => setImmediate(resolve));
+  }
+
+  /** For a state that was just loaded, and is not asked yet. */
+  async #showLog(): Promise<void> {
+    if (this.#loaded === undefined) return;
+    await this.#log?.read(this.#loaded.state.lanes);
+    await this.#log?.show(this.#loaded.state, true);
   }
 
   /** A waiting function keeps its temporary values alive, so `#reload` must not touch the old state itself. */
@@ -120,9 +176,12 @@ export class FollowingLedger implements Ledger {
     let isTight = !fitsTwice(this.#loaded.state);
     const whileLoading = (): void => (isTight ? checkSpareHeap(heapBytes) : undefined);
     try {
-      this.#loaded = await loadManifest({ ...this.#place, whileLoading }, 'read');
+      const loaded = await loadManifest({ ...this.#place, whileLoading }, 'read');
       // The state goes on calling as it grows.
       isTight = false;
+      if (this.#log !== undefined) await this.#shut();
+      this.#loaded = loaded;
+      if (this.#log !== undefined) await this.#showLog().finally(() => this.#gate.open());
       return true;
     } catch (error) {
       if (!isTight || !isMillraceError(error, 'ERR_MILLRACE_TOO_MANY_STREAMS')) throw error;
@@ -134,10 +193,11 @@ export class FollowingLedger implements Ledger {
   }
 
   async #loadInstead(): Promise<void> {
-    await this.#gate.shut();
+    await this.#shut();
     this.#loaded = undefined;
     try {
       this.#loaded = await loadManifest(this.#place, 'read');
+      await this.#showLog();
     } catch (error) {
       this.#loadFailure = error;
       throw error;
@@ -148,5 +208,15 @@ export class FollowingLedger implements Ledger {
 
   #refuseClosed(): void {
     if (this.#closed) throw new MillraceError('ERR_MILLRACE_CLOSED', 'the coordinator is closed');
+  }
+}
+
+async function advance({ replay }: LoadedManifest, limit: number, gate?: StateGate): Promise<void> {
+  try {
+    await replay.advance(limit, gate);
+  } catch (error) {
+    if (!isMillraceError(error, 'ERR_MILLRACE_MANIFEST_CORRUPT')) throw error;
+    // A block caught half written looks damaged once its successor is there; by now it is whole, or it is damaged.
+    await replay.advance(limit, gate);
   }
 }

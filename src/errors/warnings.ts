@@ -41,7 +41,9 @@ type WarningCode =
   /** The [reserve](../guides/operating.md) grew on a disk with less than 1 GiB free. */
   | 'MILLRACE_RESERVE_GROWN'
   /** The last id of a [publisher](offset-tracking.md) may be out of date, because the coordinator did not answer. */
-  | 'MILLRACE_UNCONFIRMED_ID';
+  | 'MILLRACE_UNCONFIRMED_ID'
+  /** A [read-only store](read-only.md) cannot read the WAL, and shows newer records only once they are flushed. */
+  | 'MILLRACE_WAL_UNREADABLE';
 
 const silenced = new Set<string>();
 

@@ -6,6 +6,7 @@ import { type FoundRun, ONE_RUN, type StreamTotals } from '../coordinator/coordi
 import { selectStreams } from '../coordinator/select-streams.ts';
 import type { TimeRange } from '../record/frame-times.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
+import type { TrackingEntry } from '../record/tracking-format.ts';
 import type { SegmentAccess } from './segment-access.ts';
 
 const RUNS_AT_ONCE = { maxRuns: 256, maxBytes: Infinity };
@@ -77,6 +78,8 @@ export interface DurableEnds {
   durableNextOffset(streamId: number, stored: StoredRange): number;
   /** Durable records and user bytes that are not counted in segments that end at `stored`. */
   unflushedTotals(streamId: number, stored: StoredRange): UnflushedTotals;
+  /** In a read-only store, what the WAL says about the stream's consumers, in log order. */
+  unflushedTracking?(streamId: number): readonly TrackingEntry[];
 }
 
 /** `assigned`: where the stream goes on, durably or not. */

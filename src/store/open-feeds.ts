@@ -130,7 +130,8 @@ export class OpenFeeds {
 
   #pagesOf(index: Stream): FeedIndex {
     const stored = storedIndex(index);
-    if (this.#wal !== undefined) return stored;
+    // A store with a WAL has no journals, whether this process writes that WAL or follows it.
+    if (this.#wal !== undefined || this.#context.tail.unflushedTracking !== undefined) return stored;
     // Through a wrapper that hides the journals, a feed would seem to end where its journal begins.
     this.#context.coordinator.checkSupport('feeds');
     return new JournaledIndex(index, stored, this.#context.coordinator);

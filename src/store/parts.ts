@@ -21,6 +21,7 @@ import type { Collector } from './maintenance/collector.ts';
 import type { JournalMoves } from './maintenance/journal-moves.ts';
 import type { Settings } from './config/options.ts';
 import type { RecoveredStream } from './recovery/recovered-streams.ts';
+import type { FollowedLog } from './tail/followed-log.ts';
 import type { StoreWriter, WalStoreWriter } from './writer/store-writer.ts';
 
 /** Counts that only `stats()` looks at. */
@@ -51,6 +52,8 @@ export interface StoreParts {
   readonly writer: StoreWriter | undefined;
   /** The same writer, if it has a WAL. */
   readonly wal?: WalStoreWriter;
+  /** The WAL of a read-only store that has one. */
+  readonly followed?: FollowedLog | undefined;
   /** Other processes write to the store too: what they do comes unannounced. */
   readonly shared: boolean;
   readonly lock: StoreLock | undefined;

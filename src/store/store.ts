@@ -101,7 +101,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     this.#gauge = new CatalogueGauge(parts.coordinator, parts.settings.diskless?.inline === true);
     this.#gauge.start(parts.background);
     const { segments } = parts;
-    const removals = new Removals();
+    const removals = parts.followed?.streams.removals ?? new Removals();
     this.#trimming = parts.writer && trimmingOf(parts, parts.writer, removals);
     this.#exitFlush = new ExitFlush(parts.timers, () => this.#writer().trackers.flush());
     const context = streamContext(parts, segments, removals, this.#exitFlush, {
@@ -123,7 +123,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     const source = lagSource(context, this.#streams, this.#feeds, external);
     Object.defineProperty(this, 'lagGauge', { value: new LagGauge(source, parts.background) });
     if (parts.wal !== undefined) parts.wal.producers.openStream = (...request) => this.#feeds.hand(...request);
-    if (context.watcher !== undefined) {
+    if (parts.writer === undefined || parts.shared) {
       this.#refreshing = new Refreshing({ ...parts, removals, watcher: context.watcher });
       this.#refreshing.start(parts.background, () => this.#streams.takeOverConfigs());
     }

@@ -10,6 +10,7 @@ import { Watcher } from '../read/watcher.ts';
 import type { ExitFlush } from '../tracking/exit-flush.ts';
 import type { StoreParts } from './parts.ts';
 import { committedTail } from './tail/committed-tail.ts';
+import { followedTail } from './tail/followed-tail.ts';
 import { WalTail } from './tail/wal-tail.ts';
 import type { StoreWriter } from './writer/store-writer.ts';
 import type { Trimming } from './maintenance/trimming.ts';
@@ -30,6 +31,7 @@ type Parts = Pick<
   | 'coordinator'
   | 'writer'
   | 'wal'
+  | 'followed'
   | 'followers'
   | 'compression'
   | 'recovered'
@@ -90,22 +92,24 @@ export function streamContext(
 function tailOf(parts: Parts, { cuts }: Removals, trimming: () => Trimming): StreamTail {
   const { coordinator, writer, wal, followers, recovered } = parts;
   if (wal !== undefined) return new WalTail(wal, { followers, recovered, cuts, trimming });
-  return committedTail({ coordinator, lane: writer?.lane, trimming });
+  const committed = committedTail({ coordinator, lane: writer?.lane, trimming });
+  return parts.followed === undefined ? committed : followedTail(committed, parts.followed.streams);
 }
 
 function followingOf(
-  { coordinator, writer, followers, shared, timers, announcer }: Parts,
+  { coordinator, writer, followed, followers, shared, timers, announcer }: Parts,
   segments: SegmentAccess,
   removals: Removals,
 ): Pick<StreamContext, 'outages' | 'watcher' | 'follow'> {
   const outages = new Outages(timers, announcer);
-  const othersWrite = writer === undefined || shared;
+  // A followed WAL wakes the followers itself.
+  const isWatched = (writer === undefined && followed === undefined) || shared;
   return {
     outages,
-    watcher: othersWrite ? new Watcher({ coordinator, segments, followers, removals, outages }) : undefined,
+    watcher: isWatched ? new Watcher({ coordinator, segments, followers, removals, outages }) : undefined,
     follow: (streamId, follower) => {
       followers.add(streamId, follower);
-      const held = writer?.memoryOf(streamId);
+      const held = writer?.memoryOf(streamId) ?? followed?.streams.laneOf(streamId);
       held?.memtable.follow(streamId, held.durableEnd);
       return () => {
         followers.remove(streamId, follower);

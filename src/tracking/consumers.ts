@@ -1,6 +1,7 @@
 /** How far the consumers of a stream are, and how far behind: offsets and the end of the stream are of one moment. */
 import { ONE_RUN, type TrackedOffsets } from '../coordinator/coordinator.ts';
 import { isEvictionMarker, isOvertaken } from '../record/tracking-eviction.ts';
+import type { TrackingEntry } from '../record/tracking-format.ts';
 import type { DurableEnds, InfoSource } from '../read/stream-info.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
 import type { ConsumerPosition, StreamReferences } from './stream-references.ts';
@@ -16,7 +17,9 @@ export interface ConsumerOffset {
   readonly lag: number;
 }
 
-type Source = Omit<InfoSource, 'tail'> & { readonly tail: Pick<DurableEnds, 'durableNextOffset'> };
+type Source = Omit<InfoSource, 'tail'> & {
+  readonly tail: Pick<DurableEnds, 'durableNextOffset' | 'unflushedTracking'>;
+};
 
 /** `references` is absent in a read-only store. */
 export async function consumerPosition(
@@ -68,14 +71,19 @@ export async function trackedOffsets(
   return references.tracked(() => source.tail.durableNextOffset(streamId, stored));
 }
 
-/** What the segments or the coordinator say. */
+/** What the segments and a followed WAL say, or else the coordinator. */
 async function storedOffsets(source: Source, streamId: number): Promise<TrackedOffsets> {
-  const { coordinator, segments } = source;
+  const { coordinator, segments, tail } = source;
+  const beyond = async (): Promise<{ nextOffset: number; unflushed: readonly TrackingEntry[] }> => {
+    const nextOffset = tail.durableNextOffset(streamId, await coordinator.findRuns(streamId, 0, ONE_RUN));
+    return { nextOffset, unflushed: tail.unflushedTracking?.(streamId) ?? [] };
+  };
   // Both are asked in one turn: between turns a read-only coordinator may take in what another process has committed.
-  const [{ state, firstOffset }, stored] = await withoutLosing(coordinator, () =>
-    Promise.all([readTracking(coordinator, segments, streamId, []), coordinator.findRuns(streamId, 0, ONE_RUN)]),
+  const [{ state, firstOffset }, { nextOffset, unflushed }] = await withoutLosing(coordinator, () =>
+    Promise.all([readTracking(coordinator, segments, streamId, []), beyond()]),
   );
+  state.apply(unflushed);
   // A store without a WAL has no tracking in its log, and one with a WAL has none with the coordinator.
   if (state.offsets.size === 0) return coordinator.trackedOffsets(streamId, { belowStart: true });
-  return { offsets: state.offsets, firstOffset, nextOffset: source.tail.durableNextOffset(streamId, stored) };
+  return { offsets: state.offsets, firstOffset, nextOffset };
 }

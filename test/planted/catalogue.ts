@@ -18,6 +18,7 @@ import { SEGMENT_BUGS } from './bugs/segment.ts';
 import { SLOT_FILE_BUGS } from './bugs/slot-files.ts';
 import { STEP_BUGS } from './bugs/steps.ts';
 import { STORE_BUGS } from './bugs/store.ts';
+import { WAL_READER_BUGS } from './bugs/wal-readers.ts';
 import { WAL_BUGS } from './bugs/wal.ts';
 
 export const PLANTED_BUGS: readonly PlantedBug[] = [
@@ -40,6 +41,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...KAFKA_COMMIT_BUGS,
   ...PUBLISHER_BUGS,
   ...POSTGRES_BUGS,
+  ...WAL_READER_BUGS,
 ];
 
 /** `count` of the bugs: each seed takes those behind the last one's, and begins anew behind the last bug. */

@@ -28,6 +28,8 @@ export function readBatch(payload: Uint8Array): LogBatch {
 
 /** Applies a log to a state, as far as it goes and, later, as far as it has grown. */
 export class LogReplay {
+  /** Is told each event once it is applied. */
+  applied: ((event: StateEvent) => void) | undefined;
   readonly #handle: FileHandle;
   readonly #identity: FileIdentity;
   readonly #state: State;
@@ -117,7 +119,11 @@ export class LogReplay {
       if (now < state.now) throw new PayloadError(`time goes back from ${state.now} to ${now}`);
       advanceTime(state, now);
       // One at a time: the decoded events of a whole block would outweigh the state that they make.
-      while (reader.remaining > 0) yield* applySliced(state, yield* readSliced(stateEvent, reader));
+      while (reader.remaining > 0) {
+        const event = yield* readSliced(stateEvent, reader);
+        yield* applySliced(state, event);
+        this.applied?.(event);
+      }
       yield 10;
     } catch (error) {
       this.#halfApplied = { error: contentFailure(this.#handle.path, this.#end.position, error) };

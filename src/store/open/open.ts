@@ -23,6 +23,8 @@ import type { StorePaths } from '../directory/paths.ts';
 import { ClockTrust } from '../maintenance/clock-trust.ts';
 import { JournalMoves } from '../maintenance/journal-moves.ts';
 import { Store } from '../store.ts';
+import { FollowedLog } from '../tail/followed-log.ts';
+import { FollowedStreams } from '../tail/followed-streams.ts';
 import { cachingPool } from './caching-pool.ts';
 import { makeCompactionAgent } from './compaction-agent.ts';
 import { isBlank } from '../ownership/blank-store.ts';
@@ -179,9 +181,13 @@ function assemble(
         : await openWriter({ ...jobs, inline, admit: (runs) => compaction?.admit(runs) }, local, objects, followers);
     await guard?.opened();
     if (writing.writer !== undefined) await garbage.follow(writing.writer);
-    const log = local?.hasWal === true ? { fileSystem, directory: local.paths.wal } : undefined;
+    const log = local?.hasWal === true ? { fileSystem, directory: local.paths.wal, storeId } : undefined;
+    const followed =
+      log && !jobs ? new FollowedLog(log, new FollowedStreams(followers, { segments, timers })) : undefined;
+    if (followed !== undefined) await local?.coordinator.followLog(followed);
     const store = new Store({
       ...writing,
+      followed,
       collector: garbage.collector,
       room: garbage,
       ...common,

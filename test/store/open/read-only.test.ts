@@ -1,4 +1,4 @@
-/** Readers beside a running writer: they see segments, follow, survive deletions, and never write. */
+/** Readers beside a running writer: they see its records, follow, survive deletions, and never write. */
 import assert from 'node:assert/strict';
 import { rmSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { until } from '../../support/child-processes.ts';
 import { StoreProcess } from '../../support/store-process.ts';
 import { coded, collect, listing, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 
-test('a reader sees what is in segments, and the rest once it is flushed', async (t) => {
+test('a reader sees what is in segments and in the WAL, before and after a flush', async (t) => {
   const folder = new StoreFolder(t);
   const writer = await folder.open();
   const stream = await writer.stream('a', { compression: 'none' });
@@ -17,11 +17,10 @@ test('a reader sees what is in segments, and the rest once it is flushed', async
   await stream.appendMany(numbered(10, 'record ', 10));
   const reader = await folder.open({ readOnly: true });
   const seen = await reader.stream('a');
-  assert.deepEqual(await texts(seen.read()), numbered(10));
-  assert.equal(await seen.get(10), undefined);
-  assert.equal((await seen.info()).durableOffset, 10);
+  assert.deepEqual(await texts(seen.read()), numbered(20));
+  assert.equal((await seen.info()).durableOffset, 20);
   await writer.flush();
-  await until('the second flush', async () => (await seen.info()).durableOffset === 20);
+  await until('the second flush', async () => (await seen.info()).runs === 2);
   assert.deepEqual(await texts(seen.read()), numbered(20));
   assert.equal((await seen.get(19))?.value?.toString(), 'record 19');
   assert.equal(reader.stats().wal, undefined);
@@ -158,7 +157,7 @@ test('a stream that the writer deleted and made again is the new one to a reader
   );
 });
 
-test('readers go on when the writer is killed, and see what it left once it is opened again', async (t) => {
+test('readers go on when the writer is killed, and see what it left', async (t) => {
   const folder = new StoreFolder(t);
   const writer = await StoreProcess.start(t);
   await writer.call('open', { dir: folder.dir, wal: { slots: 2, slotBytes: 65_536 } });
@@ -169,7 +168,7 @@ test('readers go on when the writer is killed, and see what it left once it is o
   const stream = await reader.stream('a');
   const follower = take(stream, 20);
   await writer.kill();
-  assert.deepEqual(await texts(stream.read()), numbered(10));
+  assert.deepEqual(await texts(stream.read()), numbered(20));
   const again = await folder.open();
   await again.flush();
   assert.deepEqual(

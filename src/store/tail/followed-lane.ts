@@ -1,0 +1,144 @@
+/** The memtable and the consumer offsets of a lane that another process writes. */
+import type { Sliced } from '../../base/slices.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { Memtable } from '../../memtable/memtable.ts';
+import { FRAME_KIND } from '../../record/frame-format.ts';
+import { type FrameHeader, walkFrames } from '../../record/frame-reader.ts';
+import type { TrackingEntry } from '../../record/tracking-format.ts';
+import { trackingIn } from '../../record/tracking-frames.ts';
+import { coalesce } from '../../record/tracking-state.ts';
+import { BLOCK_HEADER_BYTES } from '../../ring/block-format.ts';
+import { type RingGeometry, slotBase } from '../../ring/geometry.ts';
+import { LogPositions } from '../../ring/log-positions.ts';
+import type { LaneStart } from '../../ring/producer.ts';
+import type { LaneFollower } from '../../wal/lane-follower.ts';
+import type { FoundBlock } from '../../wal/scan.ts';
+
+/** The block of an atomic batch may fill a slot. */
+const FRAMES_AT_ONCE = 256;
+
+/** Returns the log start of the frame's stream, or `undefined` if that is deleted. Throws if the frame must wait. */
+export type Admit = (header: FrameHeader, filling: number) => number | undefined;
+
+/** Gives every filling the length of a slot, because a follower does not see each one end. */
+class SlotPositions extends LogPositions {
+  readonly #slotBytes: number;
+  readonly #first: number;
+
+  constructor(geometry: RingGeometry, first: number) {
+    super(geometry, first);
+    this.#slotBytes = geometry.slotBytes;
+    this.#first = first;
+  }
+
+  override of(slotSequence: number, position: number): number {
+    return (slotSequence - this.#first) * this.#slotBytes + position;
+  }
+
+  override slotOf(log: number): number {
+    return this.#first + Math.floor(log / this.#slotBytes);
+  }
+}
+
+/** A stream's entries in one filling. They are coalesced when they pass `limit`. */
+interface Tracked {
+  entries: TrackingEntry[];
+  limit: number;
+}
+
+export class FollowedLane {
+  readonly blocks: LaneFollower;
+  readonly memtable: Memtable;
+  /** Frames before this log position are visible. It never lies inside a batch. */
+  durableEnd: number = 0;
+  readonly #positions: LogPositions;
+  readonly #view: DataView;
+  /** By filling, oldest first: the streams that have frames in it. */
+  readonly #fillings = new Map<number, Map<number, Tracked | undefined>>();
+  /** The tracking of frames that are indexed, but not visible yet. */
+  #hidden: [Tracked, TrackingEntry[]][] = [];
+  /** The log position behind the last indexed frame. */
+  #indexedEnd = 0;
+
+  constructor(blocks: LaneFollower, followed: ConstructorParameters<typeof Memtable>[2]) {
+    const { ring, geometry } = blocks.live;
+    this.blocks = blocks;
+    this.#positions = new SlotPositions(geometry, blocks.flushed.slotSequence);
+    this.#view = new DataView(ring);
+    this.memtable = new Memtable(ring, this.#positions, followed);
+  }
+
+  /** Makes the new blocks visible. After it throws, the next call goes on at the same frame. */
+  *index(admit: Admit): Sliced<void> {
+    for (let block = this.blocks.next(); block !== undefined; block = this.blocks.next()) {
+      yield* this.#indexBlock(block, admit);
+      this.#show();
+      this.blocks.pass();
+    }
+  }
+
+  /** What the stream's visible frames say about its consumers, in log order. */
+  tracking(streamId: number): TrackingEntry[] {
+    return [...this.#fillings.values()].flatMap((streams) => streams.get(streamId)?.entries ?? []);
+  }
+
+  /** Forgets what is in segments now. Returns the streams of each filling that it has dropped. */
+  release(flushed: LaneStart): Iterable<number>[] {
+    this.blocks.release(flushed);
+    this.memtable.dropThrough(flushed.slotSequence);
+    const dropped = [...this.#fillings].filter(([filling]) => filling <= flushed.slotSequence);
+    for (const [filling] of dropped) this.#fillings.delete(filling);
+    return dropped.map(([, streams]) => streams.keys());
+  }
+
+  *#indexBlock({ slotSequence, position, payloadBytes }: FoundBlock, admit: Admit): Sliced<void> {
+    const base = slotBase(this.blocks.live.geometry, slotSequence);
+    const toLog = this.#positions.of(slotSequence, 0) - base;
+    const from = base + position + BLOCK_HEADER_BYTES;
+    const end = from + payloadBytes;
+    const corrupt = (problem: string, at: number): MillraceError =>
+      new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${this.blocks.pathOf(slotSequence)}: ${problem} at ${at - base}`);
+    const streams = this.#fillings.get(slotSequence) ?? new Map<number, Tracked | undefined>();
+    this.#fillings.set(slotSequence, streams);
+    this.#indexedEnd = Math.max(this.#indexedEnd, from + toLog);
+    while (this.#indexedEnd < end + toLog) {
+      let walked = 0;
+      walkFrames(this.#view, this.#indexedEnd - toLog, end, corrupt, (header, at) => {
+        const logStart = admit(header, slotSequence);
+        if (logStart !== undefined) this.#add(header, at, logStart, streams);
+        this.#indexedEnd += header.frameBytes;
+        return ++walked < FRAMES_AT_ONCE;
+      });
+      yield 1 + walked;
+    }
+  }
+
+  #add(header: FrameHeader, at: number, logStart: number, streams: Map<number, Tracked | undefined>): void {
+    const { kind, streamId, firstOffset } = header;
+    let tracked = streams.get(streamId);
+    if (kind !== FRAME_KIND.records) {
+      tracked ??= { entries: [], limit: 0 };
+      this.#hidden.push([tracked, trackingIn(this.#view, at, header)]);
+    }
+    streams.set(streamId, tracked);
+    if (kind === FRAME_KIND.truncation) {
+      // It takes effect at once, so what precedes it must too. No batch has a truncation.
+      this.memtable.truncate(streamId, firstOffset, this.#indexedEnd);
+      this.#show();
+    } else if (header.offsetSpan > 0) {
+      this.memtable.add(streamId, firstOffset, this.#indexedEnd);
+      if (firstOffset < logStart) this.memtable.trim(streamId, logStart);
+    }
+  }
+
+  #show(): void {
+    this.durableEnd = this.#indexedEnd;
+    for (const [tracked, entries] of this.#hidden) {
+      for (const entry of entries) tracked.entries.push(entry);
+      if (tracked.entries.length <= tracked.limit) continue;
+      tracked.entries = coalesce(tracked.entries);
+      tracked.limit = 2 * tracked.entries.length + 8;
+    }
+    this.#hidden = [];
+  }
+}

@@ -1,0 +1,127 @@
+/** Keeps a read-only store's copy of the WAL in step with its manifest: see `docs/internals/wal-readers.md`. */
+import { messageOf } from '../../base/any-error.ts';
+import { inSlices } from '../../base/slices.ts';
+import type { LogFollower } from '../../coordinator/following-ledger.ts';
+import type { StateEvent } from '../../coordinator/state/event.ts';
+import type { State } from '../../coordinator/state/state.ts';
+import { warn } from '../../errors/warnings.ts';
+import type { LaneStart } from '../../ring/producer.ts';
+import { readCleanMark } from '../../wal/clean-mark.ts';
+import { LaneFollower } from '../../wal/lane-follower.ts';
+import { existingGeometry, type LanePlace } from '../../wal/slot-files.ts';
+import { sameGeometry } from '../config/geometry.ts';
+import { lanesOf } from '../recovery/lane-recovery.ts';
+import { LANE } from '../recovery/open-log.ts';
+import { FollowedLane } from './followed-lane.ts';
+import type { FollowedStreams } from './followed-streams.ts';
+
+const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
+
+export class FollowedLog implements LogFollower {
+  readonly streams: FollowedStreams;
+  readonly #place: Omit<LanePlace, 'lane'>;
+  readonly #lanes = new Map<number, FollowedLane>();
+  /** By lane, what the folder looked like when the lane's files were opened. */
+  readonly #stamps = new Map<number, string>();
+  /** What stopped each lane in this pass, and in the one before. */
+  #stops = new Map<number, string>();
+  #earlierStops = new Map<number, string>();
+  /** The streams that the manifest has changed since the last pass. */
+  #changed = new Set<number>();
+  #isUnreadable = false;
+
+  constructor(place: Omit<LanePlace, 'lane'>, streams: FollowedStreams) {
+    this.#place = place;
+    this.streams = streams;
+  }
+
+  async read(flushed: ReadonlyMap<number, LaneStart>): Promise<void> {
+    const { fileSystem, directory } = this.#place;
+    this.#earlierStops = this.#stops;
+    this.#stops = new Map();
+    await this.#attempt(LANE, async () => {
+      const { modifiedAt } = fileSystem.statSync(directory) ?? {};
+      const numbers = [LANE, ...lanesOf(fileSystem, directory).keys()];
+      const stamp = JSON.stringify([modifiedAt, numbers, existingGeometry(fileSystem, directory, LANE)]);
+      for (const [number, { blocks }] of this.#lanes) {
+        if (this.#stamps.get(number) !== stamp) await blocks.live.close();
+        if (!numbers.includes(number) && !blocks.holdsBlocks) this.#lanes.delete(number);
+      }
+      for (const number of numbers) {
+        await this.#attempt(number, async () =>
+          this.#laneOf(number, flushed.get(number) ?? NOTHING_FLUSHED, stamp)?.blocks.read(),
+        );
+      }
+    });
+  }
+
+  readonly applied = (event: StateEvent): void => {
+    if ('streamId' in event) this.#changed.add(event.streamId);
+    if (event.type !== 'objectCommitted') return;
+    for (const list of [event.truncations, event.runs]) for (const { streamId } of list) this.#changed.add(streamId);
+  };
+
+  async show(state: State, isReloaded: boolean): Promise<boolean> {
+    // All lanes at once, and before anything else: what memory still shows is older than the manifest.
+    const released = [...this.#lanes].flatMap(([number, lane]) => {
+      const flushed = state.lanes.get(number) ?? NOTHING_FLUSHED;
+      return flushed.slotSequence > lane.blocks.flushed.slotSequence ? [lane.release(flushed)] : [];
+    });
+    for (const streamIds of released.flat()) await inSlices(this.streams.flushed(streamIds));
+    const changed = this.#changed;
+    this.#changed = new Set();
+    await this.streams.takeOver(state, isReloaded ? undefined : changed);
+    for (const [number, lane] of this.#lanes) {
+      await this.#attempt(number, async () => {
+        await inSlices(this.streams.index(lane, state));
+        const gap = lane.blocks.gap();
+        if (gap !== undefined) throw new Error(gap);
+      });
+    }
+    this.#judge();
+    return released.length > 0;
+  }
+
+  async close(): Promise<void> {
+    for (const { blocks } of this.#lanes.values()) await blocks.live.close();
+  }
+
+  /** `undefined` while the lane has nothing to read. */
+  #laneOf(number: number, flushed: LaneStart, stamp: string): FollowedLane | undefined {
+    const place = { ...this.#place, lane: number };
+    let lane = this.#lanes.get(number);
+    if (lane !== undefined && this.#stamps.get(number) !== stamp) {
+      const geometry = existingGeometry(place.fileSystem, place.directory, number);
+      if (geometry !== undefined && !sameGeometry(geometry, lane.blocks.live.geometry)) {
+        // The writer has flushed the old files. Their copy stays until the manifest says so.
+        if (lane.blocks.holdsBlocks) return undefined;
+        this.#lanes.delete(number);
+        lane = undefined;
+      }
+    }
+    if (lane === undefined) {
+      if (readCleanMark(place, flushed) !== undefined) return undefined;
+      lane = new FollowedLane(new LaneFollower(place, flushed), this.streams.followers);
+      this.#lanes.set(number, lane);
+    }
+    this.#stamps.set(number, stamp);
+    return lane;
+  }
+
+  async #attempt(lane: number, work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      if (!this.#stops.has(lane)) this.#stops.set(lane, messageOf(error));
+    }
+  }
+
+  /** A race with the writer is over by the next pass, whose manifest is newer than all that this one has read. */
+  #judge(): void {
+    const [, problem] = [...this.#stops].find(([lane, stop]) => this.#earlierStops.get(lane) === stop) ?? [];
+    if (problem !== undefined && !this.#isUnreadable) {
+      warn('MILLRACE_WAL_UNREADABLE', `the WAL cannot be read, so newer records appear only once flushed: ${problem}`);
+    }
+    this.#isUnreadable = problem !== undefined;
+  }
+}

@@ -1,0 +1,148 @@
+/** What a read-only store knows of its streams beyond the manifest: their lanes, ends and truncations. */
+import { type Sliced, Slicer, visit } from '../../base/slices.ts';
+import { logStartOf } from '../../coordinator/state/pending-trims.ts';
+import type { StreamRow } from '../../coordinator/state/rows.ts';
+import type { State } from '../../coordinator/state/state.ts';
+import type { Followers } from '../../read/followers.ts';
+import { Removals } from '../../read/removals.ts';
+import type { StoredEnd } from '../../read/stream-info.ts';
+import { Truncations } from '../../read/truncations.ts';
+import { FRAME_KIND } from '../../record/frame-format.ts';
+import type { FrameHeader } from '../../record/frame-reader.ts';
+import type { FollowedLane } from './followed-lane.ts';
+import { findMissedCut, type MissedCutSources } from './missed-cut.ts';
+
+/** A stream with unflushed frames, which all lie in one lane. */
+interface Held {
+  readonly lane: FollowedLane;
+  /** That of its last frame. */
+  filling: number;
+  nextOffset: number;
+}
+
+export class FollowedStreams {
+  readonly followers: Followers;
+  readonly removals: Removals = new Removals();
+  readonly truncations: Truncations = new Truncations();
+  readonly #sources: MissedCutSources;
+  readonly #held = new Map<number, Held>();
+  /** Of the streams that were ever truncated. */
+  readonly #epochs = new Map<number, number>();
+  /** Streams that may have a cursor, which needs their truncations even after the flush. */
+  readonly #inUse = new Set<number>();
+
+  constructor(followers: Followers, sources: MissedCutSources) {
+    this.followers = followers;
+    this.#sources = sources;
+  }
+
+  laneOf(streamId: number): FollowedLane | undefined {
+    return this.#held.get(streamId)?.lane;
+  }
+
+  epochOf(streamId: number): number {
+    return this.#epochs.get(streamId) ?? 0;
+  }
+
+  use(streamId: number): void {
+    this.#inUse.add(streamId);
+  }
+
+  release(streamId: number): void {
+    this.#inUse.delete(streamId);
+    this.#forgetTruncations(streamId);
+  }
+
+  /** A filling with frames of these streams was dropped. */
+  flushed(streamIds: Iterable<number>): Sliced<void> {
+    return visit(streamIds, 0.5, (streamId) => {
+      const held = this.#held.get(streamId);
+      if (held === undefined || held.filling > held.lane.blocks.flushed.slotSequence) return;
+      this.#held.delete(streamId);
+      this.#forgetTruncations(streamId);
+    });
+  }
+
+  /** Takes over the manifest's deletions, trims and truncations of the `changed` streams, or else of all. */
+  async takeOver(state: State, changed: Iterable<number> | undefined): Promise<void> {
+    const slicer = new Slicer();
+    for (const streamId of changed ?? this.#all(state)) {
+      const row = state.streams.get(streamId);
+      if (row === undefined) this.#delete(streamId);
+      else this.laneOf(streamId)?.memtable.trim(streamId, logStartOf(row));
+      if (row !== undefined && row.epoch > this.epochOf(streamId)) await this.#missedCut(state, row);
+      this.removals.happened(streamId);
+      this.followers.wake(streamId);
+      const pause = slicer.spend(1);
+      if (pause !== undefined) await pause;
+    }
+    if (changed !== undefined) return;
+    this.removals.suspected();
+    this.followers.wakeAll();
+  }
+
+  /** Shows the lane's new blocks. Throws at a frame that does not fit `state`, which is usually just too old for it. */
+  *index(lane: FollowedLane, state: State): Sliced<void> {
+    try {
+      yield* lane.index((header, filling) => this.#admit(lane, state, header, filling));
+    } finally {
+      this.followers.wakeDurable(lane.memtable, lane.durableEnd);
+    }
+  }
+
+  #admit(lane: FollowedLane, state: State, header: FrameHeader, filling: number): number | undefined {
+    const { streamId, firstOffset, epoch } = header;
+    if (streamId >= state.nextStreamId) throw new Error(`the manifest has no stream ${streamId}`);
+    const row = state.streams.get(streamId);
+    if (row === undefined) return undefined;
+    const held = this.#held.get(streamId) ?? { lane, filling, nextOffset: row.nextOffset };
+    const isCut = header.kind === FRAME_KIND.truncation;
+    const continues = firstOffset === held.nextOffset && epoch <= this.epochOf(streamId);
+    if (held.lane !== lane || !(isCut ? firstOffset <= held.nextOffset : continues)) {
+      throw new Error(`stream ${streamId} continues at offset ${firstOffset}, expected ${held.nextOffset}`);
+    }
+    held.filling = filling;
+    held.nextOffset = firstOffset + header.offsetSpan;
+    this.#held.set(streamId, held);
+    if (isCut) this.#cut(streamId, { nextOffset: firstOffset, epoch });
+    return logStartOf(row);
+  }
+
+  /** The stream's truncation was flushed before this process had indexed its frame. */
+  async #missedCut(state: State, row: StreamRow): Promise<void> {
+    const { streamId, epoch } = row;
+    if (this.#inUse.has(streamId)) {
+      const nextOffset = await findMissedCut(this.#sources, state, row, this.epochOf(streamId));
+      this.#cut(streamId, { nextOffset, epoch });
+    } else {
+      this.#epochs.set(streamId, epoch);
+      this.removals.cuts.mark(streamId);
+    }
+  }
+
+  #cut(streamId: number, end: StoredEnd): void {
+    this.#epochs.set(streamId, end.epoch);
+    this.truncations.add(streamId, end);
+    this.removals.cuts.mark(streamId);
+    this.followers.wake(streamId);
+  }
+
+  #delete(streamId: number): void {
+    this.laneOf(streamId)?.memtable.dropStream(streamId);
+    this.#held.delete(streamId);
+    this.#epochs.delete(streamId);
+    this.release(streamId);
+  }
+
+  #forgetTruncations(streamId: number): void {
+    if (this.#inUse.has(streamId) || this.#held.has(streamId)) return;
+    // A feed's reader may have a lookup under way that predates their flush.
+    if (this.truncations.since(streamId, Infinity).count > 0) this.removals.cuts.mark(streamId);
+    this.truncations.drop(streamId);
+  }
+
+  *#all(state: State): Generator<number> {
+    for (const known of [this.#held, this.#epochs, this.#inUse]) yield* known.keys();
+    for (const { streamId } of state.streams.values()) yield streamId;
+  }
+}

@@ -1,0 +1,134 @@
+/** Hands out the blocks of another process's lane in log order, as far as no crash can take them back. */
+import { join } from 'node:path';
+import { bytesEqual, PAGE_BYTES, viewOf } from '../base/bytes.ts';
+import type { FileHandle } from '../base/file-system.ts';
+import { systemPlatform } from '../base/platform.ts';
+import { inSlices } from '../base/slices.ts';
+import { isSystemError } from '../base/system-error.ts';
+import { xxh64 } from '../codec/checksum.ts';
+import { slotIndexOf } from '../ring/geometry.ts';
+import type { LaneStart } from '../ring/producer.ts';
+import { LiveLane } from './live-lane.ts';
+import type { LiveSlot } from './live-slot.ts';
+import type { FoundBlock } from './scan.ts';
+import { type LanePlace, slotFileName } from './slot-files.ts';
+import { fitsHeader, isSoundHeader, readSlotHeader, SLOT_VERSION_GROWING } from './slot-format.ts';
+
+export class LaneFollower {
+  readonly live: LiveLane;
+  readonly #place: LanePlace;
+  #flushed: LaneStart;
+  /** The sequence of the next block to hand out. */
+  #due: number;
+  /** Of each file, the last block that was read before a successful sync. */
+  readonly #synced = new Map<LiveSlot, FoundBlock>();
+  /** A second sync could succeed without the data, so the lane is not read until this filling is flushed. */
+  #failed: { readonly filling: number; readonly error: unknown } | undefined;
+  #isScanned = false;
+
+  /** Throws when no file of the lane can be read. */
+  constructor(place: LanePlace, flushed: LaneStart) {
+    this.live = new LiveLane(place);
+    this.#place = place;
+    this.#flushed = flushed;
+    this.#due = flushed.blockSequence + 1;
+  }
+
+  get flushed(): LaneStart {
+    return this.#flushed;
+  }
+
+  /** Whether blocks that were read are in no segment yet. */
+  get holdsBlocks(): boolean {
+    return this.live.slots.some(({ filling }) => filling > this.#flushed.slotSequence);
+  }
+
+  /** Reads what was written since, and syncs it: the writer may be ahead of its own sync, or was killed before it. */
+  async read(): Promise<void> {
+    const { slotSequence: flushed } = this.#flushed;
+    if (this.#failed !== undefined && this.#failed.filling > flushed) throw this.#failed.error;
+    const files = await this.live.open();
+    const scans = !this.#isScanned;
+    try {
+      if (scans) for (const { file } of files) this.#checkHeader(file);
+      this.#isScanned = true;
+      for (const { file, copy } of files) {
+        if (scans) await copy.load(file, flushed);
+        await inSlices(copy.advance(file, flushed, true));
+        const last = copy.chain.at(-1);
+        if (last === undefined || last === this.#synced.get(copy)) continue;
+        await this.#sync(file).catch((error: unknown) => {
+          this.#failed = { filling: last.slotSequence, error };
+          throw error;
+        });
+        this.#synced.set(copy, last);
+      }
+    } finally {
+      // There, open files would keep a writer from replacing them.
+      if (systemPlatform.pinsOpenFiles) await this.live.close();
+    }
+  }
+
+  /** The same block until `pass` is called. Its frames stay in the ring until `release` covers its filling. */
+  next(): FoundBlock | undefined {
+    const slot = this.#current();
+    if (slot === undefined) return undefined;
+    const synced = this.#synced.get(slot);
+    if (synced?.slotSequence !== slot.filling || synced.blockSequence < this.#due) return undefined;
+    return slot.chain[this.#due - (slot.chain[0] as FoundBlock).blockSequence];
+  }
+
+  pass(): void {
+    this.#due += 1;
+  }
+
+  /** The log is in segments up to there, which may be beyond what was read. */
+  release(flushed: LaneStart): void {
+    this.#flushed = flushed;
+    this.#due = Math.max(this.#due, flushed.blockSequence + 1);
+  }
+
+  /** Where there is no next block: says so if a later write shows that there was one. */
+  gap(): string | undefined {
+    const { slotSequence } = this.#flushed;
+    if (!this.live.slots.some((slot) => slot.showsWritten(this.#due, slotSequence))) return undefined;
+    return `${this.pathOf(this.#current()?.filling ?? slotSequence + 1)}: block ${this.#due} is missing or corrupt`;
+  }
+
+  pathOf(filling: number): string {
+    return join(this.#place.directory, slotFileName(this.live.lane, slotIndexOf(this.live.geometry, filling)));
+  }
+
+  /** As in recovery, a younger filling replaces the blocks of older ones from its first sequence on. */
+  #current(): LiveSlot | undefined {
+    let current: LiveSlot | undefined;
+    for (const slot of this.live.slots) {
+      const isBegun = (slot.chain[0]?.blockSequence ?? Infinity) <= this.#due;
+      if (isBegun && slot.filling > (current?.filling ?? this.#flushed.slotSequence)) current = slot;
+    }
+    return current;
+  }
+
+  /** A foreign or truncated file would look like the end of the log. */
+  #checkHeader(file: FileHandle): void {
+    const page = new Uint8Array(PAGE_BYTES);
+    file.readSync(page, 0, PAGE_BYTES, 0);
+    const header = readSlotHeader(viewOf(page));
+    const isSound = isSoundHeader(page, xxh64) && fitsHeader(header, file.sizeSync());
+    if (isSound && header.version <= SLOT_VERSION_GROWING && bytesEqual(header.storeId, this.#place.storeId)) return;
+    throw new Error(`${file.path} is corrupt, of another store or of a newer release`);
+  }
+
+  async #sync(file: FileHandle): Promise<void> {
+    try {
+      await file.sync();
+    } catch (error) {
+      // File systems that cannot be written, such as SquashFS, have no sync.
+      if (isSystemError(error, 'EINVAL')) return;
+      if (!isSystemError(error, 'EPERM', 'EBADF')) throw error;
+      // Windows starts a sync only through a handle that may write.
+      const writable = await this.#place.fileSystem.open(file.path, { access: 'write' });
+      await writable.sync().finally(() => writable.close());
+    }
+  }
+}

@@ -1,0 +1,283 @@
+/** Read-only stores that follow the WAL on a simulated disk, poll by poll. */
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import type { Store, WalOptions } from '../../../src/index.ts';
+import { openIn } from '../../../src/store/open/open.ts';
+import { survivingPages } from '../../../src/testing/disk/power-loss.ts';
+import { SimulatedDisk } from '../../../src/testing/disk/simulated-disk.ts';
+import { SimulatedEnvironment } from '../../../src/testing/simulated-environment.ts';
+import { openReader } from '../../support/stepped-reader.ts';
+import { coded, numbered, SMALL_WAL, texts } from '../../support/test-store.ts';
+
+const DIR = '/store';
+const FIRST_SLOT = `${DIR}/wal/lane-000-slot-000.wal`;
+const UNREADABLE = 'MILLRACE_WAL_UNREADABLE';
+const MIB = 1024 * 1024;
+
+function openWriter(fileSystem: SimulatedDisk, wal: WalOptions = {}): Promise<Store> {
+  const options = { dir: DIR, compaction: false, wal: { ...SMALL_WAL, ...wal } } as const;
+  return openIn(new SimulatedEnvironment({ fileSystem }), options);
+}
+
+async function start(t: TestContext, wal?: WalOptions) {
+  const warnings: string[] = [];
+  t.mock.method(process, 'emitWarning', (_: string, { code }: { code: string }) => warnings.push(code));
+  const disk = new SimulatedDisk({ direct: false });
+  const writer = await openWriter(disk, wal);
+  const stream = await writer.stream('a');
+  const { store: reader, poll } = await openReader(disk, DIR);
+  return { disk, writer, stream, reader, poll, seen: await reader.stream('a'), warnings };
+}
+
+async function valuesIn(store: Store, name = 'a'): Promise<(string | undefined)[]> {
+  return texts((await store.stream(name)).read());
+}
+
+/** Runs `work` in the middle of the next poll: the manifest is measured, and no block is read yet. */
+function duringPoll(t: TestContext, disk: SimulatedDisk, work: () => Promise<unknown>): void {
+  const [open, stat] = [disk.open.bind(disk), disk.statSync.bind(disk)];
+  // A changed folder makes the reader open its files again.
+  const stats = t.mock.method(disk, 'statSync', (path: string) => stat(path) && { ...stat(path), modifiedAt: 1 });
+  const opens = t.mock.method(disk, 'open', async (...call: Parameters<typeof open>) => {
+    if (call[0] === FIRST_SLOT) {
+      for (const { mock } of [stats, opens]) mock.restore();
+      await work();
+    }
+    return open(...call);
+  });
+}
+
+test('one poll shows unflushed records, offsets and feeds to every kind of read', async (t) => {
+  const { writer, stream, reader, poll, seen, warnings } = await start(t);
+  const feed = await writer.feed('all', { prefix: '' });
+  await stream.append('flushed');
+  await writer.flush();
+  await poll();
+  const followed = await reader.feed('all');
+  const following = [seen, followed].map((source) => texts(source.read({ follow: true, limit: 3 })));
+  await writer.batch().append(stream, ['x', 'y']).storeOffset(stream, 'billing', 1).commit();
+  await (await writer.stream('new')).append('z');
+  await feed.storeOffset('audit', 2, { durable: true });
+  await poll();
+  for (const values of following) assert.deepEqual(await values, ['flushed', 'x', 'y']);
+  assert.deepEqual(await texts(seen.read({ reverse: true })), ['y', 'x', 'flushed']);
+  assert.deepEqual(await texts(seen.read({ from: 'last' })), ['y']);
+  assert.equal(String((await seen.get(1))?.value), 'x');
+  assert.deepEqual(await seen.info(), await stream.info());
+  assert.deepEqual(await seen.offsets(), [{ reference: 'billing', offset: 1, lag: 1 }]);
+  assert.deepEqual(await texts(followed.read({ from: { reference: 'audit' } })), ['z']);
+  assert.deepEqual(await followed.offsets(), await feed.offsets());
+  assert.deepEqual(warnings, []);
+});
+
+test('a follower goes through reused slots, restarts and new geometries without a gap', async (t) => {
+  const { disk, writer: first, reader, poll, seen, warnings } = await start(t);
+  const values = numbered(240, 'x'.repeat(3_000));
+  const following = texts(seen.read({ follow: true, limit: values.length }));
+  let writer = first;
+  let end = 0;
+  for (const wal of [{}, { slots: 3 }, { slotBytes: 128 * 1024 }]) {
+    await writer.close();
+    writer = await openWriter(disk, wal);
+    for (const count of [1, 9, 60, 10]) {
+      for (const value of values.slice(end, (end += count))) await (await writer.stream('a')).append(value);
+      await poll();
+      assert.equal((await seen.info()).nextOffset, end);
+    }
+  }
+  assert.deepEqual(await following, values);
+  await Promise.all([writer.close(), reader.close()]);
+  assert.deepEqual([disk.openHandles, warnings], [0, []]);
+});
+
+test('compressed writes of several blocks are followed one after the other', async (t) => {
+  const { disk, stream, reader, poll } = await start(t, { slotBytes: 16 * MIB, compression: 'always' });
+  const values = numbered(600, 'flour '.repeat(2_000));
+  for (const from of [0, 200, 400]) {
+    await Promise.all(values.slice(from, from + 200).map((value) => stream.append(value)));
+    await poll();
+    assert.equal((await valuesIn(reader)).length, from + 200);
+  }
+  assert.ok(!Buffer.from(disk.contentOf(FIRST_SLOT)).includes(values[0]!), 'the first write is compressed');
+  for (const store of [reader, (await openReader(disk, DIR)).store]) assert.deepEqual(await valuesIn(store), values);
+});
+
+test('what a reader shows of a writer that was killed before its sync survives a power cut', async (t) => {
+  const { disk, stream } = await start(t);
+  let killed: SimulatedDisk | undefined;
+  disk.onStep = () => void (killed ??= disk.copy());
+  await stream.append('unsynced');
+  const afterCut = async (): Promise<unknown> =>
+    valuesIn(
+      await openWriter(
+        SimulatedDisk.afterPowerLoss(
+          killed!.snapshot(),
+          survivingPages(() => false),
+        ),
+      ),
+    );
+  assert.deepEqual(await afterCut(), []);
+  const before = killed!.digest();
+  assert.deepEqual(await valuesIn((await openReader(killed!, DIR)).store), ['unsynced']);
+  assert.equal(killed!.digest(), before);
+  assert.deepEqual(await afterCut(), ['unsynced']);
+});
+
+test('after a failed sync a reader warns, does not sync again, and goes on behind the flush', async (t) => {
+  const { disk, writer, stream, reader, poll, warnings } = await start(t);
+  await stream.append('synced');
+  await poll();
+  await stream.append('doubtful');
+  let syncs = 0;
+  disk.onCall = ({ operation }) => (operation === 'sync' && ++syncs === 1 ? { error: 'EIO' } : undefined);
+  for (let round = 0; round < 3; round += 1) await poll();
+  assert.deepEqual([await valuesIn(reader), syncs, warnings], [['synced'], 1, [UNREADABLE]]);
+  await writer.flush();
+  await stream.append('later');
+  await poll();
+  assert.deepEqual(await valuesIn(reader), ['synced', 'doubtful', 'later']);
+});
+
+for (const [what, spoil, values, warns] of [
+  ['a torn last write', (disk) => disk.flipBit(FIRST_SLOT, 3 * 4096 + 70, 0), ['flushed', 'x', 'y'], false],
+  ['a corrupt block', (disk) => disk.flipBit(FIRST_SLOT, 2 * 4096 + 70, 0), ['flushed', 'x'], true],
+  ['a truncated file', (disk) => disk.put(FIRST_SLOT, disk.contentOf(FIRST_SLOT).slice(0, 8192)), ['flushed'], true],
+  ['a missing file', (disk) => disk.removeSync(FIRST_SLOT), ['flushed'], true],
+  [
+    'a forbidden folder',
+    (disk) => (disk.onCall = ({ path }) => (path.includes('/wal') ? { error: 'EACCES' } : undefined)),
+    ['flushed'],
+    true,
+  ],
+] satisfies [string, (disk: SimulatedDisk) => unknown, string[], boolean][]) {
+  test(`a reader stops at ${what}, ${warns ? 'with one' : 'without a'} warning`, async (t) => {
+    const { disk, writer, stream, warnings } = await start(t);
+    for (const name of ['a', 'b']) {
+      await (await writer.stream(name)).append('flushed');
+      await writer.flush();
+    }
+    for (const value of ['x', 'y', 'z']) await stream.append(value);
+    spoil(disk);
+    const { store, poll } = await openReader(disk, DIR);
+    assert.deepEqual([await valuesIn(store), warnings], [values, warns ? [UNREADABLE] : []]);
+    await poll();
+    assert.equal(warnings.length, Number(warns));
+  });
+}
+
+test('a batch with a stream that is newer than the manifest appears whole, one poll later', async (t) => {
+  const { disk, writer, stream, reader, poll, seen, warnings } = await start(t);
+  duringPoll(t, disk, async () => {
+    const created = await writer.stream('b');
+    await writer.batch().append(stream, ['-30']).storeOffset(stream, 'c', 0).append(created, ['+30']).commit();
+  });
+  await poll();
+  assert.deepEqual([await valuesIn(reader), await seen.offsets()], [[], []]);
+  await poll();
+  assert.deepEqual([await valuesIn(reader), await valuesIn(reader, 'b')], [['-30'], ['+30']]);
+  assert.deepEqual([await seen.queryOffset('c'), warnings], [0, []]);
+});
+
+test('a slot that is reused during a poll keeps its records until the manifest has them', async (t) => {
+  const { disk, writer, stream, reader, poll, warnings } = await start(t);
+  await stream.append('old');
+  await poll();
+  duringPoll(t, disk, async () => {
+    for (const value of ['mid', 'new']) {
+      await writer.flush();
+      await stream.append(value);
+    }
+  });
+  await poll();
+  assert.deepEqual(await valuesIn(reader), ['old', 'mid']);
+  await poll();
+  assert.deepEqual([await valuesIn(reader), warnings], [['old', 'mid', 'new'], []]);
+});
+
+for (const isFlushed of [false, true]) {
+  test(`a truncation in ${isFlushed ? 'a segment' : 'the WAL'} fails exactly the reads that passed it`, async (t) => {
+    const { writer, stream, poll, seen } = await start(t);
+    const follow = async (value: string): Promise<ReturnType<typeof seen.read>> => {
+      const from = await stream.append(value);
+      await poll();
+      const records = seen.read({ from, follow: true, limit: 3 });
+      await records.next();
+      return records;
+    };
+    const [before, behind] = [await follow('kept'), await follow('cut')];
+    await stream.truncate({ after: 0 });
+    await stream.append('x');
+    if (isFlushed) await writer.flush();
+    await stream.append('y');
+    await poll();
+    await assert.rejects(behind.next(), coded('ERR_MILLRACE_STREAM_TRUNCATED'));
+    assert.deepEqual(await texts(before), ['x', 'y']);
+    assert.deepEqual(await seen.info(), await stream.info());
+  });
+}
+
+test('trims and deletions hide unflushed records that a reader holds', async (t) => {
+  const { writer, stream, reader, poll, seen } = await start(t);
+  await stream.appendMany(['x', 'y']);
+  await poll();
+  await stream.trim(1);
+  await poll();
+  assert.deepEqual([await seen.get(0), await valuesIn(reader)], [undefined, ['y']]);
+  const ended = assert.rejects(texts(seen.read({ follow: true })), coded('ERR_MILLRACE_STREAM_NOT_FOUND'));
+  await writer.deleteStream('a');
+  await (await writer.stream('a')).append('again');
+  await poll();
+  await ended;
+  await assert.rejects(seen.get(1), coded('ERR_MILLRACE_STREAM_NOT_FOUND'));
+  assert.deepEqual(await valuesIn(reader), ['again']);
+});
+
+test('a large batch is indexed over many turns of the event loop, and appears in one', async (t) => {
+  const { writer, stream, poll, seen } = await start(t, { slotBytes: 4 * MIB });
+  const other = await writer.stream('b');
+  await poll();
+  const batch = writer.batch();
+  for (let index = 0; index < 10_000; index += 1) batch.append(stream, ['x']).append(other, ['y']);
+  await batch.commit();
+  const polled = poll();
+  const ends: number[] = [];
+  for (; ends.at(-1) !== 10_000; await setImmediate()) ends.push((await seen.info()).nextOffset);
+  await polled;
+  assert.deepEqual([...new Set(ends)], [0, 10_000]);
+  assert.ok(ends.length > 4, `${ends.length} turns`);
+});
+
+test('a poll reads what changed, also beside ten times as many idle streams', async (t) => {
+  const costsBeside = async (streams: number): Promise<{ bytes: number; syncs: number }[]> => {
+    const { disk, writer, stream, poll } = await start(t, { slotBytes: MIB });
+    const idle = await Promise.all(numbered(streams, 's').map((name) => writer.stream(name)));
+    await Promise.all(idle.map((each) => each.append('x'.repeat(100))));
+    const measure = async (): Promise<{ bytes: number; syncs: number }> => {
+      const cost = { bytes: 0, syncs: 0 };
+      disk.onCall = ({ operation, length = 0 }) => {
+        assert.match(operation, /^(open|read|size|stat|list|sync|close)$/);
+        cost.bytes += length;
+        if (operation === 'sync') cost.syncs += 1;
+        return undefined;
+      };
+      await poll();
+      disk.onCall = undefined;
+      return cost;
+    };
+    await poll();
+    const unchanged = await measure();
+    await stream.append('one');
+    t.mock.restoreAll();
+    return [unchanged, await measure()];
+  };
+  const few = await costsBeside(50);
+  assert.deepEqual(await costsBeside(500), few);
+  assert.deepEqual(
+    few.map(({ bytes, syncs }) => [bytes < 5_000, syncs]),
+    [
+      [true, 0],
+      [true, 1],
+    ],
+  );
+});
