@@ -12,7 +12,7 @@ export const FOOTPRINT_HELP = `usage: npm run bench:footprint -- [options]
 
 Measures the disk, memory and start-up time of a small store and of one with many streams, beside lmdb and SQLite.
 
-  --against <dir>   add the build in another millrace checkout as the reference, which the targets on time need
+  --against <dir>   add the build in another millrace checkout as the reference; the targets on time need 0.1.0
   --only <names>    run these comma-separated workloads: new-store, idle, scale, first-appends
   --peers <names>   run engines whose name contains one of these: millrace, reference, lmdb, SQLite
   --streams <n>     streams of scale (default 1000000); idle has a tenth. Other counts are not judged
