@@ -3,6 +3,7 @@ import type { Clock } from '../base/clock.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { type LatencyCounts, LatencyHistogram } from '../metrics/latency-histogram.ts';
 import type { Coordinator } from './coordinator.ts';
+import { wrapped } from './wrapped.ts';
 
 /** Calls of one operation. */
 export interface CallTimes {
@@ -44,20 +45,10 @@ type Method = (...values: unknown[]) => Promise<unknown>;
 
 export function timedCoordinator<Inner extends Coordinator>(inner: Inner, clock: Clock): TimedCoordinator<Inner> {
   const timings = new CallTimer();
-  const methods = new Map<PropertyKey, Method>();
-  // Not on `inner` itself: a proxy may not replace the methods of a frozen object.
-  const coordinator = new Proxy(Object.create(inner) as Inner, {
-    get(_, name): unknown {
-      const known = methods.get(name);
-      if (known !== undefined) return known;
-      const value = Reflect.get(inner, name) as unknown;
-      if (typeof value !== 'function') return value;
-      const method = timed(value.bind(inner) as Method, clock, (took, code) => {
-        timings.record(String(name), took, code);
-      });
-      methods.set(name, method);
-      return method;
-    },
+  const coordinator = wrapped(inner, (name) => {
+    const value = Reflect.get(inner, name) as unknown;
+    if (typeof value !== 'function') return value;
+    return timed(value.bind(inner) as Method, clock, timings.record.bind(timings, String(name)));
   });
   return { coordinator, timings };
 }

@@ -1,18 +1,9 @@
 /** Finds the record at one offset, in memory or in a segment. */
-import type { Coordinator } from '../coordinator/coordinator.ts';
+import { ONE_RUN } from '../coordinator/coordinator.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
 import { findRecord } from '../record/record-find.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import type { StreamContext } from './context.ts';
-
-/** A store wraps its coordinator in several proxies, and looking a method up through them takes a microsecond. */
-const finders = new WeakMap<Coordinator, Coordinator['findRuns']>();
-
-function findRunsOf(coordinator: Coordinator): Coordinator['findRuns'] {
-  let findRuns = finders.get(coordinator);
-  if (findRuns === undefined) finders.set(coordinator, (findRuns = coordinator.findRuns.bind(coordinator)));
-  return findRuns;
-}
 
 /** `again` repeats the whole lookup. */
 export async function lookUpRecord(
@@ -29,7 +20,7 @@ export async function lookUpRecord(
     if (frames === undefined) return undefined;
     return findRecord(frames, { name: `the memtable of ${name}`, baseOffset: 0 }, offset);
   }
-  const found = await findRunsOf(coordinator)(streamId, offset, { maxRuns: 1, maxBytes: 1 });
+  const found = await coordinator.findRuns(streamId, offset, ONE_RUN);
   if (offset < found.firstOffset) return undefined;
   const [run] = found.runs;
   // A flush between the two lookups moves a record from where it was looked for first to where it was looked for last.

@@ -10,6 +10,7 @@ import type { FeedCoordinator } from '../feeds.ts';
 import type { InlineCoordinator } from '../inline-objects.ts';
 import type { Job, JobPlan } from '../job.ts';
 import { findEachAlone } from '../many-runs.ts';
+import { wrapped } from '../wrapped.ts';
 import { BackwardSearch } from './backward-search.ts';
 import { type ConfigChanges, ConfigWatch, streamsWithRetention } from './configs.ts';
 import { type CutBlock, cutBlocks } from './cut-runs.ts';
@@ -75,16 +76,11 @@ const METHODS = { batches: 'commitBatches', feeds: 'declareFeed', inline: 'readI
 /** Wrap a timed coordinator, not the reverse: metrics then name the methods that the coordinator really has. */
 export function completeCoordinator<Inner extends Coordinator>(inner: Inner): Inner & CompleteCoordinator {
   const completion = completionOf(inner);
-  // A method may use private fields, which a proxy does not have. It is bound once: point reads pass through here.
-  const bound = new WeakMap<object, unknown>();
-  return new Proxy(inner as Inner & CompleteCoordinator, {
-    get(target, name): unknown {
-      if (Object.hasOwn(completion, name)) return Reflect.get(completion, name);
-      const member: unknown = Reflect.get(target, name);
-      if (typeof member !== 'function') return member;
-      if (!bound.has(member)) bound.set(member, member.bind(target));
-      return bound.get(member);
-    },
+  return wrapped(inner as Inner & CompleteCoordinator, (name): unknown => {
+    if (Object.hasOwn(completion, name)) return Reflect.get(completion, name);
+    const member: unknown = Reflect.get(inner, name);
+    // A method may use private fields, which the wrapper does not have.
+    return typeof member === 'function' ? member.bind(inner) : member;
   });
 }
 
