@@ -75,15 +75,25 @@ export class OpenStreams {
   }
 
   /** Makes the stream where there is none, and takes over the options given. */
-  async open(name: string, given: StreamOptions): Promise<Stream> {
+  async open(name: string, given?: StreamOptions): Promise<Stream> {
+    if (given === undefined) {
+      checkStreamName(name);
+      return (this.#settled(name) ?? (await this.#inTurn(name, () => this.#open(name, configOf({}))))).handle;
+    }
     const options = copyOptions(given);
     if (this.#parts.writer !== undefined) checkMetadataSupport(this.#parts.coordinator, options);
     const config = configOf(options);
     checkStreamName(name);
-    const { handle } = await this.#inTurn(name, () => this.#open(name, config));
+    const { handle } = this.#settled(name) ?? (await this.#inTurn(name, () => this.#open(name, config)));
     if (this.#parts.writer === undefined) warnOfUnapplied(options, handle.config, 'in a read-only store');
     else if (Object.keys(options).length > 0) await handle.takeOver(options);
     return handle;
+  }
+
+  /** The open stream, if neither a call under way nor another process can have changed what its name means. */
+  #settled(name: string): OpenStream | undefined {
+    const { writer, shared } = this.#parts;
+    return writer === undefined || shared || this.#turns.has(name) ? undefined : this.#streams.use(name);
   }
 
   /** The stream as it is; `undefined` when there is none. */
@@ -91,6 +101,8 @@ export class OpenStreams {
     const joined = this.#finds.get(name);
     if (joined !== undefined) return joined;
     checkStreamName(name);
+    const settled = this.#settled(name);
+    if (settled !== undefined) return Promise.resolve(settled.handle);
     const found: Promise<Stream | undefined> = this.#inTurn(name, async () => {
       if (this.#finds.get(name) === found) this.#finds.delete(name);
       return (await this.#openExisting(name))?.handle;

@@ -3,6 +3,7 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import { STREAM_NAME_BYTES_MAX } from '../limits/limits.ts';
 
 const CONTROL = /\p{Cc}/u;
+const LONE_SURROGATE = /\p{Cs}/u;
 
 /**
  * Throws `ERR_MILLRACE_INVALID_STREAM_NAME` unless `name` is 1 to 255 bytes of UTF-8 without `/` and control
@@ -24,7 +25,7 @@ export function checkName(name: unknown, subject: string, maxBytes: number): ass
     throw invalid(`${subject} must not contain a slash: ${JSON.stringify(name)}`);
   if (name === '.' || name === '..') throw invalid(`${subject} must not be "${name}"`);
   if (CONTROL.test(name)) throw invalid(`${subject} must not contain control characters: ${JSON.stringify(name)}`);
-  if (Buffer.from(name).toString() !== name) throw invalid(`${subject} must be well-formed Unicode`);
+  if (LONE_SURROGATE.test(name)) throw invalid(`${subject} must be well-formed Unicode`);
 }
 
 function invalid(message: string): MillraceError {

@@ -140,10 +140,12 @@ function rationedConfigs(
   };
   return {
     createStream: (call, _, config) =>
-      admitting(async (admit) => {
-        admit(metadataTextOf(config));
-        return call();
-      }),
+      config.metadata === undefined && reserve.isAmple()
+        ? call()
+        : admitting(async (admit) => {
+            admit(metadataTextOf(config));
+            return call();
+          }),
     configureStream: (_, streamId, change) =>
       admitting((admit) =>
         inner.configureStream(streamId, (config) => {

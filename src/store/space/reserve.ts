@@ -3,6 +3,7 @@
  * that has filled its disk would not have. It is lent for the time of such a write, and what is left is taken back.
  */
 import { join } from 'node:path';
+import { queueMicrotask } from '../../base/event-loop.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { Slicer } from '../../base/slices.ts';
 import { Turns } from '../../base/turns.ts';
@@ -20,6 +21,9 @@ const CHANGE_BYTES = 32;
 const JOB_LOAN_BYTES: number = 512 * KIB;
 const JOB_SLACK_BYTES: number = 64 * KIB;
 
+/** More than can be written to a disk between two microtasks, or by all the changes of one. */
+const AMPLE_BYTES: number = 256 * MIB;
+
 const GROW_STEP_BYTES: number = MIB;
 const SHRINK_STEP_BYTES: number = 16 * MIB;
 
@@ -31,6 +35,7 @@ export class Reserve {
   /** Only a write tells of a quota, so one is tried first, and again for as long as it fails. */
   #isSuspect = true;
   #hasFailedToGrow = false;
+  #wasAmple: boolean = false;
   /** Its size when nothing is lent or used up. */
   #wholeBytes: number;
   /** Changes under way, those of them that borrow, and their loan. */
@@ -64,6 +69,15 @@ export class Reserve {
     if (this.#writing !== undefined) return this.#isSuspect || this.freeBytes() < neededBytes;
     if (this.#isSuspect || this.freeBytes() < neededBytes) this.#isSuspect = !this.#probe(neededBytes);
     return this.#isSuspect;
+  }
+
+  /** Whether the disk is far from full. Callers that run together share one look at it. */
+  isAmple(): boolean {
+    if (!this.#wasAmple && this.freeBytes() >= AMPLE_BYTES) {
+      this.#wasAmple = true;
+      queueMicrotask(() => (this.#wasAmple = false));
+    }
+    return this.#wasAmple && !this.#isSuspect && this.#borrowers === 0 && this.#job === undefined;
   }
 
   /** Whether changes that free nothing have used up their part: half of the least reserve. */
