@@ -7,7 +7,10 @@ interface LruOptions<Value> {
   readonly dispose?: (value: Value) => void;
 }
 
-class Lru<Key extends string | number | object, Value extends number | boolean | object> extends LRUCache<Key, Value> {
+class Lru<Key extends string | number | object, Value extends number | bigint | boolean | object> extends LRUCache<
+  Key,
+  Value
+> {
   /** The library deletes a last entry by clearing its arrays, in time proportional to the most entries it ever held. */
   override delete(key: Key): boolean {
     return this.size === 1 && this.has(key) ? this.pop() !== undefined : super.delete(key);
@@ -18,7 +21,7 @@ class Lru<Key extends string | number | object, Value extends number | boolean |
  * An LRU cache of any capacity from 0 to Infinity, where the library takes positive integers only. Bounded by
  * `maxSize`, because `max` allocates room for all entries at once.
  */
-export function lru<Key extends string | number | object, Value extends number | boolean | object>(
+export function lru<Key extends string | number | object, Value extends number | bigint | boolean | object>(
   capacity: number,
   { weigh = () => 1, ...options }: LruOptions<Value> = {},
 ): LRUCache<Key, Value> {

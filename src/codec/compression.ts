@@ -115,7 +115,7 @@ function decoded<T>(bytes: Uint8Array, rawBytes: number, decode: (bytes: Uint8Ar
 }
 
 /** New memory is not taken from Node's pool, all of which would stay alive with every chunk that a reader keeps. */
-function copyOut(view: Uint8Array, target: Uint8Array | undefined): Uint8Array {
+export function copyOut(view: Uint8Array, target: Uint8Array | undefined): Uint8Array {
   const fits = target !== undefined && target.length >= view.length;
   const copy = fits ? target.subarray(0, view.length) : Buffer.allocUnsafeSlow(view.length);
   copy.set(view);

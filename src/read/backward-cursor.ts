@@ -45,7 +45,7 @@ class BackwardCursor {
   readonly #halt: Halt;
   readonly #memory: BatchMemory | undefined;
   readonly #scan: BackwardScan;
-  readonly #runs: RunsBefore;
+  #runs: RunsBefore | undefined;
   readonly #cutWatch: CutWatch;
   /** What is left to read lies below it. */
   #end: number;
@@ -66,7 +66,6 @@ class BackwardCursor {
     this.#halt = halt;
     this.#memory = options.reuse === true ? new BatchMemory() : undefined;
     this.#scan = new BackwardScan(source.segments, this.#memory);
-    this.#runs = new RunsBefore(source.coordinator, target.streamId);
     this.#cutWatch = new CutWatch(source.coordinator, source.segments, target.streamId, start);
     this.#end = start.offset;
     this.#left = options.limit ?? Infinity;
@@ -75,12 +74,16 @@ class BackwardCursor {
   }
 
   async *batches(): AsyncGenerator<RecordBatch> {
-    const { coordinator, loopShare } = this.#source;
+    const { coordinator, loopShare, tail } = this.#source;
     const lostObjects = new LostObjects(coordinator);
-    await loopShare.pause(READ_COST);
+    const pause = loopShare.pause(READ_COST);
+    if (pause !== undefined) await pause;
     for (this.#check(); this.#end > this.#lowest; this.#check()) {
       try {
-        for await (const batch of this.#step()) {
+        const first = tail.unflushed.firstOffset(this.#target.streamId) ?? Infinity;
+        const runs = this.#end <= first ? this.#readRuns() : undefined;
+        let batch = runs === undefined ? this.#readMemory(first) : (await runs.next()).value;
+        for (; batch !== undefined; batch = runs && (await runs.next()).value) {
           // A truncation while the batch was on its way may have voided it.
           if (this.#check()) break;
           lostObjects.found();
@@ -117,33 +120,35 @@ class BackwardCursor {
     return batch;
   }
 
-  /** The next records, in forward batches that are never empty. Moves the end over offsets without records. */
-  async *#step(): AsyncGenerator<RecordBatch> {
-    const { unflushed } = this.#source.tail;
+  /** The next records from `first` on, as a forward batch. Without any, it moves the end over their offsets. */
+  #readMemory(first: number): RecordBatch | undefined {
     const { streamId, name } = this.#target;
-    const first = unflushed.firstOffset(streamId) ?? Infinity;
-    if (this.#end <= first) {
-      yield* this.#stepInRuns();
-      return;
-    }
-    const frames = unflushed.readBefore(streamId, this.#end, this.#scan.readBytes);
+    // One record takes one frame, which is the least that is returned.
+    const frames = this.#source.tail.unflushed.readBefore(
+      streamId,
+      this.#end,
+      this.#left === 1 ? 1 : this.#scan.readBytes,
+    );
     if (frames === undefined) {
       this.#end = first;
-      return;
+      return undefined;
     }
     this.#scan.took(frames.length);
     const origin = { name: `the memtable of ${name}`, baseOffset: 0 };
     const batch = RecordBatch.decode(frames, origin, first, this.#end, this.#memory);
-    if (batch.length > 0) yield batch;
+    if (batch.length > 0) return batch;
     // Offsets that a salvage found lost have a frame without records.
-    else this.#end = Math.max(first, readFrameHeader(new DataView(frames.buffer, frames.byteOffset), 0).firstOffset);
+    this.#end = Math.max(first, readFrameHeader(new DataView(frames.buffer, frames.byteOffset), 0).firstOffset);
+    return undefined;
   }
 
-  async *#stepInRuns(): AsyncGenerator<RecordBatch> {
+  /** The same for the runs that one lookup finds. It holds nothing that would have to be closed. */
+  async *#readRuns(): AsyncGenerator<RecordBatch, undefined> {
     const { coordinator, removals, segments } = this.#source;
     let lookedAt = removals.count;
+    this.#runs ??= new RunsBefore(coordinator, this.#target.streamId);
     const found = await this.#runs.find(this.#end);
-    await this.#checkEpoch(found);
+    if (found.epoch > this.#epoch) await this.#checkEpoch(found);
     checkReadable(this.#source, this.#options.signal, this.#halt);
     let { firstOffset } = found;
     if (found.runs.length === 0) this.#finish(firstOffset, firstOffset);
@@ -182,7 +187,6 @@ class BackwardCursor {
 
   /** Only the epoch tells of a truncation by another process. */
   async #checkEpoch({ epoch }: FoundRuns): Promise<void> {
-    if (epoch <= this.#epoch) return;
     if (this.#deliveredEnd > 0) {
       const found = await this.#source.coordinator.findRuns(this.#target.streamId, this.#deliveredEnd - 1, ONE_RUN);
       if (await this.#cutWatch.wasCut(found)) throw truncated(this.#target, this.#deliveredEnd);

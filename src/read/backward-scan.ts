@@ -8,7 +8,15 @@ import type { RecordBatch } from '../record/record-batch.ts';
 import type { BatchMemory } from '../record/record-index.ts';
 import type { StoredChunk } from '../segment/chunk-reader.ts';
 import type { Prefetch } from './prefetch.ts';
-import { batchOf, type ChunkSpan, type LocatedRun, type SegmentAccess, wholeSpan } from './segment-access.ts';
+import {
+  batchOf,
+  type ChunkSpan,
+  holdsRecords,
+  isShort,
+  type LocatedRun,
+  type SegmentAccess,
+  wholeSpan,
+} from './segment-access.ts';
 
 const READ_BYTES_MIN: number = 4 * KIB;
 const READ_BYTES_MAX: number = MIB;
@@ -38,7 +46,13 @@ export class BackwardScan {
   }
 
   /** The run's records in [`from`, `to`), of which it covers some: the last chunk first, each as a forward batch. */
-  async *batches(run: FoundRun, from: number, to: number, prefetch?: Prefetch): AsyncGenerator<RecordBatch> {
+  batches(run: FoundRun, from: number, to: number, prefetch?: Prefetch): AsyncGenerator<RecordBatch> {
+    if (!isShort(run)) return this.#chunkByChunk(run, from, to, prefetch);
+    this.took(run.byteLength);
+    return this.#segments.scan(run, from, { memory: this.#memory, to, prefetch });
+  }
+
+  async *#chunkByChunk(run: FoundRun, from: number, to: number, prefetch?: Prefetch): AsyncGenerator<RecordBatch> {
     const fetched = prefetch?.take(run);
     const spans = fetched !== undefined ? [wholeSpan(run)].values() : await this.#spansOf(run, from, to);
     const start = (): Promise<StoredChunk[]> | undefined => {
@@ -54,9 +68,7 @@ export class BackwardScan {
       const chunks: StoredChunk[] = await reading;
       reading = this.#takenBytes >= READ_AHEAD_FROM ? start() : undefined;
       for (const chunk of chunks.reverse()) {
-        const { recordCount, firstOffset, offsetSpan } = chunk.header;
-        if (recordCount === 0 || firstOffset >= to || firstOffset + offsetSpan <= from) continue;
-        yield batchOf(chunk, from, to, this.#memory);
+        if (holdsRecords(chunk, from, to)) yield batchOf(chunk, from, to, this.#memory);
       }
     }
   }

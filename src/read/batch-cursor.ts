@@ -86,7 +86,7 @@ export interface CursorStart {
   /** The log start when the offset was chosen. */
   readonly firstOffset: number;
   /** Passes over the records in front of the first one with this timestamp or a later one. */
-  readonly timestamp?: number;
+  readonly timestamp?: number | undefined;
   /** The reading ends before this offset, in its direction. */
   readonly endOffset?: number;
   /** A forward reading ends before the first record with this timestamp or a later one. */
@@ -96,89 +96,176 @@ export interface CursorStart {
 }
 
 /** Yields every record from `start` on, in batches that are never empty. */
-export async function* readBatchesFrom(
+export function readBatchesFrom(
   source: BatchSource,
   target: CursorTarget,
   start: CursorStart,
   options: BatchReadOptions,
   halt: Halt,
 ): AsyncGenerator<RecordBatch> {
-  const { follower } = halt;
-  const { signal, follow } = options;
-  const forget = follow === true && signal !== undefined ? onAbort(signal, () => follower.wake()) : undefined;
-  const leave = options.follow === true ? source.follow(target.streamId, follower) : undefined;
-  const watch = options.follow === true ? source.watcher?.watch(target.streamId, follower) : undefined;
-  const locator =
-    watch ?? new DirectLocator(source.coordinator, source.removals, target.streamId, follower, start.found);
-  try {
-    yield* cursor(source, target, start, options, halt, locator);
-  } finally {
-    if (watch !== undefined) source.watcher?.leave(watch);
-    forget?.();
-    leave?.();
-  }
+  return new ForwardCursor(source, target, start, options, halt).batches();
 }
 
-async function* cursor(
-  source: BatchSource,
-  target: CursorTarget,
-  start: CursorStart,
-  options: BatchReadOptions,
-  halt: Halt,
-  locator: Locator,
-): AsyncGenerator<RecordBatch> {
-  let { offset, exact, timestamp, endOffset = Infinity } = start;
-  let left = options.limit ?? Infinity;
-  const lostObjects = new LostObjects(source.coordinator);
-  const patience = new Patience(source.outages, options.follow, halt);
-  const cutWatch = new CutWatch(source.coordinator, source.segments, target.streamId, start);
-  const memory = options.reuse === true ? new BatchMemory() : undefined;
-  // Those that cut nothing which was delivered: what is read from now on lies behind them.
-  let passed = countTruncations(source, target);
-  await source.loopShare.pause(READ_COST);
-  const check = (): void => {
-    checkReadable(source, options.signal, halt);
-    const { count, lowest } = source.tail.unflushed.truncations(target.streamId, passed);
-    if (lowest < offset) throw truncated(target, offset);
-    passed = count;
-  };
-  while (offset < endOffset) {
-    const before = offset;
+class ForwardCursor {
+  readonly #source: BatchSource;
+  readonly #target: CursorTarget;
+  readonly #start: CursorStart;
+  readonly #options: BatchReadOptions;
+  readonly #halt: Halt;
+  readonly #cutWatch: CutWatch;
+  readonly #memory: BatchMemory | undefined;
+  #offset: number;
+  #endOffset: number;
+  /** Who has received a record wants the next one; who has not still begins wherever the stream does by then. */
+  #hasDelivered: boolean = false;
+  /** Records that are still wanted. */
+  #left: number;
+  /** The truncations that cut nothing which was delivered: what is read from now on lies behind them. */
+  #truncations: number;
+
+  constructor(source: BatchSource, target: CursorTarget, start: CursorStart, options: BatchReadOptions, halt: Halt) {
+    this.#source = source;
+    this.#target = target;
+    this.#start = start;
+    this.#options = options;
+    this.#halt = halt;
+    this.#cutWatch = new CutWatch(source.coordinator, source.segments, target.streamId, start);
+    this.#memory = options.reuse === true ? new BatchMemory() : undefined;
+    this.#offset = start.offset;
+    this.#endOffset = start.endOffset ?? Infinity;
+    this.#left = options.limit ?? Infinity;
+    this.#truncations = countTruncations(source, target);
+  }
+
+  async *batches(): AsyncGenerator<RecordBatch> {
+    const { coordinator, removals, outages, watcher, loopShare, tail } = this.#source;
+    const { streamId } = this.#target;
+    const { follower } = this.#halt;
+    const { signal, follow } = this.#options;
+    const forget = follow === true && signal !== undefined ? onAbort(signal, () => follower.wake()) : undefined;
+    const leave = follow === true ? this.#source.follow(streamId, follower) : undefined;
+    const watch = follow === true ? watcher?.watch(streamId, follower) : undefined;
+    const locator = watch ?? new DirectLocator(coordinator, removals, streamId, follower, this.#start.found);
+    const lostObjects = new LostObjects(coordinator);
+    const patience = new Patience(outages, follow, this.#halt);
     try {
-      check();
-      halt.follower.look();
-      const wanted = { offset, exact, left, endOffset };
-      for await (const batch of step(source, target, wanted, options, locator, cutWatch, memory)) {
-        offset = batch.nextOffset;
-        lostObjects.found();
-        patience.succeeded();
-        const index = timestamp === undefined ? 0 : batch.indexOfTimestamp(timestamp);
-        if (index >= 0 && index < batch.length) {
-          // Who has received a record wants the next one; who has not still begins wherever the stream does by then.
-          exact = true;
-          timestamp = undefined;
-          const rest = batch.rest(index);
-          const later = start.endTimestamp === undefined ? -1 : rest.indexOfTimestamp(start.endTimestamp);
-          if (later >= 0) endOffset = rest.offset(later);
-          const asked = offset > endOffset ? rest.first(rest.countBefore(endOffset)) : rest;
-          if (asked.length === 0) return;
-          left -= asked.length;
-          cutWatch.delivered(asked);
-          target.reached?.(offset);
-          yield asked;
+      let pause = loopShare.pause(READ_COST);
+      if (pause !== undefined) await pause;
+      while (this.#offset < this.#endOffset) {
+        const before = this.#offset;
+        try {
+          this.#check();
+          follower.look();
+          const runs =
+            before < (tail.unflushed.firstOffset(streamId) ?? Infinity) ? this.#readRuns(locator) : undefined;
+          let batch = runs === undefined ? this.#readMemory() : (await runs.next()).value;
+          for (; batch !== undefined; batch = runs && (await runs.next()).value) {
+            lostObjects.found();
+            patience.succeeded();
+            const asked = this.#take(batch);
+            if (asked !== undefined) yield asked;
+            if (this.#offset >= this.#endOffset) return;
+            pause = batch.length > 0 ? loopShare.pause(batch.frameBytes) : undefined;
+            if (pause !== undefined) await pause;
+            this.#check();
+          }
+        } catch (error) {
+          await lostObjects.lookAgain(error).catch((failure: unknown) => patience.waitOut(failure));
+          continue;
         }
-        if (offset >= endOffset) return;
-        if (batch.length > 0) await source.loopShare.pause(batch.frameBytes);
-        check();
+        patience.succeeded();
+        if (locator.hasMore(before, this.#offset) || this.#wasTruncated(this.#truncations)) continue;
+        if (follow !== true) return this.#target.ended?.(this.#offset);
+        await locator.sleep();
       }
-    } catch (error) {
-      await lostObjects.lookAgain(error).catch((failure: unknown) => patience.waitOut(failure));
-      continue;
+    } finally {
+      if (watch !== undefined) watcher?.leave(watch);
+      forget?.();
+      leave?.();
     }
-    patience.succeeded();
-    if (locator.hasMore(before, offset) || countTruncations(source, target) !== passed) continue;
-    if (options.follow !== true) return target.ended?.(offset);
-    await locator.sleep();
+  }
+
+  /** Throws when the reading cannot go on. */
+  #check(): void {
+    checkReadable(this.#source, this.#options.signal, this.#halt);
+    const { count, lowest } = this.#source.tail.unflushed.truncations(this.#target.streamId, this.#truncations);
+    if (lowest < this.#offset) throw truncated(this.#target, this.#offset);
+    this.#truncations = count;
+  }
+
+  #wasTruncated(since: number): boolean {
+    return countTruncations(this.#source, this.#target) !== since;
+  }
+
+  /** Moves behind the batch, and returns those of its records that were asked for. */
+  #take(batch: RecordBatch): RecordBatch | undefined {
+    const { timestamp, endTimestamp } = this.#start;
+    this.#offset = batch.nextOffset;
+    const index = timestamp === undefined || this.#hasDelivered ? 0 : batch.indexOfTimestamp(timestamp);
+    if (index < 0) return undefined;
+    const rest = batch.rest(index);
+    const later = endTimestamp === undefined ? -1 : rest.indexOfTimestamp(endTimestamp);
+    if (later >= 0) this.#endOffset = rest.offset(later);
+    const asked = this.#offset > this.#endOffset ? rest.first(rest.countBefore(this.#endOffset)) : rest;
+    if (asked.length === 0) return undefined;
+    this.#hasDelivered = true;
+    this.#left -= asked.length;
+    this.#cutWatch.delivered(asked);
+    this.#target.reached?.(this.#offset);
+    return asked;
+  }
+
+  #readBytes(): number {
+    const records = Math.min(this.#options.limit ?? Infinity, this.#endOffset - this.#offset);
+    return this.#target.readBytes ?? (records <= FEW_RECORDS_MAX ? READ_BYTES_FEW : READ_BYTES);
+  }
+
+  /** `undefined` at the end. */
+  #readMemory(): RecordBatch | undefined {
+    const { streamId, name } = this.#target;
+    const frames = this.#source.tail.unflushed.read(streamId, this.#offset, this.#readBytes());
+    if (frames === undefined) return undefined;
+    const origin = { name: `the memtable of ${name}`, baseOffset: 0 };
+    return RecordBatch.decode(frames, origin, this.#offset, Infinity, this.#memory);
+  }
+
+  /** The batches of the runs that one lookup finds. It holds nothing that would have to be closed. */
+  async *#readRuns(locator: Locator): AsyncGenerator<RecordBatch, undefined> {
+    const { segments, watcher, tail } = this.#source;
+    const options = this.#options;
+    const readBytes = this.#readBytes();
+    // A truncation voids what is found: where the next record lies has to be asked anew.
+    const truncations = this.#truncations;
+    const found = await locator.find(this.#offset);
+    if (await this.#cutWatch.wasCut(found)) throw truncated(this.#target, this.#offset);
+    if (options.signal?.aborted === true) throw readAborted(options.signal);
+    if (this.#offset < found.firstOffset) yield this.#skipTo(found.firstOffset);
+    const prefetch = segments.prefetch(found.runs, { from: this.#offset, to: this.#endOffset, limit: this.#left });
+    for (const held of found.runs) {
+      const voidFrom = tail.unflushed.voidFrom(this.#target.streamId, found.epoch);
+      const run = voidFrom < held.endOffset ? { ...held, endOffset: voidFrom } : held;
+      if (run.endOffset <= this.#offset) return;
+      const shared = options.follow === true ? watcher?.scan(run, this.#offset, prefetch) : undefined;
+      for await (const batch of shared ??
+        segments.scan(run, this.#offset, { memory: this.#memory, readBytes, prefetch })) {
+        if (await locator.isOvertaken(Math.max(this.#offset, batch.firstOffset))) return;
+        if (this.#wasTruncated(truncations)) return;
+        assert(batch.nextOffset > this.#offset, 'a batch moves on');
+        yield batch;
+      }
+      if (this.#wasTruncated(truncations)) return;
+      // The rest of a run may hold no records, after key compaction or a salvage.
+      if (run.endOffset > this.#offset) yield emptyBatch(run.endOffset);
+    }
+  }
+
+  /** The reader goes on at the log start, also where that is in no segment yet: it is looked for in memory then. */
+  #skipTo(firstOffset: number): RecordBatch {
+    if (this.#start.exact || this.#hasDelivered) {
+      if (this.#options.onTrimmed !== 'skip') throw trimmed(this.#target, this.#offset, firstOffset);
+      this.#options.skipped?.(this.#offset, Math.min(firstOffset, this.#endOffset));
+    }
+    return emptyBatch(firstOffset);
   }
 }
 
@@ -189,66 +276,6 @@ export function checkReadable(source: BatchSource, signal: AbortSignal | undefin
 
 export function readAborted(signal: AbortSignal | undefined): MillraceError {
   return new MillraceError('ERR_MILLRACE_ABORTED', 'the read was aborted', { cause: signal?.reason as unknown });
-}
-
-/** What can be read at `offset` right now; nothing when it is the end. `left`: records that are still wanted. */
-async function* step(
-  source: BatchSource,
-  target: CursorTarget,
-  {
-    offset,
-    exact,
-    left,
-    endOffset,
-  }: Required<Pick<CursorStart, 'offset' | 'exact' | 'endOffset'>> & { readonly left: number },
-  options: BatchReadOptions,
-  locator: Locator,
-  cutWatch: CutWatch,
-  memory: BatchMemory | undefined,
-): AsyncGenerator<RecordBatch> {
-  const { streamId, name } = target;
-  const { limit = Infinity } = options;
-  const readBytes =
-    target.readBytes ?? (Math.min(limit, endOffset - offset) <= FEW_RECORDS_MAX ? READ_BYTES_FEW : READ_BYTES);
-  const unflushed = source.tail.unflushed.firstOffset(streamId);
-  if (unflushed !== undefined && offset >= unflushed) {
-    const frames = source.tail.unflushed.read(streamId, offset, readBytes);
-    if (frames === undefined) return;
-    yield RecordBatch.decode(frames, { name: `the memtable of ${name}`, baseOffset: 0 }, offset, Infinity, memory);
-    return;
-  }
-  // A truncation voids what is found: where the next record lies has to be asked anew.
-  const truncations = countTruncations(source, target);
-  const isVoid = (): boolean => countTruncations(source, target) !== truncations;
-  const found = await locator.find(offset);
-  if (await cutWatch.wasCut(found)) throw truncated(target, offset);
-  if (options.signal?.aborted === true) throw readAborted(options.signal);
-  let next = offset;
-  if (offset < found.firstOffset) {
-    next = found.firstOffset;
-    if (exact && options.onTrimmed !== 'skip') throw trimmed(target, offset, next);
-    if (exact) options.skipped?.(offset, Math.min(next, endOffset));
-    // The reader is there now, also where the next record is in no segment yet: it is looked for in memory then.
-    yield emptyBatch(next);
-  }
-  const prefetch = source.segments.prefetch(found.runs, { from: next, to: endOffset, limit: left });
-  for (const held of found.runs) {
-    const run = { ...held, endOffset: Math.min(held.endOffset, source.tail.unflushed.voidFrom(streamId, found.epoch)) };
-    if (run.endOffset <= next) return;
-    const shared = options.follow === true ? source.watcher?.scan(run, next, prefetch) : undefined;
-    for await (const batch of shared ?? source.segments.scan(run, next, { memory, readBytes, prefetch })) {
-      if ((await locator.isOvertaken(Math.max(next, batch.firstOffset))) || isVoid()) return;
-      assert(batch.nextOffset > next, 'a batch moves on');
-      next = batch.nextOffset;
-      yield batch;
-    }
-    if (isVoid()) return;
-    // The rest of a run may hold no records, after key compaction or a salvage.
-    if (run.endOffset > next) {
-      next = run.endOffset;
-      yield emptyBatch(next);
-    }
-  }
 }
 
 export function countTruncations({ tail }: BatchSource, { streamId }: CursorTarget): number {

@@ -13,12 +13,18 @@ interface Divisible<Batch> {
   first(count: number): Batch;
 }
 
+/** A reading that has to find its start first is a promise, and holds nothing until its first batch is asked for. */
+export type Batches<Batch> = AsyncGenerator<Batch, unknown> | Promise<AsyncGenerator<Batch, unknown>>;
+
 export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> implements AsyncGenerator<
   Batch,
   undefined,
   unknown
 > {
-  readonly #batches: AsyncGenerator<Batch, unknown>;
+  readonly #open: (halt: Halt) => Batches<Batch>;
+  #opened: Batches<Batch> | undefined;
+  /** Set once a batch was asked of it. */
+  #batches: AsyncGenerator<Batch, unknown> | undefined;
   readonly #halt = new Halt();
   /** Records that may still be delivered. */
   #left: number;
@@ -28,13 +34,8 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> impleme
   readonly #waiting: Set<(error: unknown) => void> | undefined;
   #interruption: { readonly error: unknown } | undefined;
 
-  constructor(
-    batches: (halt: Halt) => AsyncGenerator<Batch, unknown>,
-    limit: number,
-    follows: boolean = false,
-    signal?: AbortSignal,
-  ) {
-    this.#batches = batches(this.#halt);
+  constructor(open: (halt: Halt) => Batches<Batch>, limit: number, follows: boolean = false, signal?: AbortSignal) {
+    this.#open = open;
     this.#left = limit;
     this.#signal = signal;
     this.#waiting = follows || signal !== undefined ? new Set() : undefined;
@@ -73,7 +74,7 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> impleme
     this.#ended = true;
     this.#halt.set();
     if (this.#waiting?.size) this.#interrupt(undefined);
-    if (this.#interruption === undefined) await this.#batches.return(undefined);
+    if (this.#interruption === undefined) await this.#batches?.return(undefined);
     return END;
   }
 
@@ -86,16 +87,24 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> impleme
     await this.return();
   }
 
+  /** Calls that overlap all take the same way, which keeps their order. */
+  #pull(): Promise<IteratorResult<Batch, unknown>> {
+    const opened = (this.#opened ??= this.#open(this.#halt));
+    return 'then' in opened
+      ? opened.then((batches) => (this.#batches = batches).next())
+      : (this.#batches = opened).next();
+  }
+
   #nextBatch(): Promise<IteratorResult<Batch, unknown>> {
     const waiting = this.#waiting;
-    if (waiting === undefined) return this.#batches.next();
+    if (waiting === undefined) return this.#pull();
     return new Promise((resolve, reject) => {
       if (this.#interruption !== undefined) throw this.#interruption.error;
       waiting.add(reject);
       // Only while a call waits: a reading that is dropped half way must not stay on the signal.
       const signal = this.#signal;
       const leave = signal && onAbort(signal, () => this.#halt.interrupt(readAborted(signal)));
-      const next = this.#batches.next();
+      const next = this.#pull();
       const forget = (): void => {
         waiting.delete(reject);
         leave?.();
@@ -109,6 +118,6 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> impleme
   #interrupt(error: unknown): void {
     this.#interruption ??= { error };
     for (const reject of this.#waiting ?? []) reject(error);
-    this.#batches.return(undefined).catch(() => undefined);
+    this.#batches?.return(undefined).catch(() => undefined);
   }
 }

@@ -29,6 +29,7 @@ export class RecordIterator<Item = StreamRecord> implements AsyncIterableIterato
   #isEnded = false;
   /** The last call that waits for a batch; later ones queue up behind it. */
   #pending: Promise<Result<Item>> | undefined;
+  #waiting: number = 0;
 
   constructor(batches: Batches<Item>, signal: AbortSignal | undefined) {
     this.#batches = batches;
@@ -41,20 +42,10 @@ export class RecordIterator<Item = StreamRecord> implements AsyncIterableIterato
 
   next(): Promise<Result<Item>> {
     const batch = this.#batch;
-    if (batch !== undefined && this.#pending === undefined && this.#index < batch.length && !this.#isAborted()) {
+    if (batch !== undefined && this.#waiting === 0 && this.#index < batch.length && !this.#isAborted()) {
       return Promise.resolve({ value: batch.record(this.#index++), done: false });
     }
-    const before = this.#pending ?? Promise.resolve();
-    const pending = before.then(
-      () => this.#advance(),
-      () => this.#advance(),
-    );
-    this.#pending = pending;
-    const settled = (): void => {
-      if (this.#pending === pending) this.#pending = undefined;
-    };
-    pending.then(settled, settled);
-    return pending;
+    return (this.#pending = this.#advance(this.#waiting++ === 0 ? undefined : this.#pending));
   }
 
   /** Ends the reading, also while a call of `next` waits for records: that one is answered with the end. */
@@ -79,17 +70,26 @@ export class RecordIterator<Item = StreamRecord> implements AsyncIterableIterato
   }
 
   /** An aborted reading ends here too: the batches check the signal. */
-  async #advance(): Promise<Result<Item>> {
-    while (this.#batch === undefined || this.#index >= this.#batch.length || this.#isAborted()) {
-      const dropsRecords = this.#index < (this.#batch?.length ?? 0);
-      this.#batch = undefined;
-      const { value, done } = await this.#batches.next();
-      // Batches that have reached their limit ignore the signal, and the reading would look complete.
-      if (dropsRecords && !this.#isEnded) throw readAborted(this.#signal);
-      if (done === true || this.#isEnded) return END;
-      this.#batch = value;
-      this.#index = 0;
+  async #advance(before: Promise<unknown> | undefined): Promise<Result<Item>> {
+    try {
+      await before?.catch(() => undefined);
+      while (this.#batch === undefined || this.#index >= this.#batch.length || this.#isAborted()) {
+        const dropsRecords = this.#index < (this.#batch?.length ?? 0);
+        this.#batch = undefined;
+        const { value, done } = await this.#batches.next();
+        // Batches that have reached their limit ignore the signal, and the reading would look complete.
+        if (dropsRecords && !this.#isEnded) throw readAborted(this.#signal);
+        if (done === true || this.#isEnded) return END;
+        this.#batch = value;
+        this.#index = 0;
+      }
+      return { value: this.#batch.record(this.#index++), done: false };
+    } catch (error) {
+      // A caller that has stopped waiting, and aborts, must not end the process.
+      this.#pending?.catch(() => undefined);
+      throw error;
+    } finally {
+      this.#waiting -= 1;
     }
-    return { value: this.#batch.record(this.#index++), done: false };
   }
 }

@@ -14,7 +14,7 @@ export class RunsBefore {
   }
 
   /** The next runs below `end`; none only when no record is left there. */
-  async find(end: number): Promise<FoundRuns> {
+  find(end: number): Promise<FoundRuns> {
     const maxRuns = this.#maxRuns;
     this.#maxRuns = Math.min(FIND_LIMITS.maxRuns, maxRuns * GROWTH);
     return this.#look(end, maxRuns);

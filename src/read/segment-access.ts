@@ -4,19 +4,21 @@
  */
 import { alignUp } from '../base/bytes.ts';
 import { SpareMemory } from '../base/spare-memory.ts';
+import { copyOut, decompressForNow } from '../codec/compression.ts';
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
-import { MIB } from '../limits/limits.ts';
+import { KIB, MIB } from '../limits/limits.ts';
 import { CachingObjectStore } from '../object/caching-object-store.ts';
 import type { ObjectStore } from '../object/object-store.ts';
 import { type BatchOrigin, RecordBatch, type StreamRecord } from '../record/record-batch.ts';
 import { copyRecord, findRecord } from '../record/record-find.ts';
 import { BatchMemory } from '../record/record-index.ts';
+import type { Mutable } from '../record/run-columns.ts';
 import { CHUNK_ALIGNMENT } from '../segment/chunk-format.ts';
-import { chunkBody, lazyChunkBody, type StoredChunk } from '../segment/chunk-reader.ts';
-import { streamChunks } from '../segment/chunk-stream.ts';
+import { chunkBody, lazyChunkBody, restored, type StoredChunk } from '../segment/chunk-reader.ts';
+import { type RunChunks, STREAM_READ_BYTES, streamChunks, visitChunks } from '../segment/chunk-stream.ts';
 import type { SegmentFooter } from '../segment/footer.ts';
-import { type FooterRun, SEGMENT_HEADER_BYTES } from '../segment/format.ts';
+import { type FooterRun, objectKeyHash, SEGMENT_HEADER_BYTES } from '../segment/format.ts';
 import { parseSegmentHeader } from '../segment/header.ts';
 import { SegmentReader } from '../segment/reader.ts';
 import { readRange, type SegmentSource } from '../segment/source.ts';
@@ -32,16 +34,15 @@ const READERS_MAX = 64;
 const NAMED_OBJECTS_MAX = 4_096;
 /** Memory of a larger chunk is left to the collector: one large record must not take it for good. */
 const CHUNK_BYTES_RECYCLED_MAX: number = MIB;
+const SHORT_RUN_BYTES: number = 64 * KIB;
 
-/** The chunks of a run from one of them on. */
-interface ScanStart {
+let shortRunMemory: ArrayBuffer | undefined;
+
+/** Consecutive chunks of a run. */
+export interface ChunkSpan {
   readonly position: number;
   readonly length: number;
   readonly firstOffset: number;
-}
-
-/** Consecutive chunks of a run. */
-export interface ChunkSpan extends ScanStart {
   readonly nextOffset: number;
 }
 
@@ -55,6 +56,8 @@ interface ScanOptions {
   readonly memory?: BatchMemory | undefined;
   /** Bytes of one read. Default a MiB. */
   readonly readBytes?: number;
+  /** The offset before which it ends. Default the run's end. */
+  readonly to?: number;
   readonly prefetch?: Prefetch | undefined;
 }
 
@@ -80,6 +83,7 @@ export class SegmentAccess {
   /** Chunks are named by numbers, which are looked up faster than strings: that of each object's first chunk. */
   readonly #firstNames = lru<string, number>(NAMED_OBJECTS_MAX);
   #nextName = 0;
+  readonly #keyHashes = lru<string, bigint>(NAMED_OBJECTS_MAX);
   /** Batches on their way: those who miss the same one wait together. */
   readonly #loading = new Map<number, Promise<RecordBatch>>();
   /** The last answer of `countBelow`: it stays the same until the log start moves. */
@@ -115,35 +119,66 @@ export class SegmentAccess {
    * valid until the next one is asked for.
    */
   async *scan(run: FoundRun, from: number, options: ScanOptions = {}): AsyncGenerator<RecordBatch> {
-    const { memory, readBytes, prefetch } = options;
-    const source = this.#sourceOf(run, prefetch?.take(run));
-    const place = await this.#startOf(run, from);
-    const { objectKey, streamId, nextOffset, firstOffset: base } = run;
-    const reuse = { memory: this.#readMemory, keepsUncompressed: memory === undefined };
-    const how = { ...reuse, ...(readBytes === undefined ? {} : { readBytes }) };
-    const chunks = streamChunks(source, { objectKey, streamId, nextOffset, ...place, base, ...how });
+    const { memory, readBytes = STREAM_READ_BYTES, to = run.endOffset } = options;
+    const fetched = options.prefetch?.take(run);
     try {
-      for await (const chunk of chunks) {
-        const { header } = chunk;
-        if (header.recordCount === 0 || header.firstOffset + header.offsetSpan <= from) continue;
-        if (header.firstOffset >= run.endOffset) return;
-        yield batchOf(chunk, from, run.endOffset, memory);
+      if (isShort(run)) {
+        const bytes =
+          (fetched === undefined ? this.#readNow(run) : undefined) ??
+          (await readRange(this.#sourceOf(run, fetched), run.objectKey, run.byteOffset, run.byteLength));
+        for (const batch of this.#decodeShort(run, bytes, from, to, memory)) yield batch;
+        return;
+      }
+      const range = this.#rangeOf(run, await this.#startOf(run, from), readBytes);
+      range.memory = this.#readMemory;
+      range.keepsUncompressed = memory === undefined;
+      for await (const chunk of streamChunks(this.#sourceOf(run, fetched), range)) {
+        if (chunk.header.firstOffset >= to) return;
+        if (holdsRecords(chunk, from, to)) yield batchOf(chunk, from, to, memory);
       }
     } catch (error) {
-      if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) await this.#refuseForeign(objectKey);
+      if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) await this.#refuseForeign(run.objectKey);
       throw error;
     }
   }
 
+  /** A short run, if that takes no waiting. All such reads of the thread share one memory. */
+  #readNow({ objectKey, byteOffset, byteLength }: FoundRun): Uint8Array | undefined {
+    const into = new Uint8Array((shortRunMemory ??= new ArrayBuffer(SHORT_RUN_BYTES)), 0, byteLength);
+    return this.#objects.readNow?.(objectKey, byteOffset, into) === true ? into : undefined;
+  }
+
+  /** The batch keeps no view of `bytes`. */
+  #decodeShort(run: FoundRun, bytes: Uint8Array, from: number, to: number, memory?: BatchMemory): RecordBatch[] {
+    const batches: RecordBatch[] = [];
+    visitChunks(bytes, this.#rangeOf(run, wholeSpan(run), SHORT_RUN_BYTES), (chunk) => {
+      if (!holdsRecords(chunk, from, to)) return true;
+      const body = copyOut(restored(chunk, decompressForNow), memory?.body(chunk.header.rawBytes));
+      batches.push(RecordBatch.decode(body, originOf(chunk), from, to, memory));
+      return true;
+    });
+    return batches;
+  }
+
+  #rangeOf(
+    { objectKey, streamId, firstOffset: base }: FoundRun,
+    span: ChunkSpan,
+    readBytes: number,
+  ): Mutable<RunChunks> {
+    const { position, length, firstOffset, nextOffset } = span;
+    let keyHash = this.#keyHashes.get(objectKey);
+    if (keyHash === undefined) this.#keyHashes.set(objectKey, (keyHash = objectKeyHash(objectKey)));
+    return { objectKey, keyHash, streamId, base, position, length, firstOffset, nextOffset, readBytes };
+  }
+
   /** The chunks of `span`, verified, out of one read or out of `fetched`, the bytes of the whole run. */
   async chunks(run: FoundRun, span: ChunkSpan, fetched?: Promise<Uint8Array>): Promise<StoredChunk[]> {
-    const { objectKey, streamId, firstOffset: base } = run;
-    const range = { objectKey, streamId, base, ...span, readBytes: alignUp(span.length, CHUNK_ALIGNMENT) };
+    const range = this.#rangeOf(run, span, alignUp(span.length, CHUNK_ALIGNMENT));
     const chunks: StoredChunk[] = [];
     try {
       for await (const chunk of streamChunks(this.#sourceOf(run, fetched), range)) chunks.push(chunk);
     } catch (error) {
-      if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) await this.#refuseForeign(objectKey);
+      if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) await this.#refuseForeign(run.objectKey);
       throw error;
     }
     return chunks;
@@ -276,8 +311,8 @@ export class SegmentAccess {
   }
 
   /** Where to start streaming: at the run's first chunk, or at the right one when skipping is worth a footer. */
-  async #startOf(run: FoundRun, from: number): Promise<ScanStart> {
-    const whole = { position: run.byteOffset, length: run.byteLength, firstOffset: run.firstOffset };
+  async #startOf(run: FoundRun, from: number): Promise<ChunkSpan> {
+    const whole = wholeSpan(run);
     if (from <= run.firstOffset || run.byteLength <= WHOLE_RUN_BYTES) return whole;
     const { reader, entry } = await this.locate(run);
     const index = reader.footer.chunkForOffset(entry, entry.relative ? from - run.firstOffset : from);
@@ -285,7 +320,7 @@ export class SegmentAccess {
     const position = reader.footer.chunkPosition(index);
     const first = reader.footer.chunkFirstOffset(index);
     const firstOffset = entry.relative ? run.firstOffset + first : first;
-    return { position, length: run.byteOffset + run.byteLength - position, firstOffset };
+    return { position, length: run.byteOffset + run.byteLength - position, firstOffset, nextOffset: run.nextOffset };
   }
 
   #sourceOf(run: FoundRun, fetched: Promise<Uint8Array> | undefined): SegmentSource {
@@ -322,6 +357,15 @@ export class SegmentAccess {
     };
     return SegmentReader.open(source, { objectKey, storeId: this.#storeId });
   }
+}
+
+/** Such a run takes one read, and its batch is the same in both directions. */
+export function isShort({ chunks, byteLength }: FoundRun): boolean {
+  return chunks === 1 && byteLength <= SHORT_RUN_BYTES;
+}
+
+export function holdsRecords({ header }: StoredChunk, from: number, to: number): boolean {
+  return header.recordCount > 0 && header.firstOffset < to && header.firstOffset + header.offsetSpan > from;
 }
 
 export function wholeSpan({ byteOffset, byteLength, firstOffset, nextOffset }: FoundRun): ChunkSpan {

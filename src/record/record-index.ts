@@ -39,24 +39,36 @@ export interface FieldRows {
   readonly first: number;
 }
 
-const SHARED_ROWS = 1_024;
-let shared: RecordFields = allocateFields(0);
-let taken = 0;
+/** Hands out rows of one allocation after the other. */
+class SharedRows {
+  readonly capacity: number;
+  #fields: RecordFields = allocateFields(0);
+  #taken: number = 0;
+
+  constructor(capacity: number) {
+    this.capacity = capacity;
+  }
+
+  take(count: number): FieldRows {
+    if (count > this.capacity / 4) return { fields: allocateFields(count), first: 0 };
+    if (this.#taken + count > this.#fields.offsets.length) {
+      this.#fields = allocateFields(this.capacity);
+      this.#taken = 0;
+    }
+    this.#taken += count;
+    return { fields: this.#fields, first: this.#taken - count };
+  }
+}
+
+const FEW_ROWS: SharedRows = new SharedRows(64);
+const MANY_ROWS: SharedRows = new SharedRows(1_024);
 
 /**
- * Rows that are never used again. Allocating them costs more than filling a few, so batches of few large records share
- * an allocation. It is at most half the size of each one's frames, which bounds what a retained batch keeps alive.
+ * Rows that are never used again. Allocating them costs more than filling a few, so batches of few records share an
+ * allocation. It has under 2 KiB or at most half the size of each one's frames, which bounds what a batch keeps alive.
  */
 export function takeRows(count: number, frameBytes: number): FieldRows {
-  if (count > SHARED_ROWS / 4 || frameBytes < 2 * SHARED_ROWS * BYTES_PER_RECORD) {
-    return { fields: allocateFields(count), first: 0 };
-  }
-  if (taken + count > shared.offsets.length) {
-    shared = allocateFields(SHARED_ROWS);
-    taken = 0;
-  }
-  taken += count;
-  return { fields: shared, first: taken - count };
+  return (frameBytes < 2 * MANY_ROWS.capacity * BYTES_PER_RECORD ? FEW_ROWS : MANY_ROWS).take(count);
 }
 
 /** What one batch is decoded into after the other: each overwrites the one before. */

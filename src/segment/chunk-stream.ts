@@ -52,6 +52,9 @@ export interface ChunkRange {
   readonly keepsUncompressed?: boolean;
 }
 
+/** Chunks of one run. */
+export type RunChunks = ChunkRange & Required<Pick<ChunkRange, 'streamId' | 'keyHash' | 'base'>>;
+
 /** Yields the chunks of `range` in order, each verified. */
 export async function* streamChunks(source: SegmentSource, range: ChunkRange): AsyncGenerator<StoredChunk> {
   const cursor = new ChunkCursor(source, range);
@@ -69,11 +72,7 @@ export async function* streamChunks(source: SegmentSource, range: ChunkRange): A
 }
 
 /** The same for a range that is in memory, until `visit` answers `false`. */
-export function visitChunks(
-  bytes: Uint8Array,
-  range: ChunkRange & Required<Pick<ChunkRange, 'streamId' | 'keyHash' | 'base'>>,
-  visit: (chunk: StoredChunk) => boolean,
-): void {
+export function visitChunks(bytes: Uint8Array, range: RunChunks, visit: (chunk: StoredChunk) => boolean): void {
   const { objectKey, keyHash, base } = range;
   for (let at = 0, nextOffset = range.firstOffset; at < bytes.length;) {
     const chunk = readStoredChunk(bytes, at, { objectKey, keyHash, position: range.position + at, base });

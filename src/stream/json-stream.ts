@@ -144,12 +144,14 @@ async function* validRecords<T>(read: Read, given: JsonReadOptions): AsyncGenera
 }
 
 function parsed<T>(record: StreamRecord): JsonRecord<T> {
-  const { value, key, headers } = record;
+  const { offset, timestamp, value, key, headers, epoch } = record;
   return {
-    ...record,
+    offset,
+    timestamp,
     key: key === null ? null : key.toString(),
     value: value === null ? null : parse<T>(record, value),
     headers: headers.length === 0 ? NO_HEADERS : headers.map(([name, bytes]) => [name, bytes && bytes.toString()]),
+    epoch,
   };
 }
 

@@ -14,12 +14,12 @@ export async function newestRecord(
   { signal }: BatchReadOptions,
   halt: Halt,
 ): Promise<number | undefined> {
-  const options = { reuse: true, ...(signal === undefined ? {} : { signal }) };
   const newest = next - 1;
   if (newest < oldest.offset) return undefined;
   const [run] = (await source.coordinator.findRuns(target.streamId, newest, ONE_RUN)).runs;
   // Records that are in no run yet are without gaps, as those of most runs.
   if (run === undefined || run.records === run.nextOffset - run.firstOffset) return newest;
+  const options = { reuse: true, ...(signal === undefined ? {} : { signal }) };
   for await (const batch of readBatchesBefore(source, target, { ...oldest, offset: next }, options, halt)) {
     return batch.firstOffset;
   }

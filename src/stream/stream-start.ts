@@ -65,25 +65,25 @@ export async function placeOf(
   if (from === 'first') return oldest;
   if (from === 'next' || from === 'last') {
     // A shared look must not end with the reader that began it.
-    const newest = async (): Promise<number | undefined> =>
+    const newest = (): Promise<number | undefined> =>
       share('last', () => newestRecord(context, stream, oldest, next, {}, new Halt())) ??
       newestRecord(context, stream, oldest, next, options, halt);
     const offset = from === 'next' ? next : ((await newest()) ?? oldest.offset);
     const isDelayed = begunAt !== undefined && (hasFailed || (context.shared && clock.now() - begunAt > PROMPT_MAX));
-    if (!isDelayed) return { ...oldest, offset };
+    if (!isDelayed) return movedTo(oldest, offset);
     const look = (): Promise<number> => firstSince(context, stream, oldest, begunAt);
-    return { ...oldest, offset: Math.min(offset, await (share(`since:${begunAt}`, look) ?? look())) };
+    return movedTo(oldest, Math.min(offset, await (share(`since:${begunAt}`, look) ?? look())));
   }
   if (typeof from === 'number') {
     checkOffset(from);
     const end = Math.max(next, assigned.nextOffset);
     if (from > end) throw outOfRange(name, from, end);
     if (from < found.firstOffset && options.onTrimmed !== 'skip') throw outOfRange(name, from, found.firstOffset);
-    return { ...oldest, offset: from, exact: true };
+    return movedTo(oldest, from, true);
   }
   if ('reference' in from) {
     const stored = await storedOffset(from.reference, lookups);
-    return stored === undefined ? oldest : { ...oldest, offset: Math.min(next, stored + 1), exact: true };
+    return stored === undefined ? oldest : movedTo(oldest, Math.min(next, stored + 1), true);
   }
   const timestamp = timestampOf(from.timestamp);
   const inMemory = tail.unflushed.firstOffset(streamId);
@@ -91,7 +91,17 @@ export async function placeOf(
   const inRuns = await (share(`time:${timestamp}`, look) ?? look());
   // Records that a truncation in the ring has voided may be the first that segments know of.
   const voidFrom = tail.unflushed.voidFrom(streamId, found.epoch);
-  return { ...oldest, offset: Math.min(inRuns ?? inMemory ?? next, voidFrom), timestamp };
+  return movedTo(oldest, Math.min(inRuns ?? inMemory ?? next, voidFrom), false, timestamp);
+}
+
+/** Starts are written out, because an object spread costs more than a lookup in the coordinator. */
+function movedTo(
+  { firstOffset, epoch }: CursorStart,
+  offset: number,
+  exact: boolean = false,
+  timestamp?: number,
+): CursorStart {
+  return { offset, firstOffset, epoch, exact, timestamp };
 }
 
 /** The offset to look up first. A standby that has yet to replay it reports an outage instead of an older end. */
@@ -108,13 +118,13 @@ export async function backwardPlaceOf(
 ): Promise<CursorStart> {
   const { from = 'last' } = options;
   const forwards = (place: ReadFrom, position?: number): Promise<CursorStart> => {
-    const skipping = { ...options, from: place, onTrimmed: 'skip', skipped: () => undefined } as const;
+    const skipping = { from: place, onTrimmed: 'skip' } as const;
     return placeOf(context, stream, skipping, halt, { begunAt: undefined, hasFailed: false }, position);
   };
   // Refuses what is no offset, or beyond the end. The last batch of a backward reading continues at -1.
   if (typeof from === 'number' && from !== -1) await forwards(from);
   const end = await forwards('next', positionOf(from, 1));
-  const below = (offset: number): CursorStart => ({ ...end, offset: Math.min(end.offset, offset) });
+  const below = (offset: number): CursorStart => movedTo(end, Math.min(end.offset, offset));
   if (from === 'last' || from === 'next') return end;
   if (typeof from === 'number') return below(from + 1);
   assert(from === 'first' || 'timestamp' in from, 'consumers read forwards');
@@ -137,10 +147,11 @@ export async function withEnd(
 ): Promise<CursorStart> {
   const { to, reverse } = options;
   if (to === undefined) return start;
-  if (typeof to === 'number') return { ...start, endOffset: to };
+  const { offset, firstOffset, epoch, exact, timestamp } = start;
+  if (typeof to === 'number') return { offset, firstOffset, epoch, exact, timestamp, endOffset: to };
   if (reverse !== true) return { ...start, endTimestamp: timestampOf(to.timestamp) };
-  const { offset } = await backwardPlaceOf(context, stream, { ...options, from: to }, halt);
-  return { ...start, endOffset: offset - 1 };
+  const end = await backwardPlaceOf(context, stream, { ...options, from: to }, halt);
+  return { ...start, endOffset: end.offset - 1 };
 }
 
 /**

@@ -263,7 +263,9 @@ export class Stream {
   #iterate(options: BatchReadOptions, watch?: StartWatch): BatchIterator {
     const { streamId, name } = this.#state;
     const stream: ReadStream = {
-      ...(watch ?? { warnsOfLateRecords: true }),
+      begunAt: watch?.begunAt,
+      started: watch?.started,
+      warnsOfLateRecords: watch === undefined,
       streamId,
       name,
       assigned: this.#context.tail.assignedEnd(this.#state),

@@ -122,7 +122,7 @@ describe('a batch of records', () => {
 
   it('keeps its records while later batches take rows of the same index', () => {
     assert.ok(new Set([1, 2, 3].map(() => takeRows(60, 65_000).fields)).size < 3);
-    assert.equal(takeRows(2, 100).fields.offsets.length, 2, 'a small batch keeps nothing else alive');
+    assert.ok(takeRows(2, 100).fields.offsets.buffer.byteLength < 2_048, 'a small batch keeps little else alive');
     const kept = Array.from({ length: 40 }, (_, round) => {
       const value = Buffer.alloc(1_000 + round, round);
       const records = Array.from({ length: 60 + round }, (_, timestamp) => ({ key: null, value, timestamp }));
