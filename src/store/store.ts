@@ -154,7 +154,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    * The stream of that name; a writable store makes it, with `options`, when there is none. An existing stream keeps
    * what `options` leave out and takes over what they give; in a read-only store it stays as it is.
    */
-  async stream(name: string, options: StreamOptions = {}): Promise<Stream> {
+  async stream(name: string, options?: StreamOptions): Promise<Stream> {
     this.#check();
     return this.#streams.open(name, options);
   }

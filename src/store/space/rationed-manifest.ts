@@ -34,6 +34,8 @@ const UNRATIONED = {
   oversizedStreams: direct,
   streamRules: direct,
   streamEnds: direct,
+  someConfigured: direct,
+  followLog: direct,
   watermarks: direct,
   listObjects: direct,
   objectRuns: direct,
