@@ -72,6 +72,8 @@ export interface CursorTarget {
   readonly reached?: (nextOffset: number) => void;
   /** Told where a reading that does not follow has found nothing more. */
   readonly ended?: (nextOffset: number) => void;
+  /** Whether it is known without a lookup that the stream has nothing from `offset` on. */
+  readonly endsAt?: (offset: number) => boolean;
   /** Bytes taken at once, a multiple of 8. By default it depends on the limit. */
   readonly readBytes?: number;
 }
@@ -149,12 +151,13 @@ class ForwardCursor {
     const lostObjects = new LostObjects(coordinator);
     const patience = new Patience(outages, follow, this.#halt);
     try {
-      let pause = loopShare.pause(READ_COST);
+      const pause = loopShare.pause(READ_COST);
       if (pause !== undefined) await pause;
       while (this.#offset < this.#endOffset) {
         const before = this.#offset;
         try {
           this.#check();
+          if (follow !== true && this.#target.endsAt?.(before) === true) return this.#target.ended?.(before);
           follower.look();
           const runs =
             before < (tail.unflushed.firstOffset(streamId) ?? Infinity) ? this.#readRuns(locator) : undefined;
@@ -165,8 +168,7 @@ class ForwardCursor {
             const asked = this.#take(batch);
             if (asked !== undefined) yield asked;
             if (this.#offset >= this.#endOffset) return;
-            pause = batch.length > 0 ? loopShare.pause(batch.frameBytes) : undefined;
-            if (pause !== undefined) await pause;
+            if (batch.length > 0) await loopShare.pause(batch.frameBytes);
             this.#check();
           }
         } catch (error) {

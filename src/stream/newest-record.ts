@@ -16,6 +16,7 @@ export async function newestRecord(
 ): Promise<number | undefined> {
   const newest = next - 1;
   if (newest < oldest.offset) return undefined;
+  if (newest >= (source.tail.unflushed.firstOffset(target.streamId) ?? Infinity)) return newest;
   const [run] = (await source.coordinator.findRuns(target.streamId, newest, ONE_RUN)).runs;
   // Records that are in no run yet are without gaps, as those of most runs.
   if (run === undefined || run.records === run.nextOffset - run.firstOffset) return newest;
