@@ -1,7 +1,7 @@
 /** The process that ages a store, or the one that reads it afterwards. */
-import { setImmediate } from 'node:timers/promises';
 import { recordPool } from '../../src/cli/load/records.ts';
 import { KIB } from '../../src/limits/limits.ts';
+import { FastClock, untilIdle } from '../fast-clock.ts';
 import { diskBytes } from '../peers/disk.ts';
 import { processorSeconds } from '../peers/processor.ts';
 import { answer, jobOf } from '../processes.ts';
@@ -23,27 +23,14 @@ const READING_BYTES = 120;
 const ROUND = 10_000;
 const REST = 3 * 3_600_000;
 const REST_STEP = 5 * 60_000;
-const FAKED_PAST = 400 * 86_400_000;
 const STREAMS_READ = 200;
-
-/**
- * Returns a function that lets time pass. Both clocks move, so the store sees no jump. Time starts in the past, so that
- * the real times of files never look old.
- */
-function fakeTime(): (milliseconds: number) => void {
-  const [wallNow, steadyNow] = [Date.now, performance.now.bind(performance)];
-  let ahead = 0;
-  Date.now = () => wallNow() - FAKED_PAST + ahead;
-  performance.now = () => steadyNow() + ahead;
-  return (milliseconds) => void (ahead += milliseconds);
-}
 
 async function engineOf(scenario: Scenario): Promise<Engine> {
   return scenario.engine === 'sqlite' ? sqliteEngine(scenario) : millraceEngine(scenario);
 }
 
 async function age(scenario: Scenario): Promise<WriterFigures> {
-  const pass = fakeTime();
+  const clock = new FastClock();
   const engine = await engineOf(scenario);
   const [pool, choose, counts] = [
     recordPool(READING_BYTES),
@@ -61,9 +48,9 @@ async function age(scenario: Scenario): Promise<WriterFigures> {
   const writer = await engine.writer();
   const longestStall = watchStalls();
   const wait = async (milliseconds: number): Promise<void> => {
-    pass(milliseconds);
-    await writer.maintain();
-    await setImmediate();
+    await clock.advance(milliseconds);
+    do await untilIdle();
+    while (writer.isBusy());
   };
   for (let round = 0; round < scenario.readings; round += 1) {
     await writer.round(readings());

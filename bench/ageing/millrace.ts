@@ -11,6 +11,7 @@ const OPENINGS_AT_ONCE = 100;
 /** Beyond this many streams, an application would not keep a handle for each. */
 const HANDLES_MAX = 100_000;
 const PEAK_FACTOR = 3;
+const SAMPLE_INTERVAL = 5_000;
 
 export async function millraceEngine(scenario: Scenario): Promise<Engine> {
   const { checkout, dir } = scenario;
@@ -37,6 +38,10 @@ function writerOf(store: Millrace.Store, { shape, streams }: Scenario): Writer {
     return appendTo(handle, reading);
   };
   let peak = runsOf(store);
+  const sampling = setInterval(() => {
+    const now = runsOf(store);
+    if (now.runs > peak.runs) peak = now;
+  }, SAMPLE_INTERVAL);
   return {
     async round(readings) {
       const pending: Promise<number>[] = [];
@@ -47,14 +52,13 @@ function writerOf(store: Millrace.Store, { shape, streams }: Scenario): Writer {
         if (pending.length >= most) await Promise.all(pending.splice(0));
       }
       await Promise.all(pending);
-      await store.flush();
-      const now = runsOf(store);
-      if (now.runs > peak.runs) peak = now;
     },
-    async maintain() {
-      await store.compact();
+    isBusy() {
+      const { flush, compaction } = store.stats();
+      return flush!.running + flush!.waiting + compaction!.running > 0;
     },
     async close() {
+      clearInterval(sampling);
       const rest = runsOf(store);
       const { flush, compaction } = store.stats();
       await store.close();

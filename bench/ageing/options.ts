@@ -15,7 +15,7 @@ export interface AgeingOptions extends Omit<Scenario, 'engine' | 'readings'> {
 
 export const HELP = `usage: npm run bench:ageing -- [options]
 
-Devices send a 120-byte reading every ten seconds of faked time. Each round is flushed, and due compaction runs.
+Devices send a 120-byte reading every ten seconds of faked time. The store's timers flush and compact.
 After three hours at rest, a fresh process reads the store.
 
   --streams <n>       streams (default 20000)

@@ -54,8 +54,8 @@ export type Result = Pick<Scenario, 'engine' | 'readings'> & WriterFigures & Rea
 export interface Writer {
   /** Makes the readings durable. */
   round(readings: Iterable<Reading>): Promise<void>;
-  /** Does the maintenance that is due. */
-  maintain(): Promise<void>;
+  /** Whether background work is under way, which must end before time is skipped. */
+  isBusy(): boolean;
   close(): Promise<Partial<RunFigures>>;
 }
 

@@ -15,7 +15,7 @@ export function sqliteEngine({ dir }: Scenario): Engine {
       return {
         round: async (readings) => commit(readings),
         // Its commits run the checkpoints.
-        maintain: () => Promise.resolve(),
+        isBusy: () => false,
         async close() {
           database.close();
           return {};
