@@ -4,7 +4,7 @@
 export type FlushInterval = number | 'auto';
 
 export const AUTO_INTERVAL_MIN = 10_000;
-const AUTO_INTERVAL_MAX = 300_000;
+export const AUTO_INTERVAL_MAX = 300_000;
 const AUTO_INTERVAL_PER_STREAM = 10;
 
 /** Milliseconds from the first durable record to the flush, in a slot with records of so many streams. */

@@ -1,5 +1,6 @@
 /** Pool jobs on worker threads. */
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
+import { AUTO_INTERVAL_MAX } from '../../append/flush-interval.ts';
 import type { CopyJob, CopyRunner } from '../../backup/copy-job.ts';
 import { type Clock, systemClock } from '../../base/clock.ts';
 import type { CompactionRunner, RewriteJob, RewriteResult } from '../../compaction/rewrite/rewrite-job.ts';
@@ -15,7 +16,7 @@ import { FIRST_BLOCK_POSITION } from '../../ring/geometry.ts';
 import type { CopiedSegment } from '../../segment/copy.ts';
 import { flushHere } from './flush-here.ts';
 import { jobFailure, JobTurns, requireDescriptors } from './thread-shortage.ts';
-import { WorkerGroup } from './worker-group.ts';
+import { IDLE_TIMEOUT, WorkerGroup } from './worker-group.ts';
 
 /** Copies are as fast as disks and networks: two threads keep both ends busy, more would take them from the store. */
 const COPY_THREADS = 2;
@@ -33,7 +34,7 @@ const REWRITE_YOUNG_MIB = 6;
  */
 const FLUSHED_HERE_BYTES_MAX: number = MIB;
 
-/** A store is quiet when it flushes so little after so many milliseconds, which is just under the default interval. */
+/** A store is quiet when it flushes so little after so many milliseconds, which is just under its default interval. */
 const QUIET_BYTES_MAX: number = 64 * KIB;
 const QUIET_PAUSE = 9_000;
 
@@ -66,8 +67,11 @@ export class WorkerPool implements JobRunner, CompactionRunner {
       return this.#flushHere(job);
     }
     const now = this.#clock.monotonic();
-    const isQuiet = now - this.#flushedAt >= QUIET_PAUSE && isTiny(job);
+    const pause = now - this.#flushedAt;
+    const isQuiet = pause >= QUIET_PAUSE && isTiny(job);
     this.#flushedAt = now;
+    // Slots of many streams are minutes apart, and a new thread for each would compile all its code again.
+    this.#flushes.idleTimeout = IDLE_TIMEOUT + (pause <= AUTO_INTERVAL_MAX + IDLE_TIMEOUT ? Math.ceil(pause) : 0);
     if (isQuiet && job.objects.module === DIRECTORY_MODULE) {
       const options = { ...job.objects.options, nonBlocking: true };
       return this.#flushHere({ ...job, objects: { ...job.objects, options } });

@@ -13,7 +13,7 @@ import { checkRoomForThread, threadsThatFit, workerOptions } from '../../thread/
 import { loadPiscina } from './thread-shortage.ts';
 
 /** Idle workers end after this; the next job starts new ones. */
-const IDLE_TIMEOUT = 30_000;
+export const IDLE_TIMEOUT = 30_000;
 /** Threads may lack memory for a moment; a file that is missing or throws stays so. */
 const STARTS_MAX = 3;
 
@@ -30,6 +30,8 @@ interface ThreadOptions {
  * loaded. If they ran preloads, they are then tried without.
  */
 export class WorkerGroup {
+  /** Milliseconds that a thread waits for another job. A change holds from the next job on. */
+  idleTimeout: number = IDLE_TIMEOUT;
   readonly #threads: number;
   readonly #jobsPerThread: number;
   readonly #youngMib: number | undefined;
@@ -72,6 +74,7 @@ export class WorkerGroup {
       for (;;) {
         const pool = await this.#openPool(needsPreloads);
         if (pool.threads.length === 0) checkRoomForThread();
+        pool.options.idleTimeout = this.idleTimeout;
         try {
           return await pool.run(job);
         } catch (error) {

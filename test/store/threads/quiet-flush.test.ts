@@ -61,6 +61,20 @@ test('a flush soon after another takes a worker', async (t) => {
   await store.close();
 });
 
+test('a worker waits for the next of flushes that are minutes apart, but not hours', async (t) => {
+  const { store, flush } = await watched(t);
+  const timers = t.mock.method(globalThis, 'setTimeout');
+  for (const [pause, idle] of [
+    [200_000, 230_000],
+    [3_600_000, 30_000],
+  ] as const) {
+    timers.mock.resetCalls();
+    await flush(numbered(100, 'x'.repeat(1_000)), pause);
+    assert.ok(timers.mock.calls.some((call) => call.arguments[1] === idle));
+  }
+  await store.close();
+});
+
 test('a larger flush takes a worker, however rare it is', async (t) => {
   const { store, flush } = await watched(t);
   assert.equal(await flush(numbered(100, 'x'.repeat(1_000)), INTERVAL), 1);
