@@ -13,7 +13,7 @@ import type { Stream } from '../stream/stream.ts';
 import { open } from './engine.ts';
 import { asUsage } from './failure.ts';
 import { noteFailures } from './failure-notes.ts';
-import { inspectLog } from './log-inspection.ts';
+import { inspectLog, NO_LOG } from './log-inspection.ts';
 import { refuseMisplaced } from './misplaced-objects.ts';
 import { openExisting, openOrMake } from './open-existing.ts';
 import { note } from './output.ts';
@@ -39,7 +39,8 @@ const NEWLINE: Buffer = Buffer.from('\n');
 export async function openDirectory(dir: string, mode: AccessMode, objects: string | undefined): Promise<StoreAccess> {
   const where = { dir, ...(await objectsGiven(objects)), ...(mode === 'read' ? { readOnly: true } : {}) };
   const store = await { read: open, write: openExisting, create: openOrMake }[mode](where);
-  return storeAccessOf(store, async () => (await inspectLog(dir, 'unflushed')).unflushed);
+  // The store has warned of a WAL that cannot be read.
+  return storeAccessOf(store, async () => (await inspectLog(dir, 'unflushed').catch(() => NO_LOG)).unflushed);
 }
 
 export async function openSharedFor(mode: AccessMode, options: StoreOptions): Promise<Store> {

@@ -10,14 +10,12 @@ import { type Write, writeOutput } from './export/output-file.ts';
 import { parquetEncoder } from './export/parquet.ts';
 import { usageError } from './failure.ts';
 import { examples } from './help.ts';
-import { note, print, printJson, warn } from './output.ts';
+import { print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { warnOfRange } from './range-warnings.ts';
-import type { StoreAccess } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
 import { bytes, counted } from './text.ts';
-import { noteOn } from './unflushed-note.ts';
 
 interface ExportOptions extends StoreOptions {
   readonly prefix?: string;
@@ -37,8 +35,7 @@ export function exportCommand(): Command {
     .summary('write records as NDJSON or Parquet, for analysis tools')
     .description(
       'Writes one row per record: its stream, offset, time, key, value and headers. JSON values stay JSON, so ' +
-        'that tools such as DuckDB can query their fields; text and binary values have columns of their own. ' +
-        "A directory gives the flushed records, the URL of the writer's server all durable ones.",
+        'that tools such as DuckDB can query their fields; text and binary values have columns of their own.',
     )
     .argument('[stream]', 'name of the stream; omit it with --prefix', parseStreamName)
     .option('--prefix <text>', 'every stream whose name starts with this text, sorted by name')
@@ -79,13 +76,9 @@ async function exportRecords(location: StoreLocation, selection: Selection, opti
   const encoder = format === 'parquet' ? await parquetEncoder() : new NdjsonEncoder();
   const store = await accessStore(location, 'read', options);
   try {
-    // Counted first: what is flushed during the export may be missing from it.
-    const what = selection.isPrefix ? 'these streams' : selection.name;
-    const unflushed = noteOn(location, what, await unflushedRecords(store, selection));
     const copy = (write: Write): Promise<Exported> => copyRecords(store, selection, { encoder, write, isTerminal });
     const directories = [location ?? '', options.objects ?? ''].filter((path) => existsSync(path));
     const { warnings, ...exported } = await (output === '-' ? copy(print) : writeOutput(output, directories, copy));
-    if (unflushed !== undefined) note(unflushed, json);
     for (const warning of warnings) warn(warning, json);
     if (exported.streams === 0) warn(`no stream's name starts with ${JSON.stringify(selection.name)}`, json);
     if (output !== '-') await (json ? printJson({ output, format, ...exported }) : print(summary(output, exported)));
@@ -99,14 +92,6 @@ function warnOfExtension(output: string, format: keyof typeof EXTENSIONS, json: 
     format === 'parquet' ? ['Parquet', EXTENSIONS.ndjson] : ['uncompressed NDJSON', EXTENSIONS.parquet];
   const [extension] = other.exec(output) ?? OTHER_EXTENSIONS.exec(output) ?? [];
   if (extension !== undefined) warn(`--output ends in ${extension}, but the file will hold ${written}`, json);
-}
-
-async function unflushedRecords(store: StoreAccess, { name, isPrefix }: Selection): Promise<number> {
-  let total = 0;
-  for (const [stream, records] of await store.unflushed()) {
-    if (isPrefix ? stream.startsWith(name) : stream === name) total += records;
-  }
-  return total;
 }
 
 function summary(output: string, exported: Omit<Exported, 'warnings'>): string {

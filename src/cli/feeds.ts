@@ -5,13 +5,12 @@ import { checkFeedName, prefixOf, warnOfPattern } from '../store/feed-rules.ts';
 import { checked } from './arguments.ts';
 import { usageError } from './failure.ts';
 import { examples } from './help.ts';
-import { note, print, printJson, warn } from './output.ts';
+import { print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingFeed, type FeedAccess, noFeed, type StoreAccess, unflushedOfFeed } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
 import { bytes, pairs, table } from './text.ts';
-import { noteOn } from './unflushed-note.ts';
 
 interface FeedsOptions extends StoreOptions {
   readonly prefix?: string;
@@ -64,10 +63,10 @@ async function feeds(location: StoreLocation, name: string | undefined, options:
   try {
     if (name === undefined) await list(store, json);
     else if (options.delete === true) await remove(store, name, json);
-    else if (prefix !== undefined) await show(location, await store.declareFeed(name, prefix), 0, json);
+    else if (prefix !== undefined) await show(await store.declareFeed(name, prefix), 0, json);
     else {
       const feed = await existingFeed(store, name);
-      await show(location, feed, await unflushedOfFeed(store, feed), json);
+      await show(feed, json ? await unflushedOfFeed(store, feed) : 0, json);
     }
     return;
   } catch (error) {
@@ -92,7 +91,7 @@ async function remove(store: StoreAccess, name: string, json: boolean): Promise<
   else await print(`feed ${name} is deleted\n`);
 }
 
-async function show(location: StoreLocation, feed: FeedAccess, unflushedRecords: number, json: boolean): Promise<void> {
+async function show(feed: FeedAccess, unflushedRecords: number, json: boolean): Promise<void> {
   const info = await feed.info();
   if (json) return printJson({ ...info, unflushedRecords });
   await print(
@@ -103,6 +102,4 @@ async function show(location: StoreLocation, feed: FeedAccess, unflushedRecords:
       ['index size', bytes(info.storedBytes)],
     ]),
   );
-  const text = noteOn(location, info.name, unflushedRecords);
-  if (text !== undefined) note(text, json);
 }

@@ -3,21 +3,20 @@ import type { Command } from 'commander';
 import type { StreamInfo } from '../read/stream-info.ts';
 import { parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
-import { note, print, printJson } from './output.ts';
+import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingStream } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
 import { describeConfig } from './stream-settings.ts';
 import { bytes, type Cell, count, counted, pairs, ratio, time } from './text.ts';
-import { noteOn } from './unflushed-note.ts';
 
 export function infoCommand(): Command {
   return storeCommand('info')
     .summary('describe a stream')
     .description(
-      'Shows the contents, settings and metadata of a stream. A directory shows flushed records, the URL of the ' +
-        "writer's server all durable ones. Timestamps and stored bytes are those of flushed records.",
+      'Shows the contents, settings and metadata of a stream. ' +
+        'Timestamps and stored bytes are those of flushed records.',
     )
     .argument('<stream>', 'name of the stream', parseStreamName)
     .addOption(objectsOption())
@@ -36,14 +35,12 @@ async function info(location: StoreLocation, name: string, options: StoreOptions
     const stream = await existingStream(store, name);
     const found = await stream.info();
     const consumers = (await stream.offsets()).length;
-    const unflushedRecords = (await store.unflushed()).get(name) ?? 0;
     if (json === true) {
+      const unflushedRecords = (await store.unflushed()).get(name) ?? 0;
       await printJson({ ...found, consumers, unflushedRecords });
       return;
     }
     await print(pairs(describe(found, consumers)));
-    const text = noteOn(location, name, unflushedRecords);
-    if (text !== undefined) note(text, false);
   } finally {
     await store.close();
   }

@@ -11,7 +11,6 @@ import { objectsOption } from './place.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
 import { bytes, type Cell, ratio, table } from './text.ts';
-import { noteOn } from './unflushed-note.ts';
 
 const HEADING = ['stream', 'records', 'first', 'next', 'bytes', 'stored', 'ratio', 'segments'] as const;
 /** Rows that are held back, so that their columns can be aligned. */
@@ -32,8 +31,8 @@ export function lsCommand(): Command {
   return storeCommand('ls')
     .summary('list the streams of a store')
     .description(
-      'Lists the streams of a store and their contents, sorted by name. A directory shows flushed records, the ' +
-        "URL of the writer's server all durable ones. If --limit leaves some out, a note on standard error, or " +
+      'Lists the streams of a store and their contents, sorted by name. ' +
+        'If --limit leaves some out, a note on standard error, or ' +
         '"next" with --json, gives the --after of the next page.',
     )
     .option('--prefix <text>', 'only streams whose names start with this text')
@@ -55,8 +54,8 @@ export function lsCommand(): Command {
 async function list(location: StoreLocation, options: LsOptions): Promise<void> {
   const store = await accessStore(location, 'read', options);
   try {
-    const log = { unflushed: await store.unflushed() };
-    const printer = options.json === true ? jsonPrinter(location, log) : tablePrinter(location, log, options);
+    const printer =
+      options.json === true ? jsonPrinter(location, { unflushed: await store.unflushed() }) : tablePrinter(options);
     let after: string | undefined;
     for await (const page of store.list(options)) {
       await printer.add(page);
@@ -92,7 +91,7 @@ function jsonPrinter(dir: StoreLocation, log: Unflushed): Printer {
   };
 }
 
-function tablePrinter(dir: StoreLocation, log: Unflushed, { prefix, after }: LsOptions): Printer {
+function tablePrinter({ prefix, after }: LsOptions): Printer {
   const rows: Cell[][] = [];
   let hasHeading = false;
   const printRows = async (): Promise<void> => {
@@ -109,8 +108,6 @@ function tablePrinter(dir: StoreLocation, log: Unflushed, { prefix, after }: LsO
       if (rows.length > 0) await printRows();
       if (!hasHeading) await print((prefix ?? after) === undefined ? 'no streams\n' : 'no matching streams\n');
       if (next !== undefined) note(`more streams follow: continue with --after ${shellWord(next)}`, false);
-      const text = noteOn(dir, 'its streams', unflushedTotal(log));
-      if (text !== undefined) note(text, false);
     },
   };
 }

@@ -3,13 +3,12 @@ import type { Command } from 'commander';
 import type { ConsumerOffset } from '../tracking/consumers.ts';
 import { parseReference, parseStoredOffset, parseStreamName, type StoredOffset } from './arguments.ts';
 import { examples } from './help.ts';
-import { note, print, printJson } from './output.ts';
+import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
-import { existingFeed, existingStream, unflushedOfFeed } from './store-access.ts';
+import { existingFeed, existingStream } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
 import { table } from './text.ts';
-import { noteOn } from './unflushed-note.ts';
 
 interface OffsetsOptions extends StoreOptions {
   readonly feed?: true;
@@ -22,7 +21,7 @@ export function offsetsCommand(): Command {
     .summary('list, set or delete consumer offsets')
     .description(
       'Lists the consumers of a stream, each with its stored offset (the last record it processed) and its lag ' +
-        "in records. A directory shows flushed offsets, the URL of the writer's server the current ones. " +
+        "in records. A directory shows durable offsets, the URL of the writer's server the current ones. " +
         '--set and --delete require that URL, or exclusive access to the directory. Both can be repeated, and all ' +
         'are checked before any applies. For one consumer, the last --set counts, and --delete overrides it.',
     )
@@ -62,11 +61,6 @@ async function offsets(location: StoreLocation, name: string, options: OffsetsOp
     const byConsumer = Object.fromEntries(set.map(({ reference, offset }) => [reference, offset]));
     if (changes) await source.changeOffsets({ set: byConsumer, delete: deleted });
     await printOffsets(name, await source.offsets(), options);
-    // A writer sees the WAL.
-    if (changes) return;
-    const unflushed = 'prefix' in source ? await unflushedOfFeed(store, source) : (await store.unflushed()).get(name);
-    const text = noteOn(location, name, unflushed ?? 0);
-    if (text !== undefined) note(text, options.json === true);
   } finally {
     await store.close();
   }

@@ -17,10 +17,8 @@ ingest, batch, configure, trim, recover, compact, gc, take-over, load, serve,
 feeds with --prefix or --delete, and offsets with --set or --delete require
 exclusive access to the store; compact --pause and --resume, gc --dry-run and
 serve --read-only do not. The other commands work while another process has the
-store open. read, export, ls, info, feeds and offsets then see only flushed
-records, while backup and verify also cover the write-ahead log. A writer
-flushes when a slot of that log is full, every 10 seconds, and when it closes.
-After a crash, run millrace recover.
+store open, and after a crash. They see every acknowledged record, also those
+that are only in the write-ahead log.
 
 ingest, batch, read, export, ls, info, offsets, feeds, configure and trim also
 take the URL of a server in place of the directory, with the token in

@@ -2,12 +2,11 @@
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { End, Place } from '../units/place.ts';
 import { usageError } from './failure.ts';
-import { note, print } from './output.ts';
+import { print } from './output.ts';
 import { warnOfRange } from './range-warnings.ts';
-import { existingFeed, unflushedOfFeed } from './store-access.ts';
+import { existingFeed } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, type StoreLocation } from './store-location.ts';
-import { noteOn } from './unflushed-note.ts';
 
 interface ReadFeedOptions extends StoreOptions {
   readonly from?: Place;
@@ -31,17 +30,9 @@ export async function readFeed(
   const store = await accessStore(location, 'read', options);
   try {
     const feed = await existingFeed(store, name, until);
-    const noteUnflushed = async (): Promise<void> => {
-      const text = noteOn(location, name, await unflushedOfFeed(store, feed));
-      if (text !== undefined && (await feed.info()).nextPosition < to) note(text, json);
-    };
-    if (until !== undefined) await noteUnflushed();
-    let printed = 0;
-    for await (const { text, records } of feed.lines({ from, to, limit, json, ...(until && { followUntil: until }) })) {
+    for await (const { text } of feed.lines({ from, to, limit, json, ...(until && { followUntil: until }) })) {
       await print(text);
-      printed += records;
     }
-    if (printed < limit) await noteUnflushed();
   } catch (error) {
     // Ctrl-C is how following ends.
     if (until?.aborted !== true || !isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;

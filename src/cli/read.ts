@@ -2,19 +2,17 @@
 import { type Command, Option } from 'commander';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { lateRecordWarning } from '../read/late-records.ts';
-import type { StreamInfo } from '../read/stream-info.ts';
 import type { End, Place } from '../units/place.ts';
 import { parseFrom, parseLimit, parseStreamName, parseTo } from './arguments.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
-import { note, print, warn } from './output.ts';
+import { print, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { warnOfRange } from './range-warnings.ts';
 import { readFeed } from './read-feed.ts';
 import { existingStream } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
-import { noteOn } from './unflushed-note.ts';
 
 interface ReadCommandOptions extends StoreOptions {
   readonly from?: Place;
@@ -30,8 +28,7 @@ export function readCommand(): Command {
     .summary('print the records of a stream or a feed')
     .description(
       "Prints the values of a stream's records as raw bytes, one per line. Use --json to see keys and headers, " +
-        'or if values may contain newlines. Works while another process has the store open: a directory shows ' +
-        "flushed records, the URL of the writer's server all durable ones.",
+        'or if values may contain newlines. Works while another process has the store open.',
     )
     .argument('<stream>', 'name of the stream, or with --feed of the feed', parseStreamName)
     .addOption(
@@ -52,8 +49,7 @@ export function readCommand(): Command {
     .option(
       '--follow',
       'wait for new records until Ctrl-C, also across server restarts; they appear at once with the URL of the ' +
-        "writer's server; otherwise once flushed, up to 10 seconds later, and --from next starts after the last " +
-        'flushed record',
+        "writer's server; otherwise within 250 ms",
     )
     .addOption(objectsOption())
     .option(
@@ -79,11 +75,6 @@ export function readCommand(): Command {
     });
 }
 
-/** Whether the records that can be seen get as far as the end of the range. */
-function reaches({ durableOffset, lastTimestamp }: StreamInfo, { to }: End): boolean {
-  return typeof to === 'number' ? durableOffset >= to : (lastTimestamp ?? -Infinity) >= to.timestamp;
-}
-
 async function read(
   location: StoreLocation,
   name: string,
@@ -95,13 +86,7 @@ async function read(
   const json = options.json === true;
   warnOfRange(options);
   const store = await accessStore(location, 'read', options);
-  const noteUnflushed = async (): Promise<void> => {
-    const text = noteOn(location, name, (await store.unflushed()).get(name) ?? 0);
-    if (text !== undefined) note(text, json);
-  };
   try {
-    // Who follows waits for what is in the log only, and should know for what.
-    if (until !== undefined) await noteUnflushed();
     const stream = await existingStream(store, name, until);
     const request = {
       from,
@@ -118,9 +103,6 @@ async function read(
     }
     const late = printed === limit ? undefined : await lateRecordWarning(stream, name, request);
     if (late !== undefined) warn(late, json);
-    const wantsNewest = reverse ? from !== 'first' && typeof from !== 'number' : printed < (limit ?? Infinity);
-    const hasEnded = !reverse && end !== undefined && (until !== undefined || reaches(await stream.info(), end));
-    if (wantsNewest && !hasEnded) await noteUnflushed();
   } catch (error) {
     // Ctrl-C is how following ends.
     if (until?.aborted !== true || !isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;

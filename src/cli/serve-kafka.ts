@@ -1,10 +1,8 @@
 /** `millrace serve --kafka`. The listener is loaded only with that flag. */
 import { readFile } from 'node:fs/promises';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { LRUCache } from 'lru-cache';
 import { isError, messageOf } from '../base/any-error.ts';
-import { Turns } from '../base/turns.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { KafkaBroker, KafkaOptions } from '../kafka/index.ts';
 import type { ServeOptions } from '../server/options.ts';
@@ -33,7 +31,6 @@ const FLAGS: Readonly<Record<string, string>> = {
 
 /** Clients retry many times a second, so the same message is printed once in this time. */
 const REPEAT_INTERVAL = 60_000;
-const FLUSH_PAUSE = 1_000;
 
 export function withKafkaFlags(command: Command): Command {
   return command
@@ -87,28 +84,10 @@ export async function listenForKafka(store: Store, options: KafkaOptions, flags:
   const onActive = (active: boolean): void => {
     if (hasStarted) note(`the Kafka listener ${active ? 'has taken over' : 'waits for'} the store's lease`, json);
   };
-  // In a bucket, each flush costs a request.
-  const onProducerLeft = flags.objects === undefined ? throttledFlush(store) : () => undefined;
-  const broker = await asUsage(() => serveKafka(store, { ...options, onError, onActive, onProducerLeft }));
+  const broker = await asUsage(() => serveKafka(store, { ...options, onError, onActive }));
   hasStarted = true;
   if (!broker.active) onActive(false);
   return broker;
-}
-
-/** Other processes read only what is flushed, and `millrace read` is often the next command after a producer. */
-function throttledFlush(store: Store): () => void {
-  const turns = new Turns();
-  let isDue = false;
-  return () => {
-    if (isDue) return;
-    isDue = true;
-    void turns.take(async () => {
-      isDue = false;
-      // The store reports its own failures.
-      await store.flush().catch(() => undefined);
-      await sleep(FLUSH_PAUSE, undefined, { ref: false });
-    });
-  };
 }
 
 async function tlsOf({ kafkaTlsCert, kafkaTlsKey }: KafkaFlags): Promise<KafkaOptions['tls']> {

@@ -50,7 +50,7 @@ export function serveCommand(): Command {
     .option('--allow-host <name...>', "additional Host header values to accept, such as a proxy's name")
     .option('--max-body <size>', 'maximum size of the body of an append (default: 1 GiB)', parseBytes)
     .option('--max-followers <n>', 'maximum concurrent followers (default: 256)', parseLimit)
-    .option('--read-only', 'serve flushed records only; another process may have the store open')
+    .option('--read-only', 'serve reads only; another process may have the store open')
     .addOption(objectsOption())
     .addOption(requireOwnerOption())
     .addOption(inlineOption());
@@ -122,7 +122,7 @@ async function openFor(dir: string | undefined, options: ServeCommandOptions): P
     return await openOrMake({ ...where, requireOwner: options.requireOwner === true }, made);
   } catch (error) {
     if (!isMillraceError(error, 'ERR_MILLRACE_LOCKED')) throw error;
-    const message = `${error.message}; "millrace serve ${dir} --read-only" serves its flushed records meanwhile`;
+    const message = `${error.message}; "millrace serve ${dir} --read-only" serves its records meanwhile`;
     throw new MillraceError(error.code, message, { details: error.details, cause: error });
   }
 }

@@ -1,4 +1,4 @@
-/** What a command that reads segments does not see, told in a sentence. */
+/** What a backup lacks that could not read the WAL, told in a sentence. */
 import { counted } from './text.ts';
 
 /** `what`: the stream, or what holds `records` that are in no segment. */
@@ -7,7 +7,7 @@ export function noteOn(dir: string | undefined, what: string, records: number): 
   const verb = records === 1 ? 'is' : 'are';
   return (
     `${counted(records, 'newer record')} of ${what} ${verb} in the write-ahead log only: ` +
-    'the process that has the store open flushes them within seconds; if there is none, run: ' +
+    'the process that has the store open will flush them; if there is none, run: ' +
     `millrace recover ${dir}`
   );
 }

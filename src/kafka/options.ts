@@ -51,8 +51,6 @@ export interface KafkaOptions {
   readonly onActive?: (active: boolean) => void;
   /** Called with storage errors, internal errors, and the reason whenever a connection is refused. */
   readonly onError?: (error: unknown) => void;
-  /** @internal Called when a connection that has produced is closed. */
-  readonly onProducerLeft?: () => void;
 }
 
 const TIMEOUT_MAX: number = 2 ** 31 - 1;
@@ -87,7 +85,7 @@ const NUMBERS: Record<NumberName, readonly [fallback: number, least: number, mos
 };
 
 const OTHERS = ['host', 'token', 'tls', 'advertisedAddress', 'autoCreateTopics', 'onActive', 'onError'] as const;
-const NAMES: ReadonlySet<string> = new Set([...Object.keys(NUMBERS), ...OTHERS, 'onProducerLeft']);
+const NAMES: ReadonlySet<string> = new Set([...Object.keys(NUMBERS), ...OTHERS]);
 const ADDRESS = /^(?:\[([\da-f:.]+)\]|([\w.-]{1,253}))(?::(\d+))?$/i;
 
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT`, naming the option. */
@@ -109,7 +107,6 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
     advertised: advertisedOf(options.advertisedAddress),
     autoCreateTopics: flag('autoCreateTopics', autoCreateTopics),
     onActive: callback('onActive', options.onActive),
-    onProducerLeft: options.onProducerLeft ?? (() => undefined),
     onError: callback('onError', options.onError),
   };
 }

@@ -75,10 +75,10 @@ test('no report counts the index as a stream, or its pages as records', async (t
   for (const args of [
     ['ls', dir],
     ['feeds', dir, 'f'],
-    ['read', dir, '--feed', 'f'],
   ]) {
-    assert.match((await host.run(args)).stderr, /\b3 newer records/, args[0]);
+    assert.match(await output(...args, '--json'), /"unflushedRecords": ?3\s*\}\s*$/, args[0]);
   }
+  assert.equal(await output('read', dir, '--feed', 'f'), 'a\nb\nc\n');
   const target = join(folder.parent, 'backups');
   for (const args of [
     ['recover', dir],
@@ -95,7 +95,7 @@ test('no report counts the index as a stream, or its pages as records', async (t
   }
 });
 
-test('likely mistakes and unflushed records get one line on standard error', async (t) => {
+test('likely mistakes get one line on standard error', async (t) => {
   const folder = new StoreFolder(t);
   const store = await folder.open();
   await store.feed('f', { prefix: '' });
@@ -107,8 +107,6 @@ test('likely mistakes and unflushed records get one line on standard error', asy
     assert.match(stderr, expected);
     assert.equal(stderr.split('\n').length, 2, stderr);
   };
-  await says(/1 newer record of f/, 'offsets', '--feed', 'f');
-  await says(/1 newer record of s/, 'offsets', 's');
   await says(/STREAM_NOT_FOUND.*it is a feed/, 'info', 'f');
   await says(/ends in .gz.*uncompressed NDJSON/, 'export', 'empty', '-o', join(folder.parent, 'x.gz'));
   await says(/--from is after --to/, 'export', 'empty', '--from=@2026-02-01', '--to=@2026-01-01');

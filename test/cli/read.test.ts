@@ -97,27 +97,25 @@ suite('read', () => {
     fixture.remove();
   });
 
-  test('beside a running writer it prints what is in segments, and notes the rest', async () => {
+  test('beside a running writer it prints what is in segments and in the log', async () => {
     const fixture = await storeWith({});
     const writer = await startWriter(fixture.store, 'values', 3, 2);
     const { code, stdout, stderr } = await host.run(['read', fixture.store, 'values']);
-    assert.deepEqual({ code, stdout }, { code: 0, stdout: 'value 0\nvalue 1\nvalue 2\n' });
-    assert.match(stderr, /^millrace: note: 2 newer records of values are in the write-ahead log only[^\n]*\n$/);
+    assert.deepEqual({ code, stdout }, { code: 0, stdout: 'value 0\nvalue 1\nvalue 2\nvalue 3\nvalue 4\n' });
+    assert.equal(stderr, '');
     const newest = await host.run(['read', fixture.store, 'values', '--reverse', '--limit', '1']);
-    assert.deepEqual(newest, { code: 0, stdout: 'value 2\n', stderr });
+    assert.deepEqual(newest, { code: 0, stdout: 'value 4\n', stderr });
     await writer.kill();
     fixture.remove();
   });
 
-  test('what a killed writer left in its log is noted, and touched by nobody', async () => {
+  test('what a killed writer left in its log is shown, and touched by nobody', async () => {
     const fixture = await storeWith({});
     const writer = await startWriter(fixture.store, 'values', 1, 4);
     await writer.kill();
     for (const args of [['read', 'values'], ['info', 'values'], ['ls']] as const) {
       const [command, ...rest] = args;
-      const { code, stderr } = await host.run([command, fixture.store, ...rest]);
-      assert.equal(code, 0);
-      assert.match(stderr, /note: 4 newer records of [^\n]+ run: millrace recover /, command);
+      assert.match(await host.succeed([command, fixture.store, ...rest]), /value 4|(records|values) +5\b/, command);
     }
     for (const args of [['info', 'values'], ['ls']] as const) {
       const [command, ...rest] = args;
@@ -126,7 +124,6 @@ suite('read', () => {
       };
       assert.equal(found.unflushedRecords, 4);
     }
-    // The note is for whoever has reached the end.
     assert.equal(await host.succeed(['read', fixture.store, 'values', '--limit', '1']), 'value 0\n');
     assert.match(await host.succeed(['recover', fixture.store]), /^4 records recovered from \d blocks of the log\n$/);
     assert.match(await host.succeed(['recover', fixture.store]), /^nothing to recover/);

@@ -368,7 +368,7 @@ suite('dashboard: what it says is true', { skip: reason }, () => {
     const { page } = await openPage(t, reader.url);
     await refreshes(page, 3);
     await expectUnknown(page);
-    assert.match(await textOf(page, '#scope'), /only what the writer has flushed/);
+    assert.match(await textOf(page, '#scope'), /known only to the writer/);
     await expectAccessible(page, 'read-only');
   });
 

@@ -40,7 +40,6 @@ export class Connection {
   /** Requests that were started, until their responses are written. */
   readonly #pipeline = { key: -1, requests: 0, bytes: 0 };
   #isWaitingForMemory = false;
-  #hasProduced = false;
 
   constructor(socket: Socket, broker: Broker, memory: Semaphore) {
     const { token, advertised, idleTimeout } = broker.context.settings;
@@ -92,7 +91,6 @@ export class Connection {
     await this.#responses.settled();
     cancelWait();
     cancelLogin();
-    if (this.#hasProduced) context.settings.onProducerLeft();
     this.#socket.end();
     const cancelLinger = context.timers.after(LINGER, () => this.destroy());
     await closed;
@@ -154,7 +152,6 @@ export class Connection {
   /** Resolves when the next request may start. */
   #start(request: Request, size: number, charged: number): Promise<void> {
     const pipeline = this.#pipeline;
-    this.#hasProduced ||= request.api.name === 'Produce';
     pipeline.key = request.api.key;
     pipeline.requests += 1;
     pipeline.bytes += size;

@@ -94,7 +94,7 @@ function drawScope({ isReadOnly, isShared, producers }) {
   const own = isShared ? 'process' : producers.length > 0 ? 'thread' : undefined;
   const others = isShared ? 'Other processes' : 'Producer threads';
   let note = '';
-  if (isReadOnly) note = 'Read-only: records, sizes and lag include only what the writer has flushed.';
+  if (isReadOnly) note = 'Read-only: ingest, latency and the ring are known only to the writer.';
   else if (own !== undefined)
     note = `${others} may also write to this store: their ingest, latency and rings are unknown here.`;
   byId('scope').hidden = note === '';

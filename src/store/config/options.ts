@@ -74,7 +74,7 @@ export interface OpenOptions<Interval extends number | 'auto' = number> {
    */
   readonly dir?: string;
   /**
-   * Open for reading beside a running writer: no lock is taken and only records that are in segments are seen.
+   * Open for reading beside a running writer: no lock is taken, and acknowledged records are seen within 250 ms.
    * Default false.
    */
   readonly readOnly?: boolean;

@@ -132,11 +132,12 @@ for (const [signal, code] of [
   });
 }
 
-test('a note counts the records that are not flushed', async (t) => {
+test('records that are not flushed are exported too', async (t) => {
   const dir = join(fixture.path, 'running');
   const writer = await startWriter(dir, 'busy', 2, 3);
   t.after(() => writer.kill());
-  assert.match((await runCli(['export', dir, '--prefix=b'])).stderr, /3 newer records of these streams/);
+  const { stdout, stderr } = await runCli(['export', dir, '--prefix=b']);
+  assert.deepEqual([stdout.trimEnd().split('\n').length, stderr], [5, '']);
 });
 
 test('a stream may be larger than the heap', async () => {

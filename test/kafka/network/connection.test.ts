@@ -52,14 +52,13 @@ suite('a Kafka connection', () => {
   });
 
   test('stores what a client sent with acks=0 before it left, beyond the depth of the pipeline', async (t) => {
-    let left = 0;
-    const { connect, store } = await startKafka(t, { onProducerLeft: () => (left += 1) });
+    const { connect, store } = await startKafka(t);
     const orders = await store.stream('orders');
     const client = await connect();
     for (const value of numbered(2_500)) client.send('Produce', 7, produce([value], 0));
     client.socket.end();
     await client.closed;
-    assert.deepEqual([await texts(orders.read()), left], [numbered(2_500), 1]);
+    assert.deepEqual(await texts(orders.read()), numbered(2_500));
   });
 
   test('is paused by a full ring while others are served, and goes on in order', async (t) => {
