@@ -27,6 +27,7 @@ export class Watch implements Locator {
   readonly #follower: Follower;
   readonly #lookups: SharedLookups;
   readonly #removals: Removals;
+  readonly #hasUnflushed: ((streamId: number) => boolean) | undefined;
   /** The sighting whose runs are being read. */
   #reading: Sighting | undefined;
   /** What the watcher woke the follower with. */
@@ -35,7 +36,14 @@ export class Watch implements Locator {
   #isDoubted = false;
   #wasOvertaken = false;
 
-  constructor(streamId: number, follower: Follower, lookups: SharedLookups, removals: Removals) {
+  constructor(
+    streamId: number,
+    follower: Follower,
+    lookups: SharedLookups,
+    removals: Removals,
+    hasUnflushed?: (streamId: number) => boolean,
+  ) {
+    this.#hasUnflushed = hasUnflushed;
     this.streamId = streamId;
     this.#follower = follower;
     this.#lookups = lookups;
@@ -61,6 +69,7 @@ export class Watch implements Locator {
 
   /** At the end of what was found, the watcher's next look says whether there is more. */
   hasMore(before: number, offset: number): boolean {
+    if (offset > before && this.#hasUnflushed?.(this.streamId) === true) return true;
     return this.#wasOvertaken || (offset > before && offset < (this.#reading?.found.nextOffset ?? Infinity));
   }
 

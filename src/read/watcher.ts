@@ -22,6 +22,8 @@ export interface WatcherParts {
   readonly followers: Followers;
   readonly removals: Removals;
   readonly outages: Outages;
+  /** Whether a followed WAL continues the stream's runs. */
+  readonly hasUnflushed?: (streamId: number) => boolean;
 }
 
 export type Watched = Pick<Watch, 'streamId' | 'seen' | 'tell' | 'doubt'>;
@@ -49,7 +51,7 @@ export class Watcher {
 
   /** Watches the stream for a follower, until `leave`. */
   watch(streamId: number, follower: Follower): Watch {
-    const watch = new Watch(streamId, follower, this.lookups, this.#parts.removals);
+    const watch = new Watch(streamId, follower, this.lookups, this.#parts.removals, this.#parts.hasUnflushed);
     this.#watches.add(watch);
     return watch;
   }

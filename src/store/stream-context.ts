@@ -102,11 +102,13 @@ function followingOf(
   removals: Removals,
 ): Pick<StreamContext, 'outages' | 'watcher' | 'follow'> {
   const outages = new Outages(timers, announcer);
-  // A followed WAL wakes the followers itself.
-  const isWatched = (writer === undefined && followed === undefined) || shared;
+  const othersWrite = writer === undefined || shared;
+  const hasUnflushed = (streamId: number): boolean => followed?.streams.laneOf(streamId) !== undefined;
   return {
     outages,
-    watcher: isWatched ? new Watcher({ coordinator, segments, followers, removals, outages }) : undefined,
+    watcher: othersWrite
+      ? new Watcher({ coordinator, segments, followers, removals, outages, hasUnflushed })
+      : undefined,
     follow: (streamId, follower) => {
       followers.add(streamId, follower);
       const held = writer?.memoryOf(streamId) ?? followed?.streams.laneOf(streamId);

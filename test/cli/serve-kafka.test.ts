@@ -4,7 +4,6 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { suite, test } from 'node:test';
 import { atEnd } from '../support/at-end.ts';
 import { makeCertificate } from '../support/certificates.ts';
-import { until } from '../support/child-processes.ts';
 import { kafkaFor } from '../support/kafka.ts';
 import { StoreFolder } from '../support/test-store.ts';
 import { finished, nextLines, runCli, startCli } from './cli-process.ts';
@@ -22,7 +21,7 @@ suite('serve --kafka', () => {
     await producer.send({ topic: 'numbers', messages: [{ partition: 1, value: 'one' }] });
     await producer.disconnect();
     assert.equal((await runCli(['read', url, 'numbers@1'])).stdout, 'one\n');
-    await until('it is flushed', async () => (await runCli(['read', dir, 'numbers@1'])).stdout === 'one\n');
+    assert.equal((await runCli(['read', dir, 'numbers@1'])).stdout, 'one\n');
     child.kill('SIGINT');
     assert.equal((await finished(child)).code, 0);
   });

@@ -93,7 +93,7 @@ test('a read-only store and its backup show no trimmed record', async (t) => {
   const folder = new StoreFolder(t);
   await (await halfFlushed(await folder.open())).trim(15);
   const reader = await folder.open({ readOnly: true });
-  await assertHolds(reader, 15, 15);
+  await assertHolds(reader, 15, 20);
   const [backups, restored] = [join(folder.parent, 'backups'), join(folder.parent, 'restored')];
   await reader.backup(backups);
   await restore(backups, restored);

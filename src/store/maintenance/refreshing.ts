@@ -19,6 +19,8 @@ export interface RefreshingParts {
   readonly coordinator: Pick<Coordinator, 'refresh'>;
   readonly followers: Pick<Followers, 'wakeAll'>;
   readonly removals: Removals;
+  /** A followed WAL wakes the followers of the streams that have changed, so the watcher need not ask for all. */
+  readonly followed?: object | undefined;
   readonly watcher?: Watcher | undefined;
 }
 
@@ -43,7 +45,8 @@ export class Refreshing {
   }
 
   async #look({ clock }: Background): Promise<void> {
-    const { coordinator, followers, removals, watcher } = this.#parts;
+    const { coordinator, followers, removals, followed } = this.#parts;
+    const watcher = followed === undefined ? this.#parts.watcher : undefined;
     try {
       await coordinator.refresh().finally(() => void watcher?.look());
       removals.suspected();

@@ -61,6 +61,7 @@ test('one poll shows unflushed records, offsets and feeds to every kind of read'
   await feed.storeOffset('audit', 2, { durable: true });
   await poll();
   for (const values of following) assert.deepEqual(await values, ['flushed', 'x', 'y']);
+  assert.deepEqual(await texts(seen.read({ follow: true, limit: 3 })), ['flushed', 'x', 'y']);
   assert.deepEqual(await texts(seen.read({ reverse: true })), ['y', 'x', 'flushed']);
   assert.deepEqual(await texts(seen.read({ from: 'last' })), ['y']);
   assert.equal(String((await seen.get(1))?.value), 'x');
