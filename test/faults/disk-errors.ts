@@ -62,6 +62,8 @@ class FaultyCalls {
   /** Writes and syncs of a file after a sync of it had failed. */
   readonly retries: string[] = [];
   healed = false;
+  isReadingBeside = (): boolean => false;
+  #previous: DiskCall | undefined;
   readonly #plan: FaultPlan;
   readonly #unsynced = new Set<string>();
   readonly #time: SimulatedTime;
@@ -75,6 +77,10 @@ class FaultyCalls {
     const faults = ERRORS[call.operation];
     if (faults === undefined) return undefined;
     const { operation, path } = call;
+    // The writer syncs the WAL right after a write. A reader's sync is not subject to the writer's rule.
+    const followsWrite = this.#previous?.operation === 'write' && this.#previous.path === path;
+    this.#previous = call;
+    if (operation === 'sync' && path.endsWith('.wal') && !followsWrite && this.isReadingBeside()) return undefined;
     // Another opening judges the files anew: it begins with the identity of the store, after the last one was closed.
     if (operation === 'open' && path.endsWith('/STORE')) this.#unsynced.clear();
     if ((operation === 'sync' || operation === 'write') && this.#unsynced.has(path)) {
@@ -106,6 +112,7 @@ export async function runFaultCase({ seed, workload, plan, rings }: FaultCase): 
     { disk, time, mode, compression, slotBytes, hasSmallJobs, seed: random.uint32(), rings },
     new Oracle(),
   );
+  faulty.isReadingBeside = () => worker.isReadingBeside;
   try {
     const isOpen = await attempt(() => worker.open());
     if (isOpen) await work(worker, workload);

@@ -24,6 +24,7 @@ import {
 } from './recovery.ts';
 import { SLOT_BYTES, type Workload } from './steps.ts';
 import { TornWrite } from './torn-write.ts';
+import { checkWalReader } from './wal-reader.ts';
 import { settle, type TransferCounts, Worker } from './worker.ts';
 
 /** Disks that losses at one step leave, at most. */
@@ -226,6 +227,7 @@ async function tryLossesAt(judging: Judging, torn: TornWrite | undefined): Promi
     const { snapshot, remains, isKill } = loss;
     if (decisions.below(isKill ? KILLS_INTERRUPTED : RECOVERIES_INTERRUPTED) === 0) {
       const disk = isKill ? killed(snapshot) : SimulatedDisk.of(snapshot, remains);
+      await checkWalReader({ ...recovery, disk }, found);
       await interruptRecovery(counts, { ...recovery, disk }, found, known);
     }
   }
@@ -260,6 +262,7 @@ async function tryTears(judging: Judging, torn: TornWrite, left: Loss): Promise<
 async function goOn({ recovery, counts }: Judging, { snapshot, remains }: Loss, found: Floor): Promise<void> {
   const again = await recover({ ...recovery, disk: SimulatedDisk.of(snapshot, remains), goOn: true });
   assert.deepEqual(again, found, 'a disk shows what one showed that is read alike');
+  await checkWalReader({ ...recovery, disk: SimulatedDisk.of(snapshot, remains) }, found);
   counts.continued += 1;
 }
 

@@ -15,7 +15,7 @@ import type { Content, Expectation } from './expectation.ts';
 import { contentsOf } from './reading.ts';
 import type { OperationCounts } from '../support/fault-shim.ts';
 import { isTimed, type Moment, prepareKill, type Weapon, WORK_MAX } from './moment.ts';
-import { ReaderBeside } from './reader-beside.ts';
+import { ReaderBeside, readUnrecovered } from './reader-beside.ts';
 import { isIntention, monotonicNow, REPORT_DESCRIPTOR, ReportReader, type TimedReport } from './reports.ts';
 import { openOptions, workloadNamed } from './workloads.ts';
 
@@ -72,7 +72,13 @@ export async function killRound(options: RoundOptions): Promise<Death & { readon
   // The first process may have been killed before it made anything.
   const copied = random.below(3) === 0 && existsSync(dir);
   if (copied) cpSync(dir, copy, { recursive: true });
+  // Retention and key compaction go on after recovery.
+  const isStill = workload.retention === undefined && workload.owned?.keyed !== true;
+  const shown = isStill ? await readUnrecovered(dir) : undefined;
   const found = await checkStore(options.workload, dir, expectation);
+  for (const [name, content] of shown === undefined ? [] : found) {
+    assert.deepEqual(shown?.get(name) ?? [], content, `${name}: a reader shows what recovery keeps`);
+  }
   reader?.check(found);
   if (!copied) return death;
   const isRetained = workload.retention !== undefined;

@@ -3,8 +3,20 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isMillraceError, open, type Store } from '../../src/index.ts';
 import type { Content } from './expectation.ts';
+import { contentsOf } from './reading.ts';
 
 const PAUSE = 10;
+
+/** What a read-only store shows before anything is recovered. */
+export async function readUnrecovered(dir: string): Promise<Map<string, Content>> {
+  try {
+    const store = await open({ dir, readOnly: true });
+    return await contentsOf(store).finally(() => store.close());
+  } catch (error) {
+    if (isMillraceError(error, 'ERR_MILLRACE_STORE_NOT_FOUND')) return new Map();
+    throw error;
+  }
+}
 
 export class ReaderBeside {
   readonly #dir: string;

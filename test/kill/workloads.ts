@@ -88,6 +88,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     shared: 3,
     actors: ['append', 'group', 'flush', 'compact'],
     produced: { streams: 4, threads: 2 },
+    reader: true,
     work: 1_000,
   },
   trims: {

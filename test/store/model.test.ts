@@ -13,6 +13,7 @@ import { anyShare } from '../support/any-share.ts';
 import { assertReached, stepsDuring, watchSteps } from '../support/job-steps.ts';
 import { SEED } from '../support/seed.ts';
 import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
+import { openReader, type SteppedReader } from '../support/stepped-reader.ts';
 import { coded, collect, flushesSettled, numbered, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
 import { BackupHistory } from './backup-history.ts';
 import { FeedHistory, type FeedStep, feedStep, KEYED } from './feed-history.ts';
@@ -141,6 +142,8 @@ class Run {
   readonly #backups: BackupHistory;
   readonly #feeds: FeedHistory;
   #store: Store;
+  #reader: SteppedReader | undefined;
+  #steps = 0;
   #serial = 0;
 
   private constructor(folder: StoreFolder, store: Store, diskless: boolean) {
@@ -171,6 +174,14 @@ class Run {
     else if (action.does !== 'truncate' || !this.#diskless) await this.#cutOrRead(action);
     this.#changed();
     await this.#feeds.check(this.#store);
+    // Not at every step, so that the reader also misses frames.
+    if (!this.#diskless && ++this.#steps % 3 === 0) await this.#checkReader();
+  }
+
+  async #checkReader(): Promise<void> {
+    this.#reader ??= await openReader(systemEnvironment.fileSystem, this.#folder.dir);
+    await this.#reader.poll();
+    await this.#checkStreams(this.#reader.store);
   }
 
   /** Stops `steps` steps into jobs. Stream `c` goes through key compaction, which keeps its keyless records. */
@@ -208,6 +219,8 @@ class Run {
     await this.#checkAll();
     assert.deepEqual((await this.#store.verify()).problems, []);
     await this.#store.close();
+    await this.#checkReader();
+    await this.#reader?.store.close();
   }
 
   #modelOf(stream: string): ModelStream {
@@ -354,21 +367,28 @@ class Run {
     }
     await this.#store.close();
     if (killed) {
+      await this.#reader?.store.close();
+      this.#reader = undefined;
       rmSync(dir, { recursive: true });
       renameSync(copy, dir);
+      await this.#checkReader();
     }
     this.#store = await this.#folder.open(optionsOf(wal, this.#diskless));
   }
 
   async #checkAll(): Promise<void> {
     await this.#feeds.check(this.#store);
+    await this.#checkStreams(this.#store);
+  }
+
+  async #checkStreams(store: Store): Promise<void> {
     assert.deepEqual(
-      (await this.#store.streams()).map((stream) => stream.name).filter((name) => name !== KEYED),
+      (await store.streams()).map((stream) => stream.name).filter((name) => name !== KEYED),
       [...this.#model.keys()].sort(),
     );
     for (const [stream, model] of this.#model) {
       const { values, metadata, first, cut } = model;
-      const handle = await this.#store.stream(stream);
+      const handle = await store.stream(stream);
       assert.deepEqual(await recordsOf(handle.read()), values.slice(first));
       assert.deepEqual(await recordsOf(handle.read({ reverse: true })), values.slice(first).reverse());
       assert.equal(await handle.queryOffset(CONSUMER), visibleOffset(model));
