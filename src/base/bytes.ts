@@ -64,3 +64,18 @@ export function copyInto(target: Buffer, at: number, source: Uint8Array): void {
   if (length < FILL_FROM_BYTES || ((at - source.byteOffset) & 7) === 0) target.set(source, at);
   else target.fill(source, at, at + length);
 }
+
+/** Copies `bytes` to `at` in `target`. For a few hundred, this is cheaper than making an array to copy from. */
+export function copyShort(source: DataView, from: number, bytes: number, target: DataView, at: number): void {
+  let done = 0;
+  for (; done + 16 <= bytes; done += 16) {
+    const first = source.getFloat64(from + done, true);
+    const second = source.getFloat64(from + done + 8, true);
+    // Every float keeps its bits, except a NaN.
+    if (Number.isNaN(first + second)) break;
+    target.setFloat64(at + done, first, true);
+    target.setFloat64(at + done + 8, second, true);
+  }
+  for (; done + 4 <= bytes; done += 4) target.setInt32(at + done, source.getInt32(from + done, true), true);
+  for (; done < bytes; done += 1) target.setUint8(at + done, source.getUint8(from + done));
+}

@@ -5,7 +5,7 @@
  */
 import { type ChunkKernel, KERNEL_SLACK_BYTES, startChunkKernel } from '../../wasm/kernel.ts';
 import { assert } from '../base/assert.ts';
-import { alignUp, viewOf } from '../base/bytes.ts';
+import { alignUp, copyShort, viewOf } from '../base/bytes.ts';
 import { MEMORY_PAGE_BYTES } from '../base/page-memory.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { asOutOfMemory } from '../errors/out-of-memory.ts';
@@ -24,6 +24,7 @@ const PARTS_MAX: number = CHUNK_RAW_BYTES_TARGET / SMALL_PART_BYTES;
 const LZ4_EXTRA_BYTES = 16;
 /** `set` reads shared memory word by word. `Buffer.fill` is one `memcpy`, whose call pays from this size on. */
 const FILL_FROM_BYTES: number = 4 * KIB;
+const SHORT_BYTES_MAX = 512;
 
 export class ChunkMemory {
   readonly #kernel: ChunkKernel | undefined;
@@ -78,13 +79,13 @@ export class ChunkMemory {
     this.#blockBytes = 0;
   }
 
-  /** Appends [`from`, `from + length`) of `source` to the body. */
-  gather(source: Uint8Array, from: number, length: number): void {
+  /** Appends [`from`, `from + length`) of `source` to the body. Its `view` speeds up short copies. */
+  gather(source: Uint8Array, from: number, length: number, view?: DataView): void {
     this.#extend(length);
-    const part = source.subarray(from, from + length);
     const at = this.#start + this.#gathered;
-    if (length < FILL_FROM_BYTES) this.#bytes.set(part, at);
-    else Buffer.from(this.#bytes.buffer, at, length).fill(part);
+    if (view !== undefined && length <= SHORT_BYTES_MAX) copyShort(view, from, length, this.#view, at);
+    else if (length < FILL_FROM_BYTES) this.#bytes.set(source.subarray(from, from + length), at);
+    else Buffer.from(this.#bytes.buffer, at, length).fill(source.subarray(from, from + length));
     this.#gathered += length;
   }
 

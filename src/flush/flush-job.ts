@@ -5,7 +5,6 @@
 import { assert } from '../base/assert.ts';
 import { CopyingWriter } from '../object/copying-writer.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
-import { isFeedPage } from '../record/frame-reader.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import type { SegmentRun } from '../record/run.ts';
@@ -101,14 +100,13 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
       const compression = job.compression.get(streamId) ?? 'lz4';
       const isTrimmed = settled.nextOffset <= logStart;
       const cuts = job.cuts?.get(streamId);
-      for (const piece of cuts === undefined ? [settled] : cutFrames(settled, cuts)) {
+      for (const piece of cuts === undefined ? [settled] : cutFrames(view, settled, cuts)) {
         const run =
           (snapshot === undefined && !isTrimmed ? runWriter.writeNow(streamId, piece, compression) : undefined) ??
           (await runWriter.write(streamId, piece, compression, snapshot?.entries, isTrimmed));
         if (run === undefined) continue;
-        if (piece.frames.some(({ header }) => isFeedPage(header))) pages += run.records;
-        const localOffset = piece.frames[0]?.firstOffset ?? piece.nextOffset;
-        runs.push(flushedRun(run, snapshot !== undefined, localOffset));
+        if (piece.hasPages === true) pages += run.records;
+        runs.push(flushedRun(run, snapshot !== undefined, piece.firstOffset));
       }
     }
     if (runs.length === 0) {
@@ -165,5 +163,5 @@ function withSnapshots(groups: readonly StreamFrames[], snapshots: FlushJob['sna
 function nothingAt(snapshot: TrackingSnapshot | undefined): SettledFrames {
   assert(snapshot !== undefined, 'a stream without frames is there for its snapshot');
   const { nextOffset, epoch } = snapshot;
-  return { frames: [], nextOffset, epoch, tracking: [], truncation: undefined };
+  return { frames: [], firstOffset: nextOffset, nextOffset, epoch, tracking: [], truncation: undefined };
 }

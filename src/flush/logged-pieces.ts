@@ -1,27 +1,29 @@
 /** The pieces that were compressed for the WAL and can become chunks as they are. */
 import { assert } from '../base/assert.ts';
 import { REUSED_PIECE_BYTES_MIN } from '../limits/limits.ts';
+import { FRAME_FIELD } from '../record/frame-format.ts';
 import { blockBytes, payloadBytesAt } from '../ring/block-format.ts';
 import { CompressedAreas } from '../ring/compressed-areas.ts';
 import { type RingGeometry, slotBase } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import { type Piece, readPieces } from '../wal/compressed-block.ts';
-import type { HeldFrame } from './stream-frames.ts';
+import type { SettledFrames } from './stream-frames.ts';
 
 /** Frames of a run, and their LZ4 block. */
 export interface LoggedPiece {
-  readonly frames: readonly HeldFrame[];
+  readonly frames: readonly number[];
   readonly stored: Uint8Array;
 }
 
 export class LoggedPieces {
   readonly #ring: SharedArrayBuffer;
+  readonly #view: DataView;
   /** By the index of their first frame in the ring. */
   readonly #pieces = new Map<number, Piece>();
 
   constructor(ring: SharedArrayBuffer, geometry: RingGeometry, slots: readonly SealedSlot[]) {
     this.#ring = ring;
-    const view = new DataView(ring);
+    const view = (this.#view = new DataView(ring));
     const areas = new CompressedAreas(ring, geometry);
     for (const { slotSequence } of slots) {
       const { start, end } = areas.of(slotSequence) ?? { start: 0, end: 0 };
@@ -35,15 +37,16 @@ export class LoggedPieces {
    * The piece that holds exactly the frames from `index` to some later one. There is none where it also held tracking,
    * another stream, or records that were truncated since.
    */
-  at(frames: readonly HeldFrame[], index: number): LoggedPiece | undefined {
-    const first = (frames[index] as HeldFrame).at;
-    const piece = this.#pieces.get(first);
+  at({ frames, cutAt }: SettledFrames, index: number): LoggedPiece | undefined {
+    const first = frames[index] as number;
+    const piece = this.#pieces.size === 0 ? undefined : this.#pieces.get(first);
     if (piece === undefined) return undefined;
     const last = first + piece.lastFrame - piece.firstFrame;
     let bytes = 0;
     for (let end = index; end < frames.length && bytes < piece.rawBytes; end += 1) {
-      const { at, header, cutAt } = frames[end] as HeldFrame;
-      bytes += cutAt === Infinity ? header.frameBytes : Infinity;
+      const at = frames[end] as number;
+      const frameBytes = this.#view.getUint32(at + FRAME_FIELD.frameBytes, true);
+      bytes += cutAt?.has(at) === true ? Infinity : frameBytes;
       if (at !== last || bytes !== piece.rawBytes) continue;
       return { frames: frames.slice(index, end + 1), stored: new Uint8Array(this.#ring, piece.at, piece.storedBytes) };
     }

@@ -1,5 +1,6 @@
 /** Writes one stream's part of a filling as a run: snapshot first, then records, tracking on the last chunk. */
 import { cutFrame } from '../record/frame-cut.ts';
+import { FRAME_FIELD } from '../record/frame-format.ts';
 import { readFrameHeader } from '../record/frame-reader.ts';
 import type { SegmentRun } from '../record/run.ts';
 import type { Compression } from '../record/stream-config.ts';
@@ -10,7 +11,7 @@ import { CHUNK_TYPE, type ChunkType } from '../segment/chunk-format.ts';
 import { FrameChunker } from '../segment/frame-chunker.ts';
 import type { SegmentWriter } from '../segment/writer.ts';
 import type { LoggedPieces } from './logged-pieces.ts';
-import type { HeldFrame, SettledFrames } from './stream-frames.ts';
+import type { SettledFrames } from './stream-frames.ts';
 
 const NO_TRACKING = new Uint8Array(0);
 
@@ -38,16 +39,19 @@ export class RunWriter {
    */
   writeNow(streamId: number, settled: SettledFrames, compression: Compression): SegmentRun | undefined {
     const { frames, tracking, nextOffset, epoch } = settled;
-    const [first] = frames;
-    if (first === undefined || (tracking.length > 0 && !this.#relative)) return undefined;
+    if (frames.length === 0 || settled.cutAt !== undefined) return undefined;
+    if (tracking.length > 0 && !this.#relative) return undefined;
+    const view = this.#view;
     let bytes = 0;
-    for (const { header, cutAt } of frames) bytes += cutAt === Infinity ? header.frameBytes : Infinity;
-    const oneChunk = bytes <= CHUNK_RAW_BYTES_TARGET && nextOffset - first.firstOffset <= CHUNK_OFFSETS_MAX;
+    for (let index = 0; index < frames.length && bytes <= CHUNK_RAW_BYTES_TARGET; index += 1) {
+      bytes += view.getUint32((frames[index] as number) + FRAME_FIELD.frameBytes, true);
+    }
+    const oneChunk = bytes <= CHUNK_RAW_BYTES_TARGET && nextOffset - settled.firstOffset <= CHUNK_OFFSETS_MAX;
     if (!oneChunk || !this.#writer.takesNow(bytes)) return undefined;
-    const firstOffset = this.#relative ? 0 : first.firstOffset;
+    const firstOffset = this.#relative ? 0 : settled.firstOffset;
     this.#writer.beginRun(streamId, firstOffset, { relative: this.#relative });
-    this.#chunker.begin(firstOffset, compression, firstOffset - first.firstOffset);
-    for (const { at, header } of frames) this.#chunker.add(this.#ring, this.#view, at, header);
+    this.#chunker.begin(firstOffset, compression, firstOffset - settled.firstOffset);
+    for (const at of frames) this.#chunker.add(this.#ring, view, at, readFrameHeader(view, at));
     this.#chunker.writeNow(NO_TRACKING, epoch);
     return this.#writer.endRun();
   }
@@ -65,7 +69,7 @@ export class RunWriter {
     const isTold = snapshot !== undefined || this.#relative;
     const delta = isTold ? NO_TRACKING : encodeTracking(settled.tracking);
     if (frames.length === 0 && delta.length === 0 && snapshot === undefined) return undefined;
-    const localOffset = frames[0]?.firstOffset ?? nextOffset;
+    const localOffset = settled.firstOffset;
     const firstOffset = this.#relative ? 0 : localOffset;
     this.#writer.beginRun(streamId, firstOffset, { relative: this.#relative });
     const start = { firstOffset, epoch, compression };
@@ -75,34 +79,45 @@ export class RunWriter {
     } else {
       this.#chunker.begin(firstOffset, compression, firstOffset - localOffset);
       if (isTrimmed) this.#chunker.cover(nextOffset);
-      else await this.#addFrames(frames, compression);
+      else await this.#addFrames(settled, compression);
       // A truncation that nothing was appended behind has raised the epoch above that of every frame.
       await this.#chunker.write(delta, epoch);
     }
     return this.#writer.endRun();
   }
 
-  async #addFrames(frames: readonly HeldFrame[], compression: Compression): Promise<void> {
-    for (let index = 0; index < frames.length;) {
-      const frame = frames[index] as HeldFrame;
-      const piece = compression === 'none' ? undefined : this.#logged.at(frames, index);
-      if (piece === undefined) await this.#addFrame(frame);
-      else {
-        if (this.#chunker.pending) await this.#chunker.writeBefore(frame);
-        this.#chunker.addCompressed(this.#view, piece.frames, piece.stored);
-      }
-      index += piece?.frames.length ?? 1;
+  async #addFrames(settled: SettledFrames, compression: Compression): Promise<void> {
+    const { frames } = settled;
+    let index = this.#fillChunk(settled, 0, compression);
+    while (index < frames.length) {
+      await this.#chunker.writeBefore(readFrameHeader(this.#view, frames[index] as number));
+      index = this.#fillChunk(settled, index, compression);
     }
   }
 
-  async #addFrame({ at, header: held, cutAt }: HeldFrame): Promise<void> {
-    const whole = cutAt === Infinity;
+  /** Adds frames from `index` on to the open chunk. Returns the index of the first that needs another. */
+  #fillChunk(settled: SettledFrames, index: number, compression: Compression): number {
+    const { frames, cutAt } = settled;
+    while (index < frames.length) {
+      const at = frames[index] as number;
+      const piece = compression === 'none' ? undefined : this.#logged.at(settled, index);
+      if (piece === undefined ? !this.#addFrame(at, cutAt?.get(at)) : this.#chunker.pending) break;
+      if (piece !== undefined) this.#chunker.addCompressed(this.#view, piece.frames, piece.stored);
+      index += piece?.frames.length ?? 1;
+    }
+    return index;
+  }
+
+  /** Returns whether it fitted the open chunk. */
+  #addFrame(at: number, cutAt: number | undefined): boolean {
+    const whole = cutAt === undefined;
     const source = whole ? this.#ring : cutFrame(this.#ring, at, cutAt);
     const view = whole ? this.#view : viewOf(source);
     const start = whole ? at : 0;
-    const header = whole ? held : readFrameHeader(view, start);
-    if (!this.#chunker.fits(header)) await this.#chunker.writeBefore(header);
+    const header = readFrameHeader(view, start);
+    if (!this.#chunker.fits(header)) return false;
     this.#chunker.add(source, view, start, header);
+    return true;
   }
 
   #addTracking(

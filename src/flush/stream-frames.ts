@@ -2,21 +2,12 @@
  * What the frames of one stream in a filling come to: which of them hold, where a truncation cut one, and the tracking
  * they carry. Pure.
  */
-import { FRAME_KIND } from '../record/frame-format.ts';
-import { type FrameHeader, readFrameHeader } from '../record/frame-reader.ts';
+import { readUint64 } from '../base/bytes.ts';
+import { FRAME_FIELD, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND } from '../record/frame-format.ts';
+import { readFrameHeader } from '../record/frame-reader.ts';
 import { trackingIn } from '../record/tracking-frames.ts';
-import type { TrackingEntry } from '../record/tracking-format.ts';
+import { hashPublisher, isSamePublisher, type TrackingEntry } from '../record/tracking-format.ts';
 import { coalesce } from '../record/tracking-state.ts';
-
-/** A frame with offsets, at an index of the ring. */
-export interface HeldFrame {
-  readonly at: number;
-  readonly header: FrameHeader;
-  readonly firstOffset: number;
-  readonly nextOffset: number;
-  /** Where a truncation ended it; `Infinity` when it is whole. */
-  cutAt: number;
-}
 
 /** The stream goes on at `nextOffset`, which lies in older segments. */
 export interface StreamTruncation {
@@ -25,7 +16,14 @@ export interface StreamTruncation {
 }
 
 export interface SettledFrames {
-  readonly frames: readonly HeldFrame[];
+  /** Those with offsets, as indexes of the ring. A filling may have too many for an object each. */
+  readonly frames: readonly number[];
+  /** By frame: the offset where a truncation ended it. Absent without a truncation. */
+  readonly cutAt?: ReadonlyMap<number, number> | undefined;
+  /** Whether the stream is the index of a feed. */
+  readonly hasPages?: boolean;
+  /** Of the first frame; `nextOffset` without one. */
+  readonly firstOffset: number;
   /** Where the stream goes on behind these frames. */
   readonly nextOffset: number;
   /** Epoch of the last of them. */
@@ -36,50 +34,96 @@ export interface SettledFrames {
   readonly truncation: StreamTruncation | undefined;
 }
 
-/** `positions` are in log order. */
+/** `positions` are in log order, and there is at least one. */
 export function settleFrames(view: DataView, positions: readonly number[]): SettledFrames {
-  const frames: HeldFrame[] = [];
-  const tracking: TrackingEntry[] = [];
+  const frames: number[] = [];
+  const tracked: number[] = [];
+  let cutAt: Map<number, number> | undefined;
   let truncation: StreamTruncation | undefined;
-  let nextOffset = 0;
-  let epoch = 0;
-  for (const at of positions) {
-    const header = readFrameHeader(view, at);
-    nextOffset = header.firstOffset + header.offsetSpan;
-    epoch = header.epoch;
-    const told = trackingIn(view, at, header);
-    if (told.length > 0) tracking.push(...told);
-    if (header.kind === FRAME_KIND.truncation) {
-      const deepest = Math.min(nextOffset, truncation?.nextOffset ?? nextOffset);
-      if (truncate(frames, nextOffset)) truncation = { nextOffset: deepest, epoch };
-    } else if (header.offsetSpan > 0) {
-      frames.push({ at, header, firstOffset: header.firstOffset, nextOffset, cutAt: Infinity });
-    }
+  let flags = 0;
+  for (let index = 0; index < positions.length; index += 1) {
+    const at = positions[index] as number;
+    const kind = view.getUint8(at + FRAME_FIELD.kind);
+    flags |= view.getUint8(at + FRAME_FIELD.flags);
+    if (kind !== FRAME_KIND.records || extensionBytesAt(view, at) > 0) tracked.push(at);
+    if (kind === FRAME_KIND.truncation) {
+      const end = nextOffsetAt(view, at);
+      const deepest = Math.min(end, truncation?.nextOffset ?? end);
+      cutAt ??= new Map();
+      if (truncate(view, frames, cutAt, end)) truncation = { nextOffset: deepest, epoch: epochAt(view, at) };
+    } else if (view.getUint32(at + FRAME_FIELD.offsetSpan, true) > 0) frames.push(at);
   }
-  return { frames, nextOffset, epoch, tracking: coalesce(tracking), truncation };
+  const last = positions[positions.length - 1] as number;
+  const nextOffset = nextOffsetAt(view, last);
+  return {
+    frames,
+    cutAt,
+    // In a ring, only the pages of feeds are sparse.
+    hasPages: (flags & FRAME_FLAG.sparse) !== 0,
+    firstOffset: frames[0] === undefined ? nextOffset : firstOffsetAt(view, frames[0]),
+    nextOffset,
+    epoch: epochAt(view, last),
+    tracking: tracked.length === 0 ? [] : trackingOf(view, tracked),
+    truncation,
+  };
+}
+
+/** Each record of a publisher may have its own mark. Only the last one holds, so the others are not decoded. */
+function trackingOf(view: DataView, tracked: readonly number[]): TrackingEntry[] {
+  const newestFirst: TrackingEntry[][] = [];
+  const marks = new Map<number, number>();
+  for (let index = tracked.length - 1; index >= 0; index -= 1) {
+    const at = tracked[index] as number;
+    const mark = at + FRAME_HEADER_BYTES;
+    const length = view.getUint8(at + FRAME_FIELD.kind) === FRAME_KIND.records ? extensionBytesAt(view, at) : 0;
+    const hash = hashPublisher(view, mark, length);
+    const later = length > 0 ? marks.get(hash) : undefined;
+    if (later !== undefined && isSamePublisher(view, mark, length, later)) continue;
+    const entries = trackingIn(view, at, readFrameHeader(view, at));
+    if (length > 0 && entries.length > 0) marks.set(hash, mark);
+    newestFirst.push(entries);
+  }
+  return coalesce(newestFirst.reverse().flat());
 }
 
 /** The frames in pieces that start at the ascending `cuts`, which lie between frames. The pieces carry no tracking. */
-export function cutFrames({ frames, epoch }: SettledFrames, cuts: readonly number[]): SettledFrames[] {
-  const pieces: HeldFrame[][] = [];
+export function cutFrames(view: DataView, settled: SettledFrames, cuts: readonly number[]): SettledFrames[] {
+  const pieces: number[][] = [];
   let passed = 0;
-  for (const frame of frames) {
+  for (const at of settled.frames) {
     const before = passed;
-    while ((cuts[passed] ?? Infinity) <= frame.firstOffset) passed += 1;
-    if (passed > before || pieces.length === 0) pieces.push([frame]);
-    else pieces.at(-1)?.push(frame);
+    while ((cuts[passed] ?? Infinity) <= firstOffsetAt(view, at)) passed += 1;
+    if (passed > before || pieces.length === 0) pieces.push([at]);
+    else pieces.at(-1)?.push(at);
   }
-  return pieces.map((piece) => {
-    const { nextOffset } = piece.at(-1) as HeldFrame;
-    return { frames: piece, nextOffset, epoch, tracking: [], truncation: undefined };
+  return pieces.map((frames) => {
+    const firstOffset = firstOffsetAt(view, frames[0] as number);
+    const nextOffset = nextOffsetAt(view, frames.at(-1) as number);
+    return { ...settled, frames, firstOffset, nextOffset, tracking: [], truncation: undefined };
   });
 }
 
 /** Removes what lies at or behind `nextOffset`. Returns whether the cut reaches the start of these frames or before. */
-function truncate(frames: HeldFrame[], nextOffset: number): boolean {
-  while (frames.length > 0 && (frames.at(-1) as HeldFrame).firstOffset >= nextOffset) frames.pop();
+function truncate(view: DataView, frames: number[], cutAt: Map<number, number>, nextOffset: number): boolean {
+  while (frames.length > 0 && firstOffsetAt(view, frames.at(-1) as number) >= nextOffset) frames.pop();
   const last = frames.at(-1);
   if (last === undefined) return true;
-  if (nextOffset < Math.min(last.nextOffset, last.cutAt)) last.cutAt = nextOffset;
+  if (nextOffset < (cutAt.get(last) ?? nextOffsetAt(view, last))) cutAt.set(last, nextOffset);
   return false;
+}
+
+function firstOffsetAt(view: DataView, at: number): number {
+  return readUint64(view, at + FRAME_FIELD.firstOffset);
+}
+
+function nextOffsetAt(view: DataView, at: number): number {
+  return firstOffsetAt(view, at) + view.getUint32(at + FRAME_FIELD.offsetSpan, true);
+}
+
+function epochAt(view: DataView, at: number): number {
+  return view.getUint32(at + FRAME_FIELD.epoch, true);
+}
+
+function extensionBytesAt(view: DataView, at: number): number {
+  return view.getUint16(at + FRAME_FIELD.extensionBytes, true);
 }

@@ -3,19 +3,14 @@
  * of an append runs here, so it works on typed arrays and numbers and allocates nothing.
  */
 import { isSharedArrayBuffer } from 'node:util/types';
-import { alignUp, copyInto, writeInt64, writeUint64 } from '../base/bytes.ts';
+import { alignUp, copyInto, copyShort, writeInt64, writeUint64 } from '../base/bytes.ts';
+import { writeText } from '../base/write-text.ts';
 import { ABSENT, FRAME_ALIGNMENT, FRAME_FIELD, FRAME_HEADER_BYTES, paddedRecord } from './frame-format.ts';
 import type { FrameKind } from './frame-format.ts';
 import type { KeyField } from './header-format.ts';
-import { TEXT_BYTES_PER_UNIT } from './record-input.ts';
 
 /** Up to here, copying word by word is cheaper than making a view to copy from. */
 const WORD_COPY_BYTES_MAX = 256;
-
-type TextWriter = (this: Buffer, text: string, at: number, room: number) => number;
-const BUFFER_METHODS = Buffer.prototype as { readonly utf8Write?: TextWriter; readonly write: TextWriter };
-/** What `write` calls after checking its arguments, where the runtime has it. */
-const WRITE_UTF8: TextWriter = BUFFER_METHODS.utf8Write ?? BUFFER_METHODS.write;
 
 /** Memory that frames are written to; both arrays cover the same buffer from its start. */
 export class FrameMemory {
@@ -53,18 +48,7 @@ export class FrameMemory {
       this.set(new Uint8Array(source.buffer, source.byteOffset + from, bytes), at);
       return;
     }
-    const { view } = this;
-    let done = 0;
-    for (; done + 16 <= bytes; done += 16) {
-      const first = source.getFloat64(from + done, true);
-      const second = source.getFloat64(from + done + 8, true);
-      // Every float keeps its bits, except a NaN.
-      if (Number.isNaN(first + second)) break;
-      view.setFloat64(at + done, first, true);
-      view.setFloat64(at + done + 8, second, true);
-    }
-    for (; done + 4 <= bytes; done += 4) view.setInt32(at + done, source.getInt32(from + done, true), true);
-    for (; done < bytes; done += 1) view.setUint8(at + done, source.getUint8(from + done));
+    copyShort(source, from, bytes, this.view, at);
   }
 }
 
@@ -166,12 +150,7 @@ export function writeTextRecord(
   const word = at >>> 2;
   words[word + 1] = ABSENT;
   const end = key === null ? at + 12 : writeKey(memory, at, key);
-  const valueBytes = WRITE_UTF8.call(
-    bytes,
-    value,
-    end,
-    Math.min(TEXT_BYTES_PER_UNIT * value.length, bytes.length - end),
-  );
+  const valueBytes = writeText(bytes, end, value);
   words[word] = valueBytes;
   words[word + 2] = timestampDelta;
   return padRecord(bytes, at, end + valueBytes);

@@ -140,9 +140,11 @@ export function writePublisherExtension(
   publishingId: number,
 ): void {
   writeUint64(view, at, publishingId);
-  view.setUint8(at + 8, reference.length);
-  bytes.set(reference, at + 9);
-  bytes.fill(0, at + 9 + reference.length, at + publisherExtensionBytes(reference.length));
+  // Calls of `fill` and `set` take longer than these few bytes. The padding lies within the last eight.
+  const { length } = reference;
+  view.setFloat64(at + publisherExtensionBytes(length) - 8, 0, true);
+  bytes[at + 8] = length;
+  for (let index = 0; index < length; index += 1) bytes[at + 9 + index] = reference[index] as number;
 }
 
 /** The mark in an extension of `length` bytes; `undefined` when it does not fit. */
@@ -158,4 +160,22 @@ export function readPublisherExtension(
     return undefined;
   const reference = Buffer.from(view.buffer as ArrayBuffer, view.byteOffset + at + 9, referenceBytes).toString();
   return { reference, publishingId };
+}
+
+/** A small integer that is the same for the extensions, of `length` bytes, of one publisher. */
+export function hashPublisher(view: DataView, at: number, length: number): number {
+  let hash = 0;
+  for (let index = 8; index + 4 <= length; index += 4) {
+    hash = Math.imul(hash ^ (hash >>> 15) ^ view.getInt32(at + index, true), 0x9e3779b1);
+  }
+  return hash >>> 2;
+}
+
+/** Whether the extension at `at` names the publisher of the valid one at `other`. */
+export function isSamePublisher(view: DataView, at: number, length: number, other: number): boolean {
+  if (length !== publisherExtensionBytes(view.getUint8(other + 8))) return false;
+  for (let index = 8; index < length; index += 4) {
+    if (view.getInt32(at + index, true) !== view.getInt32(other + index, true)) return false;
+  }
+  return true;
 }

@@ -5,7 +5,7 @@
 import { assert } from '../base/assert.ts';
 import { CHUNK_OFFSETS_MAX, CHUNK_RAW_BYTES_TARGET } from '../limits/limits.ts';
 import { FRAME_FLAG } from '../record/frame-format.ts';
-import { type FrameHeader, frameTimestamps } from '../record/frame-reader.ts';
+import { type FrameHeader, frameTimestamps, readFrameHeader } from '../record/frame-reader.ts';
 import type { Compression } from '../record/stream-config.ts';
 import { CHUNK_FLAG, CHUNK_TYPE } from './chunk-format.ts';
 import { restored, type StoredChunk } from './chunk-reader.ts';
@@ -56,14 +56,15 @@ export class FrameChunker {
   add(source: Uint8Array, view: DataView, at: number, header: FrameHeader): void {
     assert(this.fits(header), 'the open chunk was written before');
     // The copy comes first: it streams the frame into the cache, where a walk over its records would miss at each.
-    this.#writer.memory.gather(source, at, header.frameBytes);
+    this.#writer.memory.gather(source, at, header.frameBytes, view);
     this.#count(view, at, header);
   }
 
   /** Fills the open chunk, which is empty, with the LZ4 block `stored` of the `frames` that lie in `view`. */
-  addCompressed(view: DataView, frames: readonly { at: number; header: FrameHeader }[], stored: Uint8Array): void {
+  addCompressed(view: DataView, frames: readonly number[], stored: Uint8Array): void {
     let rawBytes = 0;
-    for (const { at, header } of frames) {
+    for (const at of frames) {
+      const header = readFrameHeader(view, at);
       assert(this.fits(header), 'the frames of a block cover few offsets');
       this.#count(view, at, header);
       rawBytes += header.frameBytes;

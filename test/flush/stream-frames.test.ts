@@ -15,7 +15,8 @@ import { FrameLog, type LoggedRecord } from '../support/frame-log.ts';
 
 /** Readable records of what was settled. */
 function recordsOf(log: FrameLog, settled: SettledFrames): LoggedRecord[] {
-  return settled.frames.flatMap(({ at, cutAt }) => {
+  return settled.frames.flatMap((at) => {
+    const cutAt = settled.cutAt?.get(at) ?? Infinity;
     const frame =
       cutAt === Infinity
         ? log.bytes.slice(at, at + readFrameHeader(log.view, at).frameBytes)
@@ -95,10 +96,11 @@ test('fillings settle to the records, the end and the epoch of a plain array, ho
           stored = stored.filter(({ offset }) => offset < end);
         }
         // The run continues what is stored, and its own frames leave no gap.
-        assert.equal(frames[0]?.firstOffset ?? settled.nextOffset, end);
-        for (const frame of frames) {
+        assert.equal(settled.firstOffset, end);
+        for (const at of frames) {
+          const frame = readFrameHeader(log.view, at);
           assert.equal(frame.firstOffset, end);
-          end = Math.min(frame.nextOffset, frame.cutAt);
+          end = settled.cutAt?.get(at) ?? end + frame.offsetSpan;
         }
         assert.equal(end, settled.nextOffset);
         stored.push(...recordsOf(log, settled));
@@ -154,7 +156,7 @@ test('a truncation right where the stream ends cuts no frame, and still raises t
   log.append(['a', 'b'], { reference: 'p', publishingId: 2 });
   log.truncate(102);
   const settled = settleFrames(log.view, log.positions);
-  assert.equal(settled.frames[0]?.cutAt, Infinity);
+  assert.equal(settled.cutAt?.size, 0);
   assert.equal(settled.truncation, undefined);
   assert.equal(settled.epoch, 1);
   assert.equal(settled.nextOffset, 102);

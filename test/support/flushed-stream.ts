@@ -63,7 +63,7 @@ export class FlushedStream {
     const [objectKey = ''] = (await this.coordinator.reserveObjects(1)).keys;
     const positions = this.log.seal();
     const { nextOffset, epoch } = this.log;
-    const nothing = { frames: [], nextOffset, epoch, tracking: [], truncation: undefined };
+    const nothing = { frames: [], firstOffset: nextOffset, nextOffset, epoch, tracking: [], truncation: undefined };
     const settled = positions.length === 0 ? nothing : settleFrames(this.log.view, positions);
     const writer = new SegmentWriter(await this.#objects.create(objectKey), {
       storeId: STORE_ID,

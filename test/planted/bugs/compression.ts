@@ -71,8 +71,8 @@ export const COMPRESSION_BUGS: readonly PlantedBug[] = [
   {
     name: 'compressed piece reused after a truncation',
     file: 'src/flush/logged-pieces.ts',
-    source: `bytes += cutAt === Infinity ? header.frameBytes : Infinity;`,
-    replacement: `bytes += header.frameBytes;`,
+    source: `bytes += cutAt?.has(at) === true ? Infinity : frameBytes;`,
+    replacement: `bytes += frameBytes;`,
     breaks: 'truncated records never return',
     caughtBy: test('flush/logged-pieces', 'where a truncation has cut it'),
   },
