@@ -39,7 +39,7 @@ export interface WritableStreamState extends RefusalOwner {
   userBytes: number;
   /** Bytes of tracking frames and publishers' marks appended since the store was opened. */
   trackingBytes: number;
-  /** Its frame is open, and `join` is worth a try. */
+  /** Its open frame has been extended, so `join` is worth a try. */
   joinsText?: boolean;
 }
 
@@ -396,6 +396,7 @@ export class FrameAppender {
     if (this.#run.room > 0) this.writeJoined();
     const sharesFrame = this.#extends(stream, needed, timestamp, publisher);
     if (!sharesFrame && !this.#begin(stream, needed, timestamp, publisher)) return false;
+    if (sharesFrame && this.#unjoinedFrames === 0) stream.joinsText = true;
     if (publisher === undefined) return true;
     this.#publishingId = publisher.publishingId;
     publisher.sharesFrame = sharesFrame;
@@ -426,7 +427,6 @@ export class FrameAppender {
     producer.advance(start + FRAME_HEADER_BYTES + extensionBytes);
     this.#memtable.add(stream.streamId, stream.nextOffset, producer.logPositionOf(start));
     if (this.#unjoinedFrames > 0) this.#unjoinedFrames -= 1;
-    else stream.joinsText = true;
     this.#stream = stream;
     this.#start = start;
     this.#end = start + FRAME_HEADER_BYTES + extensionBytes;

@@ -15,6 +15,7 @@ import { Memtable } from '../memtable/memtable.ts';
 import { RingProducer, type SealedSlot } from '../ring/producer.ts';
 import { FRAME_HEADER_BYTES, RECORD_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import { type KeyField, keyRoom } from '../record/header-format.ts';
+import { releaseKey } from '../record/header-input.ts';
 import { checkRecord, checkTimestamp, type RecordValue, valueRoom } from '../record/record-input.ts';
 import { plainRecord } from '../record/record-snapshot.ts';
 import { type AppendKey, encodedKey, isTextKey } from '../record/text-key.ts';
@@ -23,7 +24,7 @@ import { AtomicBatch, type BatchAppend, type BatchJudge } from './atomic-batch.t
 import { placeTracking, placeTruncation, type TrackingSource } from './control-frames.ts';
 import { type Durability, type GroupSplit, WalDurability } from './durability.ts';
 import { FeedTap } from './feed-tap.ts';
-import { FrameAppender, type WritableStreamState } from './frame-appender.ts';
+import { FrameAppender, type PublisherTag, type WritableStreamState } from './frame-appender.ts';
 import { HeldFlushes } from './held-flushes.ts';
 import { type Settle, type Turn, TurnQueue, type Waiting, WaitingTurn } from './turn-queue.ts';
 import type { LaneObserver, LaneOptions } from './lane-options.ts';
@@ -32,6 +33,7 @@ import type { GroupInput, GroupRoom, PlaceableGroup, PublishedBatch, Publishing,
 import { groupOf, groupRoom } from './record-group.ts';
 import { PendingAppends } from './pending-appends.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
+import { SharedAck } from './shared-ack.ts';
 import { StagingArena } from './staging-arena.ts';
 import { UnflushedHolds } from './unflushed-holds.ts';
 
@@ -62,6 +64,8 @@ export class Lane {
   #awaitsDurability = false;
   #now = 0;
   #tick: Tick = { now: 0, start: 0 };
+  /** Of the latest `publish`, until the block closes or a call comes that must be answered before the next one. */
+  #sharedAck: SharedAck | undefined;
   #failure: MillraceError | undefined;
 
   constructor(options: LaneOptions, observer: LaneObserver) {
@@ -86,6 +90,7 @@ export class Lane {
         },
         closed: (nextBlock, logEnd) => {
           this.#closedEnd = logEnd;
+          this.#sharedAck = undefined;
           this.#now = this.#options.clock.now();
           this.#durability.closed(nextBlock, logEnd);
           if (!announcer.isHeard('append')) return;
@@ -186,28 +191,60 @@ export class Lane {
     key: AppendKey,
     timestamp: number | undefined,
     signal?: AbortSignal,
-    publishing?: Publishing,
   ): Promise<number> {
+    const offset = stream.nextOffset;
+    if (!this.#placeOne(stream, value, key, timestamp, undefined)) {
+      return this.#enqueueOne(stream, value, encodedKey(key), timestamp, signal);
+    }
+    const promise = this.#durability.add(stream.streamId, offset);
+    this.producer.offer(this.#elapsed);
+    return promise;
+  }
+
+  /** As `append`, for a publisher. To the acknowledgement, the record has the stream's `nextOffset` at the call. */
+  publish(
+    stream: WritableStreamState,
+    value: RecordValue,
+    key: AppendKey,
+    timestamp: number | undefined,
+    publishing: Publishing,
+  ): SharedAck {
+    const offset = stream.nextOffset;
+    const { tag } = publishing;
+    if (!this.#placeOne(stream, value, key, timestamp, tag)) {
+      const placed = publishing.placed.bind(publishing);
+      const batch = { tag, placed, publishingIds: [tag.publishingId], bounded: true };
+      return new SharedAck(this.appendMany(stream, [plainRecord(value, key, timestamp)], batch), offset);
+    }
+    publishing.placed(tag.publishingId, offset);
+    // A WAL stores a block as a whole, while a coordinator places or refuses each run by itself.
+    if (tag.sharesFrame !== true && !(this.#durability instanceof WalDurability)) this.#sharedAck = undefined;
+    const ack = (this.#sharedAck ??= new SharedAck(this.#durability.add(stream.streamId, offset), offset));
+    this.producer.offer(this.#elapsed);
+    return ack;
+  }
+
+  /** Checks the record and writes it, which uses up `key`. Returns false if it has to wait. */
+  #placeOne(
+    stream: WritableStreamState,
+    value: RecordValue,
+    key: AppendKey,
+    timestamp: number | undefined,
+    tag: PublisherTag | undefined,
+  ): boolean {
     if (this.#failure !== undefined) throw this.pending.refused(stream.streamId, this.#failure);
     if (!this.#closeScheduled) this.#scheduleClose();
-    const offset = stream.nextOffset;
-    const tag = publishing?.tag;
     const isNext = this.#queue.length === 0;
     const time = timestamp === undefined ? this.#now : timestamp;
     if (!(isNext && isTextKey(key) && this.#appender.join(stream, key, value, this.maxRecordBytes, time, tag))) {
       const field = encodedKey(key);
       checkRecord(value, field === null ? 0 : field.length, this.maxRecordBytes);
       if (timestamp !== undefined) checkTimestamp(timestamp);
-      if (!isNext || !this.#appender.append(stream, field, value, valueRoom(value), time, tag)) {
-        return this.#enqueueOne(stream, value, field, timestamp, signal, publishing);
-      }
+      if (!isNext || !this.#appender.append(stream, field, value, valueRoom(value), time, tag)) return false;
+      if (field !== null) releaseKey(field);
     }
-    publishing?.placed(publishing.tag.publishingId, offset);
     this.#latency.placed(this.#tick);
-    const shared = tag?.sharesFrame === true ? publishing?.frameDurable : undefined;
-    const promise = shared ?? this.#durability.add(stream.streamId, offset);
-    this.producer.offer(this.#elapsed);
-    return promise;
+    return true;
   }
 
   #enqueueOne(
@@ -216,12 +253,7 @@ export class Lane {
     key: KeyField,
     timestamp: number | undefined,
     signal: AbortSignal | undefined,
-    publishing: Publishing | undefined,
   ): Promise<number> {
-    if (publishing !== undefined) {
-      const batch = { ...publishing, publishingIds: [publishing.tag.publishingId], bounded: true };
-      return this.appendMany(stream, [plainRecord(value, key, timestamp)], batch, undefined, signal);
-    }
     const bytes = FRAME_HEADER_BYTES + recordBytes(keyRoom(key), valueRoom(value));
     if (this.#isFull(bytes)) throw this.#refused([{ stream }]);
     if (signal !== undefined) {
@@ -248,6 +280,7 @@ export class Lane {
     throwIfAborted(signal);
     if (!this.#closeScheduled) this.#scheduleClose();
     this.#appender.writeJoined();
+    this.#sharedAck = undefined;
     const group = groupOf(records, published);
     const room = groupRoom(group, published, this.#options, this.#now);
     const firstOffset = stream.nextOffset;
@@ -456,6 +489,7 @@ export class Lane {
     if (this.#queue.length > 0) return this.#waitTurn(turn, bytes, signal);
     this.#scheduleClose();
     this.#appender.writeJoined();
+    this.#sharedAck = undefined;
     try {
       if (!turn.place()) return this.#waitTurn(turn, bytes, signal);
     } catch (error) {

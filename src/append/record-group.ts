@@ -36,9 +36,7 @@ export interface GroupRoom {
 export interface Publishing {
   readonly tag: PublisherTag;
   /** Called with the last of the records that have entered a frame: only from then on may its id be in a snapshot. */
-  readonly placed: (publishingId: number, offset: number) => void;
-  /** What `Lane.append` returns, in place of a new promise, for a record that joins the frame of the one before. */
-  frameDurable?: Promise<number> | undefined;
+  placed(publishingId: number, offset: number): void;
 }
 
 /** Records of a publisher. Ids are in the order of the records. */

@@ -48,7 +48,13 @@ export class NumberPool {
   /** Swaps the block for one of `capacity` or more, which begins with its numbers in [`from`, `to`). */
   resize(block: number, from: number, to: number, capacity: number): number {
     const next = capacity === 0 ? NO_BLOCK : this.#allocate(1 << (32 - Math.clz32(capacity - 1)));
-    for (let index = from; index < to; index += 1) this.set(next, index - from, this.get(block, index));
+    if (from < to) {
+      const source = this.#pages[block >>> PAGE_BITS] as Float64Array;
+      const target = this.#pages[next >>> PAGE_BITS] as Float64Array;
+      for (let at = (block & PAGE_MASK) + from, index = 0; index < to - from; index += 1) {
+        target[(next & PAGE_MASK) + index] = source[at + index] as number;
+      }
+    }
     if (block !== NO_BLOCK) this.#free(block);
     return next;
   }

@@ -36,6 +36,11 @@ export function keyField(key: AppendOptions['key'] | KeyField, headers: AppendOp
   return ArrayBuffer.isView(key) || !(key instanceof EncodedKey) ? keyBytes(key) : key;
 }
 
+/** The field was copied, and is not used again. */
+export function releaseKey(key: KeyField): void {
+  if (key instanceof EncodedKey) idleEncoder?.release(key);
+}
+
 function encode(given: AppendOptions['key'], headers: unknown): KeyField {
   // Only long text can exceed the limit of a key.
   const key =
@@ -76,7 +81,7 @@ function addHeader(encoder: KeyEncoder, header: unknown, index: number): number 
   checkHeaderPair(header, index);
   const prefixAt = encoder.add(HEADER_PREFIX_BYTES) - encoder.start;
   const name: unknown = header[0];
-  const isShort = typeof name === 'string' && name.length > 0 && encoder.addShort(name);
+  const isShort = typeof name === 'string' && name.length > 0 && encoder.addName(name, index);
   const nameBytes = isShort ? name.length : addName(encoder, name, index);
   const value: unknown = header[1];
   const valueBytes =

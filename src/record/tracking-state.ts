@@ -18,6 +18,8 @@ export class TrackingState {
   readonly #publishers = new Map<string, PublisherMark>();
   /** Who published last, and so needs no move to the end. */
   #latest: string = '';
+  /** Its entry in `#publishers`, unless that may have been removed. */
+  #latestMark: { publishingId: number; offset: number } | undefined;
   /** False saves the search for a transient publisher. */
   #mayHaveTransient: boolean = false;
 
@@ -26,9 +28,14 @@ export class TrackingState {
     return this.#offsets;
   }
 
-  /** By publisher. */
+  /** By publisher. A mark may change with its publisher's next record. */
   get publishers(): ReadonlyMap<string, PublisherMark> {
     return this.#publishers;
+  }
+
+  publisher(reference: string): PublisherMark | undefined {
+    const mark = (reference === this.#latest ? this.#latestMark : undefined) ?? this.#publishers.get(reference);
+    return mark && { publishingId: mark.publishingId, offset: mark.offset };
   }
 
   get isEmpty(): boolean {
@@ -39,7 +46,7 @@ export class TrackingState {
     for (const entry of entries) {
       if (entry.type === TRACKING_ENTRY.offset) this.#offsets.set(entry.reference, entry.offset);
       else if (entry.type === TRACKING_ENTRY.offsetRemoved) this.#offsets.delete(entry.reference);
-      else if (entry.type === TRACKING_ENTRY.publisherRemoved) this.#publishers.delete(entry.reference);
+      else if (entry.type === TRACKING_ENTRY.publisherRemoved) this.#remove(entry.reference);
       else if (entry.type === TRACKING_ENTRY.cut) this.cut(entry.offset);
       else this.published(entry.reference, entry.publishingId, entry.offset);
     }
@@ -49,6 +56,7 @@ export class TrackingState {
   replace(entries: Iterable<TrackingEntry>): void {
     this.#offsets.clear();
     this.#publishers.clear();
+    this.#latestMark = undefined;
     this.apply(entries);
   }
 
@@ -60,14 +68,24 @@ export class TrackingState {
     if (reference !== this.#latest) {
       this.#publishers.delete(reference);
       this.#mayHaveTransient ||= isTransientPublisher(this.#latest);
+    } else if (this.#latestMark !== undefined) {
+      this.#latestMark.publishingId = publishingId;
+      this.#latestMark.offset = offset;
+      return undefined;
     }
     this.#latest = reference;
-    this.#publishers.set(reference, { publishingId, offset });
+    this.#latestMark = { publishingId, offset };
+    this.#publishers.set(reference, this.#latestMark);
     if (this.#publishers.size <= PUBLISHERS_MAX) return undefined;
     const [first] = this.#publishers.keys();
     const least = this.#oldestTransient() ?? first;
     this.#publishers.delete(least as string);
     return least;
+  }
+
+  #remove(reference: string): void {
+    this.#publishers.delete(reference);
+    this.#latestMark = undefined;
   }
 
   /** Never the one that published last. */
@@ -91,7 +109,7 @@ export class TrackingState {
       else this.#offsets.set(reference, nextOffset - 1);
     }
     for (const [reference, { offset }] of this.#publishers) {
-      if (offset >= nextOffset) this.#publishers.delete(reference);
+      if (offset >= nextOffset) this.#remove(reference);
     }
   }
 

@@ -95,11 +95,13 @@ export class LogTrackers extends Trackers<StreamTracker> {
     this.#log(stream);
   }
 
-  /** A stream that is opened again reads its tracking from segments alone. */
-  #log(stream: TrackedStream): void {
-    if (!this.changed(stream)) return;
+  /** A stream that is opened again reads its tracking from segments alone. Returns whether it is kept open. */
+  #log(stream: TrackedStream): boolean {
+    if (!this.changed(stream)) return false;
     this.#logged.add(stream.streamId);
-    if (!this.#lanes.holds(stream.streamId)) this.streams.keepUntilFlushed(stream);
+    if (this.#lanes.holds(stream.streamId)) return false;
+    this.streams.keepUntilFlushed(stream);
+    return true;
   }
 
   /** Snapshots that are worth writing, as of now. */

@@ -1,9 +1,10 @@
 /** Hands a publisher's new records to the lane, and follows their ids until they are durable, failed or withdrawn. */
 import type { GroupSplit } from '../append/durability.ts';
-import type { WritableStreamState } from '../append/frame-appender.ts';
+import type { PublisherTag, WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
 import { type GroupInput, groupOf, groupRoom, type PublishedBatch, type Publishing } from '../append/record-group.ts';
 import type { RefusedIds } from '../append/refused-ids.ts';
+import type { AckWatcher } from '../append/shared-ack.ts';
 import { onAbort } from '../base/abort-listeners.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { AppendKey } from '../record/text-key.ts';
@@ -18,60 +19,82 @@ export interface Claimant {
   now(): number;
 }
 
-/** Single appends that share a frame: their offsets are consecutive, and they become durable or fail together. */
-class FrameClaim implements Claim {
-  publishingId: number = -1;
-  readonly ids: number[] = [];
+/** Consecutive single appends that share an acknowledgement. */
+class SharedClaim implements Claim, AckWatcher {
+  publishingId: number;
   readonly serial: number;
   isDurable: boolean = false;
-  readonly #firstOffset: Promise<number>;
-  #answered: number = 0;
-  readonly #answer = (first: number): Published => ({ offset: first + this.#answered++, duplicate: false });
+  /** Of its `SharedAck`, which it must not keep alive: that refers to other streams. */
+  readonly shift: Promise<number>;
+  readonly #owner: PublisherClaims;
+  readonly #last: number;
+  #laneOffset: number;
+  #earlierIds: number[] | undefined;
 
-  constructor(firstOffset: Promise<number>, serial: number) {
-    this.#firstOffset = firstOffset;
+  constructor(owner: PublisherClaims, serial: number, last: number, shift: Promise<number>, laneOffset: number) {
+    this.publishingId = owner.publishingId;
     this.serial = serial;
+    this.shift = shift;
+    this.#owner = owner;
+    this.#last = last;
+    this.#laneOffset = laneOffset;
   }
 
   get offset(): Promise<number> {
-    return this.#firstOffset.then((first) => first + this.ids.length - 1);
+    return this.shift.then((shift) => this.#laneOffset + shift);
   }
 
-  add(publishingId: number): Promise<Published> {
+  add(publishingId: number, laneOffset: number): void {
+    (this.#earlierIds ??= []).push(this.publishingId);
     this.publishingId = publishingId;
-    this.ids.push(publishingId);
-    return this.#firstOffset.then(this.#answer);
+    this.#laneOffset = laneOffset;
+  }
+
+  stored(): void {
+    this.#owner.stored(this);
+  }
+
+  failed(error: unknown): void {
+    this.#owner.failed(this, this.#last, [...(this.#earlierIds ?? []), this.publishingId], error);
   }
 }
 
-/** In all methods, `last` is the publisher's last id before the call, or -1. */
-export class PublisherClaims {
+/**
+ * In all methods, `last` is the publisher's last id before the call, or -1. It is its own tag, because among many
+ * publishers each further object that an append touches is a cache miss.
+ */
+export class PublisherClaims implements Publishing, PublisherTag {
+  readonly reference: Uint8Array;
+  publishingId: number = 0;
+  sharesFrame: boolean = false;
   /** A commit failed, and the claims made after it are still in flight. */
   isInDoubt: boolean = false;
   /** The lane failed with records in flight: the last id known here may not be stored. */
   failure: MillraceError | undefined;
   readonly #publisher: Claimant;
   readonly #stream: WritableStreamState;
-  readonly #publishing: Publishing;
   /** As of the latest claim: records are still placed, and may fail, once the stream refuses to hand these out. */
   #references: PublisherReferences | undefined;
+  #lane: Lane | undefined;
   #latest: Claim | undefined;
   /** The latest claim, while more records may join it. */
-  #open: FrameClaim | undefined;
+  #open: SharedClaim | undefined;
   #serial: number = 0;
   /** Claims up to this serial came before a truncation. */
   #forgottenUpTo: number = 0;
 
   constructor(publisher: Claimant, stream: WritableStreamState) {
-    const { reference } = publisher;
-    const tag = { reference: Buffer.from(reference), publishingId: 0, sharesFrame: false };
+    this.reference = Buffer.from(publisher.reference);
     this.#publisher = publisher;
     this.#stream = stream;
-    this.#publishing = {
-      tag,
-      frameDurable: undefined,
-      placed: (publishingId, offset) => this.#references?.published(reference, publishingId, offset, tag.sharesFrame),
-    };
+  }
+
+  get tag(): PublisherTag {
+    return this;
+  }
+
+  placed(publishingId: number, offset: number): void {
+    this.#references?.published(this.#publisher.reference, publishingId, offset);
   }
 
   /** The claim of the highest id. It takes no more records once it was handed out. */
@@ -80,9 +103,13 @@ export class PublisherClaims {
     return this.#latest;
   }
 
-  /** Present while single appends are in flight: no other thread can have the stream then, so `lastId` is the last. */
-  get referencesInFlight(): PublisherReferences | undefined {
-    return this.#open?.isDurable === false ? this.#references : undefined;
+  /** Whether single appends are in flight: no other thread can have had the stream since, so `lastId` is the last. */
+  get isInFlight(): boolean {
+    return this.#open?.isDurable === false;
+  }
+
+  get references(): PublisherReferences | undefined {
+    return this.#references;
   }
 
   get lastId(): number | undefined {
@@ -104,27 +131,17 @@ export class PublisherClaims {
     timestamp: number | undefined,
   ): Promise<Published> {
     this.#references = references;
-    this.#publishing.tag.publishingId = publishingId;
-    const durable = lane.append(this.#stream, value, key, timestamp, undefined, this.#publishing);
+    this.#lane = lane;
+    this.publishingId = publishingId;
+    const offset = this.#stream.nextOffset;
+    const ack = lane.publish(this.#stream, value, key, timestamp, this);
     this.refusals?.accepted(last, [publishingId]);
-    if (this.#open === undefined || durable !== this.#publishing.frameDurable) {
-      this.#latest = this.#open = this.#frameClaim(lane, last, durable);
-      this.#publishing.frameDurable = durable;
+    if (this.#open?.shift === ack.shift) this.#open.add(publishingId, offset);
+    else {
+      this.#latest = this.#open = new SharedClaim(this, (this.#serial += 1), last, ack.shift, offset);
+      ack.watch(this.#open);
     }
-    return this.#open.add(publishingId);
-  }
-
-  /** With this promise in between, single appends are answered in step with other calls, and so in call order. */
-  #frameClaim(lane: Lane, last: number, durable: Promise<number>): FrameClaim {
-    const firstOffset = durable.then(
-      (first) => {
-        this.#stored(claim);
-        return first;
-      },
-      (error: unknown) => this.#failed(lane, claim, last, claim.ids, error),
-    );
-    const claim: FrameClaim = new FrameClaim(firstOffset, (this.#serial += 1));
-    return claim;
+    return ack.add(offset);
   }
 
   /** Resolves with the first offset. Throws before anything is claimed: a refused record can be sent again. */
@@ -136,28 +153,29 @@ export class PublisherClaims {
     splits: GroupSplit[],
   ): Promise<number> {
     this.#references = references;
+    this.#lane = lane;
     this.#close();
     const withdrawal = signal && new AbortController();
     let isPlaced = false;
     const batch: PublishedBatch = {
-      tag: this.#publishing.tag,
+      tag: this,
       publishingIds: ids,
       bounded,
       placed: (publishingId, offset) => {
         isPlaced = true;
-        this.#publishing.placed(publishingId, offset);
+        this.placed(publishingId, offset);
       },
     };
     const firstOffset = lane.appendMany(this.#stream, records, batch, splits, withdrawal?.signal);
     this.refusals?.accepted(last, ids);
     const offset: Promise<number> = firstOffset.then(
       (first) => {
-        this.#stored(claim);
+        this.stored(claim);
         return offsetAt(ids.length - 1, first, splits);
       },
       (error: unknown) => {
-        if (withdrawal?.signal.aborted === true) throw error;
-        return this.#failed(lane, claim, last, ids, error);
+        if (withdrawal?.signal.aborted !== true) this.failed(claim, last, ids, error);
+        throw error;
       },
     );
     offset.catch(() => undefined);
@@ -178,7 +196,7 @@ export class PublisherClaims {
   }
 
   isAtomic({ maxRecordBytes, producer: { geometry }, clock, feeds }: Lane, records: GroupInput): boolean {
-    const room = groupRoom(groupOf(records, undefined), this.#publishing, { maxRecordBytes, geometry }, clock.now());
+    const room = groupRoom(groupOf(records, undefined), this, { maxRecordBytes, geometry }, clock.now());
     return room.isAtomic && feeds.keepsWhole(this.#stream, room.bytes);
   }
 
@@ -193,26 +211,25 @@ export class PublisherClaims {
   }
 
   #close(): void {
-    this.#open = this.#publishing.frameDurable = undefined;
+    this.#open = undefined;
   }
 
-  #stored(claim: Claim): void {
+  stored(claim: Claim): void {
     claim.isDurable = true;
     const { refusals } = this;
     if (refusals?.isAwaiting === true) refusals.answered(this.#publisher.now());
   }
 
-  #failed(lane: Lane, claim: Claim, last: number, ids: readonly number[], error: unknown): never {
+  failed(claim: Claim, last: number, ids: readonly number[], error: unknown): void {
     this.#close();
     this.#publisher.refused(ids, error);
-    this.failure = lane.failure;
+    this.failure = this.#lane?.failure;
     this.refusals?.rewind(last);
     this.isInDoubt = this.#latest !== claim;
     if (this.#latest === claim) {
       this.#latest = undefined;
       this.#references?.forget(this.#publisher.reference);
     }
-    throw error;
   }
 
   #restore(claim: Claim | undefined): void {

@@ -146,11 +146,11 @@ export class Publisher {
   ): Promise<Published> | undefined {
     const host = this.#host;
     if (host.order?.isHeld(host.stream) === true) return undefined;
-    const inFlight = this.#claims.referencesInFlight;
-    const references = inFlight ?? host.references();
+    // They cannot be out of date: `lane` refuses a stream that another thread has.
+    const references = this.#claims.references ?? host.references();
     if (!this.#isReady(references)) return undefined;
     const lane = host.lane();
-    const last = (inFlight === undefined ? this.#lastId(references) : this.#claims.lastId) ?? -1;
+    const last = (this.#claims.isInFlight ? this.#claims.lastId : this.#lastId(references)) ?? -1;
     if (id <= last || (this.#refusals?.isAwaiting === true && this.#missing([id]) !== undefined)) return undefined;
     const published = this.#claims.appendOne(lane, references, last, id, value, key, timestamp);
     this.#early?.resume();

@@ -39,8 +39,8 @@ export interface PublisherReferences {
   publisher(reference: string): PublisherMark | undefined;
   /** Where other processes may publish: the latest record that is committed now, if that can be found out. */
   committed?(reference: string): Promise<PublisherMark | undefined>;
-  /** A publisher's record entered the ring. `sharesFrame`: in the frame of the one before it. */
-  published(reference: string, publishingId: number, offset: number, sharesFrame?: boolean): void;
+  /** A publisher's record entered the ring. */
+  published(reference: string, publishingId: number, offset: number): void;
   /** What is known of a publisher may be wrong: `ready` is to look again. */
   forget(reference: string): void;
 }

@@ -35,8 +35,11 @@ export interface TrackerHost {
   readonly time?: SteadyTime;
   /** What `stats` or `isBuffering` say may have changed. */
   changed?(): void;
-  /** As `changed`, and the end of the open filling may call for a snapshot. */
-  logged?(): void;
+  /**
+   * As `changed`, and the end of the open filling may call for a snapshot. Returns whether this holds until the next
+   * `takeSnapshot`, without being said again.
+   */
+  logged?(): boolean;
 }
 
 export interface TrackerStats {
@@ -54,6 +57,10 @@ export interface TrackerStats {
 
 export class StreamTracker implements StreamReferences {
   readonly state: TrackingState;
+  /** The last publisher, if the open filling is known to name it and the host has been told of that filling. */
+  #notedPublisher: string | undefined;
+  /** Whether the host has been told of a publisher's record since it last asked for `stats`. */
+  #isChangeTold = false;
   readonly #stream: WritableStreamState;
   readonly #host: TrackerHost;
   readonly #recent: RecentBytes;
@@ -231,7 +238,7 @@ export class StreamTracker implements StreamReferences {
   }
 
   publisher(reference: string): PublisherMark | undefined {
-    return this.state.publishers.get(reference);
+    return this.state.publisher(reference);
   }
 
   forget(): void {
@@ -239,11 +246,15 @@ export class StreamTracker implements StreamReferences {
   }
 
   /** A publisher's record entered the log. */
-  published(reference: string, publishingId: number, offset: number, sharesFrame: boolean = false): void {
+  published(reference: string, publishingId: number, offset: number): void {
     this.state.published(reference, publishingId, offset);
-    if (sharesFrame) return;
-    this.#unsnapshotted.published(reference);
-    this.#host.logged?.();
+    if (reference !== this.#notedPublisher) {
+      this.#unsnapshotted.published(reference);
+      if (this.#notedPublisher !== undefined || this.#host.logged?.() === true) this.#notedPublisher = reference;
+    }
+    if (this.#isChangeTold) return;
+    this.#isChangeTold = true;
+    this.#host.changed?.();
   }
 
   /**
@@ -251,6 +262,7 @@ export class StreamTracker implements StreamReferences {
    * otherwise. Called as a filling ends, so that the snapshot holds what that filling and all before it say.
    */
   takeSnapshot(): Uint8Array | undefined {
+    this.#notedPublisher = undefined;
     if (!this.#unsnapshotted.endFilling()) return undefined;
     const entries = this.state.snapshot();
     const bytes = trackingBytes(entries);
@@ -264,6 +276,7 @@ export class StreamTracker implements StreamReferences {
   }
 
   stats(): TrackerStats {
+    this.#isChangeTold = false;
     const now = this.#host.clock.monotonic();
     this.#count(now);
     return {

@@ -77,6 +77,7 @@ test('the ring holds the same bytes as for buffers, wherever the text is not ASC
     const stream = wal.stream(1);
     const [key = null, value = null, header] = parts.map(asGiven);
     void wal.lane.append(stream, 'opens the frame', null, undefined);
+    void wal.lane.append(stream, 'extends it', null, undefined);
     const field = appendKey(stream, value, header === undefined ? { key } : { key, headers: [['n', header]] });
     assert.equal(isTextKey(field), typeof key === 'string');
     void wal.lane.append(stream, value, field, undefined);
