@@ -1,0 +1,70 @@
+/** What a handler pays for looking up a stream and reading a little of it. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { ReadOptions, Store } from '../../src/index.ts';
+import { openInThread, SINGLE_THREAD } from '../support/single-thread.ts';
+import { collect, numbered, StoreFolder, texts } from '../support/test-store.ts';
+
+const LOOKUPS = ['findStream', 'findRuns', 'findRunsBefore'];
+
+function workOf(store: Store): [lookups: number, reads: number] {
+  const { coordinator, requests } = store.stats();
+  const lookups = LOOKUPS.reduce((sum, name) => sum + (coordinator[name]?.durations.count ?? 0), 0);
+  return [lookups, requests.read?.requests.read ?? 0];
+}
+
+for (const idle of [20, 200]) {
+  test(`beside ${idle} idle streams, a short read takes one lookup, and one more and a read if flushed`, async (t) => {
+    const store = await openInThread(t);
+    await Promise.all(numbered(idle).map(async (name) => (await store.stream(name)).append('idle')));
+    const records = numbered(8);
+    await (await store.stream('a')).appendMany(records);
+    const cost = async (options: ReadOptions, expected: string[]): Promise<number[]> => {
+      const before = workOf(store);
+      assert.deepEqual(await texts((await store.stream('a')).read(options)), expected);
+      return workOf(store).map((count, index) => count - before[index]!);
+    };
+    assert.deepEqual(await cost({}, records), [1, 0]);
+    assert.deepEqual(await cost({ from: 'last' }, ['record 7']), [1, 0]);
+    assert.deepEqual(await cost({ reverse: true, limit: 1 }, ['record 7']), [1, 0]);
+    await store.flush();
+    assert.deepEqual(await cost({}, records), [2, 1]);
+    assert.deepEqual(await cost({ reverse: true, limit: 1 }, ['record 7']), [2, 1]);
+  });
+}
+
+for (const compression of ['lz4', 'none'] as const) {
+  test(`records of short runs with compression ${compression} keep their own bytes, and no others`, async (t) => {
+    const store = await openInThread(t);
+    const streams = await Promise.all(numbered(20).map((name) => store.stream(name, { compression })));
+    await Promise.all(streams.map((stream) => stream.append(stream.name.repeat(20))));
+    await store.flush();
+    for (const reverse of [false, true, false]) {
+      const records = (await Promise.all(streams.map((stream) => collect(stream.read({ reverse }))))).flat();
+      assert.deepEqual(
+        records.map(({ value }) => String(value)),
+        streams.map(({ name }) => name.repeat(20)),
+      );
+      for (const { value } of records) assert.ok(value!.buffer.byteLength < 512, `${value!.buffer.byteLength}`);
+    }
+  });
+}
+
+test('a lookup of an open stream waits for its deletion that was called before', async (t) => {
+  const store = await openInThread(t);
+  const old = await store.stream('a');
+  await old.append('old');
+  const [, found, made] = await Promise.all([store.deleteStream('a'), store.findStream('a'), store.stream('a')]);
+  assert.equal(found, undefined);
+  assert.notEqual(made, old);
+  assert.equal(await made.append('new'), 0);
+});
+
+test('streams that are created together share one look at the free space', async (t) => {
+  const freeBytes = t.mock.fn(() => 2 ** 40);
+  const store = await new StoreFolder(t, { ...SINGLE_THREAD, freeBytes }).open();
+  await store.stream('first');
+  freeBytes.mock.resetCalls();
+  await Promise.all(numbered(200).map((name) => store.stream(name)));
+  assert.ok(freeBytes.mock.callCount() < 10, `${freeBytes.mock.callCount()}`);
+});
