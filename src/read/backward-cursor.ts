@@ -22,16 +22,21 @@ import type { Halt } from './halt.ts';
 import { LostObjects } from './lost-objects.ts';
 import type { BatchReadOptions } from './read-options.ts';
 import { RunsBefore } from './runs-before.ts';
+import { batchesOf, type Steps, wait } from './steps.ts';
 
 /** Yields every record below `start.offset`, newest first, in batches that are never empty. */
-export function readBatchesBefore(
+export function stepsBefore(
   source: BatchSource,
   target: CursorTarget,
   start: CursorStart,
   options: BatchReadOptions,
   halt: Halt,
-): AsyncGenerator<RecordBatch> {
+): Steps<RecordBatch> {
   return new BackwardCursor(source, target, start, options, halt).batches();
+}
+
+export function readBatchesBefore(...given: Parameters<typeof stepsBefore>): AsyncGenerator<RecordBatch> {
+  return batchesOf(stepsBefore(...given));
 }
 
 class BackwardCursor {
@@ -73,17 +78,17 @@ class BackwardCursor {
     this.#epoch = start.epoch;
   }
 
-  async *batches(): AsyncGenerator<RecordBatch> {
+  *batches(): Steps<RecordBatch> {
     const { coordinator, loopShare, tail } = this.#source;
     const lostObjects = new LostObjects(coordinator);
-    const pause = loopShare.pause(READ_COST);
-    if (pause !== undefined) await pause;
+    let pause = loopShare.pause(READ_COST);
+    if (pause !== undefined) yield pause;
     for (this.#check(); this.#end > this.#lowest; this.#check()) {
       try {
         const first = tail.unflushed.firstOffset(this.#target.streamId) ?? Infinity;
         const runs = this.#end <= first ? this.#readRuns() : undefined;
-        let batch = runs === undefined ? this.#readMemory(first) : (await runs.next()).value;
-        for (; batch !== undefined; batch = runs && (await runs.next()).value) {
+        let batch = runs === undefined ? this.#readMemory(first) : (yield* wait(runs.next())).value;
+        for (; batch !== undefined; batch = runs && (yield* wait(runs.next())).value) {
           // A truncation while the batch was on its way may have voided it.
           if (this.#check()) break;
           lostObjects.found();
@@ -91,11 +96,12 @@ class BackwardCursor {
           const asked = batch.rest(batch.countBefore(this.#lowest));
           if (asked.length > 0) yield this.#deliver(asked.reversed());
           if (this.#lowest > 0 && this.#end <= this.#lowest) return;
-          await loopShare.pause(batch.frameBytes);
+          pause = loopShare.pause(batch.frameBytes);
+          if (pause !== undefined) yield pause;
           if (this.#check()) break;
         }
       } catch (error) {
-        await lostObjects.lookAgain(error);
+        yield lostObjects.lookAgain(error);
       }
     }
   }

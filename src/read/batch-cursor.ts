@@ -23,6 +23,7 @@ import { type Outages, Patience } from './outages.ts';
 import type { BatchReadOptions } from './read-options.ts';
 import type { Removals } from './removals.ts';
 import type { SegmentAccess } from './segment-access.ts';
+import { batchesOf, type Steps, wait } from './steps.ts';
 import type { Watcher } from './watcher.ts';
 
 /** Bytes taken from the memtable or from segments at once. */
@@ -98,14 +99,18 @@ export interface CursorStart {
 }
 
 /** Yields every record from `start` on, in batches that are never empty. */
-export function readBatchesFrom(
+export function stepsFrom(
   source: BatchSource,
   target: CursorTarget,
   start: CursorStart,
   options: BatchReadOptions,
   halt: Halt,
-): AsyncGenerator<RecordBatch> {
+): Steps<RecordBatch> {
   return new ForwardCursor(source, target, start, options, halt).batches();
+}
+
+export function readBatchesFrom(...given: Parameters<typeof stepsFrom>): AsyncGenerator<RecordBatch> {
+  return batchesOf(stepsFrom(...given));
 }
 
 class ForwardCursor {
@@ -139,7 +144,7 @@ class ForwardCursor {
     this.#truncations = countTruncations(source, target);
   }
 
-  async *batches(): AsyncGenerator<RecordBatch> {
+  *batches(): Steps<RecordBatch> {
     const { coordinator, removals, outages, watcher, loopShare, tail } = this.#source;
     const { streamId } = this.#target;
     const { follower } = this.#halt;
@@ -151,8 +156,8 @@ class ForwardCursor {
     const lostObjects = new LostObjects(coordinator);
     const patience = new Patience(outages, follow, this.#halt);
     try {
-      const pause = loopShare.pause(READ_COST);
-      if (pause !== undefined) await pause;
+      let pause = loopShare.pause(READ_COST);
+      if (pause !== undefined) yield pause;
       while (this.#offset < this.#endOffset) {
         const before = this.#offset;
         try {
@@ -161,24 +166,25 @@ class ForwardCursor {
           follower.look();
           const runs =
             before < (tail.unflushed.firstOffset(streamId) ?? Infinity) ? this.#readRuns(locator) : undefined;
-          let batch = runs === undefined ? this.#readMemory() : (await runs.next()).value;
-          for (; batch !== undefined; batch = runs && (await runs.next()).value) {
+          let batch = runs === undefined ? this.#readMemory() : (yield* wait(runs.next())).value;
+          for (; batch !== undefined; batch = runs && (yield* wait(runs.next())).value) {
             lostObjects.found();
             patience.succeeded();
             const asked = this.#take(batch);
             if (asked !== undefined) yield asked;
             if (this.#offset >= this.#endOffset) return;
-            if (batch.length > 0) await loopShare.pause(batch.frameBytes);
+            pause = batch.length > 0 ? loopShare.pause(batch.frameBytes) : undefined;
+            if (pause !== undefined) yield pause;
             this.#check();
           }
         } catch (error) {
-          await lostObjects.lookAgain(error).catch((failure: unknown) => patience.waitOut(failure));
+          yield lostObjects.lookAgain(error).catch((failure: unknown) => patience.waitOut(failure));
           continue;
         }
         patience.succeeded();
         if (locator.hasMore(before, this.#offset) || this.#wasTruncated(this.#truncations)) continue;
         if (follow !== true) return this.#target.ended?.(this.#offset);
-        await locator.sleep();
+        yield locator.sleep();
       }
     } finally {
       if (watch !== undefined) watcher?.leave(watch);

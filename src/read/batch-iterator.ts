@@ -3,121 +3,87 @@ import { onAbort } from '../base/abort-listeners.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import { readAborted } from './batch-cursor.ts';
 import { Halt } from './halt.ts';
-
-type Result<Batch> = IteratorResult<Batch, undefined>;
-
-const END: Result<never> = { value: undefined, done: true };
+import { Reading } from './reading.ts';
+import { isPromise, resume, type Soon, type Steps } from './steps.ts';
 
 interface Divisible<Batch> {
   readonly length: number;
   first(count: number): Batch;
 }
 
-/** A reading that has to find its start first is a promise, and holds nothing until its first batch is asked for. */
-export type Batches<Batch> = AsyncGenerator<Batch, unknown> | Promise<AsyncGenerator<Batch, unknown>>;
-
-export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> implements AsyncGenerator<
-  Batch,
-  undefined,
-  unknown
-> {
-  readonly #open: (halt: Halt) => Batches<Batch>;
-  #opened: Batches<Batch> | undefined;
-  /** Set once a batch was asked of it. */
-  #batches: AsyncGenerator<Batch, unknown> | undefined;
+export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends Reading<Batch> {
+  readonly #steps: Steps<Batch>;
   readonly #halt = new Halt();
-  /** Records that may still be delivered. */
+  /** Records that may still be delivered; 0 once it has ended. */
   #left: number;
-  #ended = false;
   readonly #signal: AbortSignal | undefined;
-  /** Of a follower, or a reading with a signal: how to fail the calls of `next` that wait. */
-  readonly #waiting: Set<(error: unknown) => void> | undefined;
+  /** Such a reading always waits, so an abort or a close right after a call of `next` still fails that call. */
+  readonly #isInterruptible: boolean;
+  /** Answers the call that waits. */
+  #answer: ((batch: Soon<Batch | undefined>) => void) | undefined;
+  /** What the next call fails with. */
   #interruption: { readonly error: unknown } | undefined;
 
-  constructor(open: (halt: Halt) => Batches<Batch>, limit: number, follows: boolean = false, signal?: AbortSignal) {
-    this.#open = open;
+  constructor(steps: (halt: Halt) => Steps<Batch>, limit: number, follows: boolean = false, signal?: AbortSignal) {
+    super();
+    this.#steps = steps(this.#halt);
     this.#left = limit;
     this.#signal = signal;
-    this.#waiting = follows || signal !== undefined ? new Set() : undefined;
-    this.#halt.onInterrupt = (error) => this.#interrupt(error);
+    this.#isInterruptible = follows || signal !== undefined;
+    if (this.#isInterruptible) this.#halt.onInterrupt = (error) => this.#fail(error);
   }
 
-  [Symbol.asyncIterator](): this {
-    return this;
+  pull(): Soon<Batch | undefined> {
+    const interruption = this.#interruption;
+    this.#interruption = undefined;
+    if (interruption !== undefined) throw interruption.error;
+    if (this.#left === 0) return undefined;
+    if (this.#isInterruptible) return this.#wait(undefined);
+    const { value } = this.#steps.next();
+    return isPromise(value) ? this.#wait(value) : this.#take(value ?? undefined);
   }
 
-  async next(): Promise<Result<Batch>> {
-    if (this.#ended) return END;
-    if (this.#left === 0) return this.return();
-    try {
-      const { value, done } = await this.#nextBatch();
-      if (this.#ended) return END;
-      if (done === true) {
-        this.#ended = true;
-        return END;
-      }
-      const batch = value.first(this.#left);
-      this.#left -= batch.length;
-      // Calls that overlap this one may be waiting for more.
-      if (this.#left === 0) await this.return();
-      return { value: batch, done: false };
-    } catch (error) {
-      // The abort that `return` caused is not the caller's.
-      if (this.#ended) return END;
-      this.#ended = true;
-      throw error;
-    }
+  end(): void {
+    this.#interruption = undefined;
+    this.#stop();
+    this.#answer?.(undefined);
   }
 
-  /** Ends the reading; calls of `next` that wait are answered with the end. */
-  async return(_value?: unknown): Promise<Result<Batch>> {
-    this.#ended = true;
-    this.#halt.set();
-    if (this.#waiting?.size) this.#interrupt(undefined);
-    if (this.#interruption === undefined) await this.#batches?.return(undefined);
-    return END;
+  #take(found: Batch | undefined): Batch | undefined {
+    const batch = found?.first(this.#left);
+    if (batch === undefined || batch.length === this.#left) this.#stop();
+    else this.#left -= batch.length;
+    return batch;
   }
 
-  async throw(error: unknown): Promise<Result<Batch>> {
-    await this.return();
-    throw error;
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.return();
-  }
-
-  /** Calls that overlap all take the same way, which keeps their order. */
-  #pull(): Promise<IteratorResult<Batch, unknown>> {
-    const opened = (this.#opened ??= this.#open(this.#halt));
-    return 'then' in opened
-      ? opened.then((batches) => (this.#batches = batches).next())
-      : (this.#batches = opened).next();
-  }
-
-  #nextBatch(): Promise<IteratorResult<Batch, unknown>> {
-    const waiting = this.#waiting;
-    if (waiting === undefined) return this.#pull();
-    return new Promise((resolve, reject) => {
-      if (this.#interruption !== undefined) throw this.#interruption.error;
-      waiting.add(reject);
+  #wait(promise: Promise<unknown> | undefined): Promise<Batch | undefined> {
+    return new Promise((resolve) => {
       // Only while a call waits: a reading that is dropped half way must not stay on the signal.
       const signal = this.#signal;
-      const leave = signal && onAbort(signal, () => this.#halt.interrupt(readAborted(signal)));
-      const next = this.#pull();
-      const forget = (): void => {
-        waiting.delete(reject);
+      const leave = signal && onAbort(signal, () => this.#fail(readAborted(signal)));
+      this.#answer = (batch) => {
+        this.#answer = undefined;
         leave?.();
+        resolve(batch);
       };
-      next.then(forget, forget);
-      next.then(resolve, reject);
+      resume(this.#steps, promise).then(
+        (batch) => this.#answer?.(this.#take(batch)),
+        (error: unknown) => this.#fail(error),
+      );
     });
   }
 
-  /** The reading ends by itself once the request that it may be waiting for does. */
-  #interrupt(error: unknown): void {
-    this.#interruption ??= { error };
-    for (const reject of this.#waiting ?? []) reject(error);
-    this.#batches?.return(undefined).catch(() => undefined);
+  #fail(error: unknown): void {
+    if (this.#left === 0) return;
+    this.#stop();
+    if (this.#answer === undefined) this.#interruption = { error };
+    else this.#answer(Promise.reject(error));
+  }
+
+  /** A request that the cursor waits for runs on, and its answer is dropped. */
+  #stop(): void {
+    this.#left = 0;
+    this.#halt.set();
+    this.#steps.return();
   }
 }

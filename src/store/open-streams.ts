@@ -274,7 +274,9 @@ export class OpenStreams {
     // Looked for first: a store that has stopped takes no commands, and its streams can still be read.
     let description = await coordinator.findStream(name);
     if (description === undefined && writer !== undefined && config !== undefined) {
-      description = (await coordinator.createStream(name, config)).stream;
+      const { stream, created } = await coordinator.createStream(name, config);
+      if (created && this.#parts.wal !== undefined) return this.#makeEmpty(stream);
+      description = stream;
     }
     if (description === undefined) {
       const message = `there is no stream ${JSON.stringify(name)}: ${ADVICE.streamMissing}`;
@@ -299,6 +301,19 @@ export class OpenStreams {
     }
     const trackers = writer?.trackers.size ?? 0;
     checkRoomToOpen(name, { streams: this.#streams.size, trackers }, this.#heapBytes);
+  }
+
+  /** A stream that its only writer has just created has nothing to look up. */
+  #makeEmpty(description: StreamDescription): OpenStream {
+    this.#context.configured(description);
+    const open = new OpenStream(
+      description,
+      { firstOffset: 0, nextOffset: 0, epoch: 0 },
+      this.#context,
+      this.#refusals,
+    );
+    this.#streams.add(open);
+    return open;
   }
 
   async #make(description: StreamDescription): Promise<OpenStream> {

@@ -2,37 +2,51 @@
 import { onAbort } from '../base/abort-listeners.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import { readBatchesBefore } from '../read/backward-cursor.ts';
-import { countTruncations, type CursorStart, readAborted, readBatchesFrom } from '../read/batch-cursor.ts';
-import type { Batches } from '../read/batch-iterator.ts';
+import { stepsBefore } from '../read/backward-cursor.ts';
+import { countTruncations, type CursorStart, readAborted, stepsFrom } from '../read/batch-cursor.ts';
 import type { Halt } from '../read/halt.ts';
 import { Patience } from '../read/outages.ts';
+import { batchesOf, isPromise, type Steps, stepsOf, wait } from '../read/steps.ts';
 import type { StreamContext } from './context.ts';
 import type { BatchReadOptions } from '../read/read-options.ts';
 import { warningOfLateRecords } from './late-warning.ts';
 import { backwardPlaceOf, placeOf, type ReadStream, withEnd } from './stream-start.ts';
 
 /** Yields the records that `options` ask for, in batches that are never empty. */
-export function readStream(
+export function* readStream(
   context: StreamContext,
   stream: ReadStream,
   options: BatchReadOptions,
   halt: Halt,
-): Batches<RecordBatch> {
-  return (options.follow === true ? followStream : openCursor)(context, stream, options, halt);
-}
-
-async function* followStream(
-  context: StreamContext,
-  stream: ReadStream,
-  options: BatchReadOptions,
-  halt: Halt,
-): AsyncGenerator<RecordBatch> {
-  const forget = interruptAtEnd(context.closing, options.signal, halt);
+): Steps<RecordBatch> {
+  const { follow, signal } = options;
+  const forget = follow === true ? interruptAtEnd(context.closing, signal, halt) : undefined;
+  const patience = new Patience(context.outages, follow, halt);
+  const begunAt = follow === true ? (stream.begunAt ?? context.clock.now()) : undefined;
   try {
-    yield* await openCursor(context, stream, options, halt);
+    let start: CursorStart | undefined;
+    for (let hasFailed = stream.begunAt !== undefined; start === undefined;) {
+      try {
+        const truncations = countTruncations(context, stream);
+        stream.check();
+        if (signal?.aborted === true) throw readAborted(signal);
+        let place =
+          options.reverse === true
+            ? backwardPlaceOf(context, stream, options, halt)
+            : placeOf(context, stream, options, halt, { begunAt, hasFailed });
+        if (isPromise(place)) place = yield* wait(place);
+        if (options.to !== undefined) place = yield* wait(withEnd(context, stream, place, options, halt));
+        // The start is put together of several answers: a truncation between two of them may have voided the first.
+        if (countTruncations(context, stream) === truncations) start = place;
+      } catch (error) {
+        if (isMillraceError(error, 'ERR_MILLRACE_STREAM_TRUNCATED')) continue;
+        yield patience.waitOut(error);
+        hasFailed = true;
+      }
+    }
+    yield* cursorAt(context, stream, start, options, halt);
   } finally {
-    forget();
+    forget?.();
   }
 }
 
@@ -48,54 +62,22 @@ export function interruptAtEnd(closing: AbortSignal, signal: AbortSignal | undef
   };
 }
 
-/** Finds the start. A follower waits through outages. */
-async function openCursor(
-  context: StreamContext,
-  stream: ReadStream,
-  options: BatchReadOptions,
-  halt: Halt,
-): Promise<AsyncGenerator<RecordBatch>> {
-  const patience = new Patience(context.outages, options.follow, halt);
-  const begunAt = options.follow === true ? (stream.begunAt ?? context.clock.now()) : undefined;
-  for (let hasFailed = stream.begunAt !== undefined; ;) {
-    const truncations = countTruncations(context, stream);
-    let start: CursorStart;
-    try {
-      stream.check();
-      if (options.signal?.aborted === true) throw readAborted(options.signal);
-      start = await (options.reverse === true
-        ? backwardPlaceOf(context, stream, options, halt)
-        : placeOf(context, stream, options, halt, { begunAt, hasFailed }));
-      if (options.to !== undefined) start = await withEnd(context, stream, start, options, halt);
-    } catch (error) {
-      if (isMillraceError(error, 'ERR_MILLRACE_STREAM_TRUNCATED')) continue;
-      await patience.waitOut(error);
-      if (halt.isSet) throw readAborted(options.signal);
-      hasFailed = true;
-      continue;
-    }
-    // Where to start is put together of several answers: a truncation between two of them may have voided the first.
-    if (countTruncations(context, stream) === truncations) return cursorAt(context, stream, start, options, halt);
-  }
-}
-
-/** The cursor is created at once, because it watches for truncations from then on. */
 function cursorAt(
   context: StreamContext,
   stream: ReadStream,
   start: CursorStart,
   options: BatchReadOptions,
   halt: Halt,
-): AsyncGenerator<RecordBatch> {
+): Steps<RecordBatch> {
   stream.started?.(start);
-  if (options.reverse === true) return readBatchesBefore(context, stream, start, options, halt);
+  if (options.reverse === true) return stepsBefore(context, stream, start, options, halt);
   const { from } = options;
   const batches =
     typeof from === 'object' && 'reference' in from
       ? resume(context, stream, from.reference, start, options, halt)
-      : readBatchesFrom(context, stream, start, options, halt);
+      : stepsFrom(context, stream, start, options, halt);
   const warns = start.endTimestamp !== undefined && stream.warnsOfLateRecords === true;
-  return warns ? warningOfLateRecords(context, stream, start, options, halt, batches) : batches;
+  return warns ? stepsOf(warningOfLateRecords(context, stream, start, options, halt, batchesOf(batches))) : batches;
 }
 
 /** Until its first record, a consumer skips what was removed whatever `onTrimmed` says. It is told of every gap. */
@@ -106,7 +88,7 @@ function resume(
   start: CursorStart,
   options: BatchReadOptions,
   halt: Halt,
-): AsyncGenerator<RecordBatch> {
+): Steps<RecordBatch> {
   const { signal, limit, follow, reuse, onTrimmed } = options;
   const skipped = (from: number, to: number): void => {
     context.announcer.tell('overtaken', () => ({ stream: stream.name, reference, from, to }));
@@ -118,5 +100,5 @@ function resume(
     stream.reached?.(nextOffset);
   };
   const { streamId, name } = stream;
-  return readBatchesFrom(context, { streamId, name, reached }, start, resuming as BatchReadOptions, halt);
+  return stepsFrom(context, { streamId, name, reached }, start, resuming as BatchReadOptions, halt);
 }

@@ -6,7 +6,8 @@ import { type CursorStart, type CursorTarget, readBatchesFrom } from '../read/ba
 import { Halt } from '../read/halt.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
 import { type ReadFrom, type ReadOptions, timestampOf } from '../read/read-options.ts';
-import type { StoredEnd } from '../read/stream-info.ts';
+import type { Soon } from '../read/steps.ts';
+import type { StoredEnd, StoredRange } from '../read/stream-info.ts';
 import type { StreamContext } from './context.ts';
 import { newestRecord } from './newest-record.ts';
 import { checkOffset, outOfRange } from '../errors/offset-checks.ts';
@@ -20,6 +21,9 @@ interface Attempt {
   readonly hasFailed: boolean;
 }
 
+const NO_FOLLOWER: Attempt = { begunAt: undefined, hasFailed: false };
+const FROM_END: ReadOptions = { from: 'next' };
+
 /** For a follower that may have to go on in another reading before it has had a record. */
 export interface StartWatch {
   /** When an earlier reading began that never found its start: `next` and `last` mean those of that time. */
@@ -31,6 +35,8 @@ export interface StartWatch {
 export interface ReadStream extends CursorTarget, StartWatch {
   /** As `StreamTail.assignedEnd`. */
   readonly assigned: StoredEnd;
+  /** As `StreamTail.knownRange`. */
+  knownRange(): StoredRange | undefined;
   readonly warnsOfLateRecords?: boolean;
   /** Throws when it can no longer be read. */
   check(): void;
@@ -42,27 +48,74 @@ export interface ReadStream extends CursorTarget, StartWatch {
  * With a timestamp, at or before the first record that matches. Throws `ERR_MILLRACE_OFFSET_OUT_OF_RANGE` for an offset
  * that the stream does not have.
  */
-export async function placeOf(
+export function placeOf(
+  context: StreamContext,
+  stream: ReadStream,
+  options: ReadOptions,
+  halt: Halt,
+  attempt: Attempt,
+  position: number = positionOf(options.from, 0),
+): Soon<CursorStart> {
+  // A search by time needs the epoch that the segments have reached.
+  const known = typeof options.from === 'object' ? undefined : stream.knownRange();
+  if (known !== undefined) return placeIn(context, stream, options, halt, attempt, known);
+  const finding = (lookupsOf(context, options) ?? context.coordinator).findRuns(stream.streamId, position, ONE_RUN);
+  return finding.then((found) => placeIn(context, stream, options, halt, attempt, found));
+}
+
+function lookupsOf({ watcher }: StreamContext, { follow }: ReadOptions): SharedLookups | undefined {
+  return follow === true ? watcher?.lookups : undefined;
+}
+
+function placeIn(
+  context: StreamContext,
+  stream: ReadStream,
+  options: ReadOptions,
+  halt: Halt,
+  attempt: Attempt,
+  found: StoredRange,
+): Soon<CursorStart> {
+  const { from = 'first' } = options;
+  const { streamId, name, assigned } = stream;
+  // Whoever truncates knows more of it than segments do.
+  const epoch = Math.max(found.epoch, assigned.epoch);
+  // Whoever named or stored an offset wants that one; others want to start where the stream does by now.
+  const oldest = { offset: found.firstOffset, firstOffset: found.firstOffset, epoch, exact: false };
+  if (from === 'first') return oldest;
+  const next = context.tail.durableNextOffset(streamId, found);
+  if (from === 'next' && attempt.begunAt === undefined) return movedTo(oldest, next);
+  if (typeof from === 'number') {
+    checkOffset(from);
+    const end = Math.max(next, assigned.nextOffset);
+    if (from > end) throw outOfRange(name, from, end);
+    if (from < found.firstOffset && options.onTrimmed !== 'skip') throw outOfRange(name, from, found.firstOffset);
+    return movedTo(oldest, from, true);
+  }
+  return search(context, stream, options, halt, attempt, { from, oldest, next, storedEpoch: found.epoch });
+}
+
+interface Search {
+  readonly from: Exclude<ReadFrom, 'first' | number>;
+  readonly oldest: CursorStart;
+  /** One past the last durable offset. */
+  readonly next: number;
+  readonly storedEpoch: number;
+}
+
+/** For the places that the stream's range alone does not tell. */
+async function search(
   context: StreamContext,
   stream: ReadStream,
   options: ReadOptions,
   halt: Halt,
   { begunAt, hasFailed }: Attempt,
-  position: number = positionOf(options.from, 0),
+  { from, oldest, next, storedEpoch }: Search,
 ): Promise<CursorStart> {
-  const { from = 'first' } = options;
-  const { streamId, name, assigned, storedOffset } = stream;
-  const { coordinator, tail, clock } = context;
-  const lookups = options.follow === true ? context.watcher?.lookups : undefined;
-  const found = await (lookups ?? coordinator).findRuns(streamId, position, ONE_RUN);
-  const next = tail.durableNextOffset(streamId, found);
-  // Whoever truncates knows more of it than segments do.
-  const epoch = Math.max(found.epoch, assigned.epoch);
-  // Whoever named or stored an offset wants that one; others want to start where the stream does by now.
-  const oldest = { offset: found.firstOffset, firstOffset: found.firstOffset, epoch, exact: false };
+  const { streamId, storedOffset } = stream;
+  const { tail, clock } = context;
+  const lookups = lookupsOf(context, options);
   const share = <Found>(key: string, look: () => Promise<Found>): Promise<Found> | undefined =>
-    lookups?.share(`${streamId}:${oldest.offset}:${next}:${epoch}:${key}`, look);
-  if (from === 'first') return oldest;
+    lookups?.share(`${streamId}:${oldest.offset}:${next}:${oldest.epoch}:${key}`, look);
   if (from === 'next' || from === 'last') {
     // A shared look must not end with the reader that began it.
     const newest = (): Promise<number | undefined> =>
@@ -74,13 +127,6 @@ export async function placeOf(
     const look = (): Promise<number> => firstSince(context, stream, oldest, begunAt);
     return movedTo(oldest, Math.min(offset, await (share(`since:${begunAt}`, look) ?? look())));
   }
-  if (typeof from === 'number') {
-    checkOffset(from);
-    const end = Math.max(next, assigned.nextOffset);
-    if (from > end) throw outOfRange(name, from, end);
-    if (from < found.firstOffset && options.onTrimmed !== 'skip') throw outOfRange(name, from, found.firstOffset);
-    return movedTo(oldest, from, true);
-  }
   if ('reference' in from) {
     const stored = await storedOffset(from.reference, lookups);
     return stored === undefined ? oldest : movedTo(oldest, Math.min(next, stored + 1), true);
@@ -90,7 +136,7 @@ export async function placeOf(
   const look = (): Promise<number | undefined> => offsetInRuns(context, streamId, timestamp);
   const inRuns = await (share(`time:${timestamp}`, look) ?? look());
   // Records that a truncation in the ring has voided may be the first that segments know of.
-  const voidFrom = tail.unflushed.voidFrom(streamId, found.epoch);
+  const voidFrom = tail.unflushed.voidFrom(streamId, storedEpoch);
   return movedTo(oldest, Math.min(inRuns ?? inMemory ?? next, voidFrom), false, timestamp);
 }
 
@@ -110,22 +156,32 @@ function positionOf(from: ReadFrom | undefined, ahead: number): number {
 }
 
 /** As `placeOf` for a backward reading, which returns the records below this offset. */
-export async function backwardPlaceOf(
+export function backwardPlaceOf(
   context: StreamContext,
   stream: ReadStream,
   options: ReadOptions,
   halt: Halt,
-): Promise<CursorStart> {
+): Soon<CursorStart> {
   const { from = 'last' } = options;
-  const forwards = (place: ReadFrom, position?: number): Promise<CursorStart> => {
+  if (from === 'last' || from === 'next') return placeOf(context, stream, FROM_END, halt, NO_FOLLOWER);
+  return searchBackwards(context, stream, options, halt, from);
+}
+
+async function searchBackwards(
+  context: StreamContext,
+  stream: ReadStream,
+  options: ReadOptions,
+  halt: Halt,
+  from: Exclude<ReadFrom, 'last' | 'next'>,
+): Promise<CursorStart> {
+  const forwards = (place: ReadFrom, position?: number): Soon<CursorStart> => {
     const skipping = { from: place, onTrimmed: 'skip' } as const;
-    return placeOf(context, stream, skipping, halt, { begunAt: undefined, hasFailed: false }, position);
+    return placeOf(context, stream, skipping, halt, NO_FOLLOWER, position);
   };
   // Refuses what is no offset, or beyond the end. The last batch of a backward reading continues at -1.
   if (typeof from === 'number' && from !== -1) await forwards(from);
   const end = await forwards('next', positionOf(from, 1));
   const below = (offset: number): CursorStart => movedTo(end, Math.min(end.offset, offset));
-  if (from === 'last' || from === 'next') return end;
   if (typeof from === 'number') return below(from + 1);
   assert(from === 'first' || 'timestamp' in from, 'consumers read forwards');
   // A search by time passes over the runs without records that may lie in front of the oldest one.

@@ -270,6 +270,7 @@ export class Stream {
       name,
       assigned: this.#context.tail.assignedEnd(this.#state),
       check: () => this.#check(),
+      knownRange: () => this.#context.tail.knownRange?.(this.#state),
       endsAt: (offset) => !this.#deleted && this.#context.tail.isUnassigned(this.#state, offset),
       storedOffset: (reference, lookups) => this.#storedOffset(reference, lookups),
       // Storing the offset of a record that was read then takes no lookup, and works in an outage.

@@ -3,7 +3,7 @@
  * newest records in memory. Without one, and in a read-only store, a stream is what the coordinator has committed.
  */
 import type { UnflushedRecords } from '../read/batch-cursor.ts';
-import type { DurableEnds, StoredEnd } from '../read/stream-info.ts';
+import type { DurableEnds, StoredEnd, StoredRange } from '../read/stream-info.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { TrackedStream } from '../tracking/trackers.ts';
 
@@ -28,6 +28,8 @@ export interface StreamTail extends DurableEnds {
   look(streamId: number): void;
   /** Where this process lets the stream go on, durably or not; at offset -1 if the coordinator assigns the offsets. */
   assignedEnd(stream: StoredEnd): StoredEnd;
+  /** The log start, the epoch, and the end of what is not in memory, if they are known without the coordinator. */
+  knownRange?(stream: StreamState): StoredRange | undefined;
   /** Where the stream ends, for a call that names `offset`. A promise if the coordinator may have to be asked. */
   endBeyond(stream: StreamState, offset: number): number | Promise<number>;
   /** Whether this process has yet to assign `offset`, so that a call that names it must wait for earlier calls. */

@@ -1,6 +1,7 @@
 /** What a handler pays for looking up a stream and reading a little of it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import type { ReadOptions, Store } from '../../src/index.ts';
 import { openInThread, SINGLE_THREAD } from '../support/single-thread.ts';
 import { collect, numbered, StoreFolder, texts } from '../support/test-store.ts';
@@ -14,7 +15,7 @@ function workOf(store: Store): [lookups: number, reads: number] {
 }
 
 for (const idle of [20, 200]) {
-  test(`beside ${idle} idle streams, a short read takes one lookup, and one more and a read if flushed`, async (t) => {
+  test(`beside ${idle} idle streams, a short read takes a lookup and a read only if it is flushed`, async (t) => {
     const store = await openInThread(t);
     await Promise.all(numbered(idle).map(async (name) => (await store.stream(name)).append('idle')));
     const records = numbered(8);
@@ -24,12 +25,14 @@ for (const idle of [20, 200]) {
       assert.deepEqual(await texts((await store.stream('a')).read(options)), expected);
       return workOf(store).map((count, index) => count - before[index]!);
     };
-    assert.deepEqual(await cost({}, records), [1, 0]);
-    assert.deepEqual(await cost({ from: 'last' }, ['record 7']), [1, 0]);
-    assert.deepEqual(await cost({ reverse: true, limit: 1 }, ['record 7']), [1, 0]);
+    assert.deepEqual(await cost({}, records), [0, 0]);
+    assert.deepEqual(await cost({ from: 'last' }, ['record 7']), [0, 0]);
+    assert.deepEqual(await cost({ reverse: true, limit: 1 }, ['record 7']), [0, 0]);
     await store.flush();
-    assert.deepEqual(await cost({}, records), [2, 1]);
-    assert.deepEqual(await cost({ reverse: true, limit: 1 }, ['record 7']), [2, 1]);
+    // The flush is followed by a pass of retention.
+    await setImmediate();
+    assert.deepEqual(await cost({}, records), [1, 1]);
+    assert.deepEqual(await cost({ reverse: true, limit: 1 }, ['record 7']), [1, 1]);
   });
 }
 

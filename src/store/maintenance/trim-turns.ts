@@ -20,6 +20,11 @@ export class TrimTurns {
   /** The group that has not started yet. */
   #open: Group | undefined;
 
+  /** Whether no turn runs or waits. */
+  get isIdle(): boolean {
+    return this.#turns.isIdle;
+  }
+
   /** Runs `work` after the earlier calls of the stream: at once if there are none. */
   inLine(streamId: number, work: () => Promise<void>): Promise<void> {
     const call = this.#lines.get(streamId)?.then(work) ?? work();

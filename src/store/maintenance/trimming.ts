@@ -45,6 +45,11 @@ export class Trimming {
     this.clockTrust = host.clockTrust ?? new ClockTrust(host.clock);
   }
 
+  /** Whether no log start is being moved, so that the host has been told of every move. */
+  get isSettled(): boolean {
+    return this.#turns.isIdle;
+  }
+
   /** Runs `work` after the trims and truncations under way, while no log start moves. */
   exclusively<T>(work: () => Promise<T>): Promise<T> {
     return this.#turns.afterCalls(work);

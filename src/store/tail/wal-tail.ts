@@ -58,6 +58,12 @@ export class WalTail implements StreamTail {
     return stream;
   }
 
+  knownRange(stream: StreamState): StoredRange | undefined {
+    if (!this.#parts.trimming().isSettled) return undefined;
+    const inMemory = this.unflushed.firstOffset(stream.streamId);
+    return { firstOffset: stream.firstOffset, nextOffset: inMemory ?? stream.nextOffset, epoch: stream.epoch };
+  }
+
   endBeyond(stream: StreamState): number {
     return stream.nextOffset;
   }

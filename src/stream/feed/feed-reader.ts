@@ -9,6 +9,7 @@ import { LostObjects } from '../../read/lost-objects.ts';
 import { isOutage } from '../../object/retry.ts';
 import { Patience } from '../../read/outages.ts';
 import { RecordIterator } from '../../read/record-iterator.ts';
+import { type Steps, stepsOf } from '../../read/steps.ts';
 import { indexNameOf } from '../../record/feed-definition.ts';
 import type { StreamContext } from '../context.ts';
 import { interruptAtEnd } from '../stream-reader.ts';
@@ -40,8 +41,8 @@ export function readFeed(
   options: FeedReadOptions,
 ): AsyncIterableIterator<FeedRecord> {
   const { from = 'first', to = Infinity, limit = Infinity, follow = false, signal } = options;
-  const read = (halt: Halt): AsyncGenerator<FeedWindow> =>
-    new FeedCursor(context, feed, { from, to, limit, follow, signal }, halt).batches();
+  const read = (halt: Halt): Steps<FeedWindow> =>
+    stepsOf(new FeedCursor(context, feed, { from, to, limit, follow, signal }, halt).batches());
   // The cursor applies the limit, because a batch may end early.
   return new RecordIterator<FeedRecord>(new BatchIterator(read, limit === 0 ? 0 : Infinity, follow, signal), signal);
 }
