@@ -320,11 +320,11 @@ test('it goes on in merged objects when those that it has looked up are gone', a
 
 test('a truncation before the first record is returned moves the start', async (t) => {
   const stream = await inRuns(await openInThread(t));
-  const read = t.mock.method(SegmentAccess.prototype, 'chunks');
-  read.mock.mockImplementationOnce(async function (this: SegmentAccess, run, span) {
+  const read = t.mock.method(SegmentAccess.prototype, 'scan');
+  read.mock.mockImplementationOnce(async function* (this: SegmentAccess, ...given) {
     await stream.truncate({ after: 2 });
     await stream.appendMany(numbered(20));
-    return this.chunks(run, span);
+    yield* this.scan(...given);
   });
   assert.deepEqual(await offsetsBack(stream), [2, 1, 0]);
 });

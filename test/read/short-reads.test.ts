@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { ReadOptions, Store } from '../../src/index.ts';
+import { LogTrackers } from '../../src/tracking/log-trackers.ts';
 import { openInThread, SINGLE_THREAD } from '../support/single-thread.ts';
-import { collect, numbered, StoreFolder, texts } from '../support/test-store.ts';
+import { coded, collect, numbered, StoreFolder, texts } from '../support/test-store.ts';
 
 const LOOKUPS = ['findStream', 'findRuns', 'findRunsBefore'];
 
@@ -70,4 +71,20 @@ test('streams that are created together share one look at the free space', async
   freeBytes.mock.resetCalls();
   await Promise.all(numbered(200).map((name) => store.stream(name)));
   assert.ok(freeBytes.mock.callCount() < 10, `${freeBytes.mock.callCount()}`);
+});
+
+test('a read refuses an offset as soon as any call has shown it to be trimmed', async (t) => {
+  const store = await openInThread(t);
+  const stream = await store.stream('a');
+  await stream.appendMany(numbered(8));
+  await store.flush();
+  const told = t.mock.method(LogTrackers.prototype, 'trimmed');
+  told.mock.mockImplementationOnce(async function (this: LogTrackers, ...given) {
+    assert.equal((await stream.info()).firstOffset, 6);
+    assert.deepEqual(await texts(stream.read({ reverse: true, onTrimmed: 'error' })), ['record 7', 'record 6']);
+    await assert.rejects(stream.read({ from: 5 }).next(), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
+    return this.trimmed(...given);
+  });
+  await stream.trim(6);
+  assert.equal(told.mock.callCount(), 2);
 });
