@@ -50,7 +50,7 @@ export class LaneFollower {
     const files = await this.live.open();
     const scans = !this.#isScanned;
     try {
-      if (scans) for (const { file } of files) this.#checkHeader(file);
+      if (scans) for (const [index, { file }] of files.entries()) this.#checkHeader(file, index);
       this.#isScanned = true;
       for (const { file, copy } of files) {
         if (scans) await copy.load(file, flushed);
@@ -102,7 +102,8 @@ export class LaneFollower {
   /** As in recovery, a younger filling replaces the blocks of older ones from its first sequence on. */
   #current(): LiveSlot | undefined {
     let current: LiveSlot | undefined;
-    for (const slot of this.live.slots) {
+    for (const [index, slot] of this.live.slots.entries()) {
+      if (slotIndexOf(this.live.geometry, slot.filling) !== index) continue;
       const isBegun = (slot.chain[0]?.blockSequence ?? Infinity) <= this.#due;
       if (isBegun && slot.filling > (current?.filling ?? this.#flushed.slotSequence)) current = slot;
     }
@@ -110,13 +111,15 @@ export class LaneFollower {
   }
 
   /** A foreign or truncated file would look like the end of the log. */
-  #checkHeader(file: FileHandle): void {
+  #checkHeader(file: FileHandle, slotIndex: number): void {
     const page = new Uint8Array(PAGE_BYTES);
     file.readSync(page, 0, PAGE_BYTES, 0);
     const header = readSlotHeader(viewOf(page));
     const isSound = isSoundHeader(page, xxh64) && fitsHeader(header, file.sizeSync());
-    if (isSound && header.version <= SLOT_VERSION_GROWING && bytesEqual(header.storeId, this.#place.storeId)) return;
-    throw new Error(`${file.path} is corrupt, of another store or of a newer release`);
+    const { lane, storeId } = this.#place;
+    const isPlaced = header.lane === lane && header.slotIndex === slotIndex && bytesEqual(header.storeId, storeId);
+    if (isSound && isPlaced && header.version <= SLOT_VERSION_GROWING) return;
+    throw new Error(`${file.path} is corrupt, misplaced or of a newer release`);
   }
 
   async #sync(file: FileHandle): Promise<void> {

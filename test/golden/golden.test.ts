@@ -88,7 +88,7 @@ suite('golden stores', () => {
   }
 
   test('are read the same by who may not write', async (t) => {
-    for (const name of ['clean', 'compacted', 'diskless']) {
+    for (const name of ['clean', 'killed', 'compacted', 'diskless']) {
       const dir = scratch(t, name);
       copyGolden(name, dir);
       const store = await open({ dir, readOnly: true });

@@ -234,6 +234,24 @@ test('trims and deletions hide unflushed records that a reader holds', async (t)
   assert.deepEqual(await valuesIn(reader), ['again']);
 });
 
+test('a replaced manifest brings the trims and deletions that the reader has missed', async (t) => {
+  const { disk, writer, stream, reader, poll, seen, warnings } = await start(t);
+  await stream.appendMany(['x', 'y']);
+  await (await writer.stream('b')).append('deleted');
+  await poll();
+  const deleted = await reader.stream('b');
+  await stream.trim(1);
+  await writer.deleteStream('b');
+  const current = (): string => disk.contentOf(`${DIR}/manifest/CURRENT`).join();
+  for (let round = 0, first = current(); current() === first; round += 1) {
+    await stream.configure({ metadata: { round, filler: 'x'.repeat(8_000) } });
+  }
+  await stream.append('z');
+  await poll();
+  assert.deepEqual([await seen.get(0), await valuesIn(reader), warnings], [undefined, ['y', 'z'], []]);
+  await assert.rejects(deleted.get(0), coded('ERR_MILLRACE_STREAM_NOT_FOUND'));
+});
+
 test('a large batch is indexed over many turns of the event loop, and appears in one', async (t) => {
   const { writer, stream, poll, seen } = await start(t, { slotBytes: 4 * MIB });
   const other = await writer.stream('b');
