@@ -11,10 +11,12 @@ const SHALLOW_BYTES: number = 256 * KIB;
 const SHALLOW_WRITES = 8;
 /** The disk's speed is that of the best of its latest samples: a flush or a busy processor only slows a write. */
 const SAMPLES = 4;
+/** Compression that the flush repeats would make a busy moment worse, so it looks further back. */
+const SAMPLES_REPEATED = 32;
 const SAMPLE_BYTES: number = 4 * MIB;
 /** A disk is slow below these MB/s: the first if the flush reuses most of the compressed bytes, else the second. */
 const SLOW_REUSED = 1_000;
-const SLOW_REPEATED = 200;
+const SLOW_REPEATED = 150;
 /** After so many bytes in a row that did not shrink, compression pauses for `PAUSE_BYTES`. */
 const UNSHRUNK_BYTES_MAX: number = 4 * MIB;
 const PAUSE_BYTES: number = GIB;
@@ -31,7 +33,7 @@ export interface TimedWrite {
 export class CompressionPolicy {
   #sample = { bytes: 0, busy: 0 };
   /** In MB/s, oldest first. */
-  #speeds: number[] = new Array<number>(SAMPLES).fill(Infinity);
+  #speeds: number[] = [];
   /** Decided once in each sample. */
   #isSlow: boolean | undefined;
   #shallowWrites = 0;
@@ -47,7 +49,7 @@ export class CompressionPolicy {
     sample.bytes += bytes;
     sample.busy += busy;
     if (sample.bytes < SAMPLE_BYTES) return;
-    this.#speeds = [...this.#speeds.slice(1), sample.bytes / sample.busy / 1_000];
+    this.#speeds = [...this.#speeds.slice(1 - SAMPLES_REPEATED), sample.bytes / sample.busy / 1_000];
     this.#sample = { bytes: 0, busy: 0 };
     this.#isSlow = undefined;
   }
@@ -57,9 +59,10 @@ export class CompressionPolicy {
    * flush would not compress again, which takes a pass over their frames.
    */
   wouldBegin(waiting: number, reusedShare: () => number): boolean {
-    if (waiting < BACKLOG_BYTES || this.#pauseBytes > 0) return false;
-    const speed = Math.max(...this.#speeds);
-    return (this.#isSlow ??= speed < SLOW_REPEATED || (speed < SLOW_REUSED && reusedShare() > 1 / 2));
+    if (waiting < BACKLOG_BYTES || this.#pauseBytes > 0 || this.#speeds.length < SAMPLES) return false;
+    return (this.#isSlow ??=
+      Math.max(...this.#speeds) < SLOW_REPEATED ||
+      (Math.max(...this.#speeds.slice(-SAMPLES)) < SLOW_REUSED && reusedShare() > 1 / 2));
   }
 
   begin(): void {

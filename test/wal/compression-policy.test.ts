@@ -41,6 +41,9 @@ suite('automatic WAL compression', () => {
       write(write(new CompressionPolicy(), 16, { speed: 3_000 }), 12, { speed: 10 }),
     ];
     for (const policy of policies) assert.equal(policy.wouldBegin(BACKLOG, reused), false);
+    const busy = write(new CompressionPolicy(), 16);
+    assert.equal(write(busy, 124, { speed: 100 }).wouldBegin(BACKLOG, repeated), false);
+    assert.equal(write(busy, 4, { speed: 100 }).wouldBegin(BACKLOG, repeated), true);
   });
 
   test('walks the waiting frames once in a sample', (t) => {
