@@ -12,12 +12,22 @@ export const READ_COST: number = 4 * KIB;
 
 export class LoopShare {
   #bytes = 0;
+  #turn: Promise<void> | undefined;
 
-  /** Counts bytes that were read; a promise when it is time to let others have their turn. */
+  /**
+   * Counts bytes that were read; a promise when it is time to let others have their turn. Nobody waits while the loop
+   * turns anyway: a handler that fell behind the others would need a commit of its own for its append.
+   */
   pause(bytes: number): Promise<void> | undefined {
     this.#bytes += bytes;
-    if (this.#bytes < BYTES_A_TURN) return undefined;
-    this.#bytes = 0;
-    return new Promise((resolve) => setImmediate(resolve));
+    if (this.#bytes < BYTES_A_TURN / 2) return undefined;
+    this.#turn ??= new Promise((resolve) => {
+      setImmediate(() => {
+        this.#bytes = 0;
+        this.#turn = undefined;
+        resolve();
+      });
+    });
+    return this.#bytes < BYTES_A_TURN ? undefined : this.#turn;
   }
 }

@@ -93,7 +93,8 @@ export class OpenStreams {
   /** The open stream, if neither a call under way nor another process can have changed what its name means. */
   #settled(name: string): OpenStream | undefined {
     const { writer, shared } = this.#parts;
-    return writer === undefined || shared || this.#turns.has(name) ? undefined : this.#streams.use(name);
+    const isInTurn = this.#turns.size > 0 && this.#turns.has(name);
+    return writer === undefined || shared || isInTurn ? undefined : this.#streams.use(name);
   }
 
   /** The stream as it is; `undefined` when there is none. */
