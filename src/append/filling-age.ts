@@ -43,7 +43,10 @@ export class FillingAge {
     this.#cancel = this.#timers.after(until - age, () => {
       this.#cancel = undefined;
       const due = flushIntervalFor(this.#interval, this.#filling.streams?.() ?? 0);
-      if (due <= until) return this.#filling.end();
+      if (due <= until) {
+        this.#filling.end();
+        return;
+      }
       this.#wait(until, due);
       if (age === 0) this.#filling.extended?.();
     });

@@ -54,7 +54,7 @@ const RETRY_MAX = 500;
  */
 export function open(dir: string, options: Omit<OpenOptions<number | 'auto'>, 'dir'> | undefined): Promise<Store>;
 /** As `open(options)`, where `wal.flushInterval` may be `'auto'`. */
-export function open(options: OpenOptions<number | 'auto'>): Promise<Store>;
+export function open<Interval extends number | 'auto'>(options: OpenOptions<Interval>): Promise<Store>;
 /**
  * Opens the store in a directory, or makes one there.
  * `ERR_MILLRACE_LOCKED`: it has a writer already. `ERR_MILLRACE_WAL_CORRUPT`, `ERR_MILLRACE_MANIFEST_CORRUPT`:
@@ -86,7 +86,10 @@ export function openIn(
   options: Omit<OpenOptions<number | 'auto'>, 'dir'> | undefined,
 ): Promise<Store>;
 /** As `openIn(environment, options)`, where `wal.flushInterval` may be `'auto'`. */
-export function openIn(environment: StoreEnvironment, options: OpenOptions<number | 'auto'>): Promise<Store>;
+export function openIn<Interval extends number | 'auto'>(
+  environment: StoreEnvironment,
+  options: OpenOptions<Interval>,
+): Promise<Store>;
 /** As `open`, on the system that the environment is: a simulated one, for tests. */
 export function openIn(environment: StoreEnvironment, options: string | OpenOptions): Promise<Store>;
 /** Both forms, as for `open`. */
