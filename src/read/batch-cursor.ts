@@ -162,7 +162,7 @@ class ForwardCursor {
         const before = this.#offset;
         try {
           this.#check();
-          if (follow !== true && this.#target.endsAt?.(before) === true) return this.#target.ended?.(before);
+          if (this.#isAtEnd()) return this.#target.ended?.(before);
           follower.look();
           const runs =
             before < (tail.unflushed.firstOffset(streamId) ?? Infinity) ? this.#readRuns(locator) : undefined;
@@ -176,6 +176,7 @@ class ForwardCursor {
             pause = batch.length > 0 ? loopShare.pause(batch.frameBytes) : undefined;
             if (pause !== undefined) yield pause;
             this.#check();
+            if (this.#isAtEnd()) return this.#target.ended?.(this.#offset);
           }
         } catch (error) {
           yield lostObjects.lookAgain(error).catch((failure: unknown) => patience.waitOut(failure));
@@ -199,6 +200,10 @@ class ForwardCursor {
     const { count, lowest } = this.#source.tail.unflushed.truncations(this.#target.streamId, this.#truncations);
     if (lowest < this.#offset) throw truncated(this.#target, this.#offset);
     this.#truncations = count;
+  }
+
+  #isAtEnd(): boolean {
+    return this.#options.follow !== true && this.#target.endsAt?.(this.#offset) === true;
   }
 
   #wasTruncated(since: number): boolean {
