@@ -261,7 +261,10 @@ test('a large batch is indexed over many turns of the event loop, and appears in
   await batch.commit();
   const polled = poll();
   const ends: number[] = [];
-  for (; ends.at(-1) !== 10_000; await setImmediate()) ends.push((await seen.info()).nextOffset);
+  while (ends.at(-1) !== 10_000) {
+    ends.push((await seen.info()).nextOffset);
+    await setImmediate();
+  }
   await polled;
   assert.deepEqual([...new Set(ends)], [0, 10_000]);
   assert.ok(ends.length > 4, `${ends.length} turns`);
