@@ -138,10 +138,7 @@ for (const [keys, idleTables] of [
   });
 }
 
-for (const [name, reading] of [
-  ['maxBytes', 'chunks'],
-  ['maxAge', 'findTimestamp'],
-] as const) {
+for (const name of ['maxAge', 'maxBytes']) {
   test(`a ${name} that is raised while its run is read removes nothing`, async (t) => {
     const store = await new SimulatedHost(t).open();
     const log = await store.stream('log');
@@ -150,11 +147,11 @@ for (const [name, reading] of [
     await log.configure({ retention: { [name]: 1_000 } });
     const read = t.mock.method(
       SegmentAccess.prototype,
-      reading,
-      async function (this: SegmentAccess, ...given: unknown[]) {
+      'scan',
+      async function* (this: SegmentAccess, ...given: Parameters<SegmentAccess['scan']>) {
         read.mock.restore();
         await log.configure({ retention: { [name]: 1e13 } });
-        return Reflect.apply(Reflect.get(this, reading), this, given) as unknown;
+        yield* this.scan(...given);
       },
     );
     await store.compact();
