@@ -1,6 +1,7 @@
 /** Follows the manifest of another process, without writing or truncating anything. */
 import type { Clock } from '../base/clock.ts';
 import { setImmediate } from '../base/event-loop.ts';
+import { syncAsReader } from '../base/reader-sync.ts';
 import { Turns } from '../base/turns.ts';
 import type { Sliced } from '../base/slices.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
@@ -47,7 +48,7 @@ export class FollowingLedger implements Ledger {
   }
 
   static async open(place: ManifestPlace, clock: Clock): Promise<FollowingLedger> {
-    return new FollowingLedger(place, clock, await loadManifest(place, 'read'));
+    return new FollowingLedger(place, clock, await loadSynced(place));
   }
 
   /** From now on, refreshes keep `log` in step with the state. Must end before the first of them. */
@@ -121,7 +122,9 @@ export class FollowingLedger implements Ledger {
       return log !== undefined;
     }
     if (log !== undefined) return this.#followWith(log, this.#loaded);
-    await advance(this.#loaded, Infinity, this.#gate);
+    const limit = this.#loaded.logHandle.sizeSync();
+    if (limit > this.#loaded.replay.end.position) await syncLog(this.#place, this.#loaded);
+    await advance(this.#loaded, limit, this.#gate);
     return false;
   }
 
@@ -176,7 +179,7 @@ export class FollowingLedger implements Ledger {
     let isTight = !fitsTwice(this.#loaded.state);
     const whileLoading = (): void => (isTight ? checkSpareHeap(heapBytes) : undefined);
     try {
-      const loaded = await loadManifest({ ...this.#place, whileLoading }, 'read');
+      const loaded = await loadSynced({ ...this.#place, whileLoading });
       // The state goes on calling as it grows.
       isTight = false;
       if (this.#log !== undefined) await this.#shut();
@@ -196,7 +199,7 @@ export class FollowingLedger implements Ledger {
     await this.#shut();
     this.#loaded = undefined;
     try {
-      this.#loaded = await loadManifest(this.#place, 'read');
+      this.#loaded = await loadSynced(this.#place);
       await this.#showLog();
     } catch (error) {
       this.#loadFailure = error;
@@ -209,6 +212,20 @@ export class FollowingLedger implements Ledger {
   #refuseClosed(): void {
     if (this.#closed) throw new MillraceError('ERR_MILLRACE_CLOSED', 'the coordinator is closed');
   }
+}
+
+async function loadSynced(place: ManifestPlace): Promise<LoadedManifest> {
+  const loaded = await loadManifest(place, 'read');
+  await syncLog(place, loaded);
+  return loaded;
+}
+
+/**
+ * Without a WAL, records are durable only with their commit, which the writer may not have synced yet. Where a reader
+ * cannot sync, the store must stay readable.
+ */
+function syncLog({ fileSystem }: ManifestPlace, { logHandle }: LoadedManifest): Promise<void> {
+  return syncAsReader(fileSystem, logHandle).catch(() => undefined);
 }
 
 async function advance({ replay }: LoadedManifest, limit: number, gate?: StateGate): Promise<void> {

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { bytesEqual, PAGE_BYTES, viewOf } from '../base/bytes.ts';
 import type { FileHandle } from '../base/file-system.ts';
 import { systemPlatform } from '../base/platform.ts';
+import { syncAsReader } from '../base/reader-sync.ts';
 import { inSlices } from '../base/slices.ts';
-import { isSystemError } from '../base/system-error.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { slotIndexOf } from '../ring/geometry.ts';
 import type { LaneStart } from '../ring/producer.ts';
@@ -57,7 +57,7 @@ export class LaneFollower {
         await inSlices(copy.advance(file, flushed, true));
         const last = copy.chain.at(-1);
         if (last === undefined || last === this.#synced.get(copy)) continue;
-        await this.#sync(file).catch((error: unknown) => {
+        await syncAsReader(this.#place.fileSystem, file).catch((error: unknown) => {
           this.#failed = { filling: last.slotSequence, error };
           throw error;
         });
@@ -120,18 +120,5 @@ export class LaneFollower {
     const isPlaced = header.lane === lane && header.slotIndex === slotIndex && bytesEqual(header.storeId, storeId);
     if (isSound && isPlaced && header.version <= SLOT_VERSION_GROWING) return;
     throw new Error(`${file.path} is corrupt, misplaced or of a newer release`);
-  }
-
-  async #sync(file: FileHandle): Promise<void> {
-    try {
-      await file.sync();
-    } catch (error) {
-      // File systems that cannot be written, such as SquashFS, have no sync.
-      if (isSystemError(error, 'EINVAL')) return;
-      if (!isSystemError(error, 'EPERM', 'EBADF')) throw error;
-      // Windows starts a sync only through a handle that may write.
-      const writable = await this.#place.fileSystem.open(file.path, { access: 'write' });
-      await writable.sync().finally(() => writable.close());
-    }
   }
 }
