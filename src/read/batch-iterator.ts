@@ -1,5 +1,6 @@
 /** Batches of a reading that can be ended at any moment, also while a call of `next` waits for records. */
 import { onAbort } from '../base/abort-listeners.ts';
+import { queueMicrotask } from '../base/event-loop.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import { readAborted } from './batch-cursor.ts';
 import { Halt } from './halt.ts';
@@ -45,7 +46,7 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends
 
   end(): void {
     this.#interruption = undefined;
-    this.#stop();
+    this.#interrupt();
     this.#answer?.(undefined);
   }
 
@@ -75,9 +76,17 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends
 
   #fail(error: unknown): void {
     if (this.#left === 0) return;
-    this.#stop();
+    this.#interrupt();
     if (this.#answer === undefined) this.#interruption = { error };
     else this.#answer(Promise.reject(error));
+  }
+
+  /** While a call waits, this may come from a listener that the cursor has called. A running generator cannot end. */
+  #interrupt(): void {
+    if (this.#answer === undefined) return this.#stop();
+    this.#left = 0;
+    queueMicrotask(() => this.#steps.return());
+    this.#halt.set();
   }
 
   /** A request that the cursor waits for runs on, and its answer is dropped. */

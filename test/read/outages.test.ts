@@ -1,5 +1,6 @@
 /** Followers wait for a service that cannot be reached, and for nothing else. */
 import assert from 'node:assert/strict';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { rmSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { type ErrorCode, MillraceError, type ReadFrom } from '../../src/index.ts';
@@ -125,5 +126,21 @@ for (const [kind, outage] of Object.entries(OUTAGES)) {
     assert.equal((await waiting).done, true);
     await world.reader.close();
     coded('ERR_MILLRACE_CLOSED')(await closed.ended);
+  });
+}
+
+for (const how of ['abort', 'return'] as const) {
+  test(`a subscriber that hears of an outage can ${how} a follower that has yet to find its start`, async (t) => {
+    const world = await watchedStores(t, { readOnly: true });
+    await world.writer.stream('s');
+    const read = await world.reader.stream('s');
+    world.disturb = failing('ERR_MILLRACE_UNAVAILABLE');
+    const stop = new AbortController();
+    const records = read.read({ follow: true, signal: stop.signal });
+    const giveUp = (): void => (how === 'abort' ? stop.abort() : void records.return?.());
+    subscribe('millrace:error', giveUp);
+    t.after(() => unsubscribe('millrace:error', giveUp));
+    if (how === 'abort') await assert.rejects(records.next(), coded('ERR_MILLRACE_ABORTED'));
+    else assert.equal((await records.next()).done, true);
   });
 }
