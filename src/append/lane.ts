@@ -196,6 +196,8 @@ export class Lane {
     if (!this.#placeOne(stream, value, key, timestamp, undefined)) {
       return this.#enqueueOne(stream, value, encodedKey(key), timestamp, signal);
     }
+    // Its answer takes as many promises as a publisher's, so a later record with an earlier ack would overtake it.
+    if (signal !== undefined) this.#sharedAck = undefined;
     const promise = this.#durability.add(stream.streamId, offset);
     this.producer.offer(this.#elapsed);
     return promise;

@@ -79,3 +79,13 @@ test('every mark is counted, and a publisher alone leads to snapshots in later s
   }
   assert.equal(store.stats().tracking?.snapshots, 2);
 });
+
+test('a publisher is not answered before an earlier append with a signal', async (t) => {
+  const stream = await (await openStore(t)).stream('a');
+  const publisher = stream.publisher('p');
+  const order: number[] = [];
+  const { signal } = new AbortController();
+  const calls = [publisher.append(0, 'x'), stream.append('y', { signal }), publisher.append(1, 'z')];
+  await Promise.all(calls.map((call, index) => call.then(() => order.push(index))));
+  assert.deepEqual(order, [0, 1, 2]);
+});
