@@ -20,6 +20,8 @@ export class LaneFollower {
   #flushed: LaneStart;
   /** The sequence of the next block to hand out. */
   #due: number;
+  /** The filling of the last block that was handed out. */
+  #entered = -1;
   /** Of each file, the last block that was read before a successful sync. */
   readonly #synced = new Map<LiveSlot, FoundBlock>();
   /** A second sync could succeed without the data, so the lane is not read until this filling is flushed. */
@@ -72,9 +74,10 @@ export class LaneFollower {
   /** The same block until `pass` is called. Its frames stay in the ring until `release` covers its filling. */
   next(): FoundBlock | undefined {
     const slot = this.#current();
-    if (slot === undefined) return undefined;
+    if (slot === undefined || this.#rewinds(slot)) return undefined;
     const synced = this.#synced.get(slot);
     if (synced?.slotSequence !== slot.filling || synced.blockSequence < this.#due) return undefined;
+    this.#entered = slot.filling;
     return slot.chain[this.#due - (slot.chain[0] as FoundBlock).blockSequence];
   }
 
@@ -82,17 +85,21 @@ export class LaneFollower {
     this.#due += 1;
   }
 
-  /** The log is in segments up to there, which may be beyond what was read. */
+  /** The log is in segments up to there, which may be beyond what was read or, after a loss, before it. */
   release(flushed: LaneStart): void {
     this.#flushed = flushed;
-    this.#due = Math.max(this.#due, flushed.blockSequence + 1);
+    if (this.#entered <= flushed.slotSequence) this.#due = flushed.blockSequence + 1;
   }
 
   /** Where there is no next block: says so if a later write shows that there was one. */
   gap(): string | undefined {
     const { slotSequence } = this.#flushed;
+    const current = this.#current();
+    if (current !== undefined && this.#rewinds(current)) {
+      return `${this.pathOf(current.filling)}: the writer has lost block ${this.#due - 1}`;
+    }
     if (!this.live.slots.some((slot) => slot.showsWritten(this.#due, slotSequence))) return undefined;
-    return `${this.pathOf(this.#current()?.filling ?? slotSequence + 1)}: block ${this.#due} is missing or corrupt`;
+    return `${this.pathOf(current?.filling ?? slotSequence + 1)}: block ${this.#due} is missing or corrupt`;
   }
 
   pathOf(filling: number): string {
@@ -108,6 +115,11 @@ export class LaneFollower {
       if (isBegun && slot.filling > (current?.filling ?? this.#flushed.slotSequence)) current = slot;
     }
     return current;
+  }
+
+  /** Whether a new filling repeats sequences: a recovery did not find blocks that were handed out here. */
+  #rewinds(slot: LiveSlot): boolean {
+    return slot.filling !== this.#entered && slot.chain[0]?.blockSequence !== this.#due;
   }
 
   /** A foreign or truncated file would look like the end of the log. */

@@ -167,6 +167,22 @@ for (const [what, spoil, values, warns] of [
   });
 }
 
+test('a reader goes on after a recovery that has lost a block which it had read', async (t) => {
+  const { disk, writer, stream, reader, poll } = await start(t);
+  await writer.stream('b');
+  for (const value of ['kept', 'lost']) await stream.append(value);
+  await poll();
+  disk.onCall = ({ path }) => (path.includes('/objects') ? { error: 'EACCES' } : undefined);
+  await writer.close().catch(() => undefined);
+  disk.onCall = undefined;
+  disk.flipBit(FIRST_SLOT, 2 * 4096 + 70, 0);
+  const next = await openWriter(disk);
+  await next.flush();
+  await (await next.stream('b')).append('new');
+  await poll();
+  assert.deepEqual([await valuesIn(reader), await valuesIn(reader, 'b')], [['kept'], ['new']]);
+});
+
 test('a batch with a stream that is newer than the manifest appears whole, one poll later', async (t) => {
   const { disk, writer, stream, reader, poll, seen, warnings } = await start(t);
   duringPoll(t, disk, async () => {
