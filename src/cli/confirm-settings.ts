@@ -17,7 +17,7 @@ interface SeenRecord {
   readonly value: Buffer | null;
 }
 
-/** Reads the stream, wherever it is. Its totals do not know the timestamps of unflushed records. */
+/** Reads the stream, wherever it is. The totals of an older server lack the timestamps of unflushed records. */
 export type ReadRecords = (options: { readonly from: ReadFrom; readonly limit: number }) => AsyncIterable<SeenRecord>;
 
 export interface Terminal {

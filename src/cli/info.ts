@@ -14,10 +14,7 @@ import { bytes, type Cell, count, counted, pairs, ratio, time } from './text.ts'
 export function infoCommand(): Command {
   return storeCommand('info')
     .summary('describe a stream')
-    .description(
-      'Shows the contents, settings and metadata of a stream. ' +
-        'Timestamps and stored bytes are those of flushed records.',
-    )
+    .description('Shows the contents, settings and metadata of a stream. Stored bytes are those of flushed records.')
     .argument('<stream>', 'name of the stream', parseStreamName)
     .addOption(objectsOption())
     .option('--json', 'print a JSON object')

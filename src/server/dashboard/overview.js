@@ -61,7 +61,6 @@ export class Overview {
     drawDisk(overview);
     drawGenerations(overview.generations);
     drawCompaction(overview);
-    // A read-only server sees offsets move only at each flush.
     await this.#streams.refresh(isCurrent, !overview.isReadOnly);
   }
 
