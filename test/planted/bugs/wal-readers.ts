@@ -7,8 +7,8 @@ export const WAL_READER_BUGS: readonly PlantedBug[] = [
   {
     name: 'reader shows blocks without a sync',
     file: 'src/wal/lane-follower.ts',
-    source: 'await file.sync();',
-    replacement: '',
+    source: 'syncAsReader(this.#place.fileSystem, file)',
+    replacement: 'Promise.resolve()',
     breaks: 'a reader shows no record that a power cut could take back',
     caughtBy: test(SUITE, 'killed before its sync'),
   },
