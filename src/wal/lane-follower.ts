@@ -54,8 +54,8 @@ export class LaneFollower {
     try {
       if (scans) for (const [index, { file }] of files.entries()) this.#checkHeader(file, index);
       this.#isScanned = true;
+      if (scans) await this.live.load(this.#flushed, true);
       for (const { file, copy } of files) {
-        if (scans) await copy.load(file, flushed);
         await inSlices(copy.advance(file, flushed, true));
         const last = copy.chain.at(-1);
         if (last === undefined || last === this.#synced.get(copy)) continue;

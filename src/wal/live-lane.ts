@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { FileHandle } from '../base/file-system.ts';
 import { inSlices, type Sliced } from '../base/slices.ts';
 import { BLOCK_VERSION_MAX } from '../ring/block-format.ts';
-import { ringBytes, type RingGeometry, slotBase } from '../ring/geometry.ts';
+import { ringBytes, type RingGeometry, slotBase, slotIndexOf } from '../ring/geometry.ts';
 import type { LaneStart } from '../ring/producer.ts';
 import { LiveSlot } from './live-slot.ts';
 import { fileError, type RecoveredLane, recoverSlots, type RecoveryInput } from './recovery.ts';
@@ -50,7 +50,13 @@ export class LiveLane {
 
   /** Opens the files. `scans`: they are read whole, which shows corruption behind the end of the log. */
   async load(flushed: LaneStart, scans: boolean): Promise<void> {
-    for (const { file, copy } of await this.open()) if (scans) await copy.load(file, flushed.slotSequence);
+    const files = await this.open();
+    if (!scans) return;
+    for (const { file, copy } of files) await copy.load(file, flushed.slotSequence);
+    // The file that would continue the log looks erased also if it has lost its first block.
+    const last = Math.max(flushed.slotSequence, ...this.slots.map(({ filling }) => filling));
+    const { file, copy } = files[slotIndexOf(this.geometry, last + 1)] as OpenSlot;
+    if (copy.blocks.length === 0) await copy.load(file, flushed.slotSequence, false);
   }
 
   /** For each file, what reads its new blocks and returns whether there were any. */

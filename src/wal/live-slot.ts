@@ -58,9 +58,9 @@ export class LiveSlot {
   }
 
   /** Reads the whole file unless it is erased or flushed: fillings up to `flushedFilling`, here and in `advance`. */
-  async load(file: FileHandle, flushedFilling: number): Promise<void> {
+  async load(file: FileHandle, flushedFilling: number, mayBeErased: boolean = true): Promise<void> {
     const filling = headerAt(file, FIRST_BLOCK_POSITION)?.slotSequence;
-    if (filling === undefined ? HEADER.every((byte) => byte === 0) : filling <= flushedFilling) return;
+    if (filling === undefined ? mayBeErased && HEADER.every((byte) => byte === 0) : filling <= flushedFilling) return;
     const image = this.#image;
     let size = 0;
     for (let count = 1; count > 0 && size < image.length; size += count) {

@@ -144,6 +144,12 @@ for (const [what, spoil, values, warns] of [
   ['a torn last write', (disk) => disk.flipBit(FIRST_SLOT, 3 * 4096 + 70, 0), ['flushed', 'x', 'y'], false],
   ['a corrupt block', (disk) => disk.flipBit(FIRST_SLOT, 2 * 4096 + 70, 0), ['flushed', 'x'], true],
   ['a truncated file', (disk) => disk.put(FIRST_SLOT, disk.contentOf(FIRST_SLOT).slice(0, 8192)), ['flushed'], true],
+  [
+    'a zeroed first block',
+    (disk) => disk.put(FIRST_SLOT, disk.contentOf(FIRST_SLOT).slice().fill(0, 4096, 8192)),
+    ['flushed'],
+    true,
+  ],
   ['a missing file', (disk) => disk.removeSync(FIRST_SLOT), ['flushed'], true],
   [
     'a forbidden folder',
