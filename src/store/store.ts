@@ -281,7 +281,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     this.#check();
     this.#writer();
     await this.#parts.wal?.erasure.catchUp();
-    if ((request as CompactRequest | null)?.force === true) await this.#parts.wal?.dueFlushes.catchUp();
+    await this.#parts.wal?.dueFlushes.catchUp((request as CompactRequest | null)?.force === true);
     const summary = await required(this.#upkeep, 'a writable store compacts').compact(request);
     const deletionError = this.#parts.collector.undeleted;
     await this.#gauge.refresh();

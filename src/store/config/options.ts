@@ -309,6 +309,7 @@ function disklessGiven({ wal, diskless, coordinator }: OpenOptions<FlushInterval
 
 function flushIntervalGiven(given: FlushInterval | undefined): FlushInterval {
   if (given === 'auto') return given;
+  if (typeof given === 'string') throw invalid("option wal.flushInterval must be an integer or 'auto'");
   return optional('wal.flushInterval', given, 1, 2 ** 31 - 1) ?? 'auto';
 }
 

@@ -50,9 +50,10 @@ export class DueFlushes {
     });
   }
 
-  /** Before a forced compaction, for which all records are due. */
-  async catchUp(): Promise<void> {
-    if (this.task.signal.aborted || this.#waiting().length === 0) return;
+  /** Before `compact()`. With `force`, all records are due. */
+  async catchUp(force: boolean): Promise<void> {
+    const due = await Promise.all(this.#waiting().map(async (lane) => force || this.#isDue(lane)));
+    if (this.task.signal.aborted || !due.includes(true)) return;
     // A failed flush stops the writer, which reports it.
     const flushed = this.#host.flushAll().catch(() => undefined);
     await finishesWithin(flushed, FLUSH_PATIENCE, this.#host.background.timers);
@@ -79,7 +80,8 @@ export class DueFlushes {
     if (Math.min(maxAge, deletionDeadline) <= SOON || (isKeyed && this.#compactsSoon)) return true;
     // Both count from timestamps, which the caller may have given.
     const life = Math.min(maxAge, isKeyed ? deletionDeadline : Infinity);
-    if (life < Infinity && oldestTimestamp(lane, stream) + life <= now + SOON) return true;
+    if (life < Infinity && oldestTimestamp(lane, stream, isKeyed && deletionDeadline < Infinity) + life <= now + SOON)
+      return true;
     if (maxBytes === undefined) return false;
     const bytes = unflushedBytes(lane, stream);
     // The run of a flush goes only as a whole, so the stream will exceed its limit by that much.
@@ -87,12 +89,16 @@ export class DueFlushes {
   }
 }
 
-/** Of the first unflushed frame: no record expires before those in front of it. */
-function oldestTimestamp({ memtable, durableEnd }: WaitingLane, { streamId }: ConfiguredStream): number {
+/** No record expires before those in front of it, so the first frame will do. Any may replace a key: `ofAll`. */
+function oldestTimestamp(
+  { memtable, durableEnd }: WaitingLane,
+  { streamId }: ConfiguredStream,
+  ofAll: boolean,
+): number {
   let oldest = Infinity;
   memtable.visit(streamId, memtable.firstOffset(streamId) ?? 0, Infinity, durableEnd, (view, at) => {
-    oldest = frameTimes(view, at, readFrameHeader(view, at)).firstTimestamp;
-    return false;
+    oldest = Math.min(oldest, frameTimes(view, at, readFrameHeader(view, at)).firstTimestamp);
+    return ofAll;
   });
   return oldest;
 }

@@ -152,6 +152,15 @@ test('retention takes no more than 10 s in a slot of many streams', async (t) =>
   assert.equal(await pass(10), NAMES.length + 1, 'a run stays small beside its limit');
 });
 
+test('compact() applies retention to the records of a waiting slot', async (t) => {
+  const { store, streams, round, pass } = await fleet(t);
+  await round();
+  await pass(13);
+  await streams[0]!.configure({ retention: { maxAge: 1_000 } });
+  await store.compact();
+  assert.equal((await streams[0]!.info()).firstOffset, 1);
+});
+
 suite('a replaced record in a slot of many streams', () => {
   async function replaced(
     t: TestContext,
@@ -172,6 +181,12 @@ suite('a replaced record in a slot of many streams', () => {
     assert.equal((await table.info()).records, 1);
     await pass(100);
     assert.deepEqual([host.holds('the secret'), host.holds('the successor')], [false, true]);
+  });
+
+  test('is flushed soon if a backdated successor brings its deadline near', async (t) => {
+    const { host, table, pass } = await replaced(t, { deletionDeadline: DAY });
+    await table.append('late', { key: 'k', timestamp: host.time.now() - DAY });
+    assert.equal(await pass(10), NAMES.length + 3);
   });
 
   test('goes as soon as short compaction settings say', async (t) => {
