@@ -1,13 +1,15 @@
 #!/usr/bin/env node
 /** The command `millrace`. */
+import { silence } from '../errors/warnings.ts';
 import { reportFailure } from './failure.ts';
 import { endOnSignals } from './interruption.ts';
-import { watchOutput } from './output.ts';
+import { warn, watchOutput } from './output.ts';
 import { commandOf, run } from './program.ts';
 
 endOnSignals();
 watchOutput();
 const args: readonly string[] = process.argv.slice(2);
+silence('MILLRACE_WAL_UNREADABLE', (text) => warn(`MILLRACE_WAL_UNREADABLE: ${text}`, args.includes('--json')));
 try {
   await run(args);
 } catch (error) {

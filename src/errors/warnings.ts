@@ -45,14 +45,16 @@ type WarningCode =
   /** A [read-only store](read-only.md) cannot read the WAL, and shows newer records only once they are flushed. */
   | 'MILLRACE_WAL_UNREADABLE';
 
-const silenced = new Set<string>();
+const silenced = new Map<string, (message: string) => void>();
 
 /** For a command that reports the matter in its own form. */
-export function silence(code: WarningCode): void {
-  silenced.add(code);
+export function silence(code: WarningCode, report: (message: string) => void = (): void => undefined): void {
+  silenced.set(code, report);
 }
 
 /** Emits a process warning. An error that has no caller to reject keeps its own code. */
 export function warn(code: WarningCode | ErrorCode, message: string): void {
-  if (!silenced.has(code)) process.emitWarning(message, { code });
+  const report = silenced.get(code);
+  if (report === undefined) process.emitWarning(message, { code });
+  else report(message);
 }

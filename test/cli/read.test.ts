@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { rmSync } from 'node:fs';
 import { after, suite, test } from 'node:test';
 import { CliHost, finished, nextLines, startCli, succeed } from './cli-process.ts';
 import { startWriter, storeWith, withStore } from './store-fixture.ts';
@@ -106,6 +107,15 @@ suite('read', () => {
     const newest = await host.run(['read', fixture.store, 'values', '--reverse', '--limit', '1']);
     assert.deepEqual(newest, { code: 0, stdout: 'value 4\n', stderr });
     await writer.kill();
+    fixture.remove();
+  });
+
+  test('with --json, the warning of an unreadable WAL is JSON', async () => {
+    const fixture = await storeWith({});
+    await (await startWriter(fixture.store, 'values', 1, 4)).kill();
+    rmSync(`${fixture.store}/wal/lane-000-slot-001.wal`);
+    const { stderr } = await finished(startCli('read', fixture.store, 'values', '--json'));
+    assert.match((JSON.parse(stderr) as { warning: string }).warning, /^MILLRACE_WAL_UNREADABLE: /);
     fixture.remove();
   });
 
