@@ -43,9 +43,8 @@ test('a job asks nothing for streams without future records or without maxAge', 
 });
 
 test('a custom coordinator, which may count markers as consumers, is given one only when expiry is held up', async () => {
-  const world = await World.open();
+  const world = await World.open({ members: { hasRoomForDates: undefined } });
   const { coordinator } = world;
-  Object.assign(coordinator, { hasRoomForDates: undefined });
   const streamId = await world.stream('s', CONFIG);
   assert.ok(await rewrite(world, await world.append({ streamId, records })));
   const markers = new DateMarkers(coordinator);

@@ -92,7 +92,7 @@ export class World {
   }
 
   /** `takesStreamRanges: false` makes its coordinator pass for a custom one that knows no steps. */
-  static async open({ takesStreamRanges = true, heapBytes = Infinity } = {}): Promise<World> {
+  static async open({ takesStreamRanges = true, heapBytes = Infinity, members = {} } = {}): Promise<World> {
     await loadChecksum();
     const clock = new ManualClock(START);
     const coordinator = await openEmbeddedCoordinator({
@@ -103,7 +103,7 @@ export class World {
       random: new SeededRandom(5),
       heapBytes,
     });
-    return new World(Object.assign(coordinator, { takesStreamRanges }), clock);
+    return new World(Object.assign(coordinator, { takesStreamRanges }, members), clock);
   }
 
   /** Waits as the agent does. Waits that can be cut short end when the test moves the clock; the others move it. */

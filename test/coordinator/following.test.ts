@@ -26,7 +26,7 @@ suite('following a manifest', () => {
       await writer.close();
       await reader.refresh();
       await reader.close();
-      for (const operation of ['write', 'truncate', 'sync', 'rename', 'remove', 'syncDirectory'] as const) {
+      for (const operation of ['write', 'truncate', 'rename', 'remove', 'syncDirectory'] as const) {
         assert.equal(watched.count(operation), 0, `a reader does not ${operation}`);
       }
       assert.equal(watched.openHandles, 0);

@@ -195,15 +195,13 @@ test('without any limit nothing is asked of the coordinator', async () => {
   await bench.trimming.enforce();
 });
 
-test("an enforcement that fails stands in nobody's way", async () => {
+test("an enforcement that fails stands in nobody's way", async (t) => {
   const bench = await Bench.open();
   const streamId = await bench.stream('a', { maxBytes: 1 });
   for (let run = 0; run < 2; run += 1) await bench.commit(streamId);
-  const { coordinator } = bench;
-  const enforce = coordinator.enforceRetention.bind(coordinator);
-  coordinator.enforceRetention = () => Promise.reject(new Error('away'));
+  const enforce = t.mock.method(bench.coordinator, 'enforceRetention');
+  enforce.mock.mockImplementationOnce(() => Promise.reject(new Error('away')));
   await assert.rejects(bench.trimming.enforce(), { message: 'away' });
-  coordinator.enforceRetention = enforce;
   await bench.trimming.enforce();
   assert.equal(await bench.first(streamId), 10);
 });
