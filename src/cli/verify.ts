@@ -1,5 +1,6 @@
 /** `millrace verify`: every invariant and every byte. */
 import { Command } from 'commander';
+import { silence } from '../errors/warnings.ts';
 import type { HeldRange, VerifyProblem, VerifyReport } from '../store/maintenance/verify.ts';
 import { EXIT } from './failure.ts';
 import { examples } from './help.ts';
@@ -36,6 +37,7 @@ export function verifyCommand(): Command {
 }
 
 async function verify(place: Place, json: boolean): Promise<void> {
+  silence('MILLRACE_WAL_UNREADABLE');
   const report = await verifySegments(place);
   const log: LogInspection = place.dir === undefined ? NO_LOG : await inspectLog(place.dir, 'everything');
   const problems = [...report.problems, ...log.problems];

@@ -54,7 +54,7 @@ export function s3PermissionSuite(server: () => S3Server): void {
         await store.close();
 
         const reader = await folder.open({ ...objects(bucket, 'stranger'), readOnly: true });
-        assert.deepEqual(await values(reader), ['before']);
+        assert.deepEqual(await values(reader), acknowledged);
         await reader.close();
         const again = await folder.open({ ...options, ...objects(bucket, 'owner') });
         await again.flush();
