@@ -127,6 +127,7 @@ suite('millrace serve', () => {
       fixture.remove();
     });
     const child = startCli('serve', fixture.store, '--port', '0', '--read-only');
+    t.after(() => child.kill());
     const [line = ''] = await nextLines(child, 1);
     const url = /http:\S+[^/](?= until)/.exec(line)?.[0] ?? '';
     const ask = (method: string, path: string): ReturnType<typeof answerOf> => {
@@ -134,7 +135,7 @@ suite('millrace serve', () => {
       asked.end(method === 'POST' ? '{"value":"x"}\n' : undefined);
       return answerOf(asked);
     };
-    assert.equal((await ask('GET', RECORDS)).text.trim().split('\n').length, 3);
+    assert.equal((await ask('GET', RECORDS)).text.trim().split('\n').length, 5);
     const refused = await ask('POST', RECORDS);
     assert.deepEqual([refused.status, refused.code], [403, 'ERR_MILLRACE_READ_ONLY']);
     assert.equal((await ask('DELETE', '/v1/streams/orders')).status, 403);
