@@ -83,7 +83,10 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends
 
   /** While a call waits, this may come from a listener that the cursor has called. A running generator cannot end. */
   #interrupt(): void {
-    if (this.#answer === undefined) return this.#stop();
+    if (this.#answer === undefined) {
+      this.#stop();
+      return;
+    }
     this.#left = 0;
     queueMicrotask(() => this.#steps.return());
     this.#halt.set();
