@@ -3,6 +3,7 @@ import { MIB } from '../../src/limits/limits.ts';
 import { figureLabel, formatValue } from '../format.ts';
 import { spreadOf } from '../statistics.ts';
 import type { Figure, Unit } from '../workload.ts';
+import { type PairedRatio, pairedRatio } from './pairs.ts';
 import { AGAINST } from './peer.ts';
 import type { PeerResults, PeerRow } from './results.ts';
 import { SHORT_READS } from './services/workloads.ts';
@@ -25,11 +26,13 @@ export interface JudgedBudget extends Budget {
   /** Medians over the rounds; `best` is the engine that millrace is compared with. */
   readonly millrace?: number;
   readonly best?: { readonly peer: string; readonly value: number };
+  /** Against the reference, this decides in place of the medians. */
+  readonly paired?: PairedRatio;
   readonly verdict: 'met' | 'missed' | 'not measured';
 }
 
 /** A promise for each record: what most users of streams write. `appendMany` is shown beside it and not judged. */
-const JUDGED = 'millrace';
+export const JUDGED = 'millrace';
 
 /** The least rate of each ingest and its highest p99 latency, each as a ratio to the engine that is best in it. */
 const INGEST_RATIOS: Readonly<Record<string, { rate: number; p99?: number }>> = {
@@ -111,7 +114,7 @@ function referenceBudgets(): Budget[] {
 }
 
 /** One for each budget whose figure was asked for. */
-export function judgeBudgets({ peers, workloads }: PeerResults): JudgedBudget[] {
+export function judgeBudgets({ peers, workloads }: Pick<PeerResults, 'peers' | 'workloads'>): JudgedBudget[] {
   const rivals = new Set(peers.filter(({ name, durable }) => durable && !isOwn(name)).map(({ name }) => name));
   return BUDGETS.flatMap((budget) => {
     const workload = workloads.find(({ name }) => name === budget.workload);
@@ -137,8 +140,22 @@ export function budgetCells(budget: JudgedBudget): string[] {
     verdict,
     millrace === undefined ? '-' : formatValue(millrace, unit),
     best === undefined ? '-' : `${best.peer} ${formatValue(best.value, unit)}`,
-    millrace === undefined || best === undefined ? '-' : `${(millrace / best.value).toFixed(2)}x`,
+    ratioText(budget),
   ];
+}
+
+function ratioText({ millrace, best, paired }: JudgedBudget): string {
+  if (millrace === undefined || best === undefined) return '-';
+  if (paired === undefined || paired.rounds === 1) return `${(millrace / best.value).toFixed(2)}x`;
+  const { ratio, low, high, rounds } = paired;
+  return `${ratio.toFixed(2)}x (${low.toFixed(2)}-${high.toFixed(2)}, ${rounds} rounds)`;
+}
+
+/** A failed run would shift the pairs behind it. */
+function pairsOf({ rival, figure }: Budget, rows: readonly PeerRow[]): PairedRatio | undefined {
+  const samplesOf = (name: string): readonly number[] =>
+    rows.find(({ peer, failure }) => peer === name && failure === undefined)?.samples[figure] ?? [];
+  return rival === AGAINST ? pairedRatio(samplesOf(JUDGED), samplesOf(AGAINST)) : undefined;
 }
 
 function judge(
@@ -157,16 +174,18 @@ function judge(
   const [best] = (budget.absolute === true ? [] : medians(budget.rivalFigure ?? budget.figure))
     .filter(({ peer }) => (budget.rival === undefined ? rivals.has(peer) : peer === budget.rival))
     .sort((left, right) => sign * (left.value - right.value));
+  const paired = pairsOf(budget, rows);
   const judged: JudgedBudget = {
     ...budget,
     unit,
     ...(millrace === undefined ? {} : { millrace }),
     ...(best === undefined ? {} : { best }),
+    ...(paired === undefined ? {} : { paired }),
     verdict: 'not measured',
   };
   const divisor = budget.absolute === true ? 1 : best?.value;
   if (millrace === undefined || divisor === undefined) return judged;
-  const value = millrace / divisor;
+  const value = paired?.ratio ?? millrace / divisor;
   const meets = budget.bound === 'at least' ? value >= budget.limit : value <= budget.limit;
   return { ...judged, verdict: meets ? 'met' : 'missed' };
 }

@@ -27,6 +27,8 @@ export interface PeerBenchOptions {
   readonly capSeconds: number;
   /** No round begins that would end later. */
   readonly minutes: number;
+  /** Of further rounds for verdicts against the reference that are in doubt. */
+  readonly settleMinutes: number;
   readonly dir: string;
   readonly ballastBytes: number;
   readonly help: boolean;
@@ -50,6 +52,8 @@ machine. Rounds are interleaved, and each run has its own process.
                     loading data for reads takes up to four times as long; the trickle has no time limit
   --minutes <n>     skip rounds that would probably end after this limit (default 25), and repeat none after it;
                     the first round and the open loop always run
+  --settle <n>      then spend up to this many minutes on more rounds of millrace and the other build, where the
+                    confidence interval of their ratio includes its limit (default none)
   --only <names>    run workloads whose name contains one of these comma-separated names; open-loop also runs
                     the ingest that sets its rate
   --peers <names>   run engines whose name contains one of these; the baseline is named floor
@@ -77,6 +81,7 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
       cap: { type: 'string' },
       seconds: { type: 'string' },
       minutes: { type: 'string' },
+      settle: { type: 'string' },
       only: { type: 'string', multiple: true, default: [] },
       peers: { type: 'string', multiple: true, default: [] },
       ballast: { type: 'string' },
@@ -99,6 +104,7 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
     seconds: parsePositive('seconds', values.seconds),
     capSeconds: parsePositive('cap', values.cap) ?? CAP_SECONDS_DEFAULT,
     minutes: parsePositive('minutes', values.minutes) ?? MINUTES_DEFAULT,
+    settleMinutes: parsePositive('settle', values.settle) ?? 0,
     dir: workingDirectory(values.dir),
     ballastBytes: parseSize('ballast', values.ballast, quick ? 0 : BALLAST_DEFAULT),
     help: values.help,

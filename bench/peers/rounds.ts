@@ -2,15 +2,16 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Ballast } from '../ballast.ts';
-import { peerLabel } from '../format.ts';
+import { figureLabel, peerLabel } from '../format.ts';
 import { makeDirectory } from '../options.ts';
 import { runChild } from '../processes.ts';
 import { quietRound, type Steal } from '../steal.ts';
-import { isOwn } from './budgets.ts';
+import { isOwn, judgeBudgets, JUDGED } from './budgets.ts';
 import type { PeerJob, PeerValues } from './child.ts';
 import type { PeerBenchOptions } from './options.ts';
 import { paceOf } from './pace.ts';
-import type { Peer } from './peer.ts';
+import { leastCertain } from './pairs.ts';
+import { AGAINST, type Peer } from './peer.ts';
 import type { PeerRow } from './results.ts';
 import { endLeftServers } from './servers/server.ts';
 import { jobFor, PACED_BY, type PeerWorkload, roundsFor, takesPart } from './workloads.ts';
@@ -57,20 +58,43 @@ export async function runRounds(
   const context = { options, dir: join(dir, 'run'), signal, ballast: new Ballast(dir, options.ballastBytes), elapsed };
   const paced = workloads.filter(({ kind }) => kind === 'open loop');
   const unpaced = workloads.filter((workload) => !paced.includes(workload));
-  await takeRounds(firstRound(options, peers, unpaced, rows), options.minutes, context);
+  const all = firstRound(options, peers, unpaced, rows);
+  await takeRounds(all, options.minutes, context);
   const pace = paceOf(rows.get(PACED_BY) ?? [], peers);
   if (pace !== undefined) {
     const compared = peers.filter(({ name }) => isOwn(name) || name === pace.peer);
     const runs = firstRound(options, compared, paced, rows).map((run) => ({ ...run, rate: pace.rate }));
     await takeRounds(runs, Infinity, context);
+    all.push(...runs);
   } else if (paced.length > 0) {
     process.stderr.write(`skipping the open loop: no other durable engine has a rate in ${PACED_BY}\n`);
   }
+  await settle(all, context);
   return rows;
 }
 
+/** Every sample counts: a further round can turn a pass into a miss, as well as the reverse. */
+async function settle(all: readonly Run[], context: Context): Promise<void> {
+  const { options, elapsed } = context;
+  const runs = all.filter(({ peer, workload }) => [JUDGED, AGAINST].includes(peer.name) && workload.kind !== 'trickle');
+  const runsOf = (name: string): Run[] => runs.filter(({ workload }) => workload.name === name);
+  const workloads = runs.map(({ workload }) => ({ ...workload, rows: runsOf(workload.name).map(({ row }) => row) }));
+  for (const end = elapsed() + options.settleMinutes; elapsed() < end;) {
+    const budget = leastCertain(judgeBudgets({ peers: [], workloads }));
+    if (budget?.paired === undefined) return;
+    const { ratio, rounds } = budget.paired;
+    const place = `round ${rounds + 1}, for ${figureLabel(budget.figure)} at ${ratio.toFixed(2)}x`;
+    for (const run of inOrder(runsOf(budget.workload), rounds + 1)) await takeSample(run, place, context);
+  }
+}
+
+/** A run inherits warm memory and the disk's backlog from the one before it, so no engine is always first. */
+function inOrder(runs: readonly Run[], round: number): readonly Run[] {
+  return round % 2 === 1 ? runs : [...runs].reverse();
+}
+
 async function takeRounds(first: readonly Run[], minutes: number, context: Context): Promise<void> {
-  const { options, signal, ballast, elapsed } = context;
+  const { options, elapsed } = context;
   let next = 0;
   for (let round = 1; round <= options.rounds; round += 1) {
     if (elapsed() + next > minutes) {
@@ -79,13 +103,10 @@ async function takeRounds(first: readonly Run[], minutes: number, context: Conte
     }
     next = 0;
     const runs = first.filter(({ peer, workload }) => round <= roundsFor(peer, workload, options));
-    for (const [index, run] of runs.entries()) {
+    for (const [index, run] of inOrder(runs, round).entries()) {
       const runBegun = elapsed();
       const place = `round ${round} of ${options.rounds}, run ${index + 1} of ${runs.length}`;
-      process.stderr.write(`${runBegun.toFixed(1)} min: ${place}: ${run.workload.name}, ${peerLabel(run.peer.name)}\n`);
-      await ballast.fill();
-      await takeSample(run, context);
-      signal.throwIfAborted();
+      await takeSample(run, place, context);
       // What the next round will take, if it repeats nothing.
       if (round === roundsFor(run.peer, run.workload, options)) continue;
       next += (elapsed() - runBegun) / (1 + (run.row.steal.at(-1)?.repeats ?? 0));
@@ -112,9 +133,11 @@ function firstRound(
 }
 
 /** A peer that fails says so and costs the others nothing. */
-async function takeSample(run: Run, context: Context): Promise<void> {
-  const { row } = run;
-  const { options, elapsed } = context;
+async function takeSample(run: Run, place: string, context: Context): Promise<void> {
+  const { workload, peer, row } = run;
+  const { options, signal, ballast, elapsed } = context;
+  process.stderr.write(`${elapsed().toFixed(1)} min: ${place}: ${workload.name}, ${peerLabel(peer.name)}\n`);
+  await ballast.fill();
   const repeats = elapsed() < options.minutes ? options.repeats : 0;
   try {
     const { value: values, steal } = await quietRound(() => runOnce(run, context), repeats);
@@ -125,6 +148,7 @@ async function takeSample(run: Run, context: Context): Promise<void> {
     row.failure = error instanceof Error ? error.message : String(error);
     process.stderr.write(`  failed: ${row.failure}\n`);
   }
+  signal.throwIfAborted();
 }
 
 async function runOnce({ workload, peer, rate }: Run, { options, dir, signal }: Context): Promise<PeerValues> {

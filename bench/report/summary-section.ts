@@ -70,7 +70,7 @@ function budgetSection(peers: PeerResults): string[] {
   return [
     `<dl class="cards">${[...new Set(cards)].join('')}</dl>`,
     '<h2 id="budgets">Targets against the best engine with the same durability, and the reference</h2>',
-    `<p>${met} of ${budgets.length} met, based on medians. Only engines that sync before acknowledging`,
+    `<p>${met} of ${budgets.length} met, by medians or paired rounds. Only engines that sync before acknowledging`,
     'can count as the best. millrace is measured with one promise per record.</p>',
     htmlTable(
       BUDGET_HEADING,

@@ -77,6 +77,12 @@ suite('budgets beside other engines', () => {
     assert.equal(judgedFigure('ingest-real-4096', 'rate', { millrace: 89, [AGAINST]: 100 }).verdict, 'missed');
   });
 
+  test('compare with the reference round by round', () => {
+    const results = ratesOf({ millrace: [70, 100, 140], [AGAINST]: [100, 100, 200] });
+    const judged = judgeBudgets(results).find(({ figure, rival }) => figure === 'rate' && rival === AGAINST)!;
+    assert.deepEqual([judged.verdict, budgetCells(judged)[4]], ['missed', '0.79x (0.47-1.31, 3 rounds)']);
+  });
+
   test('hold the memory of a service to a size, whatever other engines take', () => {
     const met = judgedFigure('orders', 'peak memory', { millrace: 250 * 2 ** 20, lean: 1 });
     assert.deepEqual(budgetCells(met), ['orders peak memory <= 250 MiB', 'met', '250 MiB', '-', '-']);
