@@ -1,5 +1,7 @@
 /** Makes durable what another process has written to a file that is open here only for reading. */
+import { alignUp, bytesEqual, PAGE_BYTES } from './bytes.ts';
 import type { FileHandle, FileSystem } from './file-system.ts';
+import { allocatePages } from './page-memory.ts';
 import { isSystemError } from './system-error.ts';
 
 export async function syncAsReader(fileSystem: FileSystem, file: FileHandle): Promise<void> {
@@ -12,5 +14,29 @@ export async function syncAsReader(fileSystem: FileSystem, file: FileHandle): Pr
     // Windows starts a sync only through a handle that may write.
     const writable = await fileSystem.open(file.path, { access: 'write' });
     await writable.sync().finally(() => writable.close());
+  }
+}
+
+/** Whether the disk is known to differ from the page cache in that range. It takes direct I/O to know. */
+export async function isOnlyCached(
+  fileSystem: FileSystem,
+  file: FileHandle,
+  from: number,
+  to: number,
+): Promise<boolean> {
+  const skipped = from % PAGE_BYTES;
+  try {
+    const direct = await fileSystem.open(file.path, { access: 'read', direct: true });
+    try {
+      const cached = new Uint8Array(to - from);
+      const stored = allocatePages(alignUp(skipped + cached.length, PAGE_BYTES));
+      const storedBytes = await direct.read(stored, 0, stored.length, from - skipped);
+      const length = Math.min(await file.read(cached, 0, cached.length, from), storedBytes - skipped);
+      return length > 0 && !bytesEqual(cached.subarray(0, length), stored.subarray(skipped, skipped + length));
+    } finally {
+      await direct.close();
+    }
+  } catch (error) {
+    return isSystemError(error, 'EIO');
   }
 }

@@ -9,7 +9,9 @@ import { commandOf, run } from './program.ts';
 endOnSignals();
 watchOutput();
 const args: readonly string[] = process.argv.slice(2);
-silence('MILLRACE_WAL_UNREADABLE', (text) => warn(`MILLRACE_WAL_UNREADABLE: ${text}`, args.includes('--json')));
+for (const code of ['MILLRACE_WAL_UNREADABLE', 'MILLRACE_MANIFEST_UNSYNCED'] as const) {
+  silence(code, (text) => warn(`${code}: ${text}`, args.includes('--json')));
+}
 try {
   await run(args);
 } catch (error) {

@@ -117,6 +117,8 @@ export interface EmbeddedCoordinatorOptions {
   readonly random?: Random;
   /** Follow the manifest of another process. Default false. */
   readonly readOnly?: boolean;
+  /** The store has no WAL, so a reader syncs commits before it shows them. Default false. */
+  readonly isDiskless?: boolean;
   readonly times?: Partial<CoordinatorTimes>;
   /** Bytes that the log may reach, however small the snapshot, before a new snapshot replaces it. Default 4 MiB. */
   readonly logBytesMin?: number;
@@ -143,7 +145,7 @@ export async function openEmbeddedCoordinator(options: EmbeddedCoordinatorOption
   const place = { fileSystem, directory, storeId, heapBytes };
   const ledger =
     options.readOnly === true
-      ? await FollowingLedger.open(place, clock)
+      ? await FollowingLedger.open(place, clock, options.isDiskless)
       : await WritingLedger.open({ ...place, clock, logBytesMin, failed, keepsFirstFormat });
   const times = { ...COORDINATOR_TIMES_DEFAULT, ...options.times };
   const pauseMark = new PauseMark(fileSystem, directory);

@@ -1,12 +1,12 @@
 /** Follows the manifest of another process, without writing or truncating anything. */
 import type { Clock } from '../base/clock.ts';
 import { setImmediate } from '../base/event-loop.ts';
-import { syncAsReader } from '../base/reader-sync.ts';
 import { Turns } from '../base/turns.ts';
 import type { Sliced } from '../base/slices.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { warn } from '../errors/warnings.ts';
 import type { Ledger, Query } from './ledger.ts';
+import { DurableLog } from './manifest/durable-log.ts';
 import { loadManifest, readCurrent, type LoadedManifest } from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
 import { StateGate } from './state-gate.ts';
@@ -30,6 +30,8 @@ export interface LogFollower {
 export class FollowingLedger implements Ledger {
   readonly #place: ManifestPlace;
   readonly #clock: Clock;
+  /** Of a store without a WAL, whose records are durable only with their commit. */
+  readonly #durable: DurableLog | undefined;
   /** Absent while it makes room for its successor, and after that has failed to load. */
   #loaded: LoadedManifest | undefined;
   #loadFailure: unknown;
@@ -41,14 +43,16 @@ export class FollowingLedger implements Ledger {
   /** The refresh that has not started yet, shared by the callers that came too late for the one under way. */
   #waiting: Promise<void> | undefined;
 
-  private constructor(place: ManifestPlace, clock: Clock, loaded: LoadedManifest) {
+  private constructor(place: ManifestPlace, clock: Clock, loaded: LoadedManifest, durable: DurableLog | undefined) {
+    this.#durable = durable;
     this.#place = place;
     this.#clock = clock;
     this.#loaded = loaded;
   }
 
-  static async open(place: ManifestPlace, clock: Clock): Promise<FollowingLedger> {
-    return new FollowingLedger(place, clock, await loadSynced(place));
+  static async open(place: ManifestPlace, clock: Clock, isDiskless: boolean = false): Promise<FollowingLedger> {
+    const durable = isDiskless ? new DurableLog(place.fileSystem) : undefined;
+    return new FollowingLedger(place, clock, await load(place, durable), durable);
   }
 
   /** From now on, refreshes keep `log` in step with the state. Must end before the first of them. */
@@ -122,8 +126,7 @@ export class FollowingLedger implements Ledger {
       return log !== undefined;
     }
     if (log !== undefined) return this.#followWith(log, this.#loaded);
-    const limit = this.#loaded.logHandle.sizeSync();
-    if (limit > this.#loaded.replay.end.position) await syncLog(this.#place, this.#loaded);
+    const limit = (await this.#durable?.limit(this.#loaded)) ?? Infinity;
     await advance(this.#loaded, limit, this.#gate);
     return false;
   }
@@ -179,7 +182,7 @@ export class FollowingLedger implements Ledger {
     let isTight = !fitsTwice(this.#loaded.state);
     const whileLoading = (): void => (isTight ? checkSpareHeap(heapBytes) : undefined);
     try {
-      const loaded = await loadSynced({ ...this.#place, whileLoading });
+      const loaded = await load({ ...this.#place, whileLoading }, this.#durable);
       // The state goes on calling as it grows.
       isTight = false;
       if (this.#log !== undefined) await this.#shut();
@@ -199,7 +202,7 @@ export class FollowingLedger implements Ledger {
     await this.#shut();
     this.#loaded = undefined;
     try {
-      this.#loaded = await loadSynced(this.#place);
+      this.#loaded = await load(this.#place, this.#durable);
       await this.#showLog();
     } catch (error) {
       this.#loadFailure = error;
@@ -214,18 +217,8 @@ export class FollowingLedger implements Ledger {
   }
 }
 
-async function loadSynced(place: ManifestPlace): Promise<LoadedManifest> {
-  const loaded = await loadManifest(place, 'read');
-  await syncLog(place, loaded);
-  return loaded;
-}
-
-/**
- * Without a WAL, records are durable only with their commit, which the writer may not have synced yet. Where a reader
- * cannot sync, the store must stay readable.
- */
-function syncLog({ fileSystem }: ManifestPlace, { logHandle }: LoadedManifest): Promise<void> {
-  return syncAsReader(fileSystem, logHandle).catch(() => undefined);
+function load(place: ManifestPlace, durable: DurableLog | undefined): Promise<LoadedManifest> {
+  return durable?.load(place) ?? loadManifest(place, 'read');
 }
 
 async function advance({ replay }: LoadedManifest, limit: number, gate?: StateGate): Promise<void> {

@@ -28,6 +28,8 @@ type WarningCode =
   | 'MILLRACE_INVALID_DESCRIPTOR'
   /** A [read](api.md) of a time range ended before a later record whose time is inside the range. */
   | 'MILLRACE_LATE_RECORDS'
+  /** A [reader of a diskless directory](read-only.md#failed-syncs) cannot confirm that a commit is on disk. */
+  | 'MILLRACE_MANIFEST_UNSYNCED'
   /** The store has more than three times its [bound on runs](compaction.md). */
   | 'MILLRACE_MERGES_BEHIND'
   /** The store could not be left in a format that [earlier releases](../guides/upgrading.md) open. */

@@ -37,6 +37,7 @@ export class LogReplay {
   readonly #reached: ChainEnd | undefined;
   #end: ChainEnd;
   #lastBlock: number;
+  #isLastEmpty = true;
   #tornBytes = 0;
   /** Why a block was applied in part only: it cannot be tried again. */
   #halfApplied: { readonly error: unknown } | undefined;
@@ -58,6 +59,11 @@ export class LogReplay {
   /** Where the last sound block begins. */
   get lastBlock(): number {
     return this.#lastBlock;
+  }
+
+  /** Whether the log proves that its applied events were synced: an empty block or a torn write follows them. */
+  get isEndSynced(): boolean {
+    return this.#isLastEmpty || this.#tornBytes > 0;
   }
 
   /** Bytes behind `end` that are no sound block. */
@@ -118,6 +124,7 @@ export class LogReplay {
       const now = reader.unsigned();
       if (now < state.now) throw new PayloadError(`time goes back from ${state.now} to ${now}`);
       advanceTime(state, now);
+      this.#isLastEmpty = reader.remaining === 0;
       // One at a time: the decoded events of a whole block would outweigh the state that they make.
       while (reader.remaining > 0) {
         const event = yield* readSliced(stateEvent, reader);

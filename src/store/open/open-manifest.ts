@@ -15,7 +15,7 @@ export interface OpenedManifest extends TimedCoordinator<EmbeddedCoordinator & C
 export async function openManifest(
   { fileSystem, clock, random }: StoreEnvironment,
   settings: Settings,
-  { paths, storeId, reserve, keepsFirstFormat }: StoreDirectory,
+  { paths, storeId, reserve, keepsFirstFormat, hasWal }: StoreDirectory,
 ): Promise<OpenedManifest> {
   let failed: ((error: Error) => void) | undefined;
   const broken = new Promise<Error>((resolve) => {
@@ -28,6 +28,7 @@ export async function openManifest(
     clock,
     random,
     readOnly: settings.readOnly,
+    isDiskless: !hasWal,
     failed,
     keepsFirstFormat,
     times: { deleteGrace: settings.compaction.deleteGrace },

@@ -41,13 +41,15 @@ export class FileNode {
     return this.unsynced.size === 0 && this.lost.size === 0 && this.size === this.durableSize;
   }
 
-  read(target: Uint8Array, position: number): number {
+  /** A `direct` read does not see what a failed sync has left in the cache. */
+  read(target: Uint8Array, position: number, direct: boolean = false): number {
     const length = Math.max(0, Math.min(target.length, this.size - position));
     for (let done = 0; done < length;) {
       const at = position + done;
       const within = at % PAGE_BYTES;
       const count = Math.min(PAGE_BYTES - within, length - done);
-      const page = this.pages[Math.floor(at / PAGE_BYTES)];
+      const index = Math.floor(at / PAGE_BYTES);
+      const page = direct && this.lost.has(index) ? this.lost.get(index) : this.pages[index];
       if (page === undefined) target.fill(0, done, done + count);
       else if (count === PAGE_BYTES) target.set(page, done);
       else target.set(page.subarray(within, within + count), done);

@@ -52,7 +52,9 @@ export class SimulatedFileHandle implements FileHandle {
     this.#checkAlignment(call, target.byteOffset + offset, length, position);
     const count = fault !== undefined && 'bytes' in fault ? Math.min(fault.bytes, length) : length;
     this.#disk.reads?.content(this.#node, position, count);
-    return this.#disk.fileOf(call, this.#node).read(target.subarray(offset, offset + count), position);
+    return this.#disk
+      .fileOf(call, this.#node)
+      .read(target.subarray(offset, offset + count), position, this.#mode.direct);
   }
 
   syncSync(): void {

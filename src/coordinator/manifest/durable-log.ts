@@ -1,0 +1,77 @@
+/**
+ * Tells a reader how much of another process's log is on disk. Only the last block can be in doubt, because each is
+ * written after its predecessor's sync. A limit one byte short of the file leaves out exactly that block.
+ */
+import { messageOf } from '../../base/any-error.ts';
+import type { FileHandle } from '../../base/file-system.ts';
+import { isOnlyCached, syncAsReader } from '../../base/reader-sync.ts';
+import { isSystemError } from '../../base/system-error.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { warn } from '../../errors/warnings.ts';
+import { type LoadedManifest, loadManifest } from './manifest.ts';
+import type { ManifestPlace } from './place.ts';
+
+export class DurableLog {
+  readonly #fileSystem: ManifestPlace['fileSystem'];
+  /** The file whose sync has failed at this size. Another sync could succeed without the data. */
+  #failed: { readonly path: string; readonly size: number } | undefined;
+  #hasWarnedOfRefusal = false;
+
+  constructor(fileSystem: ManifestPlace['fileSystem']) {
+    this.#fileSystem = fileSystem;
+  }
+
+  async load(place: ManifestPlace): Promise<LoadedManifest> {
+    const loaded = await this.#loadOrLimit(place);
+    if (typeof loaded !== 'number') return loaded;
+    return loadManifest(place, 'read', loaded).catch((error: unknown) => {
+      // A writer has recovered and closed the store meanwhile, so its log may not end early.
+      if (isMillraceError(error, 'ERR_MILLRACE_MANIFEST_CORRUPT')) return loadManifest(place, 'read');
+      throw error;
+    });
+  }
+
+  /** Syncs what the log has gained. Resolves with the position up to which it may be applied. */
+  async limit({ logHandle, replay }: LoadedManifest): Promise<number> {
+    const size = logHandle.sizeSync();
+    return size <= replay.end.position || (await this.#sync(logHandle, size)) ? size : size - 1;
+  }
+
+  /** A state cannot take a block back, and the heap may not hold two states. */
+  async #loadOrLimit(place: ManifestPlace): Promise<LoadedManifest | number> {
+    const loaded = await loadManifest(place, 'read');
+    const { logHandle, replay } = loaded;
+    const size = replay.end.position;
+    if (replay.isEndSynced) return loaded;
+    if (await this.#sync(logHandle, size)) {
+      // A sync does not report a failure from before its file was opened.
+      if (!(await isOnlyCached(this.#fileSystem, logHandle, replay.lastBlock, size))) return loaded;
+      this.#fail(logHandle, size, 'it is only in the page cache');
+    }
+    await logHandle.close();
+    return size - 1;
+  }
+
+  /** False if the disk has failed. A store stays readable for a process that is not allowed to sync it. */
+  async #sync(file: FileHandle, size: number): Promise<boolean> {
+    if (this.#failed?.path === file.path && this.#failed.size === size) return false;
+    try {
+      await syncAsReader(this.#fileSystem, file);
+    } catch (error) {
+      if (isSystemError(error, 'EIO', 'ENOSPC', 'EDQUOT')) {
+        this.#fail(file, size, messageOf(error));
+        return false;
+      }
+      const message = `${file.path} cannot be synced, so a commit may appear before it is durable: ${messageOf(error)}`;
+      if (!this.#hasWarnedOfRefusal) warn('MILLRACE_MANIFEST_UNSYNCED', message);
+      this.#hasWarnedOfRefusal = true;
+    }
+    return true;
+  }
+
+  #fail({ path }: FileHandle, size: number, reason: string): void {
+    const message = `the last commit in ${path} may not be on disk, and appears once another follows it: ${reason}`;
+    if (this.#failed?.path !== path) warn('MILLRACE_MANIFEST_UNSYNCED', message);
+    this.#failed = { path, size };
+  }
+}
