@@ -144,11 +144,12 @@ export function budgetCells(budget: JudgedBudget): string[] {
   ];
 }
 
-function ratioText({ millrace, best, paired }: JudgedBudget): string {
+function ratioText({ millrace, best, paired, limit }: JudgedBudget): string {
   if (millrace === undefined || best === undefined) return '-';
   if (paired === undefined || paired.rounds === 1) return `${(millrace / best.value).toFixed(2)}x`;
   const { ratio, low, high, rounds } = paired;
-  return `${ratio.toFixed(2)}x (${low.toFixed(2)}-${high.toFixed(2)}, ${rounds} rounds)`;
+  const doubt = low <= limit && limit <= high ? ', in doubt' : '';
+  return `${ratio.toFixed(2)}x (${low.toFixed(2)}-${high.toFixed(2)}, ${rounds} rounds${doubt})`;
 }
 
 /** A failed run would shift the pairs behind it. */
@@ -185,6 +186,7 @@ function judge(
   };
   const divisor = budget.absolute === true ? 1 : best?.value;
   if (millrace === undefined || divisor === undefined) return judged;
+  if (budget.rival === AGAINST && paired === undefined) return judged;
   const value = paired?.ratio ?? millrace / divisor;
   const meets = budget.bound === 'at least' ? value >= budget.limit : value <= budget.limit;
   return { ...judged, verdict: meets ? 'met' : 'missed' };

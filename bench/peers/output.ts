@@ -35,7 +35,7 @@ function budgetsText(results: PeerResults): string[] {
   return [
     table(BUDGET_HEADING, budgets.map(budgetCells)),
     `${met} of ${budgets.length} targets met, based on medians; engines marked * never count as the best.`,
-    "Against the other build, the ratio is the geometric mean of the rounds' ratios, with its 95% interval.",
+    "Against the other build, the ratio is the geometric mean of the rounds' ratios, with a nominal 95% interval.",
   ];
 }
 

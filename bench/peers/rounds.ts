@@ -138,7 +138,7 @@ async function takeSample(run: Run, place: string, context: Context): Promise<vo
   const { options, signal, ballast, elapsed } = context;
   process.stderr.write(`${elapsed().toFixed(1)} min: ${place}: ${workload.name}, ${peerLabel(peer.name)}\n`);
   await ballast.fill();
-  const repeats = elapsed() < options.minutes ? options.repeats : 0;
+  const repeats = elapsed() < options.minutes + options.settleMinutes ? options.repeats : 0;
   try {
     const { value: values, steal } = await quietRound(() => runOnce(run, context), repeats);
     row.steal.push(steal);

@@ -80,7 +80,9 @@ suite('budgets beside other engines', () => {
   test('compare with the reference round by round', () => {
     const results = ratesOf({ millrace: [70, 100, 140], [AGAINST]: [100, 100, 200] });
     const judged = judgeBudgets(results).find(({ figure, rival }) => figure === 'rate' && rival === AGAINST)!;
-    assert.deepEqual([judged.verdict, budgetCells(judged)[4]], ['missed', '0.79x (0.47-1.31, 3 rounds)']);
+    assert.deepEqual([judged.verdict, budgetCells(judged)[4]], ['missed', '0.79x (0.47-1.31, 3 rounds, in doubt)']);
+    const unpaired = judgeBudgets(ratesOf({ millrace: [100], [AGAINST]: [100, 100] }));
+    assert.equal(unpaired.find(({ rival }) => rival === AGAINST)?.verdict, 'not measured');
   });
 
   test('hold the memory of a service to a size, whatever other engines take', () => {
