@@ -11,8 +11,7 @@ import { CUT_ABOVE } from '../../coordinator/oversized.ts';
 import type { ConfiguredStream } from '../../coordinator/queries/due-queries.ts';
 import type { Memtable } from '../../memtable/memtable.ts';
 import { FRAME_FIELD } from '../../record/frame-format.ts';
-import { readFrameHeader } from '../../record/frame-reader.ts';
-import { frameTimes } from '../../record/frame-times.ts';
+import { frameTimestamps, readFrameHeader } from '../../record/frame-reader.ts';
 import { FLUSH_PATIENCE } from './wal-erasure.ts';
 
 /** Work that is due later finds merged runs, whenever they were flushed. */
@@ -97,7 +96,7 @@ function oldestTimestamp(
 ): number {
   let oldest = Infinity;
   memtable.visit(streamId, memtable.firstOffset(streamId) ?? 0, Infinity, durableEnd, (view, at) => {
-    oldest = Math.min(oldest, frameTimes(view, at, readFrameHeader(view, at)).firstTimestamp);
+    oldest = Math.min(oldest, frameTimestamps(view, at, readFrameHeader(view, at))?.first ?? Infinity);
     return ofAll;
   });
   return oldest;
