@@ -91,6 +91,33 @@ test("a reader that opens after the writer's failed sync leaves out what only th
   assert.equal(killed.openHandles, 0);
 });
 
+test('a commit that fails during the sync of a reader is left out too', async (t) => {
+  const { disk, writer } = await start(t);
+  const opens = t.mock.method(disk, 'open');
+  const { store, poll } = await openReader(disk, DIR);
+  const log = await opens.mock.calls.find(({ arguments: [path] }) => path.endsWith('.log'))!.result!;
+  await commit(writer, 'second');
+  t.mock.method(log, 'sync').mock.mockImplementationOnce(async () => {
+    failSyncs(disk, 'EIO');
+    await assert.rejects(commit(writer, 'cached'));
+    log.syncSync();
+  });
+  await poll();
+  disk.onCall = undefined;
+  await poll();
+  assert.deepEqual(await valuesIn(store), ['first', 'second']);
+});
+
+test('a torn write costs a reader no sync', async (t) => {
+  const { disk } = await start(t);
+  const path = `${DIR}/manifest/${disk.listSync(`${DIR}/manifest`).find((name) => name.endsWith('.log'))}`;
+  disk.put(path, Buffer.concat([disk.contentOf(path), Buffer.alloc(200, 1)]));
+  const syncs = failSyncs(disk, 'EIO');
+  const { store, poll } = await openReader(disk, DIR);
+  await poll();
+  assert.deepEqual([await valuesIn(store), syncs.count], [['first'], 0]);
+});
+
 test('a reader that may not sync warns once and shows every commit', async (t) => {
   const { disk, writer, warnings } = await start(t);
   failSyncs(disk, 'EACCES');

@@ -34,7 +34,7 @@ export class DurableLog {
   /** Syncs what the log has gained. Resolves with the position up to which it may be applied. */
   async limit({ logHandle, replay }: LoadedManifest): Promise<number> {
     const size = logHandle.sizeSync();
-    return size <= replay.end.position || (await this.#sync(logHandle, size)) ? size : size - 1;
+    return !(await replay.hasNext(size)) || (await this.#sync(logHandle, size)) ? size : size - 1;
   }
 
   /** A state cannot take a block back, and the heap may not hold two states. */
@@ -59,7 +59,8 @@ export class DurableLog {
       await syncAsReader(this.#fileSystem, file);
     } catch (error) {
       if (isSystemError(error, 'EIO', 'ENOSPC', 'EDQUOT')) {
-        this.#fail(file, size, messageOf(error));
+        // The error may be that of a block which was written during the sync.
+        this.#fail(file, file.sizeSync(), messageOf(error));
         return false;
       }
       const message = `${file.path} cannot be synced, so a commit may appear before it is durable: ${messageOf(error)}`;

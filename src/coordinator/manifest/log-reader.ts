@@ -71,6 +71,11 @@ export class LogReplay {
     return this.#tornBytes;
   }
 
+  /** Whether a sound block follows `end` in the first `size` bytes. */
+  async hasNext(size: number): Promise<boolean> {
+    return (await readBlock(new FileWindow(this.#handle, size), this.#identity, this.#end)) !== undefined;
+  }
+
   /**
    * Applies the blocks up to the end of the file or to `limit`. What follows the last sound block is taken as torn when
    * no sound block lies behind it, and is `ERR_MILLRACE_MANIFEST_CORRUPT` otherwise. `gate` is shut during each block.
