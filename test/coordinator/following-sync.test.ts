@@ -6,13 +6,15 @@ import { survivingPages } from '../../src/testing/disk/power-loss.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { openOver, pathOf } from './fixture.ts';
 
+const READER = { readOnly: true, isDiskless: true };
+
 for (const when of ['before', 'after']) {
   test(`a reader that was opened ${when} an unsynced commit syncs it`, async (t) => {
     const disk = new SimulatedDisk({ direct: false });
     disk.makeDirectorySync('/store');
     disk.syncDirectorySync('/');
     const writer = await openOver(disk);
-    const early = when === 'before' ? await openOver(disk, { readOnly: true }) : undefined;
+    const early = when === 'before' ? await openOver(disk, READER) : undefined;
     const handle = disk.openSync(pathOf(1, 'log'), { access: 'read' });
     const skipped = t.mock.method(Object.getPrototypeOf(handle) as typeof handle, 'sync', () => Promise.resolve());
     await writer.createStream('a', PLAIN);
@@ -26,7 +28,7 @@ for (const when of ['before', 'after']) {
     };
     assert.equal(await survivors(), 0);
     await early?.refresh();
-    const reader = early ?? (await openOver(disk, { readOnly: true }));
+    const reader = early ?? (await openOver(disk, READER));
     assert.deepEqual([(await reader.streams()).length, await survivors()], [1, 1]);
   });
 }
