@@ -24,6 +24,7 @@ import type { BatchReadOptions } from './read-options.ts';
 import type { Removals } from './removals.ts';
 import type { SegmentAccess } from './segment-access.ts';
 import { batchesOf, type Steps, wait } from './steps.ts';
+import type { StoredRange } from './stream-info.ts';
 import type { Watcher } from './watcher.ts';
 
 /** Bytes taken from the memtable or from segments at once. */
@@ -32,6 +33,8 @@ const READ_BYTES: number = MIB;
 const READ_BYTES_FEW: number = FRAME_BYTES_TARGET;
 /** No reader of more is one of few. */
 const FEW_RECORDS_MAX = 1_024;
+
+export const NOTHING_STORED: StoredRange = { firstOffset: 0, nextOffset: 0, epoch: 0 };
 
 /** The durable records that are in no segment yet. */
 export interface UnflushedRecords {
@@ -53,7 +56,10 @@ export interface UnflushedRecords {
 export interface BatchSource {
   readonly coordinator: CompleteCoordinator;
   readonly segments: SegmentAccess;
-  readonly tail: { readonly unflushed: UnflushedRecords };
+  readonly tail: {
+    readonly unflushed: UnflushedRecords;
+    durableNextOffset(streamId: number, stored: StoredRange): number;
+  };
   readonly removals: Removals;
   readonly outages: Outages;
   /** Where other processes write. */
@@ -125,6 +131,10 @@ class ForwardCursor {
   #endOffset: number;
   /** Who has received a record wants the next one; who has not still begins wherever the stream does by then. */
   #hasDelivered: boolean = false;
+  /** Where the stream ended at the last look. */
+  #seenEnd: number = Infinity;
+  /** Whether `onCaughtUp` was called since the last record. */
+  #hasToldCaughtUp: boolean = false;
   /** Records that are still wanted. */
   #left: number;
   /** The truncations that cut nothing which was delivered: what is read from now on lies behind them. */
@@ -148,7 +158,7 @@ class ForwardCursor {
     const { coordinator, removals, outages, watcher, loopShare, tail } = this.#source;
     const { streamId } = this.#target;
     const { follower } = this.#halt;
-    const { signal, follow } = this.#options;
+    const { signal, follow, onCaughtUp } = this.#options;
     const forget = follow === true && signal !== undefined ? onAbort(signal, () => follower.wake()) : undefined;
     const leave = follow === true ? this.#source.follow(streamId, follower) : undefined;
     const watch = follow === true ? watcher?.watch(streamId, follower) : undefined;
@@ -183,6 +193,10 @@ class ForwardCursor {
           continue;
         }
         patience.succeeded();
+        if (follow === true && onCaughtUp !== undefined && !this.#hasToldCaughtUp && this.#offset >= this.#seenEnd) {
+          this.#hasToldCaughtUp = true;
+          yield Promise.resolve(onCaughtUp());
+        }
         if (locator.hasMore(before, this.#offset) || this.#wasTruncated(this.#truncations)) continue;
         if (follow !== true) return this.#target.ended?.(this.#offset);
         yield locator.sleep();
@@ -222,10 +236,11 @@ class ForwardCursor {
     const asked = this.#offset > this.#endOffset ? rest.first(rest.countBefore(this.#endOffset)) : rest;
     if (asked.length === 0) return undefined;
     this.#hasDelivered = true;
+    this.#hasToldCaughtUp = false;
     this.#left -= asked.length;
     this.#cutWatch.delivered(asked);
     this.#target.reached?.(this.#offset);
-    return asked;
+    return asked.nextOffset >= this.#seenEnd ? asked.atEnd() : asked;
   }
 
   #readBytes(): number {
@@ -236,6 +251,7 @@ class ForwardCursor {
   /** `undefined` at the end. */
   #readMemory(): RecordBatch | undefined {
     const { streamId, name } = this.#target;
+    this.#seenEnd = this.#source.tail.durableNextOffset(streamId, NOTHING_STORED);
     const frames = this.#source.tail.unflushed.read(streamId, this.#offset, this.#readBytes());
     if (frames === undefined) return undefined;
     const origin = { name: `the memtable of ${name}`, baseOffset: 0 };
@@ -249,7 +265,10 @@ class ForwardCursor {
     const readBytes = this.#readBytes();
     // A truncation voids what is found: where the next record lies has to be asked anew.
     const truncations = this.#truncations;
+    // Memory first: a flush may empty it after the coordinator has answered.
+    const inMemory = tail.durableNextOffset(this.#target.streamId, NOTHING_STORED);
     const found = await locator.find(this.#offset);
+    this.#seenEnd = Math.max(inMemory, tail.durableNextOffset(this.#target.streamId, found));
     if (await this.#cutWatch.wasCut(found)) throw truncated(this.#target, this.#offset);
     if (options.signal?.aborted === true) throw readAborted(options.signal);
     if (this.#offset < found.firstOffset) yield this.#skipTo(found.firstOffset);

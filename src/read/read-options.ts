@@ -65,6 +65,11 @@ export interface ReadOptions {
    * instead of failing. Default false.
    */
   readonly follow?: boolean;
+  /**
+   * Needs `follow`. Called and awaited each time the loop has handled every record that the stream had when the reader
+   * last looked, and once at the start if there is nothing to read. What it throws ends the reading.
+   */
+  readonly onCaughtUp?: () => unknown;
   /** Ends the reading with `ERR_MILLRACE_ABORTED`. */
   readonly signal?: AbortSignal;
   /**
@@ -96,6 +101,7 @@ export const READ_OPTIONS: ReadonlySet<string> = new Set([
   'reverse',
   'limit',
   'follow',
+  'onCaughtUp',
   'signal',
   'onTrimmed',
   'skipped',
@@ -126,12 +132,20 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
     throw invalid(`from must be 'first', 'last', 'next', an offset, { timestamp } or { reference }, not ${given}`);
   }
   if (!(onTrimmed === 'error' || onTrimmed === 'skip')) throw invalid("option onTrimmed must be 'error' or 'skip'");
-  flag('follow', options.follow);
+  checkFollow(options);
   checkSignal(signal);
   checkFunction('skipped', options.skipped);
   if (flag('reverse', options.reverse)) checkReverse(from, options.follow);
   if (options.to !== undefined) checkTo(options.to, options.reverse);
   warnOfIdle(options, from);
+}
+
+export function checkFollow({ follow, onCaughtUp }: Pick<ReadOptions, 'follow' | 'onCaughtUp'>): void {
+  flag('follow', follow);
+  checkFunction('onCaughtUp', onCaughtUp);
+  if (onCaughtUp !== undefined && follow !== true) {
+    throw invalid('onCaughtUp must be combined with follow: any other read ends when it has caught up');
+  }
 }
 
 function checkTo(to: unknown, reverse: boolean | undefined): void {

@@ -12,6 +12,14 @@ export interface FeedDescription {
   readonly prefix: string;
 }
 
+/** A feed and where it ends. */
+export interface FeedInfo extends FeedDescription {
+  /** One past the position of the newest durable record, even if that was removed. */
+  readonly nextPosition: number;
+  /** Bytes that the feed's index takes in segments. */
+  readonly storedBytes: number;
+}
+
 export interface FeedDefinition extends FeedDescription {
   /** Of its index. */
   readonly streamId: number;

@@ -62,8 +62,18 @@ export class RecordBatch implements Iterable<StreamRecord> {
    * With `reverse` it is below the last record, and so -1 after offset 0.
    */
   readonly nextOffset: number;
+  /** Whether it reaches the end that the stream had when the reader last looked. Never with `reverse`. */
+  readonly caughtUp: boolean;
 
-  private constructor(index: RecordIndex, start: number, length: number, nextOffset: number, step: 1 | -1 = 1) {
+  private constructor(
+    index: RecordIndex,
+    start: number,
+    length: number,
+    nextOffset: number,
+    step: 1 | -1 = 1,
+    caughtUp: boolean = false,
+  ) {
+    this.caughtUp = caughtUp;
     this.#index = index;
     this.#start = start;
     this.#step = step;
@@ -171,7 +181,19 @@ export class RecordBatch implements Iterable<StreamRecord> {
   rest(index: number): RecordBatch {
     if (index === 0) return this;
     const start = this.#start + index * this.#step;
-    return new RecordBatch(this.#index, start, Math.max(0, this.length - index), this.nextOffset, this.#step);
+    return new RecordBatch(
+      this.#index,
+      start,
+      Math.max(0, this.length - index),
+      this.nextOffset,
+      this.#step,
+      this.caughtUp,
+    );
+  }
+
+  /** @internal The same records, as the last that the stream has. */
+  atEnd(): RecordBatch {
+    return new RecordBatch(this.#index, this.#start, this.length, this.nextOffset, this.#step, true);
   }
 
   /** @internal The records of a forward batch, newest first. */

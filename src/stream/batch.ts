@@ -14,6 +14,7 @@ import type { TrackedStream } from '../tracking/trackers.ts';
 import type { AppendControl } from './append-control.ts';
 import type { StreamContext } from './context.ts';
 import { Feed } from './feed/feed.ts';
+import { JsonFeed } from './feed/json-feed.ts';
 import { type JsonInput, jsonInputs } from './json-input.ts';
 import { JsonStream } from './json-stream.ts';
 import { Stream } from './stream.ts';
@@ -67,11 +68,16 @@ export class Batch {
    * Adds a consumer's offset, as `Stream.storeOffset` takes it. It may be that of a record in the batch. For a feed, it
    * is the position of a record that was committed before.
    */
-  storeOffset(stream: Stream | JsonStream<unknown> | Feed, reference: string, offset: number): this {
+  storeOffset(
+    stream: Stream | JsonStream<unknown> | Feed | JsonFeed<unknown>,
+    reference: string,
+    offset: number,
+  ): this {
     return this.#add(() => {
       checkReference(reference);
-      checkOffset(offset, stream instanceof Feed ? 'position' : 'offset');
-      const state = this.#join(stream instanceof Feed ? stream.target : stream, ', and feeds of its feed()');
+      const isFeed = stream instanceof Feed || stream instanceof JsonFeed;
+      checkOffset(offset, isFeed ? 'position' : 'offset');
+      const state = this.#join(isFeed ? stream.target : stream, ', and feeds of its feed()');
       this.#offsets.set(state, (this.#offsets.get(state) ?? new Map<string, number>()).set(reference, offset));
     });
   }

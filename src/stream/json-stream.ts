@@ -1,28 +1,33 @@
 /** A stream whose values are JSON: objects go in and come out, and the bytes between are those of the stream. */
 import type { AppendCondition } from '../append/expected-offset.ts';
-import { invalid } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
-import { copyOptions } from '../errors/option-names.ts';
-import { NO_HEADERS } from '../record/header-format.ts';
-import type { StreamRecord } from '../record/record-batch.ts';
+import type { MillraceError } from '../errors/millrace-error.ts';
+import { ListBatch } from '../record/list-batch.ts';
+import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
 import type { AppendOptions, RecordInput } from '../record/record-input.ts';
 import type { Publisher } from '../tracking/publisher.ts';
 import type { AppendControl } from './append-control.ts';
-import { endable } from '../read/endable.ts';
 import { checkReadOptions, READ_OPTIONS, type ReadOptions } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
 import { type JsonInput, jsonInputs, storedValue } from './json-input.ts';
 import { JsonPublisher } from './json-publisher.ts';
+import { type JsonRecord, type OptionRules, parsed, readJson, readJsonBatches } from './json-reader.ts';
 
-/** A record whose value was parsed. `null` values are tombstones. */
-export interface JsonRecord<T> extends Omit<StreamRecord, 'value' | 'key' | 'headers'> {
-  /** The key as text; `null` without one. */
-  readonly key: string | null;
-  /** In order, with their values as UTF-8 text. Read binary ones through the `Stream`. */
-  readonly headers: readonly [name: string, value: string | null][];
-  /** The parsed value; `null` marks a tombstone. */
-  readonly value: T | null;
+const READER: OptionRules<ReadOptions> = { names: READ_OPTIONS, check: checkReadOptions };
+
+/** Records of a stream, with their values parsed. */
+export class JsonBatch<T> extends ListBatch<JsonRecord<T>> {
+  /** Offset of record 0. */
+  readonly firstOffset: number;
+  /** The `from` at which reading goes on: one past the last record, and with `reverse` one below it. */
+  readonly nextOffset: number;
+
+  /** @internal */
+  constructor(records: readonly JsonRecord<T>[], caughtUp: boolean, reverse: boolean) {
+    super(records, caughtUp);
+    this.firstOffset = this.offset(0);
+    this.nextOffset = this.offset(this.length - 1) + (reverse ? -1 : 1);
+  }
 }
 
 /** How the JSON view is read. */
@@ -40,6 +45,7 @@ export interface JsonTarget {
   append(value: string | null, options?: AppendOptions & AppendCondition & AppendControl): Promise<number>;
   appendMany(records: readonly RecordInput[], options?: AppendCondition & AppendControl): Promise<number>;
   read(options?: ReadOptions): AsyncIterableIterator<StreamRecord>;
+  readBatches(options?: ReadOptions): AsyncIterableIterator<RecordBatch>;
   get(offset: number): Promise<StreamRecord | undefined>;
   info(): Promise<StreamInfo>;
   storeOffset(reference: string, offset: number, options?: { readonly durable?: boolean }): Promise<void>;
@@ -80,11 +86,18 @@ export class JsonStream<T> {
 
   /** As `Stream.read`. */
   read(options?: JsonReadOptions): AsyncGenerator<JsonRecord<T>, undefined> {
-    let records: AsyncIterableIterator<StreamRecord> | undefined;
-    const read: Read = (plain) => (records = this.#stream.read(plain));
-    const maySkip = typeof options === 'object' && options !== null && 'onInvalid' in options;
-    const generator = maySkip ? validRecords<T>(read, options) : parsedRecords<T>(read, options);
-    return options?.follow === true ? endable(generator, () => records?.return?.()) : generator;
+    return readJson(READER, options, (plain) => this.#stream.read(plain), parsed<T>);
+  }
+
+  /** Reads as `read` does, in batches of the records at hand. A batch is never empty. */
+  readBatches(options?: JsonReadOptions): AsyncGenerator<JsonBatch<T>, undefined> {
+    return readJsonBatches(
+      READER,
+      options,
+      (plain) => this.#stream.readBatches(plain),
+      parsed<T>,
+      (records, caughtUp) => new JsonBatch(records, caughtUp, options?.reverse === true),
+    );
   }
 
   /** As `Stream.get`. */
@@ -111,57 +124,5 @@ export class JsonStream<T> {
   /** As `Stream.info`. */
   info(): Promise<StreamInfo> {
     return this.#stream.info();
-  }
-}
-
-type Read = (options?: ReadOptions) => AsyncIterable<StreamRecord>;
-
-async function* parsedRecords<T>(read: Read, options?: ReadOptions): AsyncGenerator<JsonRecord<T>, undefined> {
-  for await (const record of read(options)) yield parsed<T>(record);
-}
-
-async function* validRecords<T>(read: Read, given: JsonReadOptions): AsyncGenerator<JsonRecord<T>, undefined> {
-  const { onInvalid = 'error', ...options } = copyOptions(given, [...READ_OPTIONS, 'onInvalid']);
-  if (onInvalid !== 'error' && onInvalid !== 'skip' && typeof onInvalid !== 'function') {
-    throw invalid("option onInvalid must be 'error', 'skip' or a function");
-  }
-  if (onInvalid === 'error' || options.limit === 0) return yield* parsedRecords<T>(read, options);
-  checkReadOptions(options);
-  let left = options.limit ?? Infinity;
-  for await (const record of read({ ...options, limit: Infinity })) {
-    let valid: JsonRecord<T>;
-    try {
-      valid = parsed<T>(record);
-    } catch (error) {
-      if (!(error instanceof MillraceError)) throw error;
-      if (onInvalid !== 'skip') await onInvalid(record, error);
-      continue;
-    }
-    yield valid;
-    if (--left === 0) break;
-  }
-  return undefined;
-}
-
-function parsed<T>(record: StreamRecord): JsonRecord<T> {
-  const { offset, timestamp, value, key, headers, epoch } = record;
-  return {
-    offset,
-    timestamp,
-    key: key === null ? null : key.toString(),
-    value: value === null ? null : parse<T>(record, value),
-    headers: headers.length === 0 ? NO_HEADERS : headers.map(([name, bytes]) => [name, bytes && bytes.toString()]),
-    epoch,
-  };
-}
-
-function parse<T>({ offset }: StreamRecord, value: Buffer): T {
-  try {
-    return JSON.parse(value.toString()) as T;
-  } catch (cause) {
-    const message =
-      `the record at offset ${offset} is not valid JSON: read it with stream.read(), ` +
-      "or pass over it with read({ onInvalid: 'skip' })";
-    throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message, { details: { offset }, cause });
   }
 }

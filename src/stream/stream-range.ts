@@ -1,14 +1,12 @@
 /** Where a stream starts and ends, without the counting that `info` does. */
 import { onAbort } from '../base/abort-listeners.ts';
 import { type FoundRuns, ONE_RUN } from '../coordinator/coordinator.ts';
+import { NOTHING_STORED } from '../read/batch-cursor.ts';
 import { Follower } from '../read/followers.ts';
-import type { StoredRange } from '../read/stream-info.ts';
 import { type Sighting, sightingOf } from '../read/watch.ts';
 import type { Watched } from '../read/watcher.ts';
 import type { StreamContext } from './context.ts';
 import type { Stream } from './stream.ts';
-
-const NOTHING_STORED: StoredRange = { firstOffset: 0, nextOffset: 0, epoch: 0 };
 
 /** The numbers are those of `StreamInfo`. */
 export interface StreamRange {

@@ -89,12 +89,12 @@ function resume(
   options: BatchReadOptions,
   halt: Halt,
 ): Steps<RecordBatch> {
-  const { signal, limit, follow, reuse, onTrimmed } = options;
+  const { signal, limit, follow, reuse, onCaughtUp, onTrimmed } = options;
   const skipped = (from: number, to: number): void => {
     context.announcer.tell('overtaken', () => ({ stream: stream.name, reference, from, to }));
     options.skipped?.(from, to);
   };
-  const resuming = { signal, limit, follow, reuse, onTrimmed: 'skip' as typeof onTrimmed, skipped };
+  const resuming = { signal, limit, follow, reuse, onCaughtUp, onTrimmed: 'skip' as typeof onTrimmed, skipped };
   const reached = (nextOffset: number): void => {
     resuming.onTrimmed = onTrimmed;
     stream.reached?.(nextOffset);

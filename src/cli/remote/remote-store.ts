@@ -10,7 +10,7 @@ import type { PackedValues } from '../../record/packed-values.ts';
 import type { RecordInput } from '../../record/record-input.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import type { ListStreamsOptions } from '../../store/stream-listing.ts';
-import type { FeedInfo } from '../../stream/feed/feed.ts';
+import type { FeedInfo } from '../../record/feed-definition.ts';
 import type { OffsetChanges } from '../../stream/offset-changes.ts';
 import type { StreamOptions } from '../../stream/stream-options.ts';
 import type { ConsumerOffset } from '../../tracking/consumers.ts';

@@ -16,15 +16,15 @@ export interface FoundPages {
 }
 
 export interface IndexWatch {
-  /** Resolves with whether the feed has `position` already. If not, `changed` is called when that may have changed. */
-  has(position: number): Promise<boolean>;
+  /** As `FeedIndex.end`. If the feed does not have `position` yet, `changed` is called when it may. */
+  end(position: number): Promise<number>;
   close(): void;
 }
 
 /** Shows durable positions only, and all that were acknowledged before the call. */
 export interface FeedIndex {
-  /** One past the last position. */
-  end(): Promise<number>;
+  /** One past the last position. A standby that has yet to replay `position` reports an outage. */
+  end(position?: number): Promise<number>;
   /** Stops soon after the pages hold `maxBytes`. */
   pages(fromPosition: number, maxBytes: number): Promise<FoundPages>;
   /** `changed` is also called when the feed can no longer be read. It must only take note. */
@@ -33,9 +33,8 @@ export interface FeedIndex {
 
 /** The pages that are records of the stream `index`. */
 export function storedIndex(index: Stream): FeedIndex {
-  const end = async (): Promise<number> => (await rangeOf(index)).durableOffset;
   return {
-    end,
+    end: async (position) => (await rangeOf(index, position)).durableOffset,
     async pages(from, maxBytes) {
       const pages: FeedPage[] = [];
       let nextPosition = from;
@@ -60,7 +59,7 @@ export function storedIndex(index: Stream): FeedIndex {
     watch(changed) {
       const watch = new RangeWatch(index, changed);
       return {
-        has: async (position) => (await watch.range(position)).durableOffset > position,
+        end: async (position) => (await watch.range(position)).durableOffset,
         close: () => watch.close(),
       };
     },

@@ -8,7 +8,6 @@ import type { Halt } from '../../read/halt.ts';
 import { LostObjects } from '../../read/lost-objects.ts';
 import { isOutage } from '../../object/retry.ts';
 import { Patience } from '../../read/outages.ts';
-import { RecordIterator } from '../../read/record-iterator.ts';
 import { type Steps, stepsOf } from '../../read/steps.ts';
 import { indexNameOf } from '../../record/feed-definition.ts';
 import type { StreamContext } from '../context.ts';
@@ -16,7 +15,7 @@ import { interruptAtEnd } from '../stream-reader.ts';
 import type { FeedIndex, IndexWatch } from './feed-index.ts';
 import { FeedWindow } from './feed-window.ts';
 import { HeldRecords } from './held-records.ts';
-import type { FeedReadOptions, FeedRecord } from './read-options.ts';
+import type { FeedReadOptions } from './read-options.ts';
 import { WindowPlan } from './window-plan.ts';
 import { WindowSize } from './window-size.ts';
 
@@ -35,19 +34,17 @@ export interface ReadFeed {
   reached(nextPosition: number): void;
 }
 
-export function readFeed(
-  context: StreamContext,
-  feed: ReadFeed,
-  options: FeedReadOptions,
-): AsyncIterableIterator<FeedRecord> {
-  const { from = 'first', to = Infinity, limit = Infinity, follow = false, signal } = options;
+/** Each window that it yields is a batch, which the reader must take before it asks for the next. */
+export function readFeed(context: StreamContext, feed: ReadFeed, options: FeedReadOptions): BatchIterator<FeedWindow> {
+  const { from = 'first', to = Infinity, limit = Infinity, follow = false, onCaughtUp, signal } = options;
   const read = (halt: Halt): Steps<FeedWindow> =>
-    stepsOf(new FeedCursor(context, feed, { from, to, limit, follow, signal }, halt).batches());
+    stepsOf(new FeedCursor(context, feed, { from, to, limit, follow, onCaughtUp, signal }, halt).batches());
   // The cursor applies the limit, because a batch may end early.
-  return new RecordIterator<FeedRecord>(new BatchIterator(read, limit === 0 ? 0 : Infinity, follow, signal), signal);
+  return new BatchIterator(read, limit === 0 ? 0 : Infinity, follow, signal);
 }
 
-type Settings = Required<Omit<FeedReadOptions, 'signal'>> & { readonly signal: AbortSignal | undefined };
+type Optional = 'onCaughtUp' | 'signal';
+type Settings = Required<Omit<FeedReadOptions, Optional>> & { readonly [Name in Optional]: FeedReadOptions[Name] };
 
 class FeedCursor {
   readonly #context: StreamContext;
@@ -58,6 +55,8 @@ class FeedCursor {
   readonly #names = new Map<number, string>();
   #position = 0;
   #left: number;
+  /** Whether `onCaughtUp` was called since the last record. */
+  #hasToldCaughtUp = false;
   #watch: IndexWatch | undefined;
 
   constructor(context: StreamContext, feed: ReadFeed, settings: Settings, halt: Halt) {
@@ -75,10 +74,13 @@ class FeedCursor {
     try {
       // After an outage, the end would lie behind the records that were committed meanwhile.
       this.#position = await this.#persist(() => this.#start(), follow && from !== 'next');
-      for (let isAtEnd = false; this.#left > 0 && this.#position < to;) {
-        if (isAtEnd && !follow) return;
-        if (isAtEnd) await this.#persist(() => this.#waitForMore());
-        isAtEnd = yield* this.#serveWindow();
+      while (this.#left > 0 && this.#position < to) {
+        const end = await this.#persist(() => this.#lookForEnd());
+        const hasMore = this.#position < end;
+        if (hasMore) yield* this.#serveWindow(end);
+        else if (!follow) return;
+        if (this.#position >= end) await this.#tellCaughtUp();
+        if (!hasMore) await this.#halt.follower.sleep();
       }
     } catch (error) {
       this.#feed.fail(error);
@@ -88,25 +90,23 @@ class FeedCursor {
     }
   }
 
-  /** Returns whether it has reached the end of the feed; for a follower, whether that is likely. */
-  async *#serveWindow(): AsyncGenerator<FeedWindow, boolean> {
+  async *#serveWindow(feedEnd: number): AsyncGenerator<FeedWindow, void> {
     const { loopShare } = this.#context;
-    const from = this.#position;
-    const window = await this.#load();
+    const window = await this.#load(feedEnd);
     const { plan, held } = window;
     let records = 0;
     await loopShare.pause(READ_COST + 4 * plan.slots);
     while (window.slot < held.end && (await this.#persist(() => window.prepare(this.#left)))) {
       this.#feed.reached(plan.nextPosition);
+      this.#hasToldCaughtUp = false;
       yield window;
       records += window.taken;
       this.#left -= window.taken;
-      if (this.#left === 0) return false;
+      if (this.#left === 0) return;
       await loopShare.pause(window.taken * (RECORD_COST + held.bytes / held.end));
     }
     this.#size.passed(window, records);
     this.#position = plan.positionOf(window.slot);
-    return this.#settings.follow ? plan.isShort : plan.nextPosition === from;
   }
 
   async #start(): Promise<number> {
@@ -122,7 +122,7 @@ class FeedCursor {
     throw outOfRange(indexNameOf(this.#feed.name), from, end);
   }
 
-  async #load(): Promise<FeedWindow> {
+  async #load(feedEnd: number): Promise<FeedWindow> {
     const context = this.#context;
     for (;;) {
       const limits = this.#size.limits(this.#left);
@@ -132,7 +132,7 @@ class FeedCursor {
           window = undefined;
           const plan = new WindowPlan(this.#position, this.#settings.to, limits.slots);
           await plan.fill(this.#feed.index, this.#check);
-          window = new FeedWindow(context, plan, new HeldRecords(plan.slots, limits));
+          window = new FeedWindow(context, plan, new HeldRecords(plan.slots, limits), feedEnd);
           await window.load(this.#names, this.#check);
           return window;
         });
@@ -143,15 +143,20 @@ class FeedCursor {
     }
   }
 
-  async #waitForMore(): Promise<void> {
+  #lookForEnd(): Promise<number> {
+    const { index } = this.#feed;
     const { follower } = this.#halt;
-    this.#watch ??= this.#feed.index.watch(() => follower.wake());
-    for (;;) {
-      follower.look();
-      if (await this.#watch.has(this.#position)) return;
-      await follower.sleep();
-      this.#check();
-    }
+    if (this.#settings.follow) this.#watch ??= index.watch(() => follower.wake());
+    follower.look();
+    return (this.#watch ?? index).end(this.#position);
+  }
+
+  #tellCaughtUp(): unknown {
+    const { onCaughtUp } = this.#settings;
+    if (onCaughtUp === undefined || this.#hasToldCaughtUp) return undefined;
+    this.#check();
+    this.#hasToldCaughtUp = true;
+    return onCaughtUp();
   }
 
   /** Repeats `step` when an object was replaced and, for a follower, through outages. */

@@ -21,6 +21,8 @@ export class FeedWindow {
   /** The first slot that is neither handed out nor passed over. */
   slot: number = 0;
   readonly #context: StreamContext;
+  /** Where the feed ended before the window was planned. */
+  readonly #feedEnd: number;
   readonly #cutsSeen: number;
   readonly #compactedSeen: number;
   #batch: number[] = [];
@@ -31,7 +33,8 @@ export class FeedWindow {
   /** The same for the records of the batch. */
   #preparedAt = -1;
 
-  constructor(context: StreamContext, plan: WindowPlan, held: HeldRecords) {
+  constructor(context: StreamContext, plan: WindowPlan, held: HeldRecords, feedEnd: number) {
+    this.#feedEnd = feedEnd;
     this.#context = context;
     this.plan = plan;
     this.held = held;
@@ -69,6 +72,14 @@ export class FeedWindow {
     this.taken = index + 1;
     this.slot = slot + 1;
     return this.held.record(slot, this.plan.positionOf(slot), this.#names[this.held.strand(slot)] as string);
+  }
+
+  /** Whether all records up to the end of the feed are handed out. */
+  get isCaughtUp(): boolean {
+    const { plan, held } = this;
+    let slot = held.next(this.slot);
+    while (slot < held.end && held.offset(slot) < this.#strandAt(slot).logStart) slot = held.next(slot + 1);
+    return slot === plan.slots && plan.nextPosition >= this.#feedEnd;
   }
 
   /** Makes the next batch. False when the window has no more, or must be loaded again from `slot`. */

@@ -4,22 +4,17 @@ import { namingFeed } from '../../errors/feed-names.ts';
 import { takeNoOptions } from '../../errors/ignored-options.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { checkOffset } from '../../errors/offset-checks.ts';
-import type { FeedDescription } from '../../record/feed-definition.ts';
+import { RecordIterator } from '../../read/record-iterator.ts';
+import type { FeedDescription, FeedInfo } from '../../record/feed-definition.ts';
 import type { ConsumerOffset } from '../../tracking/consumers.ts';
 import { consumerOffsets } from '../../tracking/consumers.ts';
 import type { StreamContext } from '../context.ts';
 import type { Stream } from '../stream.ts';
+import { type FeedBatch, FeedBatches } from './feed-batch.ts';
 import type { FeedIndex } from './feed-index.ts';
 import { readFeed } from './feed-reader.ts';
+import { JsonFeed } from './json-feed.ts';
 import { checkFeedReadOptions, type FeedReadOptions, type FeedRecord } from './read-options.ts';
-
-/** A feed and where it ends. */
-export interface FeedInfo extends FeedDescription {
-  /** One past the position of the newest durable record, even if that was removed. */
-  readonly nextPosition: number;
-  /** Bytes that the feed's index takes in segments. */
-  readonly storedBytes: number;
-}
 
 /**
  * The records of all streams whose names start with a prefix, in commit order; by `store.feed(name)`. Its methods
@@ -36,7 +31,7 @@ export class Feed {
   readonly #context: StreamContext;
 
   static {
-    takeNoOptions('feed', this.prototype, ['queryOffset', 'offsets', 'info']);
+    takeNoOptions('feed', this.prototype, ['queryOffset', 'offsets', 'info', 'json']);
   }
 
   /** @internal */
@@ -60,6 +55,20 @@ export class Feed {
 
   /** Reads record by record, and leaves out those that were removed from their streams. Errors end the iteration. */
   read(options: FeedReadOptions = {}): AsyncIterableIterator<FeedRecord> {
+    return new RecordIterator<FeedRecord>(this.#iterate(options), options.signal);
+  }
+
+  /** Reads as `read` does, in batches of the records at hand. A batch is never empty. */
+  readBatches(options: FeedReadOptions = {}): AsyncGenerator<FeedBatch, undefined> {
+    return new FeedBatches(this.#iterate(options));
+  }
+
+  /** The same feed with values parsed as JSON. */
+  json<T = unknown>(): JsonFeed<T> {
+    return new JsonFeed<T>(this);
+  }
+
+  #iterate(options: FeedReadOptions): ReturnType<typeof readFeed> {
     checkFeedReadOptions(options);
     const feed = {
       name: this.name,

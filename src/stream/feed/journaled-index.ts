@@ -35,8 +35,8 @@ export class JournaledIndex implements FeedIndex {
     this.#coordinator = coordinator;
   }
 
-  async end(): Promise<number> {
-    return (await this.#journal(0, 0)).nextPosition;
+  async end(position: number = 0): Promise<number> {
+    return (await this.#journal(position, 0)).nextPosition;
   }
 
   /** The journal is asked first: what a move has taken from it is in the index by then. */
@@ -59,12 +59,12 @@ export class JournaledIndex implements FeedIndex {
     if (this.#watches++ === 0)
       this.#unfollowCommits = context.follow(ANY_COMMIT, new Listener(() => void this.#look()));
     return {
-      has: async (position) => {
+      end: async (position) => {
         // Before the question, so that no commit falls between the answer and the waiting.
         if (undo.length > 0) this.#waiting.set(listener, position);
-        const has = (await this.#journal(position, 0)).nextPosition > position;
-        if (has) this.#waiting.delete(listener);
-        return has;
+        const end = await this.end(position);
+        if (end > position) this.#waiting.delete(listener);
+        return end;
       },
       close: () => {
         if (undo.length > 0 && --this.#watches === 0) this.#unfollowCommits?.();

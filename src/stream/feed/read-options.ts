@@ -1,7 +1,8 @@
 /** How a feed is read, and what a reader gets. */
 import { isDate } from 'node:util/types';
-import { checkSignal, flag, invalid, optional, shown } from '../../errors/argument-checks.ts';
+import { checkSignal, invalid, optional, shown } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
+import { checkFollow } from '../../read/read-options.ts';
 import type { StreamRecord } from '../../record/record-batch.ts';
 
 /** A record as it is read from a feed. */
@@ -39,15 +40,27 @@ export interface FeedReadOptions {
    * instead of failing. Default false.
    */
   readonly follow?: boolean;
+  /**
+   * Needs `follow`. Called and awaited each time the loop has handled every record that the feed had when the reader
+   * last looked, and once at the start if there is nothing to read. What it throws ends the reading.
+   */
+  readonly onCaughtUp?: () => unknown;
   /** Ends the reading with `ERR_MILLRACE_ABORTED`. */
   readonly signal?: AbortSignal;
 }
 
-const NAMES: ReadonlySet<string> = new Set(['from', 'to', 'limit', 'follow', 'signal']);
+export const FEED_READ_OPTIONS: ReadonlySet<string> = new Set([
+  'from',
+  'to',
+  'limit',
+  'follow',
+  'onCaughtUp',
+  'signal',
+]);
 
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option; positions and references are judged by the feed. */
 export function checkFeedReadOptions(options: FeedReadOptions): void {
-  checkOptionNames(options, NAMES, 'feed.read');
+  checkOptionNames(options, FEED_READ_OPTIONS, 'feed.read');
   const { from = 'first' } = options as { readonly from?: unknown };
   for (const place of [from, options.to]) {
     if (isDate(place) || (typeof place === 'object' && place !== null && 'timestamp' in place)) {
@@ -61,6 +74,6 @@ export function checkFeedReadOptions(options: FeedReadOptions): void {
   for (const name of ['to', 'limit'] as const) {
     if (options[name] !== Infinity) optional(name, options[name], 0, Number.MAX_SAFE_INTEGER);
   }
-  flag('follow', options.follow);
+  checkFollow(options);
   checkSignal(options.signal);
 }
