@@ -3,7 +3,8 @@ import { answer, jobOf } from '../processes.ts';
 import { appends } from './appends.ts';
 import { catchUp } from './catch-up.ts';
 import { idle } from './idle.ts';
+import { projection } from './projection.ts';
 import type { Job } from './scenario.ts';
 
 const job = jobOf<Job>();
-await answer(await { appends, 'catch-up': catchUp, idle }[job.name](job));
+await answer(await { appends, 'catch-up': catchUp, idle, projection }[job.name](job));

@@ -13,11 +13,12 @@ import { millraceVersion } from '../provenance.ts';
 import { makeScratch } from '../scratch.ts';
 import { spreadOf } from '../statistics.ts';
 import { FEW_STREAMS } from './idle.ts';
+import { PROJECTED_STREAMS } from './projection.ts';
 import { CASES, type Comparison, type Job, type Sample } from './scenario.ts';
 
 const HELP = `usage: npm run bench:feeds -- [options]
 
-Measures appends with and without a feed, catching up against SQLite, and an idle follower.
+Measures appends with and without a feed, catching up against SQLite, an idle follower and a live projection.
 For shared stores it starts its own PostgreSQL, if that is installed.
 
   --cases <name,...>  of ${CASES.join(', ')} (default all)
@@ -32,6 +33,7 @@ const BASELINES: Record<Job['name'], string> = {
   appends: 'no feed (target: 0.8x in a feed, 1x outside it)',
   'catch-up': 'SQLite (target: 0.5x)',
   idle: `${FEW_STREAMS} streams (target: no more)`,
+  projection: `the highest rate of ${PROJECTED_STREAMS} writers alone (target: it keeps up with 0.5x)`,
 };
 
 function print(line: string): void {

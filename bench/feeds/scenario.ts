@@ -3,7 +3,7 @@ import { SeededRandom } from '../../src/base/random.ts';
 import type * as Engine from '../../src/index.ts';
 import type * as Postgres from '../../src/postgres.ts';
 
-export const CASES = ['appends', 'catch-up', 'idle'] as const;
+export const CASES = ['appends', 'catch-up', 'idle', 'projection'] as const;
 export const PREFIX = 'order-';
 
 export interface Job {
