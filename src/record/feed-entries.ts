@@ -4,12 +4,18 @@
  */
 import { numberAt } from './run-columns.ts';
 
-/** As a stream id: the records of the entry's positions are gone. */
+/** As a stream id: the records of the entry's positions are gone, and readers are told that they missed them. */
 export const GAP = 0;
+/** Likewise for records that a key compaction or a truncation has removed, which no reader misses. */
+export const QUIET_GAP = -1;
 /** More than a WAL block has records, and few enough that a page's positions count in 31 bits. */
 export const ENTRY_COUNT_MAX: number = 2 ** 25;
 
 const FIELDS = 4;
+
+export function isGap(streamId: number): boolean {
+  return streamId <= GAP;
+}
 
 export class FeedEntries {
   length: number = 0;
@@ -35,7 +41,7 @@ export class FeedEntries {
   endsAt(streamId: number, offset: number, epoch: number): boolean {
     const last = this.length - 1;
     if (last < 0 || this.streamId(last) !== streamId) return false;
-    return streamId === GAP || (this.firstOffset(last) + this.count(last) === offset && this.epoch(last) === epoch);
+    return isGap(streamId) || (this.firstOffset(last) + this.count(last) === offset && this.epoch(last) === epoch);
   }
 
   /** Extends the last entry where possible, and splits what is too long for one. */

@@ -4,7 +4,7 @@
  * covers it. See `docs/internals/formats/feed.md`.
  */
 import { MillraceError } from '../errors/millrace-error.ts';
-import { ENTRY_COUNT_MAX, type FeedEntries, GAP } from './feed-entries.ts';
+import { ENTRY_COUNT_MAX, type FeedEntries, GAP, isGap, QUIET_GAP } from './feed-entries.ts';
 import { ABSENT, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND, SPARSE_RECORD_HEADER_BYTES } from './frame-format.ts';
 import { finishFrame, type FrameMemory, padRecord } from './frame-writer.ts';
 
@@ -14,6 +14,8 @@ export const ENTRY_BYTES_MAX = 24;
 /** What the frame of a page takes besides its entries. */
 export const PAGE_FRAMING_BYTES: number = FRAME_HEADER_BYTES + SPARSE_RECORD_HEADER_BYTES + 4;
 
+/** A quiet gap has its stream id 0 in two bytes, so releases that know only one kind of gap read it as that. */
+const PADDING = 0x80;
 const VARINT_SCALE_MAX: number = 2 ** 49;
 
 export interface FeedPage {
@@ -45,8 +47,9 @@ export function writeEntries(bytes: Uint8Array, start: number, { entries, from, 
   let at = start;
   for (let index = from; index < to; index += 1) {
     const streamId = entries.streamId(index);
-    at = writeVarint(bytes, writeVarint(bytes, at, streamId), entries.count(index));
-    if (streamId === GAP) continue;
+    if (streamId === QUIET_GAP) bytes[at++] = PADDING;
+    at = writeVarint(bytes, writeVarint(bytes, at, Math.max(GAP, streamId)), entries.count(index));
+    if (isGap(streamId)) continue;
     at = writeVarint(bytes, writeVarint(bytes, at, entries.firstOffset(index)), entries.epoch(index));
   }
   return at;
@@ -65,10 +68,11 @@ export function readEntries(bytes: Uint8Array, into: Pick<FeedEntries, 'add'>): 
   };
   let positions = 0;
   while (at < bytes.length) {
+    const first = bytes[at];
     const streamId = next();
     const count = next();
     if (count === 0 || count > ENTRY_COUNT_MAX) throw corrupt(`an entry of ${count} positions`);
-    if (streamId === GAP) into.add(GAP, 0, count, 0);
+    if (streamId === GAP) into.add(first === PADDING ? QUIET_GAP : GAP, 0, count, 0);
     else into.add(streamId, next(), count, next());
     positions += count;
   }

@@ -9,7 +9,7 @@ import type { FindLimits, FoundRun, FoundRuns } from '../../coordinator/coordina
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { CHUNK_RAW_BYTES_TARGET } from '../../limits/limits.ts';
-import { GAP } from '../../record/feed-entries.ts';
+import { isGap } from '../../record/feed-entries.ts';
 import { readEntries } from '../../record/feed-page.ts';
 import type { RecordBatch } from '../../record/record-batch.ts';
 import type { SegmentFooter } from '../../segment/footer.ts';
@@ -33,6 +33,8 @@ export interface Entry {
   readonly count: number;
   readonly epoch: number;
   isDead: boolean;
+  /** How many of its first records retention, a trim or a deletion has taken. */
+  lost: number;
 }
 
 const STREAMS_AT_ONCE = 256;
@@ -43,14 +45,14 @@ const READ_WORK = 128;
 /** Adds the entries of the pages as they are stored, without the gaps. */
 export function addEntries(pages: RecordBatch, entries: Entry[]): void {
   const add = (streamId: number, firstOffset: number, count: number, epoch: number): void => {
-    if (streamId !== GAP) entries.push({ streamId, firstOffset, count, epoch, isDead: false });
+    if (!isGap(streamId)) entries.push({ streamId, firstOffset, count, epoch, isDead: false, lost: 0 });
   };
   for (let index = 0; index < pages.length; index += 1) {
     readEntries(required(pages.value(index) ?? undefined, 'a page is no tombstone'), { add });
   }
 }
 
-/** Sets `isDead`. */
+/** Sets `isDead` and `lost`. */
 export async function judgeEntries(judging: Judging, entries: readonly Entry[]): Promise<void> {
   const byStream = new Map<number, [Entry, ...Entry[]]>();
   for (const entry of entries) {
@@ -72,6 +74,7 @@ export async function judgeEntries(judging: Judging, entries: readonly Entry[]):
       const records = new StoredRecords(judging, answer === 'gone' ? undefined : answer);
       for (const entry of own) {
         entry.isDead = !(await records.mayHave(entry));
+        entry.lost = Math.max(0, Math.min(entry.count, records.logStart - entry.firstOffset));
         await judging.spend(0.5);
       }
     });
@@ -119,6 +122,10 @@ class StoredRecords {
   constructor(judging: Judging, found: FoundRuns | undefined) {
     this.#judging = judging;
     this.#found = found;
+  }
+
+  get logStart(): number {
+    return this.#found?.firstOffset ?? Infinity;
   }
 
   async mayHave({ streamId, firstOffset, count, epoch }: Entry): Promise<boolean> {

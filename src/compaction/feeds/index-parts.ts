@@ -7,7 +7,7 @@ import { isInlineKey } from '../../coordinator/object-key.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { runName } from '../common/tracking-runs.ts';
 import { addEntries, chunkFrom, type Entry, isUnreadable, judgeEntries, type Judging } from './entry-judge.ts';
-import type { DeadEntries } from '../rewrite/page-rewriter.ts';
+import type { DeadEntries, Verdicts } from '../rewrite/page-rewriter.ts';
 
 /** All runs that the index has in some objects. */
 export interface IndexPart {
@@ -105,19 +105,22 @@ function unlessUnreadable(error: unknown): undefined {
 
 /** Judges every entry of the runs. Runs without a dead one are left out. */
 export async function findDeadEntries(judging: Judging, runs: readonly FoundRun[]): Promise<DeadEntries> {
-  const dead = new Map<string, Uint8Array>();
+  const dead = new Map<string, Verdicts>();
   let waiting: { readonly run: FoundRun; readonly ordinal: number; readonly from: number; readonly to: number }[] = [];
   let entries: Entry[] = [];
   const judge = async (): Promise<void> => {
     await judgeEntries(judging, entries);
     for (const { run, ordinal, from, to } of waiting) {
-      let bits = dead.get(runName(run));
+      let verdicts = dead.get(runName(run));
       for (let at = from, bit = ordinal; at < to; at += 1, bit += 1) {
-        if (!(entries[at] as Entry).isDead) continue;
-        bits ??= new Uint8Array(Math.ceil(run.userBytes / ENTRY_BYTES_MIN / 8));
-        bits[bit >>> 3] = (bits[bit >>> 3] as number) | (1 << (bit & 7));
+        const { isDead, lost, count } = entries[at] as Entry;
+        if (!isDead) continue;
+        verdicts ??= { dead: bitsFor(run), lost: bitsFor(run), partlyLost: new Map() };
+        setBit(verdicts.dead, bit);
+        if (lost === count) setBit(verdicts.lost, bit);
+        else if (lost > 0) verdicts.partlyLost.set(bit, lost);
       }
-      if (bits !== undefined) dead.set(runName(run), bits);
+      if (verdicts !== undefined) dead.set(runName(run), verdicts);
     }
     [waiting, entries] = [[], []];
   };
@@ -134,4 +137,12 @@ export async function findDeadEntries(judging: Judging, runs: readonly FoundRun[
   }
   await judge();
   return dead;
+}
+
+function bitsFor({ userBytes }: FoundRun): Uint8Array {
+  return new Uint8Array(Math.ceil(userBytes / ENTRY_BYTES_MIN / 8));
+}
+
+function setBit(bits: Uint8Array, index: number): void {
+  bits[index >>> 3] = (bits[index >>> 3] as number) | (1 << (index & 7));
 }

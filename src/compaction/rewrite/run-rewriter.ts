@@ -93,11 +93,15 @@ export class RunRewriter {
       chunker.cover(run.visibleFrom);
       this.#counters.chunksWritten += await chunker.write();
     }
+    const dead = this.#deadEntries;
+    const isPruned = dead !== undefined && run.parents.some((parent) => dead.has(runName(parent)));
+    const pages = isPruned ? new PageRewriter(chunker, run.streamId) : undefined;
     for (const parent of run.parents) {
-      const copying = this.#copyParent(output, run, parent, selection);
+      const copying = pages ? this.#copyPages(pages, run, parent) : this.#copyParent(output, run, parent, selection);
       if (copying !== undefined) await copying;
       this.#reader.done(parent);
     }
+    if (pages !== undefined) this.#counters.chunksWritten += await pages.finish();
     chunker.cover(run.nextOffset);
     const delta = run.snapshot ? undefined : tracking;
     if (chunker.pending) {
@@ -106,6 +110,14 @@ export class RunRewriter {
       await this.#addTracking(writer, run, CHUNK_TYPE.trackingDelta, delta, run.nextOffset);
     }
     writer.endRun();
+  }
+
+  #copyPages(pages: PageRewriter, run: LayoutRun, parent: LayoutParent): Promise<void> | undefined {
+    if (parent.firstOffset === parent.endOffset) return undefined;
+    pages.begin(this.#deadEntries?.get(runName(parent)));
+    return this.#reader.forEachChunk(parent, run.streamId, async (chunk) => {
+      this.#counters.chunksWritten += await pages.copy(chunk);
+    });
   }
 
   /** Returns a promise only if it has to wait. */
@@ -120,13 +132,6 @@ export class RunRewriter {
     if (from >= to) {
       this.#counters.recordsDropped += parent.records;
       return undefined;
-    }
-    const dead = this.#deadEntries?.get(runName(parent));
-    if (dead !== undefined) {
-      const pages = new PageRewriter(dead);
-      return this.#reader.forEachChunk(parent, run.streamId, async (chunk) => {
-        this.#counters.chunksWritten += await pages.copy(output.chunker, chunk);
-      });
     }
     let ordinal = selection?.ordinalOf(parent) ?? 0;
     const copy = (chunk: StoredChunk): Promise<void> | undefined => {

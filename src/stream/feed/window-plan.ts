@@ -1,7 +1,7 @@
 /** The entries that a reader resolves together. Their positions outside gaps are numbered from 0, as slots. */
 import { Slicer } from '../../base/slices.ts';
 import { KIB } from '../../limits/limits.ts';
-import { FeedEntries, GAP } from '../../record/feed-entries.ts';
+import { FeedEntries, isGap } from '../../record/feed-entries.ts';
 import { type FeedPage, readEntries } from '../../record/feed-page.ts';
 import type { FeedIndex } from './feed-index.ts';
 import { type Strand, StrandBuilder } from './strand.ts';
@@ -77,7 +77,7 @@ export class WindowPlan {
       const passed = this.nextPosition - position;
       const count = entries.count(at) - passed;
       if (count <= 0) continue;
-      if (entries.streamId(at) === GAP) this.nextPosition += count;
+      if (isGap(entries.streamId(at))) this.nextPosition += count;
       else
         this.#add(
           entries.streamId(at),

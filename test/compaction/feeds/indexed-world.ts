@@ -8,7 +8,7 @@ import type { Round } from '../../../src/compaction/job/round.ts';
 import type { CompactionOptions } from '../../../src/compaction/common/settings.ts';
 import { SegmentAccess } from '../../../src/read/segment-access.ts';
 import { indexConfig, indexNameOf } from '../../../src/record/feed-definition.ts';
-import { FeedEntries, GAP } from '../../../src/record/feed-entries.ts';
+import { FeedEntries, isGap } from '../../../src/record/feed-entries.ts';
 import { PAGE_ENTRIES_MAX, pageAt, readEntries, writePageFrame } from '../../../src/record/feed-page.ts';
 import { readFrameHeader } from '../../../src/record/frame-reader.ts';
 import { FrameMemory } from '../../../src/record/frame-writer.ts';
@@ -94,7 +94,7 @@ export class IndexedWorld {
           const rows: Row[] = [];
           let position = offset + 1 - readEntries(value as Buffer, { add: (...row) => void rows.push(row) });
           for (const row of rows) {
-            if (row[0] !== GAP) found.push({ position, row });
+            if (!isGap(row[0])) found.push({ position, row });
             position += row[2];
           }
         }
