@@ -39,6 +39,10 @@ export class PendingAppends {
     return this.#groups.size === 0;
   }
 
+  has(stream: StreamKey): boolean {
+    return this.#groups.has(stream);
+  }
+
   /** Counts an append until it settles. This handles its rejection, so give the caller the result of `track`. */
   watch(stream: StreamKey, append: Promise<unknown>): void {
     const end = this.#begin(stream);

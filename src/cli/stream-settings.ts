@@ -7,6 +7,7 @@ import type { StreamOptions } from '../stream/stream-options.ts';
 import { bareDurationWarning, bareSizeWarning, isNoLimit } from '../units/quantities.ts';
 import { parseBytes, parseCompression, parseDuration, parseMetadata } from './arguments.ts';
 import { warnOfBareNumbers } from './bare-numbers.ts';
+import { usageError } from './failure.ts';
 import { type Cell, duration, size } from './text.ts';
 
 /** `none` takes a limit away. */
@@ -15,6 +16,7 @@ type Limit = number | 'none';
 export interface StreamSettings {
   readonly maxBytes?: Limit;
   readonly maxAge?: Limit;
+  readonly deleteWhenEmpty?: boolean;
   readonly compression?: Compression;
   readonly cleanup?: Cleanup;
   readonly deletionDeadline?: Limit;
@@ -38,6 +40,8 @@ export function withStreamSettings(command: Command): Command {
       'retention: how long to keep a record after its timestamp, such as 7d, or none',
       parseAge,
     )
+    .option('--delete-when-empty', 'retention: delete the stream once --max-age has emptied it')
+    .option('--no-delete-when-empty', 'keep the stream when it is empty (default)')
     .option('--compression <codec>', 'lz4 (default) or none; applies to new data', parseCompression)
     .option('--cleanup <policy>', 'delete, or compact to keep the latest record of each key', parseCleanup)
     .option(
@@ -51,10 +55,10 @@ export function withStreamSettings(command: Command): Command {
 
 /** What the settings change in a stream that has `config`: a retention limit that is not named stays. */
 export function streamOptionsOf(settings: StreamSettings, config: StreamConfig | undefined): StreamOptions {
-  const { maxBytes, maxAge, compression, cleanup, deletionDeadline, metadata } = settings;
-  const retention = retentionOf(config?.retention ?? {}, maxBytes, maxAge);
+  const { maxBytes, maxAge, deleteWhenEmpty, compression, cleanup, deletionDeadline, metadata } = settings;
+  const retention = retentionOf(config?.retention ?? {}, settings);
   return {
-    ...(maxBytes === undefined && maxAge === undefined ? {} : { retention }),
+    ...((maxBytes ?? maxAge ?? deleteWhenEmpty) === undefined ? {} : { retention }),
     ...(compression === undefined ? {} : { compression }),
     ...(cleanup === undefined ? {} : { cleanup }),
     ...(metadata === undefined ? {} : { metadata }),
@@ -65,10 +69,11 @@ export function streamOptionsOf(settings: StreamSettings, config: StreamConfig |
 }
 
 export function describeConfig(config: StreamConfig): readonly (readonly [string, Cell])[] {
-  const { maxBytes, maxAge } = config.retention;
+  const { maxBytes, maxAge, deleteWhenEmpty } = config.retention;
   const limits = [
     ...(maxBytes === undefined ? [] : [size(maxBytes)]),
     ...(maxAge === undefined ? [] : [duration(maxAge)]),
+    ...(deleteWhenEmpty === true ? ['deleted when empty'] : []),
   ];
   return [
     ['compression', config.compression],
@@ -79,11 +84,14 @@ export function describeConfig(config: StreamConfig): readonly (readonly [string
   ];
 }
 
-function retentionOf(before: Retention, maxBytes: Limit | undefined, maxAge: Limit | undefined): Retention {
+function retentionOf(before: Retention, { maxBytes, maxAge, deleteWhenEmpty }: StreamSettings): Retention {
   const kept = { maxBytes: maxBytes ?? before.maxBytes, maxAge: maxAge ?? before.maxAge };
+  const expires = typeof kept.maxAge === 'number';
+  if (deleteWhenEmpty === true && !expires) throw usageError('--delete-when-empty needs a stream with a --max-age');
   return {
     ...(typeof kept.maxBytes === 'number' ? { maxBytes: kept.maxBytes } : {}),
     ...(typeof kept.maxAge === 'number' ? { maxAge: kept.maxAge } : {}),
+    ...(expires && (deleteWhenEmpty ?? before.deleteWhenEmpty) === true ? { deleteWhenEmpty: true } : {}),
   };
 }
 

@@ -16,6 +16,7 @@ import { commitJobSliced } from './commands/commit-job.ts';
 import { commitObjectSliced } from './commands/commit-object.ts';
 import type { Decision } from './commands/decision.ts';
 import { findStreamRow } from './commands/decision.ts';
+import { deleteEmptied, emptiedStreams } from './commands/emptied-streams.ts';
 import { declareFeedSliced } from './commands/feed-commands.ts';
 import { claimJobSliced, endJobs, releaseJob, renewJob } from './commands/job-commands.ts';
 import { abortObject, advanceFlushed, confirmDeleted, expire, reserveObjects } from './commands/object-commands.ts';
@@ -179,6 +180,14 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
 
   deleteStream(streamId: number): Promise<boolean> {
     return this.#ledger.change((state) => deleteStream(state, streamId));
+  }
+
+  emptiedStreams(): Promise<number[]> {
+    return this.#ledger.scan(emptiedStreams);
+  }
+
+  deleteEmptied(streamIds: readonly number[]): Promise<number[]> {
+    return this.#ledger.change((state) => deleteEmptied(state, streamIds));
   }
 
   findStream(name: string): Promise<StreamDescription | undefined> {

@@ -1,4 +1,5 @@
 /** What may be set per stream. */
+import { flag, invalid } from '../errors/argument-checks.ts';
 import { metadataText, parseMetadata, type StreamMetadata } from './stream-metadata.ts';
 
 /** Codec of chunks in segments. */
@@ -12,7 +13,14 @@ export interface Retention {
   readonly maxBytes?: number;
   /** Milliseconds to keep a record after its timestamp, also of a stream that is idle. Unlimited when absent. */
   readonly maxAge?: number;
+  /**
+   * Deletes the stream, with its settings, consumers and publishers, once `maxAge` has emptied it. Needs `maxAge`. A
+   * stream that was never written stays. `ERR_MILLRACE_UNSUPPORTED` with a custom coordinator. Default false.
+   */
+  readonly deleteWhenEmpty?: boolean;
 }
+
+type RetentionInput = { readonly [Name in keyof Retention]: Retention[Name] | undefined };
 
 /** The settings of a stream. */
 export interface StreamConfig {
@@ -39,6 +47,9 @@ export interface StreamDescription {
 }
 
 export const STREAM_CONFIG_DEFAULT: StreamConfig = { compression: 'lz4', retention: {}, cleanup: 'delete' };
+
+/** Where the Kafka listener describes a topic in the metadata of its streams. */
+export const TOPIC_MARK_KEY = '@kafka';
 
 const TEXT: unique symbol = Symbol('metadata text');
 
@@ -71,9 +82,23 @@ export function metadataTextOf(config: StreamConfig & { readonly [TEXT]?: string
   return Object.hasOwn(config, TEXT) ? config[TEXT] : metadataText(config.metadata);
 }
 
+/** The retention with only what is set. Its limits are checked already. */
+export function plainRetention({ maxBytes, maxAge, deleteWhenEmpty }: RetentionInput): Retention {
+  const deletes = flag('retention.deleteWhenEmpty', deleteWhenEmpty);
+  if (deletes && maxAge === undefined) {
+    throw invalid('option retention.deleteWhenEmpty must be given together with retention.maxAge');
+  }
+  return {
+    ...(maxBytes === undefined ? {} : { maxBytes }),
+    ...(maxAge === undefined ? {} : { maxAge }),
+    ...(deletes ? { deleteWhenEmpty: true } : {}),
+  };
+}
+
 /** Whether the engine treats both alike. It never looks at metadata. */
 export function haveSameSettings(left: StreamConfig, right: StreamConfig): boolean {
   if (left.compression !== right.compression || left.cleanup !== right.cleanup) return false;
   if (left.retention.maxAge !== right.retention.maxAge) return false;
+  if (left.retention.deleteWhenEmpty !== right.retention.deleteWhenEmpty) return false;
   return left.retention.maxBytes === right.retention.maxBytes && left.deletionDeadline === right.deletionDeadline;
 }

@@ -4,7 +4,7 @@ import type { CompactionSettings } from '../compaction/common/settings.ts';
 import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
-import { assert } from '../base/assert.ts';
+import { assert, required } from '../base/assert.ts';
 import { READ_COST } from '../base/loop-share.ts';
 import { Turns } from '../base/turns.ts';
 import { ADVICE } from '../errors/advice.ts';
@@ -18,7 +18,7 @@ import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Stream } from '../stream/stream.ts';
 import {
-  checkMetadataSupport,
+  checkOptionSupport,
   configOf,
   copyOptions,
   type StreamOptions,
@@ -81,7 +81,7 @@ export class OpenStreams {
       return (this.#settled(name) ?? (await this.#inTurn(name, () => this.#open(name, configOf({}))))).handle;
     }
     const options = copyOptions(given);
-    if (this.#parts.writer !== undefined) checkMetadataSupport(this.#parts.coordinator, options);
+    if (this.#parts.writer !== undefined) checkOptionSupport(this.#parts.coordinator, options);
     const config = configOf(options);
     checkStreamName(name);
     const { handle } = this.#settled(name) ?? (await this.#inTurn(name, () => this.#open(name, config)));
@@ -150,7 +150,7 @@ export class OpenStreams {
   async create(name: string, options: StreamOptions): Promise<StreamDescription | undefined> {
     const { coordinator } = this.#parts;
     this.#context.check();
-    checkMetadataSupport(coordinator, options);
+    checkOptionSupport(coordinator, options);
     checkStreamName(name);
     const { stream, created } = await this.#inTurn(name, () => coordinator.createStream(name, configOf(options)));
     return created ? stream : undefined;
@@ -166,7 +166,7 @@ export class OpenStreams {
       this.#context.check();
       const description = await coordinator.configureStream(streamId, (config) => {
         const options = edit(config);
-        checkMetadataSupport(coordinator, options);
+        checkOptionSupport(coordinator, options);
         // The base has no metadata, so that the listener can remove its mark.
         const { metadata = null, ...settings } = config;
         return configOf({ metadata, ...options }, settings);
@@ -213,6 +213,41 @@ export class OpenStreams {
       await earlier;
       return this.#delete(name, onlyId);
     }).finally(release);
+  }
+
+  /**
+   * Deletes those of the streams that are still empty, with one write. The coordinator knows only flushed records, so
+   * streams in use here are left out. Calls that come meanwhile wait, and then go on or find their stream deleted.
+   */
+  async deleteEmptied(streams: readonly StreamDescription[]): Promise<void> {
+    const idle = new Map(streams.filter((stream) => !this.#isInUse(stream)).map((stream) => [stream.streamId, stream]));
+    if (idle.size === 0) return;
+    const opened = [...idle.keys()].flatMap((streamId) => this.#streams.find(streamId) ?? []);
+    const releases = opened.map((open) => this.#context.order.hold(open, () => true));
+    const deletion = this.#parts.coordinator.deleteEmptied([...idle.keys()]).then((gone) => {
+      for (const streamId of gone) {
+        this.#streams.find(streamId)?.handle.markDeleted();
+        this.#deleted(required(idle.get(streamId), 'only named streams are deleted'));
+      }
+    });
+    try {
+      await Promise.all(Array.from(idle.values(), ({ name }) => this.#inTurn(name, () => deletion)));
+    } finally {
+      for (const release of releases) release();
+    }
+  }
+
+  /** Whether the stream may have records, or calls under way, that the coordinator does not know of. */
+  #isInUse({ streamId, name }: StreamDescription): boolean {
+    const { lane } = required(this.#parts.writer, 'a writable store deletes');
+    // After a failure, only recovery can tell what the WAL holds.
+    if (lane.failure !== undefined && lane.failure.code !== 'ERR_MILLRACE_CLOSED') return true;
+    if (this.#turns.has(name) || lane.pending.has(streamId)) return true;
+    if (this.#parts.wal?.producers.isGranted(streamId) === true) return true;
+    if (lane.memtable.firstOffset(streamId) !== undefined || lane.memtable.hasTruncations(streamId)) return true;
+    const open = this.#streams.find(streamId);
+    // Searching the queue for each stream would take too long, and only open streams can be in it.
+    return open !== undefined && (lane.hasQueue || this.#context.order.isHeld(open));
   }
 
   /** Resolves when the calls made so far on the stream are through. Those that an outage holds up are overtaken. */
@@ -289,7 +324,9 @@ export class OpenStreams {
       return known;
     }
     if (known !== undefined) this.#invalidate(known);
-    return this.#make(description);
+    if (description.config.retention.deleteWhenEmpty !== true) return this.#make(description);
+    // The retention of another process may delete it just now.
+    return (await unlessGone(this.#make(description), undefined)) ?? this.#open(name, config);
   }
 
   async #makeRoom(name: string): Promise<void> {
@@ -361,7 +398,7 @@ export class OpenStreams {
   }
 
   async #delete(name: string, onlyId: number | undefined): Promise<boolean> {
-    const { coordinator, writer, compression } = this.#parts;
+    const { coordinator, writer } = this.#parts;
     assert(writer !== undefined, 'a writable store deletes');
     const description = await coordinator.findStream(name);
     // Nobody may have confirmed the deletion that removed it: this one, of an id that no stream has, waits for it.
@@ -379,12 +416,16 @@ export class OpenStreams {
       if (open?.streamId === streamId) open.handle = new Stream(description, open, this.#context);
       throw error;
     }
-    writer.lane.memtable.dropStream(streamId);
     // Another process may have replaced the stream that is open here.
     if (open !== undefined && open.streamId !== streamId) this.#invalidate(open);
-    this.#forget(description);
-    compression.delete(streamId);
-    this.#context.deleted(description);
+    this.#deleted(description);
     return deleted;
+  }
+
+  #deleted(description: StreamDescription): void {
+    this.#parts.writer?.lane.memtable.dropStream(description.streamId);
+    this.#forget(description);
+    this.#parts.compression.delete(description.streamId);
+    this.#context.deleted(description);
   }
 }

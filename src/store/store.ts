@@ -129,7 +129,13 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     }
     if (this.#trimming !== undefined) {
       const compaction = required(parts.compaction, 'a writable store compacts');
-      this.#upkeep = new Upkeep({ ...parts, trimming: this.#trimming, time: this.#steadyTime, compaction });
+      this.#upkeep = new Upkeep({
+        ...parts,
+        trimming: this.#trimming,
+        time: this.#steadyTime,
+        compaction,
+        deleteEmptied: (streams) => this.#streams.deleteEmptied(streams),
+      });
       this.#upkeep.start(parts.settings.compactInBackground);
     }
   }

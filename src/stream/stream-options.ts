@@ -6,9 +6,11 @@ import { warnIgnored } from '../errors/ignored-options.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import {
   metadataTextOf,
+  plainRetention,
   STREAM_CONFIG_DEFAULT,
   type Retention,
   type StreamConfig,
+  TOPIC_MARK_KEY,
   withMetadata,
 } from '../record/stream-config.ts';
 import { metadataText } from '../record/stream-metadata.ts';
@@ -25,13 +27,11 @@ export type StreamOptions = Partial<Omit<StreamConfig, 'deletionDeadline' | 'met
   readonly metadata?: object | null;
 };
 
-/** Where the Kafka listener describes a topic in the metadata of its streams. */
-export const TOPIC_MARK_KEY = '@kafka';
-/** Tells the listener's mark from an application's own value under that key. */
+/** Tells the listener's mark from an application's own value under `TOPIC_MARK_KEY`. */
 export const TOPIC_MARK_FORMAT = 'millrace-kafka-topic-1';
 
 const NAMES = new Set(['compression', 'retention', 'cleanup', 'deletionDeadline', 'metadata']);
-const RETENTION_NAMES = new Set(['maxBytes', 'maxAge']);
+const RETENTION_NAMES = new Set(['maxBytes', 'maxAge', 'deleteWhenEmpty']);
 
 /** `base` with the options given; throws `ERR_MILLRACE_INVALID_ARGUMENT` naming option and range. */
 export function configOf(options: StreamOptions, base: StreamConfig = STREAM_CONFIG_DEFAULT): StreamConfig {
@@ -72,8 +72,9 @@ export function warnOfUnapplied(options: StreamOptions, inForce: StreamOptions, 
   }
 }
 
-/** A coordinator that knows no metadata may drop it without a word. */
-export function checkMetadataSupport(coordinator: CompleteCoordinator, { metadata }: StreamOptions): void {
+/** A coordinator that does not know an option may drop it without a word. */
+export function checkOptionSupport(coordinator: CompleteCoordinator, { metadata, retention }: StreamOptions): void {
+  if (retention?.deleteWhenEmpty === true) coordinator.checkSupport('deleteWhenEmpty');
   if (metadata !== undefined && metadata !== null) coordinator.checkSupport('metadata');
 }
 
@@ -81,7 +82,7 @@ function retentionOf(retention: Retention): Retention {
   checkOptionNames(retention, RETENTION_NAMES, 'stream', 'retention.');
   const maxBytes = limit('retention.maxBytes', retention.maxBytes);
   const maxAge = limit('retention.maxAge', retention.maxAge);
-  return { ...(maxBytes === undefined ? {} : { maxBytes }), ...(maxAge === undefined ? {} : { maxAge }) };
+  return plainRetention({ maxBytes, maxAge, deleteWhenEmpty: retention.deleteWhenEmpty });
 }
 
 function limit(name: string, value: number | undefined): number | undefined {

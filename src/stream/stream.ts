@@ -47,7 +47,7 @@ import { PublisherHandles } from '../tracking/publisher-handles.ts';
 import { checkReference } from '../tracking/reference.ts';
 import { sharedOffset } from './shared-offset.ts';
 import { streamInfo, type StreamInfo } from '../read/stream-info.ts';
-import { checkMetadataSupport, configOf, copyOptions, type StreamOptions } from './stream-options.ts';
+import { checkOptionSupport, configOf, copyOptions, type StreamOptions } from './stream-options.ts';
 import { readStream } from './stream-reader.ts';
 import type { ReadStream, StartWatch } from './stream-start.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
@@ -449,7 +449,7 @@ export class Stream {
   async #configure(options: StreamOptions): Promise<void> {
     this.#writer();
     const { coordinator } = this.#context;
-    checkMetadataSupport(coordinator, options);
+    checkOptionSupport(coordinator, options);
     this.#config = (await coordinator.configureStream(this.streamId, (config) => configOf(options, config))).config;
     this.#context.configured(this.#description);
   }

@@ -22,6 +22,23 @@ suite('settings, consumers and the beginning of a stream', () => {
     fixture.remove();
   });
 
+  test('--delete-when-empty needs --max-age, stays beside other limits, and ends with it', async () => {
+    const fixture = await storeWith({ values: ['a'] });
+    const configure = ['configure', fixture.store, 'values'];
+    assert.match((await host.run([...configure, '--delete-when-empty'])).stderr, /needs a stream with a --max-age/);
+    for (const [flags, isSet] of [
+      ['--max-age 36500d --delete-when-empty', true],
+      ['--max-bytes 1GiB', true],
+      ['--no-delete-when-empty', false],
+      ['--delete-when-empty', true],
+      ['--max-age none', false],
+    ] as const) {
+      const shown = await host.succeed([...configure, ...flags.split(' ')]);
+      assert.equal(shown.includes('deleted when empty'), isSet, flags);
+    }
+    fixture.remove();
+  });
+
   test('limits may have units', async () => {
     const fixture = await storeWith({ values: ['a'] });
     const limitsOf = async (age: string, bytes: string): Promise<unknown> => {

@@ -17,6 +17,7 @@ import {
   sampleRun,
 } from '../../src/testing/coordinator/samples.ts';
 import { collect } from '../support/test-store.ts';
+import { emptiedStreams } from './emptied-streams.ts';
 
 const YEAR = 365 * 24 * 3_600_000;
 
@@ -25,6 +26,7 @@ export function optionalCalls(open: OpenCoordinator): void {
   manyRuns(open);
   runsBefore(open);
   dueStreams(open);
+  emptiedStreams(open);
   oversizedStreams(open);
   deadlinesOfOutputs(open);
   test('batches are supported, so the contract has tested them', async (t) => {

@@ -17,6 +17,7 @@ import {
   makeMetadata,
   makeRefusedBatch,
 } from './event-recipes.ts';
+import { makeEnding, makeEndingBackup } from './ending-recipes.ts';
 import { makeFeeds, makeJournalBackup, makeJournals, makeKilledFeeds } from './feed-recipes.ts';
 import { makeGrowing } from './growing-recipe.ts';
 import { makeStepped } from './stepped-recipe.ts';
@@ -242,6 +243,8 @@ export const RECIPES: readonly Recipe[] = [
   { name: 'killed', version: 8, holds: 'a store that was killed with pages of feeds', make: makeKilledFeeds },
   { name: 'diskless', version: 8, holds: 'journals of feeds in a snapshot and a log', make: makeJournals },
   { name: 'backup', version: 8, holds: 'a backup with indexes and journals of feeds', make: makeJournalBackup },
+  { name: 'ending', version: 9, holds: 'streams with deleteWhenEmpty', make: makeEnding },
+  { name: 'backup', version: 9, holds: 'a backup with deleteWhenEmpty and an emptied stream', make: makeEndingBackup },
 ];
 
 /** A location that is named is claimed, even in the store's directory, where the fixture keeps it. */

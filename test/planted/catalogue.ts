@@ -4,6 +4,7 @@ import { BATCH_BUGS } from './bugs/batches.ts';
 import { COMPACTION_BUGS } from './bugs/compaction.ts';
 import { COMPRESSION_BUGS } from './bugs/compression.ts';
 import { COORDINATOR_BUGS } from './bugs/coordinator.ts';
+import { EMPTIED_BUGS } from './bugs/emptied.ts';
 import { FEED_BUGS } from './bugs/feeds.ts';
 import { FENCING_BUGS } from './bugs/fencing.ts';
 import { FLUSH_BUGS } from './bugs/flush.ts';
@@ -33,6 +34,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...STEP_BUGS,
   ...OBJECT_BUGS,
   ...STORE_BUGS,
+  ...EMPTIED_BUGS,
   ...OWNERSHIP_BUGS,
   ...FENCING_BUGS,
   ...RESERVE_BUGS,

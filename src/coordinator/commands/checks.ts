@@ -3,7 +3,7 @@ import { type Sliced, visit } from '../../base/slices.ts';
 import { invalid, shown } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { OBJECT_BYTES_MAX, REFERENCE_BYTES_MAX, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
-import type { StreamConfig } from '../../record/stream-config.ts';
+import { plainRetention, type StreamConfig } from '../../record/stream-config.ts';
 import type { CommitRun } from '../coordinator.ts';
 
 const EPOCH_MAX = 2 ** 32 - 1;
@@ -66,7 +66,7 @@ export function checkConfig(config: StreamConfig): StreamConfig {
   if (deletionDeadline !== undefined) checkInteger(deletionDeadline, 'deletionDeadline', 1);
   return {
     compression,
-    retention: { ...(maxBytes === undefined ? {} : { maxBytes }), ...(maxAge === undefined ? {} : { maxAge }) },
+    retention: plainRetention(retention),
     cleanup,
     ...(deletionDeadline === undefined ? {} : { deletionDeadline }),
   };

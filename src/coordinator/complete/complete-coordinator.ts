@@ -25,6 +25,10 @@ export type Feature = keyof typeof REFUSALS;
 interface Extensions extends FeedCoordinator, InlineCoordinator {
   /** What a claim would answer, without its write. */
   previewJob(plan: JobPlan): Promise<Job | undefined>;
+  /** The streams that are due under `retention.deleteWhenEmpty`, by ascending id. */
+  emptiedStreams(): Promise<number[]>;
+  /** Deletes those of the streams that are still due, in one step with that check. Returns those that are gone. */
+  deleteEmptied(streamIds: readonly number[]): Promise<number[]>;
 }
 
 /**
@@ -70,8 +74,14 @@ const REFUSALS = {
   metadata: 'the coordinator does not support stream metadata: it must store it and set storesMetadata',
   feeds: 'feeds need the embedded or the PostgreSQL coordinator',
   inline: 'inline objects need the coordinator of millrace/postgres',
+  deleteWhenEmpty: 'retention.deleteWhenEmpty needs the embedded or the PostgreSQL coordinator',
 } as const;
-const METHODS = { batches: 'commitBatches', feeds: 'declareFeed', inline: 'readInline' } as const;
+const METHODS = {
+  batches: 'commitBatches',
+  feeds: 'declareFeed',
+  inline: 'readInline',
+  deleteWhenEmpty: 'deleteEmptied',
+} as const;
 
 /** Wrap a timed coordinator, not the reverse: metrics then name the methods that the coordinator really has. */
 export function completeCoordinator<Inner extends Coordinator>(inner: Inner): Inner & CompleteCoordinator {
@@ -118,6 +128,8 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
     readInline: (keys) => inner.readInline?.(keys) ?? refuse('inline'),
     inlineTotals: () => inner.inlineTotals?.() ?? refuse('inline'),
     listInline: () => inner.listInline?.() ?? Promise.resolve([]),
+    emptiedStreams: () => inner.emptiedStreams?.() ?? Promise.resolve([]),
+    deleteEmptied: (streamIds) => inner.deleteEmptied?.(streamIds) ?? refuse('deleteWhenEmpty'),
     previewJob: async (plan) => inner.previewJob?.(plan),
     identity: () => inner.identity?.() ?? Promise.resolve({}),
     correctClock: () => inner.correctClock?.() ?? Promise.resolve(),

@@ -35,6 +35,7 @@ import {
   streamMetadata,
   streamName,
   truncation,
+  versionOfConfig,
   versionOfStream,
 } from './shared-codecs.ts';
 
@@ -84,7 +85,7 @@ export const stateEvent: VariantCodec<StateEvent> = variants<StateEvent>({
     version: versionOfStream,
     codec: fields({ streamId: unsigned, name: streamName, config: streamConfig }),
   },
-  streamConfigured: { tag: 2, codec: fields({ streamId: unsigned, config: streamConfig }) },
+  streamConfigured: { tag: 2, version: versionOfConfig, codec: fields({ streamId: unsigned, config: streamConfig }) },
   streamDeleted: { tag: 3, codec: fields({ streamId: unsigned }) },
   streamTrimmed: { tag: 4, codec: fields({ streamId: unsigned, firstOffset: unsigned }) },
   streamTruncated: { tag: 5, codec: truncation },

@@ -23,13 +23,17 @@ export const nonce: Codec<number> = between(0, NONCE_LIMIT - 1);
 const compression = choice(['lz4', 'none']);
 const cleanup = choice(['delete', 'compact']);
 const optionalUnsigned = optional(unsigned);
+/** Before version 9, this byte said only whether `maxAge` follows. */
+const ageRule = choice(['none', 'expire', 'delete']);
 
 export const streamConfig: Codec<StreamConfig> = {
   write: (writer, config) => {
     compression.write(writer, config.compression);
     cleanup.write(writer, config.cleanup);
     optionalUnsigned.write(writer, config.retention.maxBytes);
-    optionalUnsigned.write(writer, config.retention.maxAge);
+    const { maxAge, deleteWhenEmpty } = config.retention;
+    ageRule.write(writer, maxAge === undefined ? 'none' : deleteWhenEmpty === true ? 'delete' : 'expire');
+    if (maxAge !== undefined) writer.unsigned(maxAge);
     optionalUnsigned.write(writer, config.deletionDeadline);
   },
   read: (reader) => {
@@ -40,7 +44,9 @@ export const streamConfig: Codec<StreamConfig> = {
       retention,
     };
     if (boolean.read(reader)) retention.maxBytes = reader.unsigned();
-    if (boolean.read(reader)) retention.maxAge = reader.unsigned();
+    const rule = ageRule.read(reader);
+    if (rule !== 'none') retention.maxAge = reader.unsigned();
+    if (rule === 'delete') retention.deleteWhenEmpty = true;
     if (boolean.read(reader)) config.deletionDeadline = reader.unsigned();
     return config;
   },
@@ -117,6 +123,10 @@ export const commitRun: Codec<CommitRun> = {
 };
 
 /** A release that took a feed's index for a plain stream would append records and leave them out of the feed. */
-export function versionOfStream({ name }: { readonly name: string }): number {
-  return isIndexName(name) ? 8 : BLOCK_VERSION_MIN;
+export function versionOfStream(stream: { readonly name: string; readonly config: StreamConfig }): number {
+  return Math.max(isIndexName(stream.name) ? 8 : BLOCK_VERSION_MIN, versionOfConfig(stream));
+}
+
+export function versionOfConfig({ config }: { readonly config: StreamConfig }): number {
+  return config.retention.deleteWhenEmpty === true ? 9 : BLOCK_VERSION_MIN;
 }

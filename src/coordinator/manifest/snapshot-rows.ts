@@ -89,6 +89,11 @@ export interface MetadataSnapshotRow {
   readonly metadata: string;
 }
 
+export interface EmptiedSnapshotRow {
+  readonly type: 'emptied';
+  readonly lastRecordAt: number;
+}
+
 export interface ConsumerSnapshotRow {
   readonly type: 'consumer';
   readonly reference: string;
@@ -129,6 +134,7 @@ export type SnapshotRow =
   | StreamSnapshotRow
   | RunSnapshotRow
   | MetadataSnapshotRow
+  | EmptiedSnapshotRow
   | ConsumerSnapshotRow
   | PublisherSnapshotRow
   | PendingTrimSnapshotRow
@@ -230,4 +236,5 @@ export const snapshotRow: VariantCodec<SnapshotRow> = variants<SnapshotRow>({
   pendingTrim: { tag: 11, version: 2, codec: fields({ firstOffset: unsigned, epoch: unsigned, trimmedAt: unsigned }) },
   metadata: { tag: 12, version: 6, codec: fields({ metadata: streamMetadata }) },
   journal: { tag: 13, version: 8, codec: fields({ nextPosition: unsigned, bytes }) },
+  emptied: { tag: 14, version: 9, codec: fields({ lastRecordAt: unsigned }) },
 });

@@ -76,6 +76,7 @@ function* streamRowsOf(state: State): Generator<SnapshotRow> {
     for (let index = 0; index < stream.runs.length; index += 1) yield runRowOf(state, stream.runs.at(index));
     if (stream.extras === undefined) continue;
     if (stream.metadata !== undefined) yield { type: 'metadata', metadata: stream.metadata };
+    if (stream.lastRecordAt !== undefined) yield { type: 'emptied', lastRecordAt: stream.lastRecordAt };
     for (const [reference, offset] of stream.consumers) yield { type: 'consumer', reference, offset };
     for (const [reference, mark] of stream.publishers) yield { type: 'publisher', reference, ...mark };
     for (const trim of stream.pendingTrims) yield { type: 'pendingTrim', ...trim };

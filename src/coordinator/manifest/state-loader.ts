@@ -53,6 +53,9 @@ export class StateLoader {
       case 'metadata':
         this.#state.setMetadata(this.#lastStream(), row.metadata);
         break;
+      case 'emptied':
+        this.#lastStream().lastRecordAt = row.lastRecordAt;
+        break;
       case 'consumer':
         this.#state.setConsumer(this.#lastStream(), row.reference, row.offset);
         break;

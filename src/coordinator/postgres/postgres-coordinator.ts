@@ -46,7 +46,7 @@ import { openConnections } from './connections.ts';
 import { correctClock } from './correct-clock.ts';
 import { Database } from './database.ts';
 import { declareFeed } from './declare-feed.ts';
-import { dueStreams, oversizedStreams } from './due-streams.ts';
+import { dueStreams, emptiedStreams, oversizedStreams } from './due-streams.ts';
 import { limitedEncoding, type LimitedEncoding } from './encoding.ts';
 import { feedJournal, journalSizes } from './feed-queries.ts';
 import { readIdentity } from './identity.ts';
@@ -75,7 +75,7 @@ import { keepRetention } from './retention.ts';
 import { INLINE_VERSION } from './schema-version.ts';
 import { LONG_SILENCE } from './session.ts';
 import { compactionPaused, readStoreId, setCompactionPaused } from './store-row.ts';
-import { configure, makeStream, removeStream, truncate } from './stream-changes.ts';
+import { configure, makeStream, removeEmptied, removeStream, truncate } from './stream-changes.ts';
 import {
   findRuns,
   findRunsBefore,
@@ -163,6 +163,14 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
 
   deleteStream(streamId: number): Promise<boolean> {
     return removeStream(this.#database, streamId);
+  }
+
+  emptiedStreams(): Promise<number[]> {
+    return emptiedStreams(this.#database);
+  }
+
+  deleteEmptied(streamIds: readonly number[]): Promise<number[]> {
+    return removeEmptied(this.#database, streamIds);
   }
 
   findStream(name: string): Promise<StreamDescription | undefined> {

@@ -103,6 +103,7 @@ export function isStorable(text: string): boolean {
 export function addStreamRow(state: State, record: StreamRecord): StreamRow {
   const stream = state.addStream(record.stream_id, record.name, settingsOf(record.config));
   if (record.config.metadata !== undefined) state.setMetadata(stream, record.config.metadata);
+  stream.lastRecordAt = record.config.lastRecordAt;
   return Object.assign(stream, {
     firstOffset: record.first_offset,
     nextOffset: record.next_offset,
@@ -124,7 +125,7 @@ export function streamRecordOf(stream: StreamRow, nextPosition: number, heldElse
   return {
     stream_id: stream.streamId,
     name: stream.name,
-    config: storedConfig(stream.config, stream.metadata),
+    config: storedConfig(stream.config, stream.metadata, stream.lastRecordAt),
     first_offset: stream.firstOffset,
     next_offset: stream.nextOffset,
     epoch: stream.epoch,

@@ -6,6 +6,8 @@ export interface StoredConfig extends Omit<StreamConfig, 'compression' | 'metada
   readonly compression: string;
   /** JSON text in a string. As jsonb it would lose its key order, and could hold no U+0000 or lone surrogate. */
   readonly metadata?: string;
+  /** As in `StreamRow`. */
+  readonly lastRecordAt?: number;
 }
 
 /**
@@ -13,13 +15,27 @@ export interface StoredConfig extends Omit<StreamConfig, 'compression' | 'metada
  * at every commit, but refuses a row with an unknown codec.
  */
 const METADATA_MARK = ' in format version 6';
+/** Takes its place under `deleteWhenEmpty`, for the same reason. */
+const DELETION_MARK = ' in format version 9';
 
-export function storedConfig(settings: StreamConfig, metadata: string | undefined): StoredConfig {
+export function storedConfig(
+  settings: StreamConfig,
+  metadata: string | undefined,
+  lastRecordAt?: number,
+): StoredConfig {
   const { metadata: _, ...stored } = settings;
-  return metadata === undefined ? stored : { ...stored, compression: stored.compression + METADATA_MARK, metadata };
+  const deletes = settings.retention.deleteWhenEmpty === true;
+  if (!deletes && metadata === undefined) return stored;
+  return {
+    ...stored,
+    compression: stored.compression + (deletes ? DELETION_MARK : METADATA_MARK),
+    ...(metadata === undefined ? {} : { metadata }),
+    ...(lastRecordAt === undefined ? {} : { lastRecordAt }),
+  };
 }
 
 /** The config without its metadata. */
 export function settingsOf({ metadata: _, ...stored }: StoredConfig): StreamConfig {
-  return checkConfig({ ...stored, compression: stored.compression.replace(METADATA_MARK, '') as Compression });
+  const compression = stored.compression.replace(METADATA_MARK, '').replace(DELETION_MARK, '') as Compression;
+  return checkConfig({ ...stored, compression });
 }

@@ -2,6 +2,7 @@
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import type { Decision } from '../commands/decision.ts';
+import { deleteEmptied } from '../commands/emptied-streams.ts';
 import { configureStream, createStream, deleteStream, truncateStream } from '../commands/stream-commands.ts';
 import type { Truncation } from '../coordinator.ts';
 import { describeDeadline, MARKS_FROM } from '../object-deadline.ts';
@@ -85,6 +86,21 @@ export function removeStream(database: Database, streamId: number): Promise<bool
       await loader.lockObjects(loader.excerpt.objectNumbers());
     },
     (state) => deleteStream(state, streamId),
+  );
+}
+
+/** A commit locks its streams too, so it either shows in their rows here or finds them deleted. */
+export function removeEmptied(database: Database, streamIds: readonly number[]): Promise<number[]> {
+  return change(
+    database,
+    async (loader) => {
+      await loader.lockStreams(streamIds);
+      const { state, lockedStreams } = loader.excerpt;
+      const empty = [...lockedStreams].filter((streamId) => state.stream(streamId).records === 0);
+      await loader.loadLists(empty.map((streamId) => ({ stream_id: streamId, first: 0, last: FAR })));
+      await loader.lockObjects(loader.excerpt.objectNumbers());
+    },
+    (state) => deleteEmptied(state, streamIds),
   );
 }
 

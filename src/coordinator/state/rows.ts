@@ -22,6 +22,7 @@ export interface StreamExtras {
   times?: RunTimes | undefined;
   objectCounts?: ObjectCounts | undefined;
   metadata?: string | undefined;
+  lastRecordAt?: number | undefined;
   pendingTrims?: PendingTrim[];
   consumers?: Map<string, number>;
   publishers?: Map<string, PublisherMark>;
@@ -71,6 +72,18 @@ export class StreamRow {
   /** As JSON text, which unlike the object takes a known amount of memory. */
   get metadata(): string | undefined {
     return this.extras?.metadata;
+  }
+
+  /**
+   * Of a stream that became empty under `deleteWhenEmpty`, the time of its last record. Whatever removed that record,
+   * the stream lasts until `maxAge` would have.
+   */
+  get lastRecordAt(): number | undefined {
+    return this.extras?.lastRecordAt;
+  }
+
+  set lastRecordAt(time: number | undefined) {
+    if (time !== this.lastRecordAt) (this.extras ??= {}).lastRecordAt = time;
   }
 
   /** Oldest first. */

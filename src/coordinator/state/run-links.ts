@@ -74,6 +74,10 @@ export function killRun(state: State, row: number): void {
 export function countVisible(state: State, stream: StreamRow, row: number, sign: 1 | -1): void {
   const { runs } = state;
   stream.records += sign * recordsOf(state, row);
+  if (stream.config.retention.deleteWhenEmpty === true && recordsOf(state, row) > 0) {
+    const time = Math.max(0, Math.min(state.runs.get(row, RUN.lastTimestamp), state.now));
+    stream.lastRecordAt = stream.records === 0 ? time : undefined;
+  }
   stream.userBytes += sign * runs.get(row, RUN.userBytes);
   stream.trackingBytes += sign * runs.get(row, RUN.trackingBytes);
   stream.storedBytes += sign * runs.get(row, RUN.byteLength);

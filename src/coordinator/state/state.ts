@@ -138,6 +138,7 @@ export class State {
 
   setConfig(stream: StreamRow, config: StreamConfig): void {
     stream.config = this.#configs.share(config);
+    if (config.retention.deleteWhenEmpty !== true) stream.lastRecordAt = undefined;
     if (isConfigured(config)) this.configured.add(stream);
     else this.configured.delete(stream);
     this.deadMetadata.configured(stream, this.now);

@@ -15,6 +15,9 @@ export function appendRun(state: State, stream: StreamRow, row: number): void {
   stream.epoch = Math.max(stream.epoch, state.runs.get(row, RUN.epoch));
   countTracking(state, stream, row, 1);
   countVisible(state, stream, row, 1);
+  // Records that were trimmed before their flush leave their offsets, but no timestamps.
+  const wasTrimmed = stream.records === 0 && stream.nextOffset > state.runs.get(row, RUN.firstOffset);
+  if (wasTrimmed && stream.config.retention.deleteWhenEmpty === true) stream.lastRecordAt = state.now;
   releaseHeld(state, stream);
 }
 

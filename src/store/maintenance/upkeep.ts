@@ -5,6 +5,7 @@ import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { MIB } from '../../limits/limits.ts';
+import { deleteEmptiedStreams, type EmptiedParts } from './emptied.ts';
 import { Expiry } from './expiry.ts';
 import { Janitor, type JanitorParts } from './janitor.ts';
 import type { JournalMoves } from './journal-moves.ts';
@@ -17,7 +18,7 @@ const GIVE_UP_TIME = 1_000;
 /** What closing adds to the reserve on a roomy disk, where all processes may be too short for a round. */
 const RESERVE_STEP_BYTES: number = 4 * MIB;
 
-export interface UpkeepParts extends RecordSource, Omit<JanitorParts, 'coordinator'> {
+export interface UpkeepParts extends RecordSource, EmptiedParts, Omit<JanitorParts, 'coordinator'> {
   readonly room: Room;
   readonly compaction: CompactionAgent;
   readonly journals?: JournalMoves | undefined;
@@ -41,7 +42,7 @@ export class Upkeep {
     const { compaction, journals, room } = this.#parts;
     this.janitor.start();
     journals?.start();
-    this.#expiry.task.every(INTERVAL, () => this.#expiry.pass(false));
+    this.#expiry.task.every(INTERVAL, (signal) => this.#expire(false, signal));
     this.#space.every(INTERVAL, async (signal) => {
       await compaction.reclaim(room).catch(this.#space.failed);
       if (!signal.aborted) await room.adjustReserve();
@@ -49,11 +50,15 @@ export class Upkeep {
     if (compactInBackground) compaction.start();
   }
 
+  #expire(all: boolean, signal?: AbortSignal): Promise<unknown> {
+    return this.#expiry.pass(all).finally(() => deleteEmptiedStreams(this.#parts, signal));
+  }
+
   /** Does all that is due. */
   async compact(request: CompactRequest): Promise<CompactSummary> {
     const { compaction, room } = this.#parts;
     await this.janitor.round();
-    await this.#expiry.task.run(() => this.#expiry.pass(true));
+    await this.#expiry.task.run(() => this.#expire(true));
     const reclaimed = await compaction.reclaim(room, undefined, request);
     // Compaction goes on if this fails, and is the one to refuse an invalid request.
     const [moved] = await Promise.allSettled([
@@ -79,7 +84,7 @@ export class Upkeep {
     const lastPasses = async (late: AbortSignal): Promise<void> => {
       if (isClosed || isDiskFull(writerEnd)) await compaction.reclaim(room, late).catch(this.#space.failed);
       if (!isClosed || !compaction.isEnabled) return;
-      await this.#expiry.task.attempt(() => trimming.enforce().then(() => this.#expiry.pass(false)));
+      await this.#expiry.task.attempt(() => trimming.enforce().then(() => this.#expire(false, late)));
       await compaction.catchUp(late);
     };
     await background.finish(lastPasses, CATCH_UP_TIME, GIVE_UP_TIME);

@@ -102,6 +102,11 @@ export class Producers {
     for (const { name } of this.#holders.values()) if (matches(name)) throw held(name);
   }
 
+  /** Whether a producer has the stream, or is about to get it. */
+  isGranted(streamId: number): boolean {
+    return this.#holders.has(streamId);
+  }
+
   /** Whether a producer has the stream, and the store's own lane nothing of it any more. */
   holds(streamId: number): boolean {
     const holder = this.#holders.get(streamId);

@@ -73,6 +73,7 @@ export class GarbageWatch implements Room {
       trim: prompting,
       trimUnflushed: prompting,
       deleteStream: prompting,
+      deleteEmptied: prompting,
       commitJob: prompting,
       enforceRetention: async (call) => {
         const result = await call();

@@ -1,0 +1,58 @@
+/** `retention.deleteWhenEmpty` in both coordinators. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ManualClock } from '../../src/base/clock.ts';
+import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
+import { marked } from '../../src/kafka/topics/layout.ts';
+import { configOf } from '../../src/stream/stream-options.ts';
+import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
+import { commitRuns, makeStream, sampleRun } from '../../src/testing/coordinator/samples.ts';
+
+const retention = { maxAge: 1_000, deleteWhenEmpty: true };
+const NOW = { firstTimestamp: BENCH_START, lastTimestamp: BENCH_START };
+
+export function emptiedStreams(open: OpenCoordinator): void {
+  test('emptied streams are listed and deleted by one rule, also after reopening', async (t) => {
+    const clock = new ManualClock(BENCH_START);
+    let opened = await open(clock, BENCH_TIMES);
+    t.after(() => opened.dispose());
+    let coordinator = completeCoordinator(opened.coordinator);
+    const metadata = marked({}, { topic: 'topic', partitions: 2, configs: {} });
+    const earlier = await makeStream(coordinator, 'earlier');
+    const trimmed = await makeStream(coordinator, 'trimmed', { retention, metadata: { owner: 'ann' } });
+    const refilled = await makeStream(coordinator, 'refilled', { retention });
+    const spared = await makeStream(coordinator, 'spared', { retention });
+    const all = [
+      earlier,
+      trimmed,
+      refilled,
+      spared,
+      await makeStream(coordinator, 'topic', configOf({ retention, metadata })),
+    ];
+    await commitRuns(
+      coordinator,
+      all.map((streamId) => sampleRun(streamId, 0, 10, { ...NOW, trackingBytes: 1 })),
+    );
+    for (const streamId of all) await coordinator.trim(streamId, 10);
+    all.push(await makeStream(coordinator, 'unwritten', { retention }));
+    await coordinator.configureStream(earlier, (config) => ({ ...config, retention }));
+    opened = (await opened.reopen?.()) ?? opened;
+    coordinator = completeCoordinator(opened.coordinator);
+
+    clock.advance(1_000);
+    assert.deepEqual(
+      [await coordinator.emptiedStreams(), await coordinator.deleteEmptied(all)],
+      [[earlier], [earlier]],
+    );
+    clock.advance(1);
+    assert.deepEqual(await coordinator.emptiedStreams(), [trimmed, refilled, spared]);
+    await commitRuns(coordinator, [sampleRun(refilled, 10, 1)]);
+    await coordinator.configureStream(spared, (config) => ({ ...config, retention: { maxAge: 1_000 } }));
+    assert.deepEqual(await coordinator.deleteEmptied(all), [earlier, trimmed]);
+    assert.deepEqual(
+      (await coordinator.streams()).map(({ name }) => name),
+      ['refilled', 'spared', 'topic', 'unwritten'],
+    );
+    assert.deepEqual([await coordinator.emptiedStreams(), await coordinator.verify()], [[], []]);
+  });
+}

@@ -1,0 +1,282 @@
+/** `retention.deleteWhenEmpty` in a whole store. */
+import assert from 'node:assert/strict';
+import { suite, test, type TestContext } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import { EmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
+import { attachProducer, type OpenOptions, type Store, type Stream } from '../../../src/index.ts';
+import {
+  openIn,
+  openMemoryCoordinator,
+  SimulatedDisk,
+  SimulatedEnvironment,
+  SimulatedTime,
+} from '../../../src/testing/index.ts';
+import { atEnd } from '../../support/at-end.ts';
+import { storeBehindOutages } from '../../support/full-ring.ts';
+import { sharedStores } from '../../support/shared-stores.ts';
+import { coded, numbered, openStore, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
+
+const DAY = 86_400_000;
+const ENDING = { retention: { maxAge: DAY, deleteWhenEmpty: true } };
+const GONE = coded('ERR_MILLRACE_STREAM_NOT_FOUND');
+
+async function simulated(
+  t: TestContext,
+  options: Partial<OpenOptions> = {},
+  disk = new SimulatedDisk(),
+  time = new SimulatedTime(),
+) {
+  const environment = new SimulatedEnvironment({ fileSystem: disk, time });
+  const store = await openIn(environment, { dir: '/store', wal: SMALL_WAL, ...options });
+  atEnd(t, () => store.close().catch(() => undefined));
+  const pass = async (milliseconds: number): Promise<void> => {
+    time.passAtOnce(milliseconds);
+    await store.compact();
+  };
+  return { store, disk, time, pass };
+}
+
+async function namesIn(store: Store): Promise<string[]> {
+  return (await store.streams()).map(({ name }) => name);
+}
+
+/** A stream that was empty before it got the option, and so is due at once. */
+async function dueStream(store: Store, name = 'order'): Promise<Stream> {
+  const stream = await store.stream(name);
+  await Promise.all([stream.append('old'), store.flush()]);
+  await stream.trim(1);
+  await stream.configure(ENDING);
+  return stream;
+}
+
+const APPENDS: Record<string, (stream: Stream, store: Store) => Promise<unknown>> = {
+  append: (stream) => stream.append('new'),
+  appendMany: (stream) => stream.appendMany(['new']),
+  'conditional append': (stream) => stream.append('new', { expectedOffset: 1 }),
+  batch: (stream, store) => store.batch().append(stream, ['new']).commit(),
+  publisher: async (stream) => stream.publisher('till').append(1, 'new'),
+};
+
+for (const [mode, options] of Object.entries({ WAL: {}, diskless: { wal: false as const } })) {
+  suite(`deleteWhenEmpty, ${mode}`, () => {
+    test('an expired stream goes with its consumers and publishers, and its name starts anew', async (t) => {
+      const { store, pass } = await simulated(t, options);
+      const feed = await store.feed('orders', { prefix: 'order' });
+      const order = await store.stream('order', ENDING);
+      const plain = await store.stream('plain', { retention: { maxAge: DAY } });
+      await store.stream('unwritten', ENDING);
+      await order.publisher('till').lastPublishingId();
+      await Promise.all([order.publisher('till').append(7, 'old'), plain.append('old'), store.flush()]);
+      await order.storeOffset('billing', 0);
+      await store.flush();
+      const follower = assert.rejects(texts(order.read({ from: 1, follow: true })), GONE);
+      await pass(DAY - 1_000);
+      assert.deepEqual(await texts(order.read()), ['old']);
+      await pass(2_000);
+      assert.deepEqual(await namesIn(store), ['plain', 'unwritten']);
+      await follower;
+      await assert.rejects(order.append('late'), GONE);
+
+      const anew = await store.stream('order');
+      assert.deepEqual([anew.config.retention, await anew.offsets()], [{}, []]);
+      assert.equal(await anew.publisher('till').lastPublishingId(), undefined);
+      assert.equal((await Promise.all([anew.append('new'), store.flush()]))[0], 0);
+      assert.deepEqual(await texts(feed.read()), ['new']);
+      assert.deepEqual((await store.verify()).problems, []);
+    });
+
+    for (const [name, append] of Object.entries(APPENDS)) {
+      test(`a racing ${name} is stored or refused`, async (t) => {
+        const { store, time } = await simulated(t, options);
+        const outcomes = new Set<boolean>();
+        const after = async (ticks: number): Promise<void> => {
+          for (let tick = 0; tick < ticks; tick += 1) await Promise.resolve();
+        };
+        for (const lead of [-64, -4, -1, 1, 2, 4, 8, 16, 32, 64, 256]) {
+          const stream = await dueStream(store, `order${lead}`);
+          let isStored: boolean | undefined;
+          const racing = Promise.all([
+            after(-lead).then(() => store.catalogue.deleteEmptied([stream])),
+            after(lead)
+              .then(() => append(stream, store))
+              .then(
+                () => (isStored = true),
+                (error: unknown) => ((isStored = false), GONE(error)),
+              ),
+          ]);
+          for (; isStored === undefined; time.advance(10)) await setImmediate();
+          await racing;
+          const found = await store.findStream(stream.name);
+          assert.deepEqual(found && (await texts(found.read())), isStored ? ['new'] : undefined, `lead ${lead}`);
+          outcomes.add(isStored);
+        }
+        assert.equal(outcomes.size, 2);
+      });
+    }
+
+    test('a record that was flushed since the listing keeps the stream and its handle', async (t) => {
+      const { store } = await simulated(t, options);
+      const stream = await dueStream(store);
+      await Promise.all([stream.append('new'), store.flush()]);
+      await Promise.all([store.catalogue.deleteEmptied([stream]), stream.append('newer'), store.flush()]);
+      assert.deepEqual(await texts(stream.read()), ['new', 'newer']);
+    });
+
+    test('an opening during the deletion gets a new stream', async (t) => {
+      const { store } = await simulated(t, options);
+      const stream = await dueStream(store);
+      const [, anew] = await Promise.all([store.catalogue.deleteEmptied([stream]), store.stream('order', ENDING)]);
+      assert.equal((await anew.info()).nextOffset, 0);
+    });
+  });
+}
+
+test('the option needs maxAge and a boolean, and false is the default', async (t) => {
+  const { store } = await simulated(t);
+  const stream = await store.stream('order', ENDING);
+  for (const retention of [{ deleteWhenEmpty: true }, { maxAge: 1, deleteWhenEmpty: 'yes' as never }]) {
+    await assert.rejects(stream.configure({ retention }), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'deleteWhenEmpty'));
+  }
+  await stream.configure({ retention: { maxAge: DAY, deleteWhenEmpty: false } });
+  assert.deepEqual((await store.streams())[0]?.config.retention, { maxAge: DAY });
+});
+
+test('a stream emptied by hand lasts until maxAge would have emptied it', async (t) => {
+  const { store, pass } = await simulated(t);
+  const names = ['flushed', 'truncated', 'unflushed'];
+  for (const name of names) {
+    const stream = await store.stream(name, ENDING);
+    await stream.append('a');
+    if (name !== 'unflushed') await store.flush();
+    await (name === 'truncated' ? stream.truncate({ after: -1 }) : stream.trim(1));
+  }
+  await store.flush();
+  await pass(DAY - 1_000);
+  assert.deepEqual(await namesIn(store), names);
+  await pass(2_000);
+  assert.deepEqual(await namesIn(store), []);
+});
+
+test('the timer deletes, and so does a process that is too short for it', async (t) => {
+  const { store, disk, time } = await simulated(t);
+  await dueStream(store, 'first');
+  time.advance(10_000);
+  while ((await namesIn(store)).length > 0) await setImmediate();
+  await (await dueStream(store, 'second')).configure({ deletionDeadline: DAY });
+  await store.close();
+  assert.deepEqual(await namesIn((await simulated(t, {}, disk)).store), []);
+});
+
+test('an unflushed record keeps the stream, also after a crash', async (t) => {
+  const { store, disk } = await simulated(t);
+  await (await dueStream(store)).append('new');
+  for (const each of [store, (await simulated(t, {}, disk.copy())).store]) {
+    await each.compact();
+    assert.deepEqual(await texts((await each.stream('order')).read()), ['new']);
+  }
+});
+
+test('an append that waits for room keeps the stream', async (t) => {
+  const { store, fill, recover } = await storeBehindOutages(t);
+  const stream = await dueStream(store);
+  fill();
+  const queued = stream.append('new');
+  await store.catalogue.deleteEmptied([stream]);
+  recover();
+  await queued;
+  assert.deepEqual(await texts(stream.read()), ['new']);
+});
+
+test('a stream stays while a producer holds it', async (t) => {
+  const store = await openStore(t);
+  const producer = await attachProducer(await store.producer());
+  const stream = await dueStream(store);
+  const held = await producer.stream('order');
+  await store.compact();
+  await held.append('new', { timestamp: 1 });
+  assert.deepEqual(await texts(stream.read()), ['new']);
+  await producer.close();
+  await store.compact();
+  assert.deepEqual(await namesIn(store), []);
+});
+
+test('a deletion whose write fails acknowledges no append that waited for it', async (t) => {
+  for (const error of ['EIO', 'ENOSPC']) {
+    const { store, disk } = await simulated(t);
+    const stream = await dueStream(store);
+    disk.onCall = ({ path }) => (path.endsWith('.log') ? { error } : undefined);
+    const failed = { code: /^ERR_MILLRACE_/ };
+    await Promise.all([
+      assert.rejects(store.catalogue.deleteEmptied([stream]), failed),
+      assert.rejects(stream.append('new'), failed),
+    ]);
+  }
+});
+
+test('after a crash at any step of expiry, the next process deletes the stream', async (t) => {
+  const { store, disk, time, pass } = await simulated(t);
+  await (await store.stream('order', ENDING)).append('old');
+  await store.flush();
+  const crashes = [disk.copy()];
+  disk.onStep = ({ path }) => void (path.endsWith('.log') && crashes.push(disk.copy()));
+  await pass(2 * DAY);
+  const seen = new Set<number | undefined>();
+  for (const crashed of crashes.slice()) {
+    const next = (await simulated(t, {}, crashed, new SimulatedTime(time.now()))).store;
+    seen.add((await (await next.findStream('order'))?.info())?.records);
+    await next.compact();
+    assert.deepEqual(await namesIn(next), []);
+  }
+  assert.deepEqual([...seen], [1, 0, undefined]);
+});
+
+test('deletions go in steps that share a write, and describe no idle stream', async (t) => {
+  const { store, disk } = await simulated(t, { wal: { ...SMALL_WAL, slotBytes: 1 << 20 } });
+  await Promise.all(numbered(1_000, 'idle').map((name) => store.stream(name, ENDING)));
+  const streams = await Promise.all(numbered(4_200, 'order').map((name) => store.stream(name, ENDING)));
+  await Promise.all(streams.map((stream) => stream.append('old', { timestamp: 1 })));
+  await store.flush();
+  const steps = t.mock.method(store.catalogue, 'deleteEmptied');
+  let writes = 0;
+  disk.onCall = ({ operation, path }) => void (writes += Number(operation === 'write' && path.endsWith('.log')));
+  await store.compact();
+  assert.equal(await store.streamCount(), 1_000);
+  assert.deepEqual(
+    steps.mock.calls.map((call) => call.arguments[0].length),
+    [...Array<number>(8).fill(512), 104],
+  );
+  assert.ok(writes < 20, `${writes} writes`);
+});
+
+test('a deletion by another process refuses an append under way, but no opening', async (t) => {
+  let onLookup: (() => Promise<unknown>) | undefined;
+  const findRuns = Reflect.get(EmbeddedCoordinator.prototype, 'findRuns');
+  t.mock.method(
+    EmbeddedCoordinator.prototype,
+    'findRuns',
+    async function (this: EmbeddedCoordinator, ...call: Parameters<typeof findRuns>) {
+      await onLookup?.();
+      return findRuns.apply(this, call);
+    },
+  );
+  const { options } = await sharedStores();
+  const folder = new StoreFolder(t);
+  const [one, other] = [await folder.open(options), await folder.open(options)];
+  const first = await dueStream(one, 'first');
+  await Promise.all([assert.rejects(first.append('new'), GONE), other.catalogue.deleteEmptied([first])]);
+  assert.equal(await (await one.stream('first')).append('new'), 0);
+  const second = await dueStream(one, 'second');
+  onLookup = () => one.catalogue.deleteEmptied([second]);
+  assert.equal(await (await other.stream('second')).append('new'), 0);
+});
+
+test('a custom coordinator refuses the option', async (t) => {
+  const { coordinator } = await openMemoryCoordinator();
+  Object.assign(coordinator, { emptiedStreams: undefined, deleteEmptied: undefined });
+  const store = await openStore(t, { wal: false, coordinator: { open: () => Promise.resolve(coordinator) } });
+  const unsupported = coded('ERR_MILLRACE_UNSUPPORTED', 'deleteWhenEmpty');
+  await assert.rejects(store.stream('order', ENDING), unsupported);
+  await assert.rejects((await store.stream('plain')).configure(ENDING), unsupported);
+  await store.compact();
+  assert.deepEqual(await namesIn(store), ['plain']);
+});
