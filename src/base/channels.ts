@@ -75,8 +75,10 @@ export interface TrimMessage {
 export interface OvertakenMessage {
   /** 32 hexadecimal digits. */
   readonly storeId: string;
-  /** Name of the stream. */
+  /** Name of the stream. For a feed it is `feed/<name>`, which no stream can be called. */
   readonly stream: string;
+  /** Name of the feed, if the consumer reads one. `from` and `to` are positions then. */
+  readonly feed?: string;
   /** Name of the consumer. */
   readonly reference: string;
   /** The first offset that it missed. */

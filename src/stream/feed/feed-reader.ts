@@ -15,7 +15,9 @@ import { interruptAtEnd } from '../stream-reader.ts';
 import type { FeedIndex, IndexWatch } from './feed-index.ts';
 import { FeedWindow } from './feed-window.ts';
 import { HeldRecords } from './held-records.ts';
+import { MissedRecords } from './missed-records.ts';
 import type { FeedReadOptions } from './read-options.ts';
+import { WindowLosses } from './window-losses.ts';
 import { WindowPlan } from './window-plan.ts';
 import { WindowSize } from './window-size.ts';
 
@@ -25,6 +27,8 @@ const RECORD_COST = 128;
 export interface ReadFeed {
   readonly name: string;
   readonly index: FeedIndex;
+  /** Of the stream that holds the index. */
+  readonly indexId: number;
   /** Throws once the store is closed or the feed deleted. */
   check(): void;
   /** Throws `error` as users should see it. */
@@ -37,20 +41,24 @@ export interface ReadFeed {
 /** Each window that it yields is a batch, which the reader must take before it asks for the next. */
 export function readFeed(context: StreamContext, feed: ReadFeed, options: FeedReadOptions): BatchIterator<FeedWindow> {
   const { from = 'first', to = Infinity, limit = Infinity, follow = false, onCaughtUp, signal } = options;
+  const missed = MissedRecords.of(context, feed.name, options);
   const read = (halt: Halt): Steps<FeedWindow> =>
-    stepsOf(new FeedCursor(context, feed, { from, to, limit, follow, onCaughtUp, signal }, halt).batches());
+    stepsOf(new FeedCursor(context, feed, { from, to, limit, follow, onCaughtUp, signal }, halt, missed).batches());
   // The cursor applies the limit, because a batch may end early.
   return new BatchIterator(read, limit === 0 ? 0 : Infinity, follow, signal);
 }
 
 type Optional = 'onCaughtUp' | 'signal';
-type Settings = Required<Omit<FeedReadOptions, Optional>> & { readonly [Name in Optional]: FeedReadOptions[Name] };
+type Settings = Required<Omit<FeedReadOptions, Optional | 'onTrimmed' | 'skipped'>> & {
+  readonly [Name in Optional]: FeedReadOptions[Name];
+};
 
 class FeedCursor {
   readonly #context: StreamContext;
   readonly #feed: ReadFeed;
   readonly #settings: Settings;
   readonly #halt: Halt;
+  readonly #missed: MissedRecords | undefined;
   readonly #size: WindowSize;
   readonly #names = new Map<number, string>();
   #position = 0;
@@ -59,11 +67,12 @@ class FeedCursor {
   #hasToldCaughtUp = false;
   #watch: IndexWatch | undefined;
 
-  constructor(context: StreamContext, feed: ReadFeed, settings: Settings, halt: Halt) {
+  constructor(context: StreamContext, feed: ReadFeed, settings: Settings, halt: Halt, missed?: MissedRecords) {
     this.#context = context;
     this.#feed = feed;
     this.#settings = settings;
     this.#halt = halt;
+    this.#missed = missed;
     this.#left = settings.limit;
     this.#size = new WindowSize(settings.limit);
   }
@@ -85,6 +94,7 @@ class FeedCursor {
     } catch (error) {
       this.#feed.fail(error);
     } finally {
+      this.#missed?.announce();
       this.#watch?.close();
       forget?.();
     }
@@ -99,22 +109,28 @@ class FeedCursor {
     while (window.slot < held.end && (await this.#persist(() => window.prepare(this.#left)))) {
       this.#feed.reached(plan.nextPosition);
       this.#hasToldCaughtUp = false;
-      yield window;
+      if (this.#missed?.admits(window.slot) !== false) yield window;
+      this.#missed?.check();
       records += window.taken;
       this.#left -= window.taken;
       if (this.#left === 0) return;
       await loopShare.pause(window.taken * (RECORD_COST + held.bytes / held.end));
     }
     this.#size.passed(window, records);
+    this.#missed?.leave(window.slot);
     this.#position = plan.positionOf(window.slot);
+    if (this.#position >= Math.min(feedEnd, this.#settings.to) && !this.#halt.isSet) this.#missed?.report();
   }
 
   async #start(): Promise<number> {
     const { from } = this.#settings;
     const { index } = this.#feed;
-    if (from === 'first') return 0;
     if (from === 'next') return index.end();
-    if (typeof from === 'object') return ((await this.#feed.storedPosition(from.reference)) ?? -1) + 1;
+    if (typeof from !== 'number') {
+      const stored = from === 'first' ? undefined : await this.#feed.storedPosition(from.reference);
+      if (stored === undefined) await this.#missed?.beginAtOldest(this.#feed.indexId, await index.end());
+      return (stored ?? -1) + 1;
+    }
     checkOffset(from, 'position');
     const end = from === 0 ? 0 : await index.end();
     // Asked for a position that it has yet to replay, a standby reports an outage.
@@ -131,9 +147,11 @@ class FeedCursor {
         return await this.#persist(async () => {
           window = undefined;
           const plan = new WindowPlan(this.#position, this.#settings.to, limits.slots);
-          await plan.fill(this.#feed.index, this.#check);
+          const entries = await plan.fill(this.#feed.index, this.#check);
           window = new FeedWindow(context, plan, new HeldRecords(plan.slots, limits), feedEnd);
           await window.load(this.#names, this.#check);
+          await this.#missed?.enter(new WindowLosses(plan, entries), this.#position);
+          window.missed = this.#missed;
           return window;
         });
       } catch (error) {

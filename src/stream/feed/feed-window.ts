@@ -4,6 +4,7 @@
  */
 import type { StreamContext } from '../context.ts';
 import type { HeldRecords } from './held-records.ts';
+import type { MissedRecords } from './missed-records.ts';
 import type { FeedRecord } from './read-options.ts';
 import { findNames, looksOf, recheck } from './strand-lookups.ts';
 import type { Strand } from './strand.ts';
@@ -20,6 +21,8 @@ export class FeedWindow {
   taken: number = 0;
   /** The first slot that is neither handed out nor passed over. */
   slot: number = 0;
+  /** Asked before each record of a batch but the first, as `length` is read. */
+  missed: MissedRecords | undefined;
   readonly #context: StreamContext;
   /** Where the feed ended before the window was planned. */
   readonly #feedEnd: number;
@@ -56,10 +59,13 @@ export class FeedWindow {
   /** The batch ends in front of a record that has come into doubt. Its first was checked during the reader's call. */
   get length(): number {
     const { taken } = this;
-    if (taken === 0 || taken === this.#batch.length || this.#preparedAt === this.#changes()) return this.#batch.length;
+    if (taken === 0 || taken === this.#batch.length) return this.#batch.length;
     const slot = this.#batch[taken] as number;
-    const strand = this.#strandAt(slot);
-    return this.#mayBeTrimmed(strand) || this.#needsLoading(slot, strand) ? taken : this.#batch.length;
+    if (this.#preparedAt !== this.#changes()) {
+      const strand = this.#strandAt(slot);
+      if (this.#mayBeTrimmed(strand) || this.#needsLoading(slot, strand)) return taken;
+    }
+    return this.missed?.admits(slot) === false ? taken : this.#batch.length;
   }
 
   /** `prepare` has applied the limit. */

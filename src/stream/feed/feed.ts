@@ -73,6 +73,7 @@ export class Feed {
     const feed = {
       name: this.name,
       index: this.#index,
+      indexId: this.#target.streamId,
       check: (): void => void this.#target.readParts(),
       fail: this.#fail,
       storedPosition: (reference: string) => this.queryOffset(reference),

@@ -1,6 +1,6 @@
 /** How a feed is read, and what a reader gets. */
 import { isDate } from 'node:util/types';
-import { checkSignal, invalid, optional, shown } from '../../errors/argument-checks.ts';
+import { checkFunction, checkSignal, invalid, optional, shown } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { checkFollow } from '../../read/read-options.ts';
 import type { StreamRecord } from '../../record/record-batch.ts';
@@ -47,6 +47,17 @@ export interface FeedReadOptions {
   readonly onCaughtUp?: () => unknown;
   /** Ends the reading with `ERR_MILLRACE_ABORTED`. */
   readonly signal?: AbortSignal;
+  /**
+   * When retention, a trim or the deletion of its stream has removed the next record: `skip` (default) goes on; `error`
+   * ends the reading with `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`. Unless `from` is a position, the reading skips until its
+   * first record in any case.
+   */
+  readonly onTrimmed?: 'error' | 'skip';
+  /**
+   * Told of the positions of such records that were passed over, [from, to), before the record behind them is returned.
+   * What it throws ends the reading.
+   */
+  readonly skipped?: (from: number, to: number) => void;
 }
 
 export const FEED_READ_OPTIONS: ReadonlySet<string> = new Set([
@@ -56,6 +67,8 @@ export const FEED_READ_OPTIONS: ReadonlySet<string> = new Set([
   'follow',
   'onCaughtUp',
   'signal',
+  'onTrimmed',
+  'skipped',
 ]);
 
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option; positions and references are judged by the feed. */
@@ -76,4 +89,7 @@ export function checkFeedReadOptions(options: FeedReadOptions): void {
   }
   checkFollow(options);
   checkSignal(options.signal);
+  const { onTrimmed = 'skip' } = options;
+  if (!(onTrimmed === 'error' || onTrimmed === 'skip')) throw invalid("option onTrimmed must be 'error' or 'skip'");
+  checkFunction('skipped', options.skipped);
 }

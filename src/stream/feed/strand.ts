@@ -58,6 +58,32 @@ export class Strand {
   }
 }
 
+/** The entries of a window in the order of their slots. */
+export class SlotEntries {
+  readonly #rows: Float64Array;
+  #row = 0;
+  /** The first slot of that row. */
+  #slot = 0;
+
+  constructor(rows: Float64Array) {
+    this.#rows = rows;
+  }
+
+  /** The rest of the entry that has `slot`. The slots that are asked for must not descend. */
+  from(slot: number): { readonly strand: number; readonly offset: number; readonly count: number } {
+    const rows = this.#rows;
+    for (; this.#slot + numberAt(rows, this.#row + 1) <= slot; this.#row += FIELDS) {
+      this.#slot += numberAt(rows, this.#row + 1);
+    }
+    const passed = slot - this.#slot;
+    return {
+      strand: numberAt(rows, this.#row + 2),
+      offset: numberAt(rows, this.#row) + passed,
+      count: numberAt(rows, this.#row + 1) - passed,
+    };
+  }
+}
+
 /** Groups entries in columns of numbers: with an object for each stream, every entry took several cache misses. */
 export class StrandBuilder {
   readonly #latest = new Map<number, number>();
@@ -92,6 +118,10 @@ export class StrandBuilder {
     this.#rows[this.#end++] = firstOffset;
     this.#rows[this.#end++] = count;
     this.#rows[this.#end++] = strand;
+  }
+
+  bySlot(): SlotEntries {
+    return new SlotEntries(this.#rows);
   }
 
   finish(): Strand[] {

@@ -1,10 +1,10 @@
 /** The entries that a reader resolves together. Their positions outside gaps are numbered from 0, as slots. */
 import { Slicer } from '../../base/slices.ts';
 import { KIB } from '../../limits/limits.ts';
-import { FeedEntries, isGap } from '../../record/feed-entries.ts';
+import { FeedEntries, GAP, isGap } from '../../record/feed-entries.ts';
 import { type FeedPage, readEntries } from '../../record/feed-page.ts';
 import type { FeedIndex } from './feed-index.ts';
-import { type Strand, StrandBuilder } from './strand.ts';
+import { type SlotEntries, type Strand, StrandBuilder } from './strand.ts';
 
 export const STRANDS_MAX: number = 2 ** 15;
 const USUAL_ENTRY_BYTES = 6;
@@ -17,6 +17,8 @@ export class WindowPlan {
   nextPosition: number;
   /** Whether the index had no more at hand. */
   isShort: boolean = false;
+  /** What the index marks as lost, as triples: the slot that follows, the first position and one past the last. */
+  readonly holes: number[] = [];
   readonly #to: number;
   #slotsMax: number;
   #builder = new StrandBuilder();
@@ -31,10 +33,12 @@ export class WindowPlan {
     this.#slotsMax = slotsMax;
   }
 
-  async fill(index: FeedIndex, check: () => void): Promise<void> {
+  async fill(index: FeedIndex, check: () => void): Promise<SlotEntries> {
     await this.#addPages(index, check);
     this.strands = this.#builder.finish();
+    const entries = this.#builder.bySlot();
     this.#builder = new StrandBuilder();
+    return entries;
   }
 
   async #addPages(index: FeedIndex, check: () => void): Promise<void> {
@@ -52,7 +56,7 @@ export class WindowPlan {
         const pause = slicer.spend(entries.length / 4);
         if (pause !== undefined) await pause;
       }
-      this.nextPosition = Math.max(this.nextPosition, nextPosition);
+      this.#loseTo(nextPosition);
       this.isShort = bytes < maxBytes;
     }
   }
@@ -72,12 +76,13 @@ export class WindowPlan {
   #addPage(page: FeedPage, entries: FeedEntries): void {
     entries.length = 0;
     let position = page.nextPosition - readEntries(page.bytes, entries);
-    this.nextPosition = Math.max(this.nextPosition, position);
+    this.#loseTo(position);
     for (let at = 0; at < entries.length && this.#room() > 0; position += entries.count(at++)) {
       const passed = this.nextPosition - position;
       const count = entries.count(at) - passed;
       if (count <= 0) continue;
-      if (isGap(entries.streamId(at))) this.nextPosition += count;
+      if (entries.streamId(at) === GAP) this.#loseTo(this.nextPosition + count);
+      else if (isGap(entries.streamId(at))) this.nextPosition += count;
       else
         this.#add(
           entries.streamId(at),
@@ -86,6 +91,15 @@ export class WindowPlan {
           entries.epoch(at),
         );
     }
+  }
+
+  #loseTo(position: number): void {
+    if (position <= this.nextPosition) return;
+    const { holes } = this;
+    const to = Math.min(position, this.#to);
+    if (holes.at(-3) === this.slots) holes[holes.length - 1] = to;
+    else holes.push(this.slots, this.nextPosition, to);
+    this.nextPosition = position;
   }
 
   #add(streamId: number, firstOffset: number, count: number, epoch: number): void {

@@ -1,0 +1,62 @@
+/**
+ * What a feed had lost before a reader began at its oldest record. The reader has not missed that, although such gaps
+ * lie all over a feed. The store keeps no time of a removal, so each stream counts from its log start as the reader
+ * first finds it, and a gap in the index is old while it is in the object where it was.
+ */
+import { PAGE_RUNS } from '../../coordinator/complete/run-pages.ts';
+import type { FoundRun } from '../../coordinator/coordinator.ts';
+import type { StreamContext } from '../context.ts';
+import type { Strand } from './strand.ts';
+
+/** Of further streams, every removed record counts as missed. */
+const STREAMS_MAX: number = 2 ** 18;
+
+export class EarlierLosses {
+  /** Where the feed ended. */
+  readonly end: number;
+  readonly #context: StreamContext;
+  readonly #indexId: number;
+  readonly #trimsSeen: number;
+  readonly #indexKeys = new Set<string>();
+  readonly #logStarts = new Map<number, number>();
+
+  private constructor(context: StreamContext, indexId: number, end: number) {
+    this.end = end;
+    this.#context = context;
+    this.#indexId = indexId;
+    this.#trimsSeen = context.removals.trims.now();
+  }
+
+  static async asOfNow(context: StreamContext, indexId: number, end: number): Promise<EarlierLosses> {
+    const losses = new EarlierLosses(context, indexId, end);
+    for (const { objectKey } of await losses.#indexRuns(0)) losses.#indexKeys.add(objectKey);
+    return losses;
+  }
+
+  /** The offset below which the records of a strand that was just loaded count as lost earlier. */
+  logStartOf({ streamId, logStart, storedEpoch }: Strand): number {
+    const known = this.#logStarts.get(streamId);
+    if (known !== undefined) return known;
+    if (this.#context.removals.trims.isMarkedSince(streamId, this.#trimsSeen)) return 0;
+    // The stream is deleted, or the window has ended in front of it.
+    if (storedEpoch < 0) return logStart;
+    if (this.#logStarts.size === STREAMS_MAX) return 0;
+    this.#logStarts.set(streamId, logStart);
+    return logStart;
+  }
+
+  /** How far from `position` on the index is known to have got no new gaps. */
+  async unchangedTo(position: number): Promise<number> {
+    let to = position;
+    for (const { objectKey, firstOffset, endOffset } of await this.#indexRuns(position)) {
+      if (firstOffset < endOffset && !this.#indexKeys.has(objectKey)) break;
+      to = endOffset;
+    }
+    return Math.min(to, this.end);
+  }
+
+  async #indexRuns(from: number): Promise<readonly FoundRun[]> {
+    const limits = { maxRuns: PAGE_RUNS, maxBytes: Number.MAX_SAFE_INTEGER };
+    return (await this.#context.coordinator.findRuns(this.#indexId, from, limits)).runs;
+  }
+}
