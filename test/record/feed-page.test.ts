@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { ENTRY_COUNT_MAX, FeedEntries, GAP } from '../../src/record/feed-entries.ts';
+import { ENTRY_COUNT_MAX, FeedEntries, GAP, QUIET_GAP } from '../../src/record/feed-entries.ts';
 import { ENTRY_BYTES_MAX, PAGE_ENTRIES_MAX, PAGE_FRAMING_BYTES } from '../../src/record/feed-page.ts';
 import { pageAt, positionsIn, readEntries, writeEntries, writePageFrame } from '../../src/record/feed-page.ts';
 import { FrameMemory } from '../../src/record/frame-writer.ts';
@@ -31,6 +31,7 @@ test('a page fits its bound, is the record at its last position, and reads back'
   const row = fc.oneof(
     fc.tuple(upTo(1, 2 ** 32 - 1), upTo(0, Number.MAX_SAFE_INTEGER), count, upTo(0, 2 ** 32 - 1)),
     count.map((positions): Row => [GAP, 0, positions, 0]),
+    count.map((positions): Row => [QUIET_GAP, 0, positions, 0]),
   );
   const largest = Array.from({ length: PAGE_ENTRIES_MAX }, (): Row => [
     2 ** 32 - 1,
@@ -62,6 +63,8 @@ test('entries are encoded as the format page shows', () => {
   ]);
   const bytes = Buffer.alloc(3 * ENTRY_BYTES_MAX);
   assert.equal(bytes.toString('hex', 0, writeEntries(bytes, 0, pageAt(entries, 0))), '0702ac0200000509010001');
+  const quiet = pageAt(entriesOf([[QUIET_GAP, 0, 5, 0]]), 0);
+  assert.equal(bytes.toString('hex', 0, writeEntries(bytes, 0, quiet)), '800005');
 });
 
 test('consecutive records of one epoch share an entry, and a range beyond the limit takes several', () => {

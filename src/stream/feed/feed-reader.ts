@@ -63,7 +63,7 @@ class FeedCursor {
   readonly #names = new Map<number, string>();
   #position = 0;
   #left: number;
-  /** Whether `onCaughtUp` was called since the last record. */
+  /** Whether `onCaughtUp` was called since the last record or gap. */
   #hasToldCaughtUp = false;
   #watch: IndexWatch | undefined;
 
@@ -119,7 +119,8 @@ class FeedCursor {
     this.#size.passed(window, records);
     this.#missed?.leave(window.slot);
     this.#position = plan.positionOf(window.slot);
-    if (this.#position >= Math.min(feedEnd, this.#settings.to) && !this.#halt.isSet) this.#missed?.report();
+    if (this.#position < Math.min(feedEnd, this.#settings.to) || this.#halt.isSet) return;
+    if (this.#missed?.report() === true) this.#hasToldCaughtUp = false;
   }
 
   async #start(): Promise<number> {

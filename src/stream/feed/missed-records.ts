@@ -78,9 +78,9 @@ export class MissedRecords {
     this.announce();
   }
 
-  /** The gap behind the last record ends here. */
-  report(): void {
-    if (this.#to === 0) return;
+  /** The gap behind the last record ends here. Returns whether there is one. */
+  report(): boolean {
+    if (this.#to === 0) return false;
     const [from, to] = [this.#from, this.#to];
     this.#from = Infinity;
     this.#to = 0;
@@ -88,6 +88,7 @@ export class MissedRecords {
     (this.#unannounced ??= { from, to }).to = to;
     if (this.#window === undefined || this.#events++ < WINDOW_EVENTS_MAX) this.announce();
     this.#skipped?.(from, to);
+    return true;
   }
 
   /** Emits `overtaken` for the reported gaps that have had no event. */
