@@ -9,7 +9,7 @@ import type { Compression } from '../record/stream-config.ts';
 import { metadataText, type StreamMetadata } from '../record/stream-metadata.ts';
 import { checkStreamName } from '../stream/name.ts';
 import { checkReference } from '../tracking/reference.ts';
-import { type End, type Place, readEnd, readPlace } from '../units/place.ts';
+import { type End, type Place, readEnd, readPlace, readTime, type Time } from '../units/place.ts';
 import { DURATION_UNITS, readDuration, readSize } from '../units/quantities.ts';
 import { usageError } from './failure.ts';
 
@@ -130,7 +130,12 @@ export function parseTo(text: string): End {
   return undoubted(checked(() => readEnd(text)));
 }
 
-function undoubted<T extends Place | End>(place: T): T {
+/** Milliseconds since the epoch or a date, with or without `@`. */
+export function parseTime(text: string): Time {
+  return undoubted(checked(() => readTime(text)));
+}
+
+function undoubted<T extends Place | End | Time>(place: T): T {
   if (place.doubt !== undefined) throw new InvalidArgumentError(`It would be ${place.doubt}.`);
   return place;
 }

@@ -3,7 +3,10 @@ import { unlessGone } from '../coordinator/unless-gone.ts';
 import { commitBatchBody } from '../lines/batch-body.ts';
 import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
 import { jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
+import type { CursorStart } from '../read/batch-cursor.ts';
+import type { ReadOptions } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
+import { OrderCheck, reliesOnOrder } from '../read/time-order.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { Store } from '../store/store.ts';
 import { type ListStreamsOptions, streamPages } from '../store/stream-listing.ts';
@@ -113,7 +116,7 @@ async function* list(store: Store, options: ListStreamsOptions): AsyncGenerator<
 async function* pages(stream: Stream, range: RecordRange): AsyncGenerator<RecordBatch> {
   const isLast = range.from === 'last';
   const end = isLast ? Infinity : (await stream.info()).durableOffset;
-  for await (const batch of stream.readWatched({ ...range, limit: isLast ? 1 : Infinity, reuse: true }, {})) {
+  for await (const batch of batches(stream, { ...range, limit: isLast ? 1 : Infinity })) {
     yield batch.first(batch.countBefore(end));
     if (batch.nextOffset >= end) return;
   }
@@ -124,12 +127,37 @@ async function* lines(stream: Stream, { json, followUntil, ...range }: LinesRequ
   const following = followUntil && { follow: true, signal: followUntil };
   const keepAlive = following && setInterval(() => undefined, KEEP_ALIVE_INTERVAL);
   try {
-    for await (const batch of stream.readWatched({ ...range, ...following, reuse: true }, {})) {
+    for await (const batch of batches(stream, { ...range, ...following })) {
       yield { text: linesOf(batch), records: batch.length };
     }
   } finally {
     clearInterval(keepAlive);
   }
+}
+
+async function* batches(
+  stream: Stream,
+  { onDisorder, ...options }: ReadOptions & RecordRange,
+): AsyncGenerator<RecordBatch> {
+  let check: OrderCheck | undefined;
+  const started = (start: CursorStart): void => {
+    if (onDisorder && reliesOnOrder(options))
+      check = new OrderCheck(stream.readParts().context, stream, start, options);
+  };
+  const tell = async (): Promise<void> => {
+    const warning = await check?.ofRange();
+    if (warning === undefined) return;
+    check = undefined;
+    onDisorder?.(warning);
+  };
+  let isFirst = true;
+  for await (const batch of stream.readWatched({ ...options, reuse: true }, { started })) {
+    if (isFirst) await tell();
+    isFirst = false;
+    yield batch;
+  }
+  // The end of a follower's range may have come only now.
+  if (isFirst || options.follow === true) await tell();
 }
 
 function feedAccessOf(feed: Feed): FeedAccess {

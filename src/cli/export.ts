@@ -16,8 +16,9 @@ import { warnOfRange } from './range-warnings.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
 import { bytes, counted } from './text.ts';
+import { sinceOption, type TimeFlags, timeOptionsOf, untilOption } from './time-options.ts';
 
-interface ExportOptions extends StoreOptions {
+interface ExportOptions extends StoreOptions, TimeFlags {
   readonly prefix?: string;
   readonly format?: 'ndjson' | 'parquet';
   readonly output?: string;
@@ -43,6 +44,8 @@ export function exportCommand(): Command {
     .option('-o, --output <file>', 'create or replace this file once the export is complete; default: standard output')
     .option('--from <place>', 'first (default), last, an offset, or @time: milliseconds or a date', parseFrom)
     .option('--to <place>', 'end before this offset or @time', parseTo)
+    .addOption(sinceOption())
+    .addOption(untilOption())
     .addOption(objectsOption())
     .option('--json', 'print notes, errors and the summary of --output as JSON')
     .addHelpText(
@@ -50,7 +53,7 @@ export function exportCommand(): Command {
       examples(
         'millrace export ./data orders --format parquet --output orders.parquet',
         'millrace export ./data --prefix order- > orders.ndjson',
-        'millrace export ./data events --from @2026-01-01 --to @2026-02-01',
+        'millrace export ./data events --since 2026-01-01 --until 2026-02-01',
         'millrace export http://127.0.0.1:6455 events -o events.parquet',
       ),
     )
@@ -59,12 +62,14 @@ export function exportCommand(): Command {
     );
 }
 
-function selectionOf(stream: string | undefined, { prefix, from, to }: ExportOptions): Selection {
+function selectionOf(stream: string | undefined, options: ExportOptions): Selection {
+  const { prefix, from, to } = options;
   const name = stream ?? prefix;
   if (name === undefined || (stream !== undefined && prefix !== undefined)) {
     throw usageError('specify either a stream or --prefix');
   }
-  return { name, isPrefix: stream === undefined, range: { from: from?.from ?? 'first', ...(to && { to: to.to }) } };
+  const range = { from: from?.from ?? 'first', ...(to && { to: to.to }), ...timeOptionsOf(options) };
+  return { name, isPrefix: stream === undefined, range };
 }
 
 async function exportRecords(location: StoreLocation, selection: Selection, options: ExportOptions): Promise<void> {

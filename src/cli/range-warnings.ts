@@ -1,18 +1,23 @@
-/** What `--from` and `--to` say that was hardly meant. */
+/** What `--from`, `--to`, `--since` and `--until` say that was hardly meant. */
 import { timestampOf } from '../read/read-options.ts';
 import type { End, Place } from '../units/place.ts';
 import { warn } from './output.ts';
+import type { TimeFlags } from './time-options.ts';
 
-interface RangeOptions {
+interface RangeOptions extends TimeFlags {
   readonly from?: Place;
   readonly to?: End;
   readonly reverse?: true;
   readonly json?: boolean;
 }
 
-export function warnOfRange({ from, to, reverse, json = false }: RangeOptions): void {
-  if (from?.reading !== undefined) warn(`--from is read as ${from.reading}`, json);
-  if (to?.reading !== undefined) warn(`--to is read as ${to.reading}`, json);
+export function warnOfRange({ from, to, since, until, reverse, json = false }: RangeOptions): void {
+  for (const [name, given] of Object.entries({ from, to, since, until })) {
+    if (given?.reading !== undefined) warn(`--${name} is read as ${given.reading}`, json);
+  }
+  if (since !== undefined && until !== undefined && since.timestamp >= until.timestamp) {
+    warn('--since is not before --until, which is exclusive, so no record matches', json);
+  }
   if (reverse !== true && from !== undefined && to !== undefined && isAfter(from, to)) {
     warn('--from is after --to, so the range is empty: swap them', json);
   }

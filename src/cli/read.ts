@@ -1,9 +1,9 @@
 /** `millrace read`: records on standard output. */
 import { type Command, Option } from 'commander';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import { lateRecordWarning } from '../read/late-records.ts';
 import type { End, Place } from '../units/place.ts';
 import { parseFrom, parseLimit, parseStreamName, parseTo } from './arguments.ts';
+import { usageError } from './failure.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { print, warn } from './output.ts';
@@ -13,8 +13,9 @@ import { readFeed } from './read-feed.ts';
 import { existingStream } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
+import { sinceOption, type TimeFlags, timeOptionsOf, untilOption } from './time-options.ts';
 
-interface ReadCommandOptions extends StoreOptions {
+interface ReadCommandOptions extends StoreOptions, TimeFlags {
   readonly from?: Place;
   readonly to?: End;
   readonly reverse?: true;
@@ -39,6 +40,8 @@ export function readCommand(): Command {
     )
     .option('--from <place>', 'first (default), last, next, an offset, or @time: milliseconds or a date', parseFrom)
     .option('--to <place>', 'an offset or @time: stop before the record at which --from would start', parseTo)
+    .addOption(sinceOption())
+    .addOption(untilOption())
     .addOption(
       new Option(
         '--reverse',
@@ -62,13 +65,16 @@ export function readCommand(): Command {
       examples(
         'millrace read ./data access --limit 10',
         'millrace read ./data access --reverse --limit 20',
-        'millrace read ./data events --from @2026-01-31T12:00:00Z --json',
-        'millrace read ./data events --from @2026-01-31 --to @2026-02-01',
+        'millrace read ./data events --since 2026-01-31T12:00:00Z --json',
+        'millrace read ./data events --since 2026-01-31 --until 2026-02-01',
         'millrace read ./data --feed orders --json',
         'millrace read http://127.0.0.1:6455 events --from next --follow',
       ),
     )
     .action((store: StoreLocation, stream: string, options: ReadCommandOptions) => {
+      if (options.feed === true && (options.since ?? options.until) !== undefined) {
+        throw usageError('a feed cannot be read by time: use --since and --until on one of its streams');
+      }
       const run = (until?: AbortSignal): Promise<void> =>
         (options.feed === true ? readFeed : read)(store, stream, options, until);
       return options.follow === true ? interruptible(run) : run();
@@ -88,11 +94,17 @@ async function read(
   const store = await accessStore(location, 'read', options);
   try {
     const stream = await existingStream(store, name, until);
+    let late: string | undefined;
     const request = {
       from,
       reverse,
       json,
       ...(end && { to: end.to }),
+      ...timeOptionsOf(options),
+      onDisorder: (warning: string): void => {
+        if (limit === undefined && until !== undefined) warn(warning, json);
+        else late = warning;
+      },
       ...(limit !== undefined && { limit }),
       ...(until && { followUntil: until }),
     };
@@ -101,8 +113,7 @@ async function read(
       await print(text);
       printed += records;
     }
-    const late = printed === limit ? undefined : await lateRecordWarning(stream, name, request);
-    if (late !== undefined) warn(late, json);
+    if (late !== undefined && printed !== limit) warn(late, json);
   } catch (error) {
     // Ctrl-C is how following ends.
     if (until?.aborted !== true || !isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;

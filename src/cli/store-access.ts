@@ -6,6 +6,7 @@ import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { ReadFrom, ReadTo } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
+import type { TimeOptions } from '../read/time-filter.ts';
 import { type FeedDescription, isInFeed } from '../record/feed-definition.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
 import type { ListStreamsOptions } from '../store/stream-listing.ts';
@@ -51,20 +52,22 @@ export interface FeedAccess extends Pick<Feed, 'prefix' | 'info' | 'offsets'>, P
   lines(request: FeedLinesRequest): AsyncIterable<Lines>;
 }
 
-export interface FeedLinesRequest extends Omit<LinesRequest, 'reverse'> {
+export interface FeedLinesRequest extends Omit<LinesRequest, 'reverse' | 'since' | 'until' | 'onDisorder'> {
   readonly from: 'first' | 'next' | number;
   readonly to?: number;
 }
 
 export type AccessedRecord = Omit<StreamRecord, 'epoch'>;
-export type RecordRange = Pick<LinesRequest, 'from' | 'to'>;
+export type RecordRange = Pick<LinesRequest, 'from' | 'to' | 'since' | 'until' | 'onDisorder'>;
 
-export interface LinesRequest {
+export interface LinesRequest extends TimeOptions {
   readonly from: ReadFrom;
   readonly to?: ReadTo;
   readonly reverse?: boolean;
   readonly limit?: number;
   readonly json: boolean;
+  /** Told at most once that a time in `from` or `to` does not give the records of that time. */
+  readonly onDisorder?: (warning: string) => unknown;
   /** Waits for new records until this is aborted, then throws `ERR_MILLRACE_ABORTED`. */
   readonly followUntil?: AbortSignal;
 }

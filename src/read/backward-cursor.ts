@@ -23,6 +23,8 @@ import { LostObjects } from './lost-objects.ts';
 import type { BatchReadOptions } from './read-options.ts';
 import { RunsBefore } from './runs-before.ts';
 import { batchesOf, type Steps, wait } from './steps.ts';
+import { TimeFilter } from './time-filter.ts';
+import { TimeScan } from './time-scan.ts';
 
 /** Yields every record below `start.offset`, newest first, in batches that are never empty. */
 export function stepsBefore(
@@ -50,6 +52,8 @@ class BackwardCursor {
   readonly #halt: Halt;
   readonly #memory: BatchMemory | undefined;
   readonly #scan: BackwardScan;
+  readonly #filter: TimeFilter | undefined;
+  readonly #timeScan: TimeScan | undefined;
   #runs: RunsBefore | undefined;
   readonly #cutWatch: CutWatch;
   /** What is left to read lies below it. */
@@ -71,6 +75,8 @@ class BackwardCursor {
     this.#halt = halt;
     this.#memory = options.reuse === true ? new BatchMemory() : undefined;
     this.#scan = new BackwardScan(source.segments, this.#memory);
+    this.#filter = TimeFilter.of(options);
+    this.#timeScan = this.#filter && new TimeScan(source.segments, this.#filter, this.#memory, true);
     this.#cutWatch = new CutWatch(source.coordinator, source.segments, target.streamId, start);
     this.#end = start.offset;
     this.#left = options.limit ?? Infinity;
@@ -93,10 +99,12 @@ class BackwardCursor {
           if (this.#check()) break;
           lostObjects.found();
           this.#end = batch.firstOffset;
-          const asked = batch.rest(batch.countBefore(this.#lowest));
+          const inRange = batch.rest(batch.countBefore(this.#lowest));
+          const asked = this.#filter?.apply(inRange) ?? inRange;
           if (asked.length > 0) yield this.#deliver(asked.reversed());
           if (this.#lowest > 0 && this.#end <= this.#lowest) return;
-          pause = loopShare.pause(batch.frameBytes);
+          if (this.#filter && this.#target.givesUp?.(this.#end, this.#filter.passedBytes) === true) return;
+          pause = loopShare.pause(batch.length > 0 ? batch.frameBytes : READ_COST);
           if (pause !== undefined) yield pause;
           if (this.#check()) break;
         }
@@ -133,7 +141,7 @@ class BackwardCursor {
     const frames = this.#source.tail.unflushed.readBefore(
       streamId,
       this.#end,
-      this.#left === 1 ? 1 : this.#scan.readBytes,
+      this.#left === 1 && this.#filter === undefined ? 1 : this.#scan.readBytes,
     );
     if (frames === undefined) {
       this.#end = first;
@@ -159,18 +167,20 @@ class BackwardCursor {
     let { firstOffset } = found;
     if (found.runs.length === 0) this.#finish(firstOffset, firstOffset);
     const from = Math.max(firstOffset, this.#lowest);
-    const prefetch = segments.prefetch(found.runs, { from, to: this.#end, limit: this.#left });
+    const whole = this.#timeScan?.wholeRuns(found.runs) ?? found.runs;
+    const prefetch = segments.prefetch(whole, { from, to: this.#end, limit: this.#left });
     for (const run of found.runs) {
       if (this.#end <= this.#lowest) return;
       const end = Math.min(this.#end, run.endOffset);
-      for await (const batch of this.#scan.batches(run, found.firstOffset, end, prefetch)) {
+      const skipping = this.#timeScan?.batches(run, from, end);
+      for await (const batch of skipping ?? this.#scan.batches(run, found.firstOffset, end, prefetch)) {
         if (removals.count !== lookedAt) {
           lookedAt = removals.count;
           const now = await coordinator.findRuns(this.#target.streamId, 0, ONE_RUN);
           if (now.epoch !== found.epoch) return;
           firstOffset = now.firstOffset;
         }
-        if (batch.length === 0) continue;
+        if (batch.length === 0 && skipping === undefined) continue;
         if (batch.firstOffset < firstOffset) return;
         yield batch;
       }

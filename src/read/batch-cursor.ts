@@ -25,6 +25,8 @@ import type { Removals } from './removals.ts';
 import type { SegmentAccess } from './segment-access.ts';
 import { batchesOf, type Steps, wait } from './steps.ts';
 import type { StoredRange } from './stream-info.ts';
+import { TimeFilter } from './time-filter.ts';
+import { TimeScan } from './time-scan.ts';
 import type { Watcher } from './watcher.ts';
 
 /** Bytes taken from the memtable or from segments at once. */
@@ -81,6 +83,11 @@ export interface CursorTarget {
   readonly ended?: (nextOffset: number) => void;
   /** Whether it is known without a lookup that the stream has nothing from `offset` on. */
   readonly endsAt?: (offset: number) => boolean;
+  /**
+   * Whether a filtered reading that has spent `passedBytes` on other records ends early. What is left of it begins at
+   * `offset`, or in reverse lies below it.
+   */
+  readonly givesUp?: ((offset: number, passedBytes: number) => boolean) | undefined;
   /** Bytes taken at once, a multiple of 8. By default it depends on the limit. */
   readonly readBytes?: number;
 }
@@ -127,6 +134,13 @@ class ForwardCursor {
   readonly #halt: Halt;
   readonly #cutWatch: CutWatch;
   readonly #memory: BatchMemory | undefined;
+  readonly #filter: TimeFilter | undefined;
+  readonly #timeScan: TimeScan | undefined;
+  /** A filtered follower holds a batch back until it knows whether that is the last, and so is `caughtUp`. */
+  readonly #holdsBack: boolean;
+  #held: RecordBatch | undefined;
+  /** The time of the start, until its record is found. */
+  #startTimestamp: number | undefined;
   #offset: number;
   #endOffset: number;
   /** Who has received a record wants the next one; who has not still begins wherever the stream does by then. */
@@ -147,7 +161,11 @@ class ForwardCursor {
     this.#options = options;
     this.#halt = halt;
     this.#cutWatch = new CutWatch(source.coordinator, source.segments, target.streamId, start);
-    this.#memory = options.reuse === true ? new BatchMemory() : undefined;
+    this.#filter = TimeFilter.of(options);
+    this.#holdsBack = this.#filter !== undefined && options.follow === true;
+    this.#memory = options.reuse === true && !this.#holdsBack ? new BatchMemory() : undefined;
+    this.#timeScan = this.#filter && new TimeScan(source.segments, this.#filter, this.#memory, false);
+    this.#seek(start.timestamp);
     this.#offset = start.offset;
     this.#endOffset = start.endOffset ?? Infinity;
     this.#left = options.limit ?? Infinity;
@@ -180,25 +198,30 @@ class ForwardCursor {
           for (; batch !== undefined; batch = runs && (yield* wait(runs.next())).value) {
             lostObjects.found();
             patience.succeeded();
+            const isGap = batch.nextOffset === this.#offset;
             const asked = this.#take(batch);
-            if (asked !== undefined) yield asked;
-            if (this.#offset >= this.#endOffset) return;
-            pause = batch.length > 0 ? loopShare.pause(batch.frameBytes) : undefined;
+            if (this.#holdsBack) yield* this.#hold(asked, isGap);
+            else if (asked !== undefined) yield asked;
+            if (this.#offset >= this.#endOffset || this.#givesUp()) return;
+            pause = batch.length > 0 ? loopShare.pause(batch.frameBytes) : this.#filter && loopShare.pause(READ_COST);
             if (pause !== undefined) yield pause;
             this.#check();
             if (this.#isAtEnd()) return this.#target.ended?.(this.#offset);
           }
         } catch (error) {
+          yield* this.#release(false);
           yield lostObjects.lookAgain(error).catch((failure: unknown) => patience.waitOut(failure));
           continue;
         }
         patience.succeeded();
+        if (this.#holdsBack) yield* this.#hold(undefined, false);
         if (follow === true && onCaughtUp !== undefined && !this.#hasToldCaughtUp && this.#offset >= this.#seenEnd) {
           this.#hasToldCaughtUp = true;
           yield Promise.resolve(onCaughtUp());
         }
         if (locator.hasMore(before, this.#offset) || this.#wasTruncated(this.#truncations)) continue;
         if (follow !== true) return this.#target.ended?.(this.#offset);
+        if (this.#holdsBack) yield* this.#release(true);
         yield locator.sleep();
       }
     } finally {
@@ -226,21 +249,51 @@ class ForwardCursor {
 
   /** Moves behind the batch, and returns those of its records that were asked for. */
   #take(batch: RecordBatch): RecordBatch | undefined {
-    const { timestamp, endTimestamp } = this.#start;
+    const { endTimestamp } = this.#start;
+    const timestamp = this.#startTimestamp;
     this.#offset = batch.nextOffset;
-    const index = timestamp === undefined || this.#hasDelivered ? 0 : batch.indexOfTimestamp(timestamp);
+    const index = timestamp === undefined ? 0 : batch.indexOfTimestamp(timestamp);
     if (index < 0) return undefined;
+    if (timestamp !== undefined) this.#seek(undefined);
     const rest = batch.rest(index);
     const later = endTimestamp === undefined ? -1 : rest.indexOfTimestamp(endTimestamp);
     if (later >= 0) this.#endOffset = rest.offset(later);
-    const asked = this.#offset > this.#endOffset ? rest.first(rest.countBefore(this.#endOffset)) : rest;
+    const inRange = this.#offset > this.#endOffset ? rest.first(rest.countBefore(this.#endOffset)) : rest;
+    if (inRange.length > 0) this.#cutWatch.delivered(inRange);
+    const asked = this.#filter?.apply(inRange) ?? inRange;
     if (asked.length === 0) return undefined;
     this.#hasDelivered = true;
     this.#hasToldCaughtUp = false;
     this.#left -= asked.length;
-    this.#cutWatch.delivered(asked);
     this.#target.reached?.(this.#offset);
     return asked.nextOffset >= this.#seenEnd ? asked.atEnd() : asked;
+  }
+
+  #seek(timestamp: number | undefined): void {
+    this.#startTimestamp = timestamp;
+    if (this.#filter === undefined) return;
+    this.#filter.sought = Math.min(timestamp ?? Infinity, this.#start.endTimestamp ?? Infinity);
+  }
+
+  #givesUp(): boolean {
+    if (this.#filter === undefined || this.#startTimestamp !== undefined || this.#offset >= this.#seenEnd) return false;
+    return this.#target.givesUp?.(this.#offset, this.#filter.passedBytes) === true;
+  }
+
+  /** `isGap`: the reader is about to be told of removed records, and must have the earlier ones first. */
+  *#hold(asked: RecordBatch | undefined, isGap: boolean): Steps<RecordBatch> {
+    if (asked !== undefined) {
+      yield* this.#release(false);
+      this.#held = asked;
+    }
+    const isCaughtUp = Math.min(this.#offset, this.#endOffset) >= this.#seenEnd;
+    if (isCaughtUp || isGap || this.#offset >= this.#endOffset || this.#left <= 0) yield* this.#release(isCaughtUp);
+  }
+
+  *#release(isCaughtUp: boolean): Steps<RecordBatch> {
+    const held = this.#held;
+    this.#held = undefined;
+    if (held !== undefined) yield isCaughtUp ? held.atEnd() : held;
   }
 
   #readBytes(): number {
@@ -271,23 +324,30 @@ class ForwardCursor {
     this.#seenEnd = Math.max(inMemory, tail.durableNextOffset(this.#target.streamId, found));
     if (await this.#cutWatch.wasCut(found)) throw truncated(this.#target, this.#offset);
     if (options.signal?.aborted === true) throw readAborted(options.signal);
-    if (this.#offset < found.firstOffset) yield this.#skipTo(found.firstOffset);
-    const prefetch = segments.prefetch(found.runs, { from: this.#offset, to: this.#endOffset, limit: this.#left });
+    if (this.#offset < found.firstOffset) {
+      if (this.#held !== undefined) yield RecordBatch.empty(this.#offset);
+      yield this.#skipTo(found.firstOffset);
+    }
+    const wanted = { from: this.#offset, to: this.#endOffset, limit: this.#left };
+    const prefetch = segments.prefetch(this.#timeScan?.wholeRuns(found.runs) ?? found.runs, wanted);
     for (const held of found.runs) {
       const voidFrom = tail.unflushed.voidFrom(this.#target.streamId, found.epoch);
       const run = voidFrom < held.endOffset ? { ...held, endOffset: voidFrom } : held;
       if (run.endOffset <= this.#offset) return;
-      const shared = options.follow === true ? watcher?.scan(run, this.#offset, prefetch) : undefined;
-      for await (const batch of shared ??
-        segments.scan(run, this.#offset, { memory: this.#memory, readBytes, prefetch })) {
+      const batches =
+        this.#timeScan?.batches(run, this.#offset, Math.min(run.endOffset, this.#endOffset)) ??
+        (options.follow === true ? watcher?.scan(run, this.#offset, prefetch) : undefined) ??
+        segments.scan(run, this.#offset, { memory: this.#memory, readBytes, prefetch });
+      for await (const batch of batches) {
         if (await locator.isOvertaken(Math.max(this.#offset, batch.firstOffset))) return;
         if (this.#wasTruncated(truncations)) return;
         assert(batch.nextOffset > this.#offset, 'a batch moves on');
+        if (this.#filter !== undefined && batch.length === 0) this.#cutWatch.skipped(batch.nextOffset, found.epoch);
         yield batch;
       }
       if (this.#wasTruncated(truncations)) return;
       // The rest of a run may hold no records, after key compaction or a salvage.
-      if (run.endOffset > this.#offset) yield emptyBatch(run.endOffset);
+      if (run.endOffset > this.#offset) yield RecordBatch.empty(run.endOffset);
     }
   }
 
@@ -297,7 +357,7 @@ class ForwardCursor {
       if (this.#options.onTrimmed !== 'skip') throw trimmed(this.#target, this.#offset, firstOffset);
       this.#options.skipped?.(this.#offset, Math.min(firstOffset, this.#endOffset));
     }
-    return emptyBatch(firstOffset);
+    return RecordBatch.empty(firstOffset);
   }
 }
 
@@ -328,8 +388,4 @@ function trimmed(target: CursorTarget, offset: number, firstOffset: number): Mil
     `${target.name}: offset ${offset} was removed, the stream starts at ${firstOffset}: ` + ADVICE.offsetRemoved,
     { details: { stream: target.name, offset, firstOffset } },
   );
-}
-
-function emptyBatch(nextOffset: number): RecordBatch {
-  return RecordBatch.decode(new Uint8Array(0), { name: '', baseOffset: 0 }, nextOffset, nextOffset);
 }

@@ -34,6 +34,12 @@ export class CutWatch {
     this.#isGiven = true;
   }
 
+  /** A time filter has skipped the records below `offset`, as they were in the stream's `epoch`. */
+  skipped(offset: number, epoch: number): void {
+    this.#last = { offset: offset - 1, epoch };
+    this.#isGiven = false;
+  }
+
   /** Whether the last record is no longer what it was. `found`: where reading would go on. */
   async wasCut({ firstOffset, nextOffset, epoch, runs }: FoundRuns): Promise<boolean> {
     const last = this.#last;

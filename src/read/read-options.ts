@@ -47,6 +47,16 @@ export interface ReadOptions {
    */
   readonly to?: ReadTo;
   /**
+   * Only records with this timestamp or a later one, wherever they lie between `from` and `to`: milliseconds since the
+   * epoch, or a date. `limit` counts the records that match. Default no lower bound.
+   */
+  readonly since?: number | Date;
+  /**
+   * Only records with an earlier timestamp than this; otherwise as `since`. It does not end a reading with `follow`,
+   * because such a record may still be appended. Default no upper bound.
+   */
+  readonly until?: number | Date;
+  /**
    * Read backwards, newest first, also inside a batch. Default false. `from` names the first record returned:
    * - `last` and `next`: the newest durable one. `first`: the oldest, and so the only one.
    * - An offset: the newest record at or below it. Below the log start, and at -1, there is none.
@@ -98,6 +108,8 @@ export interface BatchReadOptions extends ReadOptions {
 export const READ_OPTIONS: ReadonlySet<string> = new Set([
   'from',
   'to',
+  'since',
+  'until',
   'reverse',
   'limit',
   'follow',
@@ -137,6 +149,8 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
   checkFunction('skipped', options.skipped);
   if (flag('reverse', options.reverse)) checkReverse(from, options.follow);
   if (options.to !== undefined) checkTo(options.to, options.reverse);
+  if (options.since !== undefined) timestampOf(options.since, 'since');
+  if (options.until !== undefined) timestampOf(options.until, 'until');
   warnOfIdle(options, from);
 }
 
@@ -189,9 +203,9 @@ function isPlace(from: unknown): boolean {
 }
 
 /** In milliseconds since the epoch. Throws `ERR_MILLRACE_INVALID_ARGUMENT` for what is no time. */
-export function timestampOf(timestamp: unknown): number {
+export function timestampOf(timestamp: unknown, name: string = 'timestamp'): number {
   const milliseconds = isDate(timestamp) ? timestamp.getTime() : timestamp;
   if (typeof milliseconds === 'number' && Number.isFinite(milliseconds)) return milliseconds;
   const given = isDate(timestamp) ? 'an invalid date' : shown(timestamp);
-  throw invalid(`timestamp must be a number of milliseconds or a date, not ${given}`);
+  throw invalid(`${name} must be a number of milliseconds or a date, not ${given}`);
 }

@@ -109,6 +109,19 @@ export class SegmentAccess {
     return this.#fetches === undefined ? 0 : WINDOW_BYTES;
   }
 
+  /** Whether each read is a round trip. */
+  get isRemote(): boolean {
+    return this.#fetches !== undefined;
+  }
+
+  /** A few bytes of the run, unverified and without the cache block around them. */
+  peek(run: FoundRun, position: number, length: number): Promise<Uint8Array> {
+    const { objectKey, byteOffset, byteLength } = run;
+    const read = (): Promise<Uint8Array> =>
+      this.#blocks?.readUncached(objectKey, position, length) ?? this.#objects.read(objectKey, position, length);
+    return readRange({ size: byteOffset + byteLength, read }, objectKey, position, length);
+  }
+
   /** Drops the object from the block cache, for those who must see what the object store holds. */
   uncache(objectKey: string): void {
     this.#blocks?.forget(objectKey);

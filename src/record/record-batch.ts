@@ -91,6 +91,11 @@ export class RecordBatch implements Iterable<StreamRecord> {
     return new RecordBatch(decoder.index, decoder.first, decoder.count, Math.min(nextOffset, to));
   }
 
+  /** @internal No records: it only moves a cursor. */
+  static empty(nextOffset: number): RecordBatch {
+    return RecordBatch.decode(new Uint8Array(0), { name: '', baseOffset: 0 }, nextOffset, nextOffset);
+  }
+
   /** Offset of record 0, with `reverse` the highest; `nextOffset` when the batch is empty. */
   get firstOffset(): number {
     return this.length === 0 ? this.nextOffset : this.offset(0);
@@ -194,6 +199,24 @@ export class RecordBatch implements Iterable<StreamRecord> {
   /** @internal The same records, as the last that the stream has. */
   atEnd(): RecordBatch {
     return new RecordBatch(this.#index, this.#start, this.length, this.nextOffset, this.#step, true);
+  }
+
+  /** @internal The records of a forward batch with `since <= timestamp < until`. It covers the same offsets. */
+  between(since: number, until: number): RecordBatch {
+    const all = this.#index.fields;
+    const rows: number[] = [];
+    for (let row = this.#start; row < this.#start + this.length; row += 1) {
+      const timestamp = all.timestamps[row] as number;
+      if (timestamp >= since && timestamp < until) rows.push(row);
+    }
+    if (rows.length === this.length) return this;
+    // Other followers may share the index.
+    const { fields, first } = takeRows(rows.length, this.frameBytes);
+    for (const name of Object.keys(all) as (keyof typeof all)[]) {
+      const [source, target] = [all[name], fields[name]];
+      for (const [index, row] of rows.entries()) target[first + index] = source[row] as number;
+    }
+    return new RecordBatch({ ...this.#index, fields }, first, rows.length, this.nextOffset);
   }
 
   /** @internal The records of a forward batch, newest first. */

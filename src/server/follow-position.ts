@@ -69,6 +69,11 @@ export class FollowPosition {
     return this.#isChosen;
   }
 
+  /** The records that are sent then say nothing of the latest time below them. */
+  passesLaterRecords(): void {
+    this.#ceiling = Infinity;
+  }
+
   delivered(): void {
     this.#isChosen = false;
     this.#hasDelivered = true;

@@ -2,6 +2,7 @@
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
+import type { CursorStart } from '../read/batch-cursor.ts';
 import type { ReadOptions } from '../read/read-options.ts';
 import type { Stream } from '../stream/stream.ts';
 import { streamOf } from './context.ts';
@@ -33,6 +34,7 @@ export async function follow(exchange: Exchange): Promise<void> {
   const token = tokenOf(exchange) ?? (exchange.queryFlag('history') ? NO_HISTORY : undefined);
   const lastId = String(headers['last-event-id'] ?? '');
   const position = new FollowPosition(asked.from ?? 'next', lastId, isEventSource(exchange), token);
+  if (asked.until !== undefined) position.passesLaterRecords();
   try {
     if (stopping.aborted) {
       if (isEventSource(exchange)) await findStart(exchange, position);
@@ -104,9 +106,13 @@ async function send(
       return skips && position.isChosen ? 'skip' : options.onTrimmed;
     },
   } as ReadOptions;
-  const { batches, first, started } = startReading(stream, reading, position, tell);
+  let begun: CursorStart | undefined;
+  const { batches, first, started } = startReading(stream, reading, position, (start) => {
+    begun = start;
+    tell();
+  });
   // What cannot be begun is refused with a status; what waits for its first record has begun.
-  const checked = started.then(() => warnOfLateRecords(exchange, stream, options, position.next));
+  const checked = started.then(() => warnOfLateRecords(exchange, stream, options, begun));
   await within(START_WAIT, checked);
   const events = function* (batch: RecordBatch): Generator<string> {
     position.delivered();
@@ -120,7 +126,12 @@ interface Reading extends Begun<RecordBatch> {
   readonly started: Promise<void>;
 }
 
-function startReading(stream: Stream, options: ReadOptions, position: FollowPosition, onStart?: () => void): Reading {
+function startReading(
+  stream: Stream,
+  options: ReadOptions,
+  position: FollowPosition,
+  onStart?: (start: CursorStart) => void,
+): Reading {
   let resolve: (completed?: Promise<void>) => void;
   const started = new Promise<void>((settle) => (resolve = settle));
   const batches = stream.readWatched(options, {
@@ -128,8 +139,8 @@ function startReading(stream: Stream, options: ReadOptions, position: FollowPosi
     started: (start) => {
       position.history?.checkStart(start);
       position.start(start);
-      onStart?.();
-      resolve(position.completeToken().then(onStart));
+      onStart?.(start);
+      resolve(position.completeToken().then(() => onStart?.(start)));
     },
   });
   const first = batches.next();

@@ -1,6 +1,7 @@
 /** One response of a range read. A header tells whether more records follow, so its beginning is read ahead. */
 import { MIB } from '../limits/limits.ts';
 import type { ReadOptions } from '../read/read-options.ts';
+import { hasTimeFilter } from '../read/time-filter.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import { rangeOf } from '../stream/stream-range.ts';
 import type { StartWatch } from '../stream/stream-start.ts';
@@ -38,6 +39,8 @@ export class Page {
   #firstOffset: number | undefined;
   #passedBytes = 0;
   #hasMore = false;
+  /** Whether the client was told that this page ends the range. */
+  #isLast = false;
 
   constructor(source: PageSource, limit: number) {
     this.#source = source;
@@ -63,7 +66,14 @@ export class Page {
       this.#failure = { error };
       return true;
     }
-    return (await this.#source.span(this.#firstOffset ?? 0).catch(() => Infinity)) > this.#limit;
+    this.#isLast = (await this.#source.span(this.#firstOffset ?? 0).catch(() => Infinity)) <= this.#limit;
+    return !this.#isLast;
+  }
+
+  /** Asked by a source that wants to leave the rest to the next page. Returns whether it may. */
+  endEarly(): boolean {
+    this.#hasMore ||= !this.#isLast;
+    return !this.#isLast;
   }
 
   async writeTo(write: (text: string) => Promise<void>): Promise<void> {
@@ -107,7 +117,8 @@ export function streamSource(
         yield {
           first: batch.firstOffset,
           length: batch.length,
-          bytes: batch.frameBytes,
+          // Few matches may lie in many frames, which have a bound of their own.
+          bytes: hasTimeFilter(options) ? 0 : batch.frameBytes,
           *texts(count) {
             for (const part of partsOf(batch.first(count))) yield linesOf(part);
           },

@@ -2,16 +2,16 @@
 import { isUtf8 } from 'node:buffer';
 import { messageOf } from '../base/any-error.ts';
 import { quote } from '../errors/quote.ts';
-import { KIB } from '../limits/limits.ts';
+import { KIB, MIB } from '../limits/limits.ts';
 import type { LineHeaders } from '../lines/json-content.ts';
 import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
-import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
+import type { RecordBatch } from '../record/record-batch.ts';
 import type { CursorStart } from '../read/batch-cursor.ts';
-import { lateRecordWarning } from '../read/late-records.ts';
 import type { ReadFrom, ReadOptions } from '../read/read-options.ts';
+import { isTime, OrderCheck, reliesOnOrder } from '../read/time-order.ts';
 import type { Stream } from '../stream/stream.ts';
 import { DATE_LENGTH_MAX } from '../units/dates.ts';
-import { type End, type Place, readEnd, readPlace } from '../units/place.ts';
+import { type End, type Place, readEnd, readPlace, readTime, type Time } from '../units/place.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkedHistory, tokenOf } from './history.ts';
@@ -23,6 +23,8 @@ import { badRequest, HttpError } from './problem.ts';
 const LINES_MEDIA_TYPE = 'application/x-ndjson';
 /** Records of an answer unless the request says otherwise. */
 const LIMIT_DEFAULT = 1_000;
+/** A page with a time filter ends once it has spent this much on records that do not match. */
+const PASSED_BYTES_MAX: number = 64 * MIB;
 /** The most that is shown of a key or value whose beginning alone was asked for. */
 const PREVIEW_BYTES_MAX: number = 64 * KIB;
 
@@ -33,7 +35,7 @@ const ENCODED_HEADERS_LENGTH_MAX = 4_096;
 
 const WHOLE = /^\d{1,16}$/;
 /** A `+` that is not percent-encoded arrives as a space: before a year of six digits, or before an offset from UTC. */
-const LOST_YEAR_SIGN = /^@ (?=\d{6}(?!\d))/;
+const LOST_YEAR_SIGN = /^(@?) (?=\d{6}(?!\d))/;
 const LOST_OFFSET_SIGN = /(:\d\d.*?|gmt|utc) (?=[01]?\d(?::?\d\d)?(?: \d{4}| utc)?(?: \(.*\))?$)/i;
 
 /** `GET /v1/streams/{stream}/records`. The first batch is read before the answer begins: so errors have a status. */
@@ -49,14 +51,22 @@ export async function readRange(exchange: Exchange): Promise<void> {
   const history = token === undefined ? undefined : await checkedHistory(exchange, stream, token, boundaryOf(options));
   const preview = exchange.queryNumber('preview', 0, 0, PREVIEW_BYTES_MAX);
   const linesOf = preview === 0 ? jsonLinesOf : (batch: RecordBatch) => previewLinesOf(batch, preview);
-  let startOffset: number | undefined;
+  let begun: CursorStart | undefined;
   const started = (start: CursorStart): void => {
     history?.checkStart(start);
-    startOffset = start.offset;
+    begun = start;
   };
-  const page = new Page(streamSource(stream, { ...options, skipped }, { started }, linesOf), limit);
+  let next: string | undefined;
+  const givesUp = (offset: number, passedBytes: number): boolean => {
+    if (passedBytes < PASSED_BYTES_MAX || !page.endEarly()) return false;
+    next = `${options.reverse === true ? 'before' : 'from'}=${offset}`;
+    return true;
+  };
+  const page = new Page(streamSource(stream, { ...options, skipped }, { started, givesUp }, linesOf), limit);
   await sendPage(exchange, page, async (hasMore) => {
-    if (!hasMore) await warnOfLateRecords(exchange, stream, options, startOffset);
+    // Later pages start at an offset, and so lack the time in `from`.
+    if (!hasMore || isTime(options.from)) await warnOfLateRecords(exchange, stream, options, begun);
+    if (next !== undefined) exchange.response.setHeader('millrace-next', next);
     return gap && { 'millrace-skipped': `from=${gap[0]}, to=${gap[1]}` };
   });
 }
@@ -65,11 +75,12 @@ export async function warnOfLateRecords(
   exchange: Exchange,
   stream: Stream,
   range: ReadOptions,
-  startOffset: number | undefined,
+  start: CursorStart | undefined,
 ): Promise<void> {
-  const read = (part: ReadOptions): AsyncIterable<StreamRecord> => stream.read({ ...part, signal: exchange.gone });
+  if (start === undefined || !reliesOnOrder(range)) return;
   // A header cannot hold every name.
-  const warning = await lateRecordWarning({ read }, 'the stream', range, startOffset);
+  const target = { streamId: stream.streamId, name: 'the stream' };
+  const warning = await new OrderCheck(stream.readParts().context, target, start, range).ofRange();
   if (warning !== undefined && !exchange.response.headersSent) exchange.warn(warning);
 }
 
@@ -113,13 +124,20 @@ function rangeOptionsOf(exchange: Exchange): ReadOptions {
   return { ...options, from: before - 1 };
 }
 
-/** What the query says of the range: `from`, or `consumer` for behind the offset that it has stored, and `to`. */
+/** What the query says of the range: `from`, or `consumer` for behind the offset that it has stored, and so on. */
 export function readOptionsOf(exchange: Exchange, fallback: ReadFrom): ReadOptions {
   const consumer = consumerOf(exchange);
   const onTrimmed = exchange.queryChoice('onTrimmed', 'error', ['error', 'skip']);
   const start = consumer ?? placeOf(exchange, 'from', readPlace)?.from;
   const end = placeOf(exchange, 'to', readEnd);
-  return { from: start ?? fallback, ...(end && { to: end.to }), onTrimmed };
+  const [since, until] = [placeOf(exchange, 'since', readTime), placeOf(exchange, 'until', readTime)];
+  if (since !== undefined && until !== undefined && since.timestamp >= until.timestamp) {
+    exchange.warn('since is not before until, which is exclusive, so no record matches');
+  }
+  const filter = { ...(since && { since: since.timestamp }), ...(until && { until: until.timestamp }) };
+  // Whoever follows with a filter wants the stored records of that time too.
+  const usual = fallback === 'next' && (since ?? until) !== undefined ? 'first' : fallback;
+  return { from: start ?? usual, ...(end && { to: end.to }), ...filter, onTrimmed };
 }
 
 /** The start that the query gives by `consumer`. */
@@ -133,7 +151,7 @@ export function consumerOf(exchange: Exchange): { readonly reference: string } |
 }
 
 /** A time that looks like seconds is answered all the same, since programs may mean it. */
-function placeOf<T extends Place | End>(
+function placeOf<T extends Place | End | Time>(
   exchange: Exchange,
   name: string,
   read: (text: string, mended: string) => T,
@@ -153,7 +171,7 @@ function placeOf<T extends Place | End>(
 }
 
 function withPlusSigns(text: string): string {
-  return text.length > DATE_LENGTH_MAX ? text : text.replace(LOST_YEAR_SIGN, '@+').replace(LOST_OFFSET_SIGN, '$1+');
+  return text.length > DATE_LENGTH_MAX ? text : text.replace(LOST_YEAR_SIGN, '$1+').replace(LOST_OFFSET_SIGN, '$1+');
 }
 
 /** `GET /v1/streams/{stream}/records/{offset}`: the bytes of the value, and the rest in headers. */

@@ -1,37 +1,42 @@
-/** The process warning for a time range that leaves out late records. */
+/** The process warning for a reading between times in a stream whose timestamps do not ascend. */
 import { warn } from '../errors/warnings.ts';
-import { type BatchSource, type CursorStart, type CursorTarget, readBatchesFrom } from '../read/batch-cursor.ts';
-import type { Halt } from '../read/halt.ts';
-import { lateRecordWarning } from '../read/late-records.ts';
+import type { CursorStart, CursorTarget } from '../read/batch-cursor.ts';
 import type { ReadOptions } from '../read/read-options.ts';
-import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
+import { isPromise, type Steps, wait } from '../read/steps.ts';
+import { OrderCheck } from '../read/time-order.ts';
+import type { RecordBatch } from '../record/record-batch.ts';
+import type { StreamContext } from './context.ts';
 
-const warnedStores = new WeakSet<BatchSource>();
+const warnedStores = new WeakSet<StreamContext>();
 
-/** Passes the batches of a forward range on, and then looks behind its end, until the store has warned once. */
-export async function* warningOfLateRecords(
-  source: BatchSource,
-  { streamId, name }: CursorTarget,
+/** Looks at the batches that it passes on, and then behind their end, until the store has warned once. */
+export function* warningOfLateRecords(
+  context: StreamContext,
+  target: CursorTarget,
   start: CursorStart,
   options: ReadOptions,
-  halt: Halt,
-  batches: AsyncIterable<RecordBatch>,
-): AsyncGenerator<RecordBatch> {
-  const { epoch, firstOffset, endTimestamp: timestamp = Infinity } = start;
-  let { offset } = start;
-  for await (const batch of batches) {
-    offset = batch.nextOffset;
-    yield batch;
-  }
-  if (warnedStores.has(source)) return;
-  // Going on from the last batch saves a second search by time.
-  const behind: CursorStart = { offset, epoch, firstOffset, timestamp, exact: false };
-  const read = async function* ({ limit }: { readonly limit: number }): AsyncGenerator<StreamRecord> {
-    const reading = { ...options, limit, follow: false, onTrimmed: 'error' } as const;
-    for await (const batch of readBatchesFrom(source, { streamId, name }, behind, reading, halt)) yield* batch;
+  steps: Steps<RecordBatch>,
+): Steps<RecordBatch> {
+  const check = new OrderCheck(context, target, start, options);
+  const tell = (warning: string | undefined): void => {
+    if (warning === undefined || warnedStores.has(context)) return;
+    warnedStores.add(context);
+    warn('MILLRACE_LATE_RECORDS', warning);
   };
-  const warning = await lateRecordWarning({ read }, name, options, offset);
-  if (warning === undefined || warnedStores.has(source)) return;
-  warnedStores.add(source);
-  warn('MILLRACE_LATE_RECORDS', warning);
+  let [reached, left] = [start.offset, options.limit ?? Infinity];
+  const look = (step: ReturnType<typeof steps.next>): typeof step => {
+    if (step.done === true || isPromise(step.value) || warnedStores.has(context)) return step;
+    tell(check.ofBatch(step.value.first(left)));
+    reached = step.value.nextOffset;
+    left -= step.value.length;
+    return step;
+  };
+  yield* {
+    [Symbol.iterator]: () => ({
+      next: (answer: unknown) => look(steps.next(answer)),
+      throw: (error: unknown) => look(steps.throw(error)),
+      return: () => steps.return(),
+    }),
+  };
+  if (!warnedStores.has(context)) tell(yield* wait(check.ofRest(reached)));
 }

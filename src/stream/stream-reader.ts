@@ -6,7 +6,8 @@ import { stepsBefore } from '../read/backward-cursor.ts';
 import { countTruncations, type CursorStart, readAborted, stepsFrom } from '../read/batch-cursor.ts';
 import type { Halt } from '../read/halt.ts';
 import { Patience } from '../read/outages.ts';
-import { batchesOf, isPromise, type Steps, stepsOf, wait } from '../read/steps.ts';
+import { isPromise, type Steps, wait } from '../read/steps.ts';
+import { reliesOnOrder } from '../read/time-order.ts';
 import type { StreamContext } from './context.ts';
 import type { BatchReadOptions } from '../read/read-options.ts';
 import { warningOfLateRecords } from './late-warning.ts';
@@ -70,14 +71,13 @@ function cursorAt(
   halt: Halt,
 ): Steps<RecordBatch> {
   stream.started?.(start);
-  if (options.reverse === true) return stepsBefore(context, stream, start, options, halt);
   const { from } = options;
   const batches =
     typeof from === 'object' && 'reference' in from
       ? resume(context, stream, from.reference, start, options, halt)
-      : stepsFrom(context, stream, start, options, halt);
-  const warns = start.endTimestamp !== undefined && stream.warnsOfLateRecords === true;
-  return warns ? stepsOf(warningOfLateRecords(context, stream, start, options, halt, batchesOf(batches))) : batches;
+      : (options.reverse === true ? stepsBefore : stepsFrom)(context, stream, start, options, halt);
+  const warns = stream.warnsOfLateRecords === true && reliesOnOrder(options);
+  return warns ? warningOfLateRecords(context, stream, start, options, batches) : batches;
 }
 
 /** Until its first record, a consumer skips what was removed whatever `onTrimmed` says. It is told of every gap. */
@@ -89,16 +89,26 @@ function resume(
   options: BatchReadOptions,
   halt: Halt,
 ): Steps<RecordBatch> {
-  const { signal, limit, follow, reuse, onCaughtUp, onTrimmed } = options;
+  const { since, until, signal, limit, follow, reuse, onCaughtUp, onTrimmed } = options;
   const skipped = (from: number, to: number): void => {
     context.announcer.tell('overtaken', () => ({ stream: stream.name, reference, from, to }));
     options.skipped?.(from, to);
   };
-  const resuming = { signal, limit, follow, reuse, onCaughtUp, onTrimmed: 'skip' as typeof onTrimmed, skipped };
+  const resuming = {
+    since,
+    until,
+    signal,
+    limit,
+    follow,
+    reuse,
+    onCaughtUp,
+    onTrimmed: 'skip' as typeof onTrimmed,
+    skipped,
+  };
   const reached = (nextOffset: number): void => {
     resuming.onTrimmed = onTrimmed;
     stream.reached?.(nextOffset);
   };
-  const { streamId, name } = stream;
-  return stepsFrom(context, { streamId, name, reached }, start, resuming as BatchReadOptions, halt);
+  const { streamId, name, givesUp } = stream;
+  return stepsFrom(context, { streamId, name, reached, givesUp }, start, resuming as BatchReadOptions, halt);
 }

@@ -25,7 +25,7 @@ const NO_FOLLOWER: Attempt = { begunAt: undefined, hasFailed: false };
 const FROM_END: ReadOptions = { from: 'next' };
 
 /** For a follower that may have to go on in another reading before it has had a record. */
-export interface StartWatch {
+export interface StartWatch extends Pick<CursorTarget, 'givesUp'> {
   /** When an earlier reading began that never found its start: `next` and `last` mean those of that time. */
   readonly begunAt?: number | undefined;
   /** Told where the reading starts, before anything is read or skipped. */
@@ -187,7 +187,9 @@ async function searchBackwards(
   // A search by time passes over the runs without records that may lie in front of the oldest one.
   const timestamp = from === 'first' ? -Number.MAX_VALUE : Math.floor(timestampOf(from.timestamp)) + 1;
   const start = await forwards({ timestamp });
-  for await (const { firstOffset } of readBatchesFrom(context, stream, start, { ...options, limit: 1 }, halt)) {
+  // A place is found among all records, whatever the filter.
+  const search = { limit: 1, ...(options.signal && { signal: options.signal }) };
+  for await (const { firstOffset } of readBatchesFrom(context, stream, start, search, halt)) {
     return below(from === 'first' ? firstOffset + 1 : firstOffset);
   }
   return end;

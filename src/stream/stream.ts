@@ -265,6 +265,7 @@ export class Stream {
     const stream: ReadStream = {
       begunAt: watch?.begunAt,
       started: watch?.started,
+      givesUp: watch?.givesUp,
       warnsOfLateRecords: watch === undefined,
       streamId,
       name,

@@ -14,6 +14,12 @@ export interface End extends Omit<Place, 'from'> {
   readonly to: Exclude<Place['from'], string>;
 }
 
+/** A bound of a time filter. */
+export interface Time extends Omit<Place, 'from'> {
+  readonly timestamp: number;
+}
+
+const TIME_HELP = 'use milliseconds since the epoch, or a time such as 2026-01-31T12:00:00Z';
 const END_HELP = 'use an offset such as 42, or @ and a time such as @2026-01-31T12:00:00Z';
 const HELP = 'use first, last, next, an offset such as 42, or @ and a time such as @2026-01-31T12:00:00Z';
 const WHOLE = /^\d+$/;
@@ -30,19 +36,24 @@ export function readPlace(text: string, mended: string = text): Place {
 /** As `readPlace`, but only an offset or a time. */
 export function readEnd(text: string, mended: string = text, help: string = END_HELP): End {
   if (!text.startsWith('@')) return { to: wholeNumber(text, help) };
-  const time = text.slice(1);
-  if (!WHOLE.test(time)) return datePlace(time, mended.slice(1));
-  // Up to 16 digits need not be exact: such a time only has to be later than every record.
-  const timestamp = time.length > 16 ? wholeNumber(time, help) : Number(time);
-  if (timestamp === 0 || timestamp >= SECONDS_BELOW) return { to: { timestamp } };
-  const means = `${new Date(timestamp).toISOString()}: use milliseconds, or a date such as @2026-01-31`;
-  return { to: { timestamp }, doubt: means };
+  const { timestamp, ...remarks } = readTime(text, mended, help);
+  return { to: { timestamp }, ...remarks };
 }
 
-function datePlace(text: string, mended: string): End {
+/** Milliseconds since the epoch or a date, with or without `@`. */
+export function readTime(text: string, mended: string = text, help: string = TIME_HELP): Time {
+  const time = text.replace(/^@/, '');
+  if (!WHOLE.test(time)) return dateTime(time, mended.replace(/^@/, ''));
+  // Up to 16 digits need not be exact: such a time only has to be later than every record.
+  const timestamp = time.length > 16 ? wholeNumber(time, help) : Number(time);
+  if (timestamp === 0 || timestamp >= SECONDS_BELOW) return { timestamp };
+  return { timestamp, doubt: `${new Date(timestamp).toISOString()}: use milliseconds, or a date such as @2026-01-31` };
+}
+
+function dateTime(text: string, mended: string): Time {
   let reading: string | undefined;
   const timestamp = readDate(text, (assumed) => (reading = assumed), mended);
-  return { to: { timestamp }, reading };
+  return { timestamp, reading };
 }
 
 function wholeNumber(text: string, help: string): number {

@@ -79,27 +79,17 @@ test('what is no end is refused', async (t) => {
   for (const to of [-1, 1.5, NaN]) assert.throws(() => stream.read({ to }), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
 });
 
-test('a store warns once of a time range that leaves out a late record shortly behind its end', async (t) => {
+test('a store warns once of a time range that leaves out a late record that is not flushed yet', async (t) => {
   const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
-  const { store, stream } = await streamWith(t, [10, 30, ...Array<number>(998).fill(50), 35, 15]);
-  const large = await store.stream('large');
-  await Promise.all(
-    [...Array<number>(30).fill(30), 15].map((timestamp) => large.append('x'.repeat(40_000), { timestamp })),
-  );
-  await collect(large.read({ to: { timestamp: 20 } }));
+  const { stream } = await streamWith(t, [10, 30, ...Array<number>(9_998).fill(50), 35, 15]);
   const to = { timestamp: 40 };
-  for (const options of [
-    { to: { timestamp: 20 } },
-    { to, from: { timestamp: 36 } },
-    { to, limit: 1 },
-    { to, reverse: true },
-  ]) {
+  for (const options of [{ to: { timestamp: 15 } }, { to, limit: 1 }, { to, reverse: true }]) {
     await collect(stream.read(options));
   }
   assert.equal(mock.callCount(), 0);
   await stream.storeOffset('billing', 0);
   assert.deepEqual(await offsetsOf(stream.read({ from: { reference: 'billing' }, to, follow: true })), [1]);
-  assert.match(String(mock.calls[0]?.arguments[0]), /timestamps of s do not ascend.*before offset 2,.*at offset 1000;/);
+  assert.match(String(mock.calls[0]?.arguments[0]), /timestamps of s do not ascend.*before offset 2,.*since and until/);
   assert.deepEqual(await offsetsOf(stream.read({ to })), [0, 1]);
   assert.deepEqual(
     mock.calls.map((call) => call.arguments[1]),

@@ -1,7 +1,7 @@
 /** Takes the selected records through an encoder to the output. */
 import { MillraceError } from '../../errors/millrace-error.ts';
-import { lateRecordWarning } from '../../read/late-records.ts';
 import type { StreamInfo } from '../../read/stream-info.ts';
+import { hasTimeFilter } from '../../read/time-filter.ts';
 import { startProgress } from '../progress.ts';
 import { type AccessedRecord, existingStream, type RecordRange, type StoreAccess } from '../store-access.ts';
 import { counted } from '../text.ts';
@@ -27,7 +27,7 @@ export interface Exported {
   records: number;
   /** Of the output. */
   bytes: number;
-  /** About what was removed meanwhile, and the first stream whose range leaves out a late record. */
+  /** About what was removed meanwhile, and the first stream whose timestamps do not ascend as its range needs. */
   readonly warnings: string[];
 }
 
@@ -40,10 +40,12 @@ export async function copyRecords(store: StoreAccess, selection: Selection, to: 
   const progress = to.isTerminal ? undefined : startProgress('export', await totalBytes(store, selection));
   let doneBytes = 0;
   let late: string | undefined;
+  const onDisorder = (warning: string): string => (late ??= warning);
   try {
     for await (const [stream, access, range] of sources(store, selection, exported.warnings)) {
       exported.streams += 1;
-      for await (const page of remainingPages([stream, access, range], selection.isPrefix, exported.warnings)) {
+      const source: Source = [stream, access, late === undefined ? { ...range, onDisorder } : range];
+      for await (const page of remainingPages(source, selection.isPrefix, exported.warnings)) {
         for (const record of page) {
           const part = encode(stream, record, to.encoder);
           if (part !== undefined) await write(part);
@@ -52,7 +54,6 @@ export async function copyRecords(store: StoreAccess, selection: Selection, to: 
         }
         progress?.update(doneBytes, counted(exported.records, 'record'));
       }
-      late ??= await lateRecordWarning(access, stream, range);
     }
     if (late !== undefined) exported.warnings.push(late);
     await write(to.encoder.end());
@@ -78,7 +79,7 @@ function encode(stream: string, record: AccessedRecord, encoder: RowEncoder): Ui
 
 /** Known only for one whole stream. */
 async function totalBytes(store: StoreAccess, { name, isPrefix, range }: Selection): Promise<number | undefined> {
-  if (isPrefix || range.from !== 'first' || range.to !== undefined) return undefined;
+  if (isPrefix || range.from !== 'first' || range.to !== undefined || hasTimeFilter(range)) return undefined;
   return (await (await existingStream(store, name)).info()).userBytes;
 }
 

@@ -30,6 +30,8 @@ export interface Call {
   readonly signal?: AbortSignal | undefined;
   /** Sent with the request, and replaced from a successful answer. */
   readonly history?: HistoryToken;
+  /** Shown the headers of a successful answer. */
+  readonly answered?: (headers: IncomingMessage['headersDistinct']) => void;
 }
 
 /** Milliseconds without a byte after which a request fails: twice the default interval of a follower's heartbeats. */
@@ -107,6 +109,7 @@ export class Client {
     const { statusCode = 0 } = response;
     if (statusCode >= 300) throw answerFailure(this.url, response, await this.#objectOf(response, call));
     noteProgress();
+    call.answered?.(response.headersDistinct);
     const token = response.headers[HISTORY_HEADER]?.toString();
     // The evidence behind a token's first two parts has passed the server's check, and still holds.
     const evidence = call.history?.token?.split('.').slice(2) ?? [];

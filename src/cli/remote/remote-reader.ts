@@ -12,6 +12,7 @@ import type { ErrorCode } from '../../errors/codes.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { type ReadFrom, timestampOf } from '../../read/read-options.ts';
 import type { StreamInfo } from '../../read/stream-info.ts';
+import { notAscending } from '../../read/time-order.ts';
 import { fingerprintOf } from '../../server/evidence.ts';
 import { note } from '../output.ts';
 import type { LinesRequest } from '../store-access.ts';
@@ -41,6 +42,9 @@ export class RemoteReader {
   #end = Infinity;
   /** Where a backward read resumes: unlike `from`, this is no error at the start of the stream. */
   #before: number | undefined;
+  /** Where the last answer gave up looking for records that match the time filter. */
+  #next: string | undefined;
+  #isAnswered = false;
 
   /** `path` is that of the stream, or of a feed, whose positions then stand for offsets. */
   constructor(client: Client, path: string, request: LinesRequest, history: HistoryToken) {
@@ -80,7 +84,7 @@ export class RemoteReader {
           if (this.#isDone) return;
         }
         // Only an empty answer proves the end: a proxy may pass on one that broke off as if it were whole.
-        if (this.#left === left) return;
+        if (this.#left === left && !this.#skipAhead()) return;
         isProbing = false;
       } catch (error) {
         if (!(error instanceof ConnectionLost) || (isProbing && this.#left === left)) throw error;
@@ -115,6 +119,29 @@ export class RemoteReader {
     }
   }
 
+  /** After an empty answer. Returns whether there is more to read. */
+  #skipAhead(): boolean {
+    if (this.#next === undefined) return false;
+    const offset = Number(this.#next.split('=')[1]);
+    if (!Number.isSafeInteger(offset)) throw notMillrace(this.#client.url, 'expected an offset in Millrace-Next');
+    if (this.#request.reverse === true) this.#before = offset;
+    else this.#from = offset;
+    // The evidence describes a record that is no longer the one before the offset.
+    this.#history.token &&= this.#history.token.split('.', 2).join('.');
+    return !this.#isDone;
+  }
+
+  #answered(headers: NodeJS.Dict<string[]>): void {
+    this.#next = headers['millrace-next']?.[0];
+    // Only the first request has the time at which the range starts.
+    if (this.#isAnswered) return;
+    this.#isAnswered = true;
+    const unnamed = notAscending('the stream');
+    const fault = headers['millrace-warning']?.find((text) => text.includes(unnamed))?.split(unnamed)[1];
+    const name = decodeURIComponent(this.#path.slice(this.#path.lastIndexOf('/') + 1));
+    if (fault !== undefined) this.#request.onDisorder?.(notAscending(name) + fault);
+  }
+
   get #isDone(): boolean {
     return this.#left === 0 || (typeof this.#from === 'number' && this.#from >= this.#end);
   }
@@ -129,7 +156,16 @@ export class RemoteReader {
     const place = this.#before === undefined ? { from: textOf(this.#from) } : { before: this.#before };
     const direction = this.#request.reverse === true && { reverse: 'true' };
     const to = this.#request.to === undefined ? undefined : textOf(this.#request.to);
-    return { path: `${this.#path}/${route}`, query: { ...direction, ...place, to, limit }, history: this.#history };
+    // A server without time filters refuses these parameters.
+    const [since, until] = [this.#request.since, this.#request.until].map((timestamp) =>
+      timestamp === undefined ? undefined : textOf({ timestamp }),
+    );
+    return {
+      path: `${this.#path}/${route}`,
+      query: { ...direction, ...place, to, since, until, limit },
+      history: this.#history,
+      answered: (headers) => this.#answered(headers),
+    };
   }
 
   /** Yields the records of the lines, if there are any, and moves on behind them. */

@@ -3,6 +3,7 @@ import { isDate } from 'node:util/types';
 import { checkFunction, checkSignal, invalid, optional, shown } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { checkFollow } from '../../read/read-options.ts';
+import { hasTimeFilter } from '../../read/time-filter.ts';
 import type { StreamRecord } from '../../record/record-batch.ts';
 
 /** A record as it is read from a feed. */
@@ -73,6 +74,9 @@ export const FEED_READ_OPTIONS: ReadonlySet<string> = new Set([
 
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option; positions and references are judged by the feed. */
 export function checkFeedReadOptions(options: FeedReadOptions): void {
+  if (hasTimeFilter(Object(options) as object)) {
+    throw invalid('a feed cannot be read by time: use since and until on one of its streams');
+  }
   checkOptionNames(options, FEED_READ_OPTIONS, 'feed.read');
   const { from = 'first' } = options as { readonly from?: unknown };
   for (const place of [from, options.to]) {
