@@ -2,7 +2,10 @@
  * The time in a field of a JSON line. Unlike a date that a user types, it is stored, so nothing is guessed and nothing
  * depends on the time zone of the process.
  */
+import { isMillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
+import { reasonOf } from '../units/calendar-day.ts';
+import { type ExactDate, readExactDate } from '../units/dates.ts';
 import type { OptionNames, Warn } from './input-forms.ts';
 import type { ValueReader } from './json-field.ts';
 import { QUOTE } from './json-scanner.ts';
@@ -31,11 +34,17 @@ const CLOCK = String.raw`(\d\d):?([0-5]\d)(?::?([0-5]\d|60)(?:[.,](\d+))?)?`;
 /** Java and Temporal add the name of the zone in brackets. */
 const ZONE = String.raw`(z|utc|gmt|([+-])([01]\d|2[0-3])(?::?([0-5]\d))?)(?:\[[\w/+-]+\])?`;
 const ISO = new RegExp(String.raw`^(\d{4})-?(\d\d)-?(\d\d)(?:[t ]${CLOCK}(?: ?${ZONE})?)?$`, 'i');
-const FORMS = 'must be an ISO 8601 date such as 2026-01-31T12:00:00Z, or a number since 1970';
+const FORMS = 'must be an ISO 8601 date such as 2026-01-31T12:00:00Z, another unambiguous date, or a number since 1970';
+const ASSUMPTIONS = {
+  UTC:
+    'has no time zone, and is read as UTC, although --from and --to read such a time ' +
+    'as local: add Z or an offset such as +01:00',
+  CST: 'is read as -06:00, as RFC 2822 defines CST: if it is the time of China, write +0800',
+} as const;
 
 /** Gives milliseconds since 1970, rounded down. Warns once of each kind of doubt. */
 export function eventTimeReader({ timestampUnit, names, warn }: EventTimeOptions): ValueReader<number> {
-  const warned = { ofUnit: false, ofZone: false };
+  const warned = { ofUnit: false, UTC: false, CST: false };
   const ofNumber = (parts: RegExpExecArray, line: number): number | string => {
     if (timestampUnit === undefined) return `is the number ${parts[0]}: set ${names.unit} to s, ms, us or ns`;
     const time = epochTime(parts, timestampUnit);
@@ -53,20 +62,35 @@ export function eventTimeReader({ timestampUnit, names, warn }: EventTimeOptions
     const text = textOf(json, start, end);
     const number = NUMBER.exec(text);
     if (number !== null) return ofNumber(number, line);
-    const parts = ISO.exec(text);
-    if (parts === null) return `${FORMS}, not ${quote(text)}`;
-    const time = isoTime(parts);
-    if (time === undefined) return `is ${quote(text)}, but there is no such date or time`;
-    const { 4: hours, 8: zone } = parts;
-    if (hours !== undefined && zone === undefined && !warned.ofZone) {
-      warned.ofZone = true;
-      warn(
-        `line ${line}: ${quote(text)} has no time zone, and is read as UTC, although --from and --to read such a time ` +
-          'as local: add Z or an offset such as +01:00',
-      );
+    const date = dateOrProblem(text);
+    if (typeof date === 'string') return date;
+    const { timestamp, assumedZone } = date;
+    if (assumedZone !== undefined && !warned[assumedZone]) {
+      warned[assumedZone] = true;
+      warn(`line ${line}: ${quote(text)} ${ASSUMPTIONS[assumedZone]}`);
     }
-    return time;
+    return timestamp;
   };
+}
+
+/** ISO 8601 is the usual form, and takes one pattern instead of a dozen. */
+function dateOrProblem(text: string): ExactDate | string {
+  const parts = ISO.exec(text);
+  if (parts !== null) {
+    const timestamp = isoTime(parts);
+    if (timestamp === undefined) return `is ${quote(text)}, but there is no such date or time`;
+    const { 4: hours, 8: zone } = parts;
+    return { timestamp, assumedZone: hours !== undefined && zone === undefined ? 'UTC' : undefined };
+  }
+  try {
+    const date = readExactDate(text);
+    const isInRange = date.timestamp >= EARLIEST && date.timestamp <= LATEST;
+    return isInRange ? date : `is ${quote(text)}, which is outside the years 0 to 9999`;
+  } catch (error) {
+    if (!isMillraceError(error)) throw error;
+    const reason = reasonOf(error);
+    return `${FORMS}, not ${quote(text)}${reason === undefined ? '' : `: ${reason}`}`;
+  }
 }
 
 function textOf(json: Buffer, start: number, end: number): string {

@@ -8,6 +8,8 @@ export interface CalendarDay {
   readonly day: number;
   /** Whether the text has other readings: by the order of its numbers, or by its century. */
   readonly isAssumed?: boolean;
+  /** Why dates that are written like this one do not each name one day. */
+  readonly doubt?: string | undefined;
 }
 
 /** Any beginning of three letters counts. The other languages are those that `Date.parse` happens to get right. */
@@ -54,6 +56,9 @@ const YEARLESS = [`${NAME}_${DAY}`, `${DAY}_${NAME}`, `${DAY}_${MONTH}`].map(for
 const UNCLEAR_YEAR = formOf(String.raw`${DAY}_${MONTH}_\d\d?`);
 /** As RFC 2822 reads two digits. */
 const SHORT_YEAR_PIVOT = 50;
+const FOUR_DIGITS = 'the year must have four digits';
+const EITHER_ORDER = 'the order of day and month is ambiguous in this form, so put a four-digit year first';
+const HELP = 'use a time such as @2026-01-31T12:00:00Z, a date such as @2026-01-31, or milliseconds since 1970';
 
 /** `_` stands for what separates the parts. A minus behind a space does not: it is the sign of an offset. */
 function formOf(source: string): RegExp {
@@ -63,8 +68,12 @@ function formOf(source: string): RegExp {
 
 /** `reason`, if there is more to say than that the text is no date, and the accepted form. */
 export function notADate(reason?: string): Error {
-  const help = 'use a time such as @2026-01-31T12:00:00Z, a date such as @2026-01-31, or milliseconds since 1970';
-  return invalid(reason === undefined ? help : `${reason}: ${help}`);
+  return invalid(reason === undefined ? HELP : `${reason}: ${HELP}`);
+}
+
+/** The `reason` of an error of `notADate`. */
+export function reasonOf({ message }: Error): string | undefined {
+  return message === HELP ? undefined : message.replace(`: ${HELP}`, '');
 }
 
 /** `isMailDate`: a weekday, a time and a zone go with it, as in the obsolete mail and HTTP dates with short years. */
@@ -83,11 +92,16 @@ function dayOf(text: string, isMailDate: boolean): CalendarDay | undefined {
   const fullYear = year === undefined ? century + Number(shortYear) : Number(year);
   const isAssumed = year === undefined && !isMailDate;
   if (one !== undefined)
-    return { isAssumed: year === undefined, ...eitherOrder(fullYear, Number(one), Number(other), text) };
+    return {
+      isAssumed: year === undefined,
+      doubt: EITHER_ORDER,
+      ...eitherOrder(fullYear, Number(one), Number(other), text),
+    };
   const number = name === undefined ? Number(month) : monthOf(name);
+  const incomplete = parts['day'] === undefined ? 'the date has no day' : undefined;
   return name !== undefined && number === 0
     ? undefined
-    : { year: fullYear, month: number, day: Number(day), isAssumed };
+    : { year: fullYear, month: number, day: Number(day), isAssumed, doubt: isAssumed ? FOUR_DIGITS : incomplete };
 }
 
 /** 0 for no month. */
@@ -96,10 +110,11 @@ function monthOf(word: string): number {
 }
 
 function whyNot(text: string): string | undefined {
+  if (text.trim() === '') return 'the date is missing';
   const word = /\p{L}+/u.exec(text)?.[0];
   if (word !== undefined && monthOf(word) === 0) return undefined;
   if (YEARLESS.some((form) => form.test(text))) return 'the date has no year';
-  return UNCLEAR_YEAR.test(text) ? 'the year must have four digits' : undefined;
+  return UNCLEAR_YEAR.test(text) ? FOUR_DIGITS : undefined;
 }
 
 /** The month comes first, as for `Date.parse`, except with dots: those who write them mean the day first. */

@@ -24,6 +24,12 @@ const GUESSED_FROM: number = Date.UTC(1500, 0);
 const LONE_YEAR_BELOW: number = Date.UTC(2200, 0);
 const DOTTED_DAY = /(?<![\d.:])([0-2]?\d|3[01])\. ?(0?\d|1[0-2])\. ?(?=\d\d)/;
 const NAME_BEHIND_OFFSET = /(?<=:\d\d.{0,12}[+-]\d\d:?\d\d) [A-Z]{3,5}\b/;
+/** Go ends a time with the name of its zone, which may be a number, and a reading of the monotonic clock. */
+const GO_SUFFIX = /(\d{4}.*:\d\d(?:\.\d+)? [+-]\d{4}) (?:[a-z]{3,5}(?:[+-]\d+)?|[+-]\d{2,4})(?: m=[ +-]\d+\.\d+)?$/;
+/** As in an access log. */
+const BRACKETED = /^\[(.*:.*)\]$/;
+const LEAP_SECOND = /(?<=\d:59):60(?!\d)/;
+const RFC_2822 = /^(?:[a-z]{3}, ?)?\d\d? [a-z]{3} \d+ \d/;
 
 const WEEKDAYS = ['sunday', 'monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday'];
 const WEEKDAY = /(?<!\p{L})(su|mo|tue?s?|we|weds|th|thu|thurs?|fr|sa|sun|mon|wed|fri|sat|\p{L}{3,6}day)(?!\p{L})\.?/u;
@@ -44,6 +50,22 @@ const CLOCK = new RegExp(
     String.raw`(\d\d?):(\d\d?)(?::(\d\d?)(?:[.,](\d+)|:(\d{3}))?)?(?![\d:])(?: ?([ap])\.?m(?!\p{L})\.?)?`,
   'u',
 );
+
+/** A time that is the same on every machine. */
+export interface ExactDate {
+  readonly timestamp: number;
+  /** `UTC` for a time of day without a zone, and `CST` where that name was read as RFC 2822 defines it. */
+  readonly assumedZone: 'UTC' | 'CST' | undefined;
+}
+
+interface DateParts {
+  /** The text in lower case, without what does not count. */
+  readonly plain: string;
+  readonly calendarDay: CalendarDay;
+  readonly day: string;
+  readonly clock: string | undefined;
+  readonly zone: string | undefined;
+}
 
 /** The text of a date, from which one part after the other is taken. */
 class Remainder {
@@ -81,10 +103,39 @@ export function readDate(text: string, assumed?: (reading: string) => void, mend
   return timestamp;
 }
 
+/** For a time that is stored. Throws as `readDate` does, and also for any form that has several readings. */
+export function readExactDate(text: string): ExactDate {
+  const parts = partsOf(text);
+  const { plain, calendarDay, clock, zone } = parts;
+  if (calendarDay.doubt !== undefined) throw notADate(calendarDay.doubt);
+  const timestamp = timestampOf(parts, 'Z');
+  if (zone === undefined) return { timestamp, assumedZone: clock === undefined ? undefined : 'UTC' };
+  if (zone !== '-06:00' || !plain.includes('cst') || /-06:?00/.test(plain))
+    return { timestamp, assumedZone: undefined };
+  if (!RFC_2822.test(plain)) throw notADate('CST is ambiguous between America and China, so give its offset');
+  return { timestamp, assumedZone: 'CST' };
+}
+
 function readCheckedDate(text: string, assumed?: (reading: string) => void): number {
+  const parts = partsOf(text);
+  const { calendarDay, day } = parts;
+  const timestamp = timestampOf(parts, ISO_DATE_ONLY.test(text) ? 'Z' : '');
+  if (calendarDay.isAssumed === true) assumed?.(`${inWords(calendarDay)}: write the day as ${day} to be sure`);
+  return timestamp;
+}
+
+/** A leap second counts as the second behind it, as in Unix time. */
+function timestampOf({ plain, day, clock, zone }: DateParts, defaultZone: string): number {
+  const timestamp = Date.parse(`${day}T${clock ?? '00:00'}${zone ?? defaultZone}`);
+  if (Number.isNaN(timestamp)) throw notADate('it is out of range');
+  return timestamp + (LEAP_SECOND.test(plain) ? 1_000 : 0);
+}
+
+function partsOf(text: string): DateParts {
   if (text.length > DATE_LENGTH_MAX || text.includes(MARK)) throw notADate();
-  const plain = text.toLowerCase().replaceAll(/\s+/g, ' ').trim();
+  const plain = text.toLowerCase().replaceAll(/\s+/g, ' ').trim().replace(BRACKETED, '$1').replace(GO_SUFFIX, '$1');
   const rest = new Remainder(plain.replace(ISO_BASIC, (_all, ...[a, b, c = '00']: string[]) => `${a}:${b}:${c}`));
+  if (LEAP_SECOND.test(plain)) rest.take(LEAP_SECOND, ':59');
   const [comment] = rest.take(/\((.*)\)/) ?? [];
   const clock = takeClock(rest);
   let zone = takeZone(rest);
@@ -98,11 +149,7 @@ function readCheckedDate(text: string, assumed?: (reading: string) => void): num
   const date = dateOf(rest.text);
   if (/^\W*\d{4,6}\W*$/.test(date) && !ISO_YEAR.test(plain)) throw notADate();
   const calendarDay = readCalendarDay(date, isMailDate);
-  const day = isoDay(calendarDay, weekday);
-  const timestamp = Date.parse(`${day}T${clock ?? '00:00'}${zone ?? (ISO_DATE_ONLY.test(text) ? 'Z' : '')}`);
-  if (Number.isNaN(timestamp)) throw notADate('it is out of range');
-  if (calendarDay.isAssumed === true) assumed?.(`${inWords(calendarDay)}: write the day as ${day} to be sure`);
-  return timestamp;
+  return { plain, calendarDay, day: isoDay(calendarDay, weekday), clock, zone };
 }
 
 /** What `Date.parse` makes of a text, except that dots put the day first and an offset overrules a zone's name. */

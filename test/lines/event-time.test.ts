@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import type { TimestampUnit } from '../../src/lines/event-time.ts';
 import { fieldRecordReader } from '../../src/lines/field-record.ts';
+import { readDate } from '../../src/units/dates.ts';
 
 const names = { raw: '', lines: '', records: '', unit: 'UNIT' };
 const NOON = Date.UTC(2026, 0, 31, 12);
@@ -33,6 +34,43 @@ test('ISO dates are read as programs write them', () => {
   fc.assert(fc.property(dates, (date) => timesOf([JSON.stringify(date)])[0] === date.getTime()));
 });
 
+test('times of nginx, Go and RFC 2822 mean the same in a field and in an option', () => {
+  for (const text of [
+    '31/Jan/2026:13:00:00 +0100',
+    '[31/Jan/2026:05:00:00 -0700]',
+    '2026-01-31 12:00:00 +0000 UTC',
+    '2026-01-31 13:00:00.000999999 +0100 CET m=+0.000012345',
+    '2026-01-31 20:00:00 +0800 CST m=-12.500000000',
+    '2026-01-31 06:00:00 -0600 CST',
+    '2026-01-31 09:00:00 -0300 -03',
+    '2026-01-31 17:45:00 +0545 +0545',
+    'Sat Jan 31 12:00:00 UTC 2026',
+    'Sat Jan 31 05:00:00 -0700 2026',
+    'Saturday, 31-Jan-26 12:00:00 GMT',
+    'Sat, 31 Jan 2026 13:00:00 +0100 (CET)',
+    'Sat, 31 Jan 2026 11:59:60 -0000',
+    '31 Jan 2026 07:00 EST',
+  ]) {
+    assert.deepEqual([...timesOf([`"${text}"`]), readDate(text, assert.fail)], [NOON, NOON], text);
+  }
+});
+
+test('an assumed zone is named, and is not that of the machine', (t) => {
+  const before = process.env.TZ;
+  t.after(() => (before === undefined ? delete process.env.TZ : (process.env.TZ = before)));
+  process.env.TZ = 'Asia/Kolkata';
+  const warnings: string[] = [];
+  const texts = ['2026/01/31 12:00', '2026/01/31 12:00:00.000123', 'Sat Jan 31 12:00:00 2026', '31 Jan 2026 06:00 CST'];
+  const times = timesOf(
+    texts.map((text) => `"${text}"`),
+    undefined,
+    (text) => warnings.push(text),
+  );
+  assert.deepEqual(times, [NOON, NOON, NOON, NOON]);
+  assert.match(warnings.join('\n'), /^line 1: .* read as UTC.*\nline 4: .* read as -06:00.*$/);
+  assert.deepEqual(timesOf(['"Jan 1 2000"']), [Date.UTC(2000, 0)]);
+});
+
 test('numbers are scaled exactly and rounded down', () => {
   assert.deepEqual(timesOf(['1769860800.001', '"1769860800"', '1.7698608E9', '-1.001', '-1e-9', '-0'], 's'), [
     NOON + 1,
@@ -61,6 +99,13 @@ test('what would need a guess is refused', () => {
   for (const [message, ...values] of [
     [/outside the years/, String(NOON), '1e999', '-1e999'],
     [/no such date/, '"2026-02-29"', '"2026-13-01"', '"2026-01-00"', '"2026-01-31T24:01Z"'],
+    [/order of day and month/, '"01/02/2026"', '"31/01/2026 12:00"', '"01.02.26"'],
+    [/four digits/, '"02 Jan 06 15:04 -0700"'],
+    [/no year/, '"Jan  2 15:04:05"'],
+    [/no day/, '"2026-01"', '"Jan 2026"'],
+    [/date is missing/, '"3:04PM"'],
+    [/give its offset/, '"Sat, 31 Jan 2026 12:00:00 IST"', '"Sat Jan 31 12:00:00 CST 2026"'],
+    [/weekday is wrong/, '"Mon, 31 Jan 2026 12:00:00 GMT"'],
     [/must be an ISO/, 'null', 'true', '""', '{}', '[1]', '"01/02/2026"', '"2026-01-31 12:00 IST"', '1'.repeat(300)],
   ] as const)
     for (const value of values) assert.throws(() => timesOf([value], 's'), { code, message }, value);
