@@ -6,13 +6,14 @@ import { RecordCollector } from '../lines/record-collector.ts';
 import { parseStreamName } from './arguments.ts';
 import { confirmBesideInput } from './confirm-settings.ts';
 import { examples } from './help.ts';
-import { appendInput, type InputOptions, refuseDirectory, withInputOptions } from './ingest-input.ts';
+import type { IngestAccount, Stored } from './ingest-account.ts';
+import { appendInput, type InputOptions, openAccount, refuseDirectory, withInputOptions } from './ingest-input.ts';
 import { interruptible } from './interruption.ts';
-import { print, printJson } from './output.ts';
+import { note, print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingStream, type StoreAccess, type StreamAccess } from './store-access.ts';
 import { inlineOption, type StoreOptions } from './store-command.ts';
-import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
+import { accessStore, directoryOf, storeCommand, type StoreLocation } from './store-location.ts';
 import { type StreamSettings, streamOptionsOf, withStreamSettings } from './stream-settings.ts';
 import { bytes, counted } from './text.ts';
 
@@ -23,6 +24,7 @@ interface Outcome {
   /** Where the stream ends, if nothing was kept. */
   readonly next: number;
   readonly failure: Error | undefined;
+  readonly rest: Stored['rest'];
 }
 
 export function ingestCommand(): Command {
@@ -44,6 +46,7 @@ export function ingestCommand(): Command {
         'millrace ingest ./data access < access.log',
         'tail -F app.ndjson | millrace ingest http://127.0.0.1:6455 events --key-field userId',
         'millrace ingest ./data readings --timestamp-field meta.time --timestamp-unit s < readings.ndjson',
+        'millrace ingest ./data weather --csv --timestamp-field date --rejects bad.csv < weather.csv',
         'cat old/*.gz | millrace ingest ./data archive --json',
         'millrace read ./data events --json | millrace ingest ./copy events --format records',
         'millrace ingest ./data order-17 --expected-offset 3 --header source=import < events.ndjson',
@@ -61,14 +64,36 @@ async function ingest(
   signal: AbortSignal,
 ): Promise<void> {
   refuseDirectory('millrace ingest ./data access < access.log');
+  const account = openAccount(options, directoryOf(location));
+  const outcome = await storeInput(location, name, account, options, signal).catch(async (error: unknown) => {
+    await account.rejects?.close(Infinity);
+    throw error;
+  });
+  const stored = { records: outcome.kept.records, rest: outcome.rest };
+  const { rejected, rejectedBytes } = account.rejectsOf(stored);
+  const rejectsFailure = await attempt(async () => account.rejects?.close(rejectedBytes));
+  if (rejectsFailure !== undefined && outcome.failure !== undefined)
+    note(rejectsFailure.message, options.json === true);
+  const failure = outcome.failure ?? rejectsFailure;
+  await printSummary(name, { ...outcome, failure }, rejected, options);
+  if (failure !== undefined) throw account.explained(failure, stored);
+}
+
+async function storeInput(
+  location: StoreLocation,
+  name: string,
+  account: IngestAccount,
+  options: IngestOptions,
+  signal: AbortSignal,
+): Promise<Outcome> {
   const { expectedOffset } = options;
   // An offset above 0 cannot be that of a new stream, so a mistyped name creates nothing.
   const store = await accessStore(location, (expectedOffset ?? 0) === 0 ? 'create' : 'write', options);
   let result: Outcome;
   try {
     result = await (expectedOffset === undefined
-      ? appendTo(store, name, options, signal)
-      : appendAt(store, name, { ...options, expectedOffset }, signal));
+      ? appendTo(store, name, account, options, signal)
+      : appendAt(store, name, account, { ...options, expectedOffset }, signal));
   } catch (error) {
     await store.close();
     throw error;
@@ -76,13 +101,13 @@ async function ingest(
   // What was acknowledged is kept even if the last flush fails, and a second run would append it again.
   const closeFailure = await attempt(() => store.close());
   const failure = result.failure ?? closeFailure ?? (expectedOffset === undefined ? interruption(signal) : undefined);
-  await printSummary(name, result.kept, result.next, failure === undefined, options.json === true);
-  if (failure !== undefined) throw failure;
+  return { ...result, failure };
 }
 
 async function appendTo(
   store: StoreAccess,
   name: string,
+  account: IngestAccount,
   options: IngestOptions,
   signal: AbortSignal,
 ): Promise<Outcome> {
@@ -97,7 +122,9 @@ async function appendTo(
     abortingOnFailure(failed, async () => watched((stream ??= await configured()), failed)),
   );
   const maxAge = maxAgeOf(options, known);
-  const failure = await attempt(() => appendInput(appender, options, AbortSignal.any([signal, failed.signal]), maxAge));
+  const failure = await attempt(() =>
+    appendInput(appender, options, AbortSignal.any([signal, failed.signal]), maxAge, account),
+  );
   // Of an input without a line as well, unless it was refused or cut short.
   if (failure === undefined && !signal.aborted) stream ??= await configured();
   // Also after a failure: what is still on the way may become durable, and is counted then.
@@ -107,13 +134,15 @@ async function appendTo(
   const kept = stream?.kept ?? appender.kept;
   // The summary must not depend on a server that may be gone by now.
   const info = failure === undefined && kept.records === 0 ? await stream?.info() : before;
-  return { kept, next: info?.durableOffset ?? 0, failure: appendFailure ?? failure };
+  const rest = appendFailure === undefined || isRefusal(appendFailure) ? 'absent' : 'unknown';
+  return { kept, next: info?.durableOffset ?? 0, failure: appendFailure ?? failure, rest };
 }
 
 /** All of the input or nothing. The settings come last, so that a writer that loses a race changes nothing. */
 async function appendAt(
   store: StoreAccess,
   name: string,
+  account: IngestAccount,
   options: IngestOptions & { readonly expectedOffset: number },
   signal: AbortSignal,
 ): Promise<Outcome> {
@@ -124,22 +153,31 @@ async function appendAt(
   const collector = new RecordCollector();
   const input = new BoundedAppender(collector);
   let { kept } = input;
+  let rest: Stored['rest'] = 'void';
   let next = before?.durableOffset ?? 0;
   const failure = await attempt(async () => {
     // The records are under the old retention until the new one applies.
     const maxAge = Math.min(maxAgeOf({}, known), maxAgeOf(options, known));
-    await appendInput(input, options, signal, maxAge);
+    await appendInput(input, options, signal, maxAge, account);
     const interrupted = interruption(signal);
     if (interrupted !== undefined) throw interrupted;
     const stream = known ?? (await store.stream(name, {}));
+    rest = 'unknown';
     await stream.appendAt(collector.records, expectedOffset);
+    rest = 'absent';
     next = expectedOffset + input.kept.records;
     kept = { ...input.kept, firstOffset: expectedOffset, nextOffset: next };
     const settings = streamOptionsOf(options, stream.config);
     if (Object.keys(settings).length > 0) await stream.configure(settings);
   });
   if (isMillraceError(failure, 'ERR_MILLRACE_OFFSET_CONFLICT')) next = failure.details.actual;
-  return { kept, next, failure };
+  return { kept, next, failure, rest: isRefusal(failure) ? 'void' : rest };
+}
+
+/** Whether an append that failed so has certainly stored no more than was counted. */
+function isRefusal(failure: Error | undefined): boolean {
+  const codes = ['ERR_MILLRACE_RECORD_TOO_LARGE', 'ERR_MILLRACE_BATCH_TOO_LARGE', 'ERR_MILLRACE_OFFSET_CONFLICT'];
+  return isMillraceError(failure) && codes.includes(failure.code);
 }
 
 /** Once the settings are applied. */
@@ -174,12 +212,22 @@ function interruption(signal: AbortSignal): MillraceError | undefined {
   return new MillraceError('ERR_MILLRACE_ABORTED', message);
 }
 
-async function printSummary(name: string, kept: Kept, next: number, complete: boolean, json: boolean): Promise<void> {
+async function printSummary(
+  name: string,
+  { kept, next, failure }: Outcome,
+  rejected: number,
+  { json, csv, rejects }: IngestOptions,
+): Promise<void> {
   const { firstOffset = next, nextOffset = next, records } = kept;
   if (json) {
-    await printJson({ stream: name, records, bytes: kept.bytes, firstOffset, nextOffset, complete });
+    const counts = { records, ...(rejects === undefined ? {} : { rejected }), bytes: kept.bytes };
+    await printJson({ stream: name, ...counts, firstOffset, nextOffset, complete: failure === undefined });
     return;
   }
   const offsets = records === 0 ? `the next offset is ${next}` : `offsets ${firstOffset} to ${nextOffset - 1}`;
-  await print(`${counted(records, 'record')} (${bytes(kept.bytes)}) kept in ${name}: ${offsets}\n`);
+  const aside =
+    rejects === undefined
+      ? ''
+      : `; ${counted(rejected, csv ? 'rejected row' : 'rejected line')} set aside in ${rejects}`;
+  await print(`${counted(records, 'record')} (${bytes(kept.bytes)}) kept in ${name}: ${offsets}${aside}\n`);
 }

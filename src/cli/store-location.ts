@@ -12,6 +12,10 @@ const SERVER_URL = /^https?:\/\//i;
 /** A directory or the URL of a server; `undefined` with `--coordinator`. */
 export type StoreLocation = string | undefined;
 
+export function directoryOf(location: StoreLocation): string | undefined {
+  return SERVER_URL.test(location ?? '') ? undefined : location;
+}
+
 /** A command whose first argument is a `StoreLocation`. */
 export function storeCommand(name: string): Command {
   const description = 'directory of the store, or the http(s) URL of its server (token: MILLRACE_TOKEN)';

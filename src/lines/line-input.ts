@@ -6,10 +6,10 @@ import { CrLines } from './cr-lines.ts';
 import { type Chunks, decoded } from './input-decoder.ts';
 import { FormWatch } from './input-forms.ts';
 import { JsonLinesWatch } from './json-doubts.ts';
-import { LineAppender } from './line-appender.ts';
+import { LineAppender, type LineOptions } from './line-appender.ts';
 import { lineReader, parsesLines, type ReaderOptions } from './line-reader.ts';
 
-export interface LineInputOptions extends ReaderOptions {
+export interface LineInputOptions extends ReaderOptions, Pick<LineOptions, 'ledger' | 'table'> {
   /** Decode nothing, and end lines at LF only. */
   readonly raw: boolean;
   /** Of `\r\n` at the end of a line neither is part of it. */
@@ -36,16 +36,18 @@ export async function appendLines(
   appender: BoundedAppender,
   options: LineInputOptions,
 ): Promise<void> {
-  const { format, raw, crlf, isNumbered = false, names, warn, pace } = options;
+  const { format, raw, crlf, isNumbered = false, names, warn, pace, ledger, table } = options;
   const maxValueBytes = Math.min(options.maxLineBytes, options.maxRecordBytes);
   const maxLineBytes = format === 'lines' ? maxValueBytes : options.maxLineBytes;
-  const isParsed = parsesLines(options);
-  const watch = raw || format === 'records' ? undefined : new FormWatch(names, warn);
+  const isParsed = table !== undefined || parsesLines(options);
+  const watch = raw || format === 'records' || table !== undefined ? undefined : new FormWatch(names, warn);
   const lines = new LineAppender(memory, appender, {
     maxLineBytes,
     measuredBytes: Math.min(options.maxLineBytes, Math.max(LARGE_BODY_BYTES, maxLineBytes)),
-    trim: crlf,
-    reader: lineReader(options),
+    trim: crlf && table === undefined,
+    reader: lineReader(options, isParsed),
+    ledger,
+    table,
     watch,
     jsonWatch: raw || isParsed ? undefined : new JsonLinesWatch(warn),
   });
@@ -57,6 +59,9 @@ export async function appendLines(
   const end = async (): Promise<void> => {
     if (crLines !== undefined) await lines.push(crLines.end());
     await lines.end();
+    if (ledger !== undefined && lines.count + 1 < ledger.fromLine) {
+      warn(`the input ends at line ${lines.count}, and all lines before line ${ledger.fromLine} are skipped`);
+    }
     watch?.end(crLines?.keepsReturns);
   };
   for await (const chunk of raw ? input : await decoded(input, names, options.bound))

@@ -40,9 +40,8 @@ export function parsesLines({ format, keyField, timestampField }: ReaderOptions)
 }
 
 /** `undefined` when lines are values as they are, and need no reader. */
-export function lineReader(options: ReaderOptions): LineReader | undefined {
+export function lineReader(options: ReaderOptions, isParsed: boolean = parsesLines(options)): LineReader | undefined {
   const { headers = [], maxRecordBytes } = options;
-  const isParsed = parsesLines(options);
   if (!isParsed && headers.length === 0) return undefined;
   const read: LineReader = isParsed ? parser(options) : (value) => ({ value });
   return (bytes, line) => {

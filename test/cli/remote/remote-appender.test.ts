@@ -102,7 +102,10 @@ test('a lost answer ends a quiet ingest at once, with the outcome unknown and no
   child.stdin.write('two\nthree\n');
   const { code, stdout, stderr } = await finished(child);
   assert.deepEqual([code, stdout], [1, '1 record (3 B) kept in s: offsets 0 to 0\n']);
-  assert.match(stderr, /UNAVAILABLE: .*outcome of the last batch is unknown: up to 2 more records may be stored\n$/);
+  assert.match(
+    stderr,
+    /UNAVAILABLE: .*outcome of the last batch is unknown: up to 2 more records may be stored; 1 line .* certain/,
+  );
   assert.deepEqual(await valuesOf(local), ['one', 'two', 'three']);
 });
 

@@ -1,0 +1,96 @@
+/**
+ * Cuts CSV text into rows with csv-parse. The parser gets whole lines, a chunk at a time: its stream would hold back
+ * the last row of a live input, and could not go on behind a malformed one.
+ */
+import { CsvError, type Options, parse } from 'csv-parse/sync';
+
+export interface CsvRow {
+  readonly line: number;
+  /** The line behind its last. */
+  readonly nextLine: number;
+  /** Where it begins in the text. */
+  readonly start: number;
+  /** As it was written, without its last LF. */
+  readonly text: Buffer;
+  readonly cells: readonly string[];
+  /** A row with a fault in its quotes has no cells, and only its first line. */
+  readonly fault?: keyof typeof QUOTE_FAULTS;
+}
+
+const QUOTING = 'quotes must enclose a whole cell, without spaces around them, and a quote inside must be doubled';
+export const QUOTE_FAULTS: Readonly<Record<'misplaced' | 'unpaired' | 'open', string>> = {
+  misplaced: `the row has a misplaced quote: ${QUOTING}`,
+  unpaired: `a quote is misplaced or not closed, so the end of the row is unknown: ${QUOTING}`,
+  open: 'a quote is not closed, so the end of the row is unknown',
+};
+
+const NEWLINE = 10;
+const QUOTE = 34;
+/** Python's csv module doubles the CR when it writes to a text file on Windows. */
+const SYNTAX: Options = { record_delimiter: ['\n', '\r\n', '\r\r\n'], relax_column_count: true };
+
+/** `text` ends with LF. A row with a quote that is still open there comes last. */
+export function* csvRows(text: Buffer, delimiter: string, firstLine: number): Generator<CsvRow, void> {
+  let start = 0;
+  let nextLine = firstLine;
+  const rowUntil = (end: number, cells: readonly string[]): CsvRow => {
+    const line = nextLine;
+    const written = text.subarray(start, end - 1);
+    nextLine += 1 + countOf(written, NEWLINE);
+    const row = { line, nextLine, start, text: written, cells };
+    start = end;
+    return row;
+  };
+  while (start < text.length) {
+    const rows: CsvRow[] = [];
+    // Of files that were concatenated, each may begin with a byte order mark.
+    const from = start + (text.toString('utf8', start, start + 3) === '\uFEFF' ? 3 : 0);
+    const code = eachRow(text.subarray(from), { delimiter }, (cells, end) => rows.push(rowUntil(from + end, cells)));
+    yield* rows;
+    if (code === undefined) return;
+    if (code !== 'CSV_QUOTE_NOT_CLOSED' && rows.length > 0) continue;
+    const end = text.indexOf(NEWLINE, start) + 1;
+    if (code === 'CSV_QUOTE_NOT_CLOSED') {
+      yield { ...rowUntil(end, []), fault: 'open' };
+      return;
+    }
+    const line = text.subarray(from, end);
+    const cells = unquotedCells(line, delimiter);
+    const fault = countOf(line, QUOTE) % 2 === 0 ? 'misplaced' : 'unpaired';
+    yield cells === undefined ? { ...rowUntil(end, []), fault } : rowUntil(end, cells);
+  }
+}
+
+export function isEmptyRow({ cells, fault }: CsvRow): boolean {
+  return fault === undefined && cells.every((cell) => cell.trim() === '');
+}
+
+/** Where no cell begins with a quote, one inside a cell, as in `5" disk`, can only stand for itself. */
+function unquotedCells(line: Buffer, delimiter: string): string[] | undefined {
+  const [cells = []] = parse(line, { ...SYNTAX, delimiter, quote: false });
+  return cells.some((cell) => cell.trimStart().startsWith('"')) ? undefined : cells;
+}
+
+/** Returns the code of the error that stopped the parser. */
+function eachRow(text: Buffer, options: Options, visit: (cells: string[], end: number) => void): string | undefined {
+  try {
+    parse(text, {
+      ...SYNTAX,
+      ...options,
+      on_record: (cells, { bytes }) => {
+        visit(cells, bytes);
+        return null;
+      },
+    });
+    return undefined;
+  } catch (error) {
+    if (error instanceof CsvError) return error.code;
+    throw error;
+  }
+}
+
+function countOf(text: Buffer, byte: number): number {
+  let count = 0;
+  for (let at = text.indexOf(byte); at >= 0; at = text.indexOf(byte, at + 1)) count += 1;
+  return count;
+}

@@ -1,0 +1,136 @@
+import assert from 'node:assert/strict';
+import { Readable } from 'node:stream';
+import { test } from 'node:test';
+import { gzipSync } from 'node:zlib';
+import fc from 'fast-check';
+import { lineMemory } from '../../src/codec/line-memory.ts';
+import { BoundedAppender } from '../../src/lines/bounded-appender.ts';
+import { type CsvOptions, CsvTable } from '../../src/lines/csv-table.ts';
+import { appendLines } from '../../src/lines/line-input.ts';
+import { LineLedger } from '../../src/lines/line-ledger.ts';
+import type { LineRecord } from '../../src/lines/record-line.ts';
+
+const memory = lineMemory(1, 4_096);
+const CLEAN = 'id,text\n007,é\n12345678901234567890,b\n';
+const VALUES = ['{"id":"007","text":"é"}', '{"id":"12345678901234567890","text":"b"}'];
+
+type Result = Record<'values' | 'rejects' | 'notes', string[]>;
+
+async function readChunks(
+  chunks: (result: Result) => AsyncIterable<Buffer>,
+  options: Partial<CsvOptions> = {},
+): Promise<Result> {
+  const result: Result = { values: [], rejects: [], notes: [] };
+  const warn = (text: string): void => void result.notes.push(text);
+  const appender = new BoundedAppender({
+    appendOrThrow: (records) =>
+      Promise.resolve(result.values.push(...(records as LineRecord[]).map(({ value }) => String(value)))),
+  });
+  await appendLines(chunks(result), memory, appender, {
+    ...{ format: 'lines', raw: false, crlf: false, maxLineBytes: 10_000, maxRecordBytes: 10_000, warn },
+    names: { raw: '', lines: '', records: '', unit: '' },
+    pace: (taken) => taken,
+    table: new CsvTable({ maxRowBytes: 10_000, warn, onHeader: () => undefined, ...options }),
+    ledger: new LineLedger(1, (text, { message }) => {
+      warn(message);
+      return result.rejects.push(text.toString('latin1'));
+    }),
+  });
+  return result;
+}
+
+function read(input: string | Buffer, options: Partial<CsvOptions> = {}, size = 4_096): Promise<Result> {
+  const bytes = Buffer.from(input);
+  const chunks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) =>
+    bytes.subarray(at * size, (at + 1) * size),
+  );
+  return readChunks(() => Readable.from(chunks), options);
+}
+
+test('a file gives the same records however it was saved', async () => {
+  for (const input of [
+    ...[',', ';', '\t', '|'].map((separator) => CLEAN.replaceAll(',', separator)),
+    ...['\r\n', '\r', '\r\r\n', '\n\n', ',,\n', '\n,,,\n \n'].map((end) => CLEAN.replaceAll('\n', end)),
+    ...['\uFEFF', '\n,,,\n', 'sep=,\r\n'].map((start) => start + CLEAN),
+    `sep=:\n${CLEAN.replaceAll(',', ':')}`,
+    CLEAN.trimEnd(),
+    CLEAN.replace('\n1', '\n\uFEFF"id","text"\n1'),
+    CLEAN.replace('\n1', '\n\uFEFFid,text\n1'),
+    gzipSync(Buffer.from(`\uFEFF${CLEAN}`, 'utf16le')),
+  ]) {
+    for (const size of [1, 4_096]) {
+      const { values, rejects } = await read(input, {}, size);
+      assert.deepEqual([values, rejects], [VALUES, []], JSON.stringify(input));
+    }
+  }
+});
+
+test('any cells survive any chunks', async () => {
+  const cell = fc.string({ unit: fc.constantFrom('x', '"', ',', ';', '\n', '\r', '\\', '🙂', ' ') });
+  await fc.assert(
+    fc.asyncProperty(fc.array(cell), fc.integer({ min: 1, max: 60 }), async (cells, size) => {
+      const rows = cells.map((text) => `1,"${text.replaceAll('"', '""')}"\r\n`);
+      const { values } = await read(`a,b\r\n${rows.join('')}`, { separator: ',' }, size);
+      assert.deepEqual(
+        values,
+        cells.map((b) => JSON.stringify({ a: '1', b })),
+      );
+    }),
+  );
+});
+
+test('odd names and cells are kept', async () => {
+  for (const [input, ...values] of [
+    [',__proto__,2\n0,x,\n', '{"":"0","__proto__":"x","2":""}'],
+    ['a\tb\n5" disk\t1,5\n', '{"a":"5\\" disk","b":"1,5"}'],
+    ['a\nx;y\na\n', '{"a":"x;y"}', '{"a":"a"}'],
+    ['a,b\n'],
+    [''],
+  ] as const) {
+    assert.deepEqual((await read(input)).values, values);
+  }
+});
+
+test('a title is named, with the option that skips it', async () => {
+  for (const title of ['Report\n', 'Report,\n,\n', 'Report\nof today\n\n', 'Report, May, 2026\n', 'a;b\n']) {
+    const headerLine = title.split('\n').length;
+    await assert.rejects(read(title + CLEAN), new RegExp(`line 1: .*title.*--header-line ${headerLine}`));
+    assert.deepEqual(await read(title + CLEAN, { headerLine }), { values: VALUES, rejects: [], notes: [] });
+  }
+});
+
+test('a fault that puts later rows in doubt ends the input', async () => {
+  for (const [input, message, options] of [
+    ['a,a\n1,2\n', /two columns named "a"/],
+    ['a,,b\n1,2,3\n', /column 2 has no name/],
+    ['a;b,c\n1;2,5\n', /could be "," or ";"/],
+    ['{"a":1,"b":2}\n', /JSON lines/],
+    [Buffer.from('é,b\n', 'latin1'), /Windows-1252/],
+    [`${CLEAN}1,"x\n2,y\n`, /line 4: a quote is not closed/],
+    [`${CLEAN}1,"x\n2,"y"\n`, /line 4: a quote is misplaced or not closed/],
+    [`${CLEAN}text,id\n`, /line 4: .* another order/],
+    [CLEAN, /no column "ID", only "id, text"/, { keyField: 'ID' }],
+    [CLEAN, /no header on line 9/, { headerLine: 9 }],
+  ] as const) {
+    await assert.rejects(read(input, options), { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message });
+  }
+});
+
+test('a bad row is set aside whole, with its cause', async () => {
+  const bad = ['1\r', '1,"x\ny",z', '1,"x"y', '1,é', ',x'];
+  const { values, rejects, notes } = await read(Buffer.from(`a,b\n${bad.join('\n')}\n2,y`, 'latin1'), {
+    keyField: 'a',
+  });
+  assert.deepEqual([values, rejects], [['{"a":"2","b":"y"}'], bad]);
+  assert.match(notes.join(), /^line 2: .*not 1,line 3: .*not 3.*line 5: .*quote.*line 6: .*1252.*line 7: .*key/);
+});
+
+test('rows are stored as they arrive, and an open quote does not swallow an endless input', async () => {
+  async function* endless({ values }: Result): AsyncGenerator<Buffer> {
+    yield await Promise.resolve(Buffer.from(CLEAN));
+    assert.deepEqual(values, VALUES);
+    yield Buffer.from('1,"x\n');
+    for (;;) yield Buffer.from('2,y\n'.repeat(100));
+  }
+  await assert.rejects(readChunks(endless), { code: 'ERR_MILLRACE_RECORD_TOO_LARGE', message: /line 4: a quote/ });
+});
