@@ -16,6 +16,8 @@ type WarningCode =
   | 'MILLRACE_FEED_JOURNAL'
   /** The prefix of a [feed](feeds.md) ends in `*`, which is not a wildcard. */
   | 'MILLRACE_FEED_PREFIX'
+  /** The temporary file of [feed readers](feeds.md) failed, so they read segments repeatedly. */
+  | 'MILLRACE_FEED_SPILL'
   /** A new store's [object location](s3.md) holds the segments of another store. */
   | 'MILLRACE_FOREIGN_SEGMENTS'
   /** Reads of a read-only store wait while it reloads its manifest, because the [heap](streams.md) is too small. */

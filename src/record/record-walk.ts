@@ -25,8 +25,11 @@ export interface RecordPlace {
   timestamp: number;
 }
 
+/** What it takes to copy a record. */
+export type RecordContent = Pick<RecordPlace, 'contentAt' | 'keyWord' | 'valueBytes' | 'timestamp'>;
+
 /** Bytes of key field and value. */
-export function contentBytes({ keyWord, valueBytes }: RecordPlace): number {
+export function contentBytes({ keyWord, valueBytes }: RecordContent): number {
   return keyFieldBytes(keyWord) + Math.max(0, valueBytes);
 }
 

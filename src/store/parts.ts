@@ -3,6 +3,7 @@ import type { BackupSources } from './backup/backup.ts';
 import type { Background } from '../base/background.ts';
 import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
+import type { SpillPlace } from '../base/nameless-file.ts';
 import type { Timers } from '../base/timers.ts';
 import type { CompactionAgent } from '../compaction/agent.ts';
 import type { Room } from '../compaction/plan/plan-share.ts';
@@ -40,6 +41,7 @@ export interface StoreParts {
   readonly objects: ObjectStore;
   readonly collector: Collector;
   readonly segments: SegmentAccess;
+  readonly spillPlace: SpillPlace;
   readonly usage: StoreUsage;
   /** What a backup is taken of; absent where a service keeps the metadata. */
   readonly backupSource: BackupSources | undefined;

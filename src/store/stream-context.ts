@@ -1,10 +1,13 @@
 /** What the streams of a store see of it. */
 import { LoopShare } from '../base/loop-share.ts';
+import { freeBytes } from '../base/node-file-system.ts';
 import { Outages } from '../read/outages.ts';
 import type { Removals } from '../read/removals.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
+import { Spill } from '../read/spill.ts';
 import { CallOrder } from '../stream/call-order.ts';
 import type { StreamContext } from '../stream/context.ts';
+import { PagesAhead } from '../stream/feed/pages-ahead.ts';
 import type { StreamTail } from '../stream/tail.ts';
 import { Watcher } from '../read/watcher.ts';
 import type { ExitFlush } from '../tracking/exit-flush.ts';
@@ -40,6 +43,8 @@ type Parts = Pick<
   | 'announcer'
   | 'shared'
   | 'compaction'
+  | 'objects'
+  | 'spillPlace'
 >;
 
 export function streamContext(
@@ -65,6 +70,15 @@ export function streamContext(
     shared: parts.shared,
     trackers: writer?.trackers,
     compactedRecords: () => parts.compaction?.counters.recordsDropped ?? 0,
+    spill: new Spill({
+      ...parts.spillPlace,
+      clock: parts.clock,
+      timers: parts.timers,
+      closing: guards.closing,
+      freeBytes,
+    }),
+    pagesAhead: new PagesAhead(),
+    objectSize: (key) => parts.objects.size(key),
     loopShare: new LoopShare(),
     tail,
     check: () => {

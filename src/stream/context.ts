@@ -5,9 +5,11 @@ import type { Timers } from '../base/timers.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import type { BatchSource } from '../read/batch-cursor.ts';
 import type { Lane } from '../append/lane.ts';
+import type { Spill } from '../read/spill.ts';
 import type { InfoSource } from '../read/stream-info.ts';
 import type { Trackers } from '../tracking/trackers.ts';
 import type { CallOrder } from './call-order.ts';
+import type { PagesAhead } from './feed/pages-ahead.ts';
 import type { StreamTail } from './tail.ts';
 
 export interface StreamContext extends BatchSource, InfoSource {
@@ -18,6 +20,9 @@ export interface StreamContext extends BatchSource, InfoSource {
   /** Other processes write to the store, and its coordinator keeps the consumers' offsets. */
   readonly shared: boolean;
   readonly announcer: Announcer;
+  /** What the readers of feeds have fetched ahead. */
+  readonly spill: Spill;
+  readonly pagesAhead: PagesAhead;
   readonly order: CallOrder;
   /** Absent in a read-only store. */
   readonly trackers: Pick<Trackers, 'of'> | undefined;
@@ -27,6 +32,7 @@ export interface StreamContext extends BatchSource, InfoSource {
   writer(): Lane;
   /** As `writer`, for appends to a stream: throws also when another lane has it. */
   laneFor(streamId: number): Lane;
+  objectSize(key: string): Promise<number | undefined>;
   readonly tail: StreamTail;
   /** Who decides a batch or a conditional append. */
   readonly judge: Trackers['judge'];

@@ -5,12 +5,10 @@
  * A partition is a chain of blocks, of which the last stays in memory.
  * Block: checksum u64, next block u32, used bytes u32, entries. Entry: hash u32, ordinal u32, key bytes u32, held key.
  */
-import { join } from 'node:path';
 import { assert, required } from '../../base/assert.ts';
 import { viewOf } from '../../base/bytes.ts';
-import type { FileHandle, FileSystem } from '../../base/file-system.ts';
-import type { Random } from '../../base/random.ts';
-import { TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
+import type { FileHandle } from '../../base/file-system.ts';
+import { createNameless, type SpillPlace } from '../../base/nameless-file.ts';
 import { xxh64 } from '../../codec/checksum.ts';
 import { HASHES_END, heldBytes, type KeyIndexLimits, type KeySink, VERBATIM_BYTES_MAX } from './key-index.ts';
 
@@ -18,12 +16,6 @@ const PARTITIONS = 256;
 const PARTITION_HASHES: number = HASHES_END / PARTITIONS;
 const BLOCK = { checksum: 0, next: 8, used: 12, entries: 16 } as const;
 const ENTRY = { hash: 0, ordinal: 4, keyBytes: 8, held: 12 } as const;
-
-export interface SpillPlace {
-  readonly fileSystem: FileSystem;
-  readonly directory: string;
-  readonly random: Random;
-}
 
 /** Memory of the spill of a stream with so many records: a quarter of the index's key bytes, if it can overflow. */
 export function keySpillBytes(index: KeyIndexLimits, records: number): number {
@@ -118,7 +110,7 @@ export class KeySpill implements KeySink {
     view.setUint32(BLOCK.next, this.#blocks, true);
     view.setUint32(BLOCK.used, tail.used, true);
     view.setBigUint64(BLOCK.checksum, checksumOf(bytes, block), true);
-    const file = (this.#file ??= attempt(() => createNameless(this.#place)));
+    const file = (this.#file ??= attempt(() => createNameless(this.#place, 'keys', { syncs: true })));
     if (attempt(() => file?.writeSync(bytes, 0, bytes.length, block * bytes.length)) !== bytes.length) this.close();
     tail.block = this.#blocks;
     tail.used = BLOCK.entries;
@@ -147,22 +139,6 @@ function visitEntries(bytes: Uint8Array, used: number, visit: KeySink['add']): v
 
 function checksumOf(bytes: Uint8Array, block: number): bigint {
   return xxh64(bytes.subarray(BLOCK.next), BigInt(block));
-}
-
-function createNameless({ fileSystem, directory, random }: SpillPlace): FileHandle {
-  const path = join(directory, `millrace-keys-${Buffer.from(random.bytes(8)).toString('hex')}${TEMPORARY_SUFFIX}`);
-  const file = fileSystem.openSync(path, { access: 'create', ownerOnly: true });
-  try {
-    fileSystem.removeSync(path);
-    // Else a power loss could bring the name back, with keys behind it.
-    fileSystem.syncDirectorySync(directory);
-    return file;
-  } catch (error) {
-    // Some systems remove only closed files.
-    file.closeSync();
-    fileSystem.removeSync(path);
-    throw error;
-  }
 }
 
 /** `undefined` when the file system fails. */

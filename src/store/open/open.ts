@@ -1,9 +1,11 @@
 /** Assembles every kind of store, in the order that recovery needs: directory, coordinator, objects, pool, writer. */
+import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
 import { assert, required } from '../../base/assert.ts';
 import { Background } from '../../base/background.ts';
 import { backoff } from '../../base/backoff.ts';
 import { Announcer } from '../../base/channels.ts';
+import type { SpillPlace } from '../../base/nameless-file.ts';
 import { closeIdleFiles, isShortage, SHORTAGE_PATIENCE, shortageError } from '../../base/descriptors.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
 import type { CompactionAgent } from '../../compaction/agent.ts';
@@ -197,6 +199,7 @@ function assemble(
       clockTrust,
       objects,
       segments,
+      spillPlace: spillPlaceOf(environment, settings),
       usage: { timings, cache, pool: pool?.requests ?? {} },
       backupSource: local && backupSourceOf(local.coordinator, descriptor, clock, log, settings.readOnly),
       clock,
@@ -212,6 +215,13 @@ function assemble(
     guard?.announceTo(announcer);
     return store;
   });
+}
+
+function spillPlaceOf(
+  { fileSystem, random }: JobContext['environment'],
+  { dir, readOnly }: JobContext['settings'],
+): SpillPlace {
+  return { fileSystem, random, directory: resolve(dir === undefined || readOnly ? tmpdir() : dir) };
 }
 
 function journalMovesOf(

@@ -6,7 +6,7 @@ import { bufferOver } from '../../base/buffer-over.ts';
 import { ABSENT } from '../../record/frame-format.ts';
 import { headerCount, innerKeyBytes, KEY_PREFIX_BYTES, keyFieldBytes } from '../../record/header-format.ts';
 import { NO_HEADERS, readHeaders } from '../../record/header-format.ts';
-import { contentBytes, type RecordPlace } from '../../record/record-walk.ts';
+import { contentBytes, type RecordContent } from '../../record/record-walk.ts';
 import type { FeedRecord } from './read-options.ts';
 
 /** A row is these fields, the key field and the value. */
@@ -45,7 +45,7 @@ export class HeldRecords {
     this.#addresses = new Uint32Array(slots);
   }
 
-  add(slot: number, strand: number, offset: number, epoch: number, source: DataView, place: RecordPlace): void {
+  add(slot: number, strand: number, offset: number, epoch: number, source: DataView, place: RecordContent): void {
     // After a flush, segments repeat what memory had. Counted twice, records would take more slabs than have addresses.
     if (this.#addresses[slot] !== 0) return;
     const bytes = contentBytes(place);

@@ -7,6 +7,7 @@ import { inSlices, type Sliced, Slicer } from '../../base/slices.ts';
 import type { FoundRuns } from '../../coordinator/coordinator.ts';
 import { type ChunkTaker, type RunPart, ScatteredChunks } from '../../read/scattered-chunks.ts';
 import { originOf } from '../../read/segment-access.ts';
+import type { RecordTaker } from '../../read/spill-rows.ts';
 import { FRAME_FIELD, FRAME_HEADER_BYTES } from '../../record/frame-format.ts';
 import { type FrameHeader, readFrameHeader, walkFrames } from '../../record/frame-reader.ts';
 import { segmentFramesCorrupt } from '../../record/record-batch.ts';
@@ -46,7 +47,7 @@ export class WindowLoader implements ChunkTaker<Part> {
     this.check = check;
     this.#context = context;
     this.#held = held;
-    this.#chunks = new ScatteredChunks<Part>(context.segments, this);
+    this.#chunks = new ScatteredChunks<Part>(context, this);
   }
 
   /** Returns the strands that are still in the window. */
@@ -79,6 +80,14 @@ export class WindowLoader implements ChunkTaker<Part> {
       reach(at + header.frameBytes + FRAME_HEADER_BYTES);
       return this.#takeFrame(part, view, at, header, frameBase, corrupt);
     });
+  }
+
+  recordTaker({ strand, from, to }: Part): RecordTaker {
+    return (offset, epoch, view, content) => {
+      if (offset < from || offset >= to || epoch > strand.epoch) return;
+      const slot = strand.firstSlot(offset, offset + 1);
+      if (slot < this.#held.end) this.#held.add(slot, strand.index, offset, epoch, view, content);
+    };
   }
 
   /** Leaves each strand with the offsets that memory did not have, as after a flush during a pause. */
