@@ -70,6 +70,7 @@ const PAGE_FILES: Readonly<Record<string, string>> = {
   'app.js': SCRIPT,
   'chart.js': SCRIPT,
   'consumers.js': SCRIPT,
+  'feeds.js': SCRIPT,
   'dom.js': SCRIPT,
   'format.js': SCRIPT,
   'icon.svg': 'image/svg+xml',

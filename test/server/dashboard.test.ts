@@ -95,8 +95,37 @@ async function expectRows(page: Page, first: string, last: string): Promise<void
 
 /** Resolves after `count` refreshes have begun. */
 async function refreshes(page: Page, count: number): Promise<void> {
-  for (let done = 0; done < count; done += 1) await page.waitForRequest(/v1\/overview/);
+  for (let done = 0; done < count; done += 1) await page.waitForRequest(/v1\/overview\?/);
 }
+
+suite('dashboard: feeds', { skip: reason }, () => {
+  test('are listed in pages, if there are any', async (t) => {
+    const { store, server } = await served(t);
+    const { page, errors } = await openPage(t, server.url, { viewport: NARROW });
+    await page.waitForSelector('#feeds-count:text("0")', { state: 'attached' });
+    assert.equal(await page.isVisible('#feeds-panel'), false);
+    const feed = await store.feed('all', { prefix: '' });
+    for (const name of ['b<b>', 'c'.repeat(200), ...numbered(8, 'feed-')]) await store.feed(name, { prefix: name });
+    await (await store.stream('orders')).appendMany(numbered(3));
+    await feed.storeOffset('billing', 1);
+    await page.reload();
+    await page.waitForSelector('#feeds tr');
+    assert.deepEqual(await page.locator('#feeds tr:first-child > *').allTextContents(), [
+      'all',
+      '(all streams)',
+      '3',
+      '0 B',
+      '1',
+    ]);
+    assert.equal(await textOf(page, '#feeds tr:nth-child(2) td'), 'b<b>');
+    await expectAccessible(page, 'feeds');
+    assert.equal(await page.evaluate<number>('document.documentElement.scrollWidth'), NARROW.width);
+    await page.press('#feeds-next', 'Enter');
+    await page.waitForSelector('#feeds tr:only-child[data-key="feed-7"]');
+    assert.equal(await page.evaluate<string>('document.activeElement.id'), 'feeds-previous');
+    assert.deepEqual(errors, []);
+  });
+});
 
 suite('dashboard: many streams', { skip: reason }, () => {
   test('searches by prefix and pages both ways, by keyboard alone', async (t) => {

@@ -1,6 +1,7 @@
 /** What the dashboard asks for: samples, generations, previews, and the files of the page. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
+import { openMemoryCoordinator } from '../../src/testing/index.ts';
 import { Sampler } from '../../src/server/sampler.ts';
 import { numbered } from '../support/test-store.ts';
 import { served } from './server-fixture.ts';
@@ -82,4 +83,28 @@ suite('the page', () => {
       assert.equal((await client.get(`/assets/${name}`)).status, 404, name);
     }
   });
+});
+
+test('the overview of feeds opens one page of them, and reads no record', async (t) => {
+  const client = await served(t);
+  for (let index = 0; index < 10; index += 1) await client.store.feed(`a${index}`, { prefix: `a${index}` });
+  const feed = await client.store.feed('orders', { prefix: 'order' });
+  await (await client.store.stream('order')).appendMany(['a', 'b']);
+  await feed.storeOffset('billing', 0);
+  const [opened, lags] = [t.mock.method(client.store, 'feed'), t.mock.method(feed, 'offsets')];
+  assert.deepEqual((await client.get('/v1/overview/feeds?page=9')).json(), {
+    feeds: [{ ...(await feed.info()), consumers: 1 }],
+    total: 11,
+    page: 2,
+    pages: 2,
+  });
+  assert.deepEqual([opened.mock.callCount(), lags.mock.callCount()], [1, 0]);
+  assert.equal((await client.get('/v1/overview/feeds?page=0')).status, 400);
+});
+
+test('the overview of feeds is empty with a coordinator that has none', async (t) => {
+  const { coordinator } = await openMemoryCoordinator();
+  Object.assign(coordinator, { declareFeed: undefined, feedJournal: undefined, journalSizes: undefined });
+  const client = await served(t, {}, { wal: false, coordinator: { open: () => Promise.resolve(coordinator) } });
+  assert.deepEqual((await client.get('/v1/overview/feeds')).json(), { feeds: [], total: 0, page: 1, pages: 1 });
 });

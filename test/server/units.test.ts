@@ -88,3 +88,19 @@ test('a date with the month first is read so, and the answer names the reading',
     assert.match(String(headers['millrace-warning']), /^from is read as 2 December 2026/);
   }
 });
+
+test('deleteWhenEmpty is set and shown, and an append with create makes the stream anew', async (t) => {
+  const client = await served(t);
+  const path = '/v1/streams/order';
+  assert.equal((await client.ask('PUT', path, { json: { retention: { deleteWhenEmpty: true } } })).status, 400);
+  await client.ask('PUT', path, { json: { retention: { maxAge: '1h', deleteWhenEmpty: true } } });
+  const { config } = (await client.get(path)).json<{ config: { retention: object } }>();
+  assert.deepEqual(config.retention, { maxAge: 3_600_000, deleteWhenEmpty: true });
+  await (await client.store.stream('order')).append('old', { timestamp: 1 });
+  await client.store.flush();
+  await client.store.compact();
+  const record = { body: 'new', headers: { 'content-type': 'text/plain' } };
+  assert.equal((await client.ask('POST', `${path}/records`, record)).code, 'ERR_MILLRACE_STREAM_NOT_FOUND');
+  await client.ask('POST', `${path}/records?create=true`, record);
+  assert.equal(String((await (await client.store.stream('order')).get(0))?.value), 'new');
+});

@@ -2,6 +2,7 @@
 import { getJson } from './api.js';
 import { Chart } from './chart.js';
 import { byId, element, setBar, setPairs, setRows, setText } from './dom.js';
+import { FeedList } from './feeds.js';
 import { bytes, compact, count, duration, plural, span, UNKNOWN } from './format.js';
 import { StreamList } from './streams.js';
 
@@ -27,6 +28,7 @@ export class Overview {
     least: 2,
   });
   #streams = new StreamList();
+  #feeds = new FeedList();
 
   enter() {
     this.#streams.reset();
@@ -62,6 +64,7 @@ export class Overview {
     drawGenerations(overview.generations);
     drawCompaction(overview);
     await this.#streams.refresh(isCurrent, !overview.isReadOnly);
+    await this.#feeds.refresh(isCurrent);
   }
 
   /** Takes back what is said of the present moment. */

@@ -156,10 +156,11 @@ export class StreamView {
 
 function drawAbout(info) {
   const { compression, cleanup, retention, deletionDeadline } = info.config;
-  const { maxBytes, maxAge } = retention;
+  const { maxBytes, maxAge, deleteWhenEmpty } = retention;
   const limits = [
     ...(maxBytes === undefined ? [] : [bytes(maxBytes)]),
     ...(maxAge === undefined ? [] : [span(maxAge)]),
+    ...(deleteWhenEmpty ? ['deleted when empty'] : []),
   ];
   setPairs(byId('about'), [
     ['Records', count(info.records)],
