@@ -150,6 +150,8 @@ async function appendAt(
   const known = await (expectedOffset === 0 ? store.findStream(name, signal) : existingStream(store, name, signal));
   const before = await known?.info();
   if (known !== undefined) await confirmBesideInput(options, before, (range) => known.read(range));
+  // Settings that contradict each other must be refused before anything is stored.
+  streamOptionsOf(options, known?.config);
   const collector = new RecordCollector();
   const input = new BoundedAppender(collector);
   let { kept } = input;

@@ -26,6 +26,9 @@ suite('settings, consumers and the beginning of a stream', () => {
     const fixture = await storeWith({ values: ['a'] });
     const configure = ['configure', fixture.store, 'values'];
     assert.match((await host.run([...configure, '--delete-when-empty'])).stderr, /needs a stream with a --max-age/);
+    const ingest = ['ingest', fixture.store, 'new', '--expected-offset', '0', '--delete-when-empty'];
+    assert.match((await host.run(ingest)).stderr, /needs a stream with a --max-age/);
+    assert.equal((await host.run(['info', fixture.store, 'new'])).code, 1);
     for (const [flags, isSet] of [
       ['--max-age 36500d --delete-when-empty', true],
       ['--max-bytes 1GiB', true],

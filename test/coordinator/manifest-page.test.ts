@@ -132,7 +132,7 @@ suite('the manifest page', () => {
   });
 
   for (const [header, codec, count] of [
-    ['| tag | row | fields |', snapshotRow, 13],
+    ['| tag | row | fields |', snapshotRow, 14],
     ['| tag | event | fields |', stateEvent, 23],
   ] as const) {
     test(`every tag of the table ${header} is known, and no other`, () => {
