@@ -13,18 +13,19 @@ import { bucketRows, directoryRows } from './merge.ts';
 import { measurePostgres } from './postgres.ts';
 import type { CoordinatorAnswer, CoordinatorJob } from './coordinator-child.ts';
 import type { Row } from './row.ts';
+import { timeFilterRows } from './time-filter.ts';
 
 const HELP = `usage: npm run bench:objects -- [options]
 
 Measures merges in a directory and on S3, key compaction, the embedded coordinator, and concurrent commits and
-followers on a temporary PostgreSQL server. Each runs in its own process.
+followers on a temporary PostgreSQL server. Each runs in its own process. Also counts what time filters read.
 Reports which targets are met.
 
-  --size <size>  user bytes to merge (default 1GB, quick 32MB)
+  --size <size>  user bytes to merge, and to filter by time (default 1GB, quick 32MB)
   --keys <n>     keys to compact, compared with a tenth as many (default 5,000,000, quick 20,000)
   --runs <n>     runs in the coordinator (default 1,000,000, quick 20,000)
   --rounds <n>   jobs of each kind in a directory; the median is reported (default 3, quick 1)
-  --only <names> comma-separated parts to run: merge, s3, keys, coordinator, postgres, followers (default all)
+  --only <names> comma-separated parts to run: merge, s3, keys, coordinator, postgres, followers, time (default all)
   --dir <path>   working directory (default .data in the current directory, or the system's temporary directory);
                  an in-memory directory removes the disk as a bottleneck
   --quick        smoke test with tiny sizes; its figures are meaningless
@@ -35,7 +36,7 @@ const EXIT_USAGE = 2;
 const TIMEOUT = 15 * 60_000;
 const RUNS_PER_COMMIT = 10;
 const ROUNDS = 3;
-const PARTS = ['merge', 's3', 'keys', 'coordinator', 'postgres', 'followers'] as const;
+const PARTS = ['merge', 's3', 'keys', 'coordinator', 'postgres', 'followers', 'time'] as const;
 const WRITERS = 8;
 const POSTGRES_COMMITS = 8_000;
 const POSTGRES_COMMITS_QUICK = 160;
@@ -99,6 +100,7 @@ async function measure(dir: string, parts: readonly Part[], sizes: Sizes): Promi
     coordinator: () => coordinatorRows(join(dir, 'coordinator'), commits),
     postgres: () => postgresRows(quick ? POSTGRES_COMMITS_QUICK : POSTGRES_COMMITS),
     followers: () => followerRows(join(dir, 'followers'), quick),
+    time: () => timeFilterRows(join(dir, 'time'), bytes),
   };
   const found: Row[] = [];
   for (const part of parts) found.push(...(await rows[part]()));

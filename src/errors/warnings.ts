@@ -28,7 +28,7 @@ type WarningCode =
   | 'MILLRACE_INLINE_FULL'
   /** The `descriptor.module` of a [custom object store](../guides/custom-backends.md) is not an absolute URL. */
   | 'MILLRACE_INVALID_DESCRIPTOR'
-  /** A [read](api.md) of a time range ended before a later record whose time is inside the range. */
+  /** A [read](api.md) with a time in `from` or `to` met timestamps that do not ascend: use `since` and `until`. */
   | 'MILLRACE_LATE_RECORDS'
   /** A [reader of a diskless directory](read-only.md#failed-syncs) cannot confirm that a commit is on disk. */
   | 'MILLRACE_MANIFEST_UNSYNCED'

@@ -13,7 +13,7 @@ import { type ReadFrom, type ReadOptions, timestampOf } from './read-options.ts'
 import type { InfoSource } from './stream-info.ts';
 import { hasTimeFilter, TimeFilter } from './time-filter.ts';
 
-/** These keep the cost of a check from growing with the stream. Of more chunks, evenly spaced ones are looked at. */
+/** These keep the cost of a check from growing with the stream. Of more chunks, a sample is looked at. */
 const RUNS_CHECKED: FindLimits = { maxRuns: 1_024, maxBytes: Infinity };
 const CHUNKS_CHECKED = { local: 2_048, remote: 16 } as const;
 
@@ -146,8 +146,12 @@ export class OrderCheck {
     const chunks = new ChunkTimes(segments, run, await segments.locate(run));
     const [first, end] = chunks.covering(from, to);
     const count = Math.min(end - first, segments.isRemote ? CHUNKS_CHECKED.remote : CHUNKS_CHECKED.local);
-    const stride = (end - first - 1) / Math.max(1, count - 1);
-    const sample = Array.from({ length: count }, (_, index) => first + Math.round(index * stride));
+    // Most late records are only a little late: half are the nearest chunks, and the others are evenly spaced.
+    const near = Math.floor(count / 2);
+    const stride = (end - first - near) / (count - near);
+    const sample = Array.from({ length: count }, (_, index) =>
+      index < near ? first + index : end - 1 - Math.floor((index - near) * stride),
+    );
     const cut = Math.min(run.endOffset, tail.unflushed.voidFrom(run.streamId, run.epoch));
     let isFound = false;
     await sideBySide(sample, async (index) => {

@@ -81,7 +81,7 @@ for (const hasWal of [true, false]) {
       times(70, (index) => 200 - 2 * index),
     ]);
     await stream.trim(11);
-    if (hasWal) await stream.truncate({ nextOffset: 200 });
+    if (hasWal) await stream.truncate({ after: 199 });
     await append(
       stream,
       times(20, (index) => (index * 73) % 200),
@@ -209,7 +209,7 @@ test('a follower hears of a truncation of records that it has skipped', async (t
   const store = await openInThread(t, OPTIONS);
   const stream = await withRuns(store, [[50], [50, 50]]);
   const onCaughtUp = async (): Promise<void> => {
-    await stream.truncate({ nextOffset: 1 });
+    await stream.truncate({ after: 0 });
     await append(stream, [1, 1, 1]);
   };
   await assert.rejects(
