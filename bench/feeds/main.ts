@@ -18,11 +18,11 @@ import { CASES, type Comparison, type Job, type Sample } from './scenario.ts';
 
 const HELP = `usage: npm run bench:feeds -- [options]
 
-Measures appends with and without a feed, catching up against SQLite, an idle follower and a live projection.
+Measures appends with and without a feed, catching up against SQLite, its bytes, an idle follower and a live projection.
 For shared stores it starts its own PostgreSQL, if that is installed.
 
   --cases <name,...>  of ${CASES.join(', ')} (default all)
-  --modes <name,...>  of wal, shared (default both); catch-up runs only with a WAL
+  --modes <name,...>  of wal, shared (default both); catch-up and read-cost run only with a WAL
   --streams <n>       streams (default 10000)
   --events <n>        events to catch up with (default 500000)
   --rounds <n>        samples of each side (default 3)
@@ -34,6 +34,7 @@ const BASELINES: Record<Job['name'], string> = {
   'catch-up': 'SQLite (target: 0.5x)',
   idle: `${FEW_STREAMS} streams (target: no more)`,
   projection: `the highest rate of ${PROJECTED_STREAMS} writers alone (target: it keeps up with 0.5x)`,
+  'read-cost': 'a tenth of the store (target: at most 1.25x the bytes for each event)',
 };
 
 function print(line: string): void {
@@ -44,6 +45,11 @@ function lineOf(name: Job['name'], { label, measured, baseline }: Comparison): s
   const both = (of: (sample: Sample) => number, digits: number): string =>
     [measured, baseline].map((side) => spreadOf(side.map(of)).median.toFixed(digits)).join(' against ');
   if (name === 'idle') return `${both(({ cpu }) => cpu / 1_000, 2)} ms of CPU time per second`;
+  if (name === 'read-cost') {
+    const growth = (measured[0]!.readBytes! / baseline[0]!.readBytes!).toFixed(2);
+    const bytes = both(({ readBytes }) => readBytes!, 0);
+    return `${label.padEnd(48)}${growth}x, ${bytes} B read, ${both(({ cpu }) => cpu, 1)} µs of CPU each`;
+  }
   const { min, median, max } = spreadOf(measured.map(({ rate }, round) => rate / baseline[round]!.rate));
   const ratio = `${median.toFixed(2)}x (${min.toFixed(2)} to ${max.toFixed(2)})`;
   const rates = both(({ rate }) => rate, 0);
@@ -108,14 +114,15 @@ async function run(): Promise<void> {
     database: undefined,
   };
   const modes = choose('modes', values.modes, ['wal', 'shared']);
-  const jobs = choose('cases', values.cases, CASES).map((name) => ({ ...plan, name }));
+  const cases = CASES.filter((name) => name !== 'read-cost' || process.platform === 'linux');
+  const jobs = choose('cases', values.cases, cases).map((name) => ({ ...plan, name }));
   requireDisk(makeDirectory(dir));
   print(`${machineText(machineFacts(dir))}\n${millraceVersion()}, ${plan.streams} streams`);
   for (const job of modes.includes('wal') ? jobs : []) {
     if (job.name === 'catch-up' && installedVersion('better-sqlite3') === undefined) ensurePackages();
     await measure(job);
   }
-  const shared = jobs.filter(({ name }) => name !== 'catch-up');
+  const shared = jobs.filter(({ name }) => name !== 'catch-up' && name !== 'read-cost');
   if (modes.includes('shared') && shared.length > 0) await measureShared(dir, shared);
 }
 

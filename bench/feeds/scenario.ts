@@ -3,7 +3,7 @@ import { SeededRandom } from '../../src/base/random.ts';
 import type * as Engine from '../../src/index.ts';
 import type * as Postgres from '../../src/postgres.ts';
 
-export const CASES = ['appends', 'catch-up', 'idle', 'projection'] as const;
+export const CASES = ['appends', 'catch-up', 'idle', 'projection', 'read-cost'] as const;
 export const PREFIX = 'order-';
 
 export interface Job {
@@ -20,6 +20,8 @@ export interface Job {
 export interface Sample {
   readonly rate: number;
   readonly cpu: number;
+  /** From files, for each. */
+  readonly readBytes?: number;
 }
 
 /** The samples of both sides, round by round. */
