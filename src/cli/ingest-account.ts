@@ -50,7 +50,8 @@ export class IngestAccount {
     const { ledger, noun } = this;
     const { line, rejected } = ledger.positionAfter(rest === 'void' ? Infinity : records);
     const stored = `${counted(records, noun)} ${records === 1 ? 'was' : 'were'} stored`;
-    const remedy = ledger.couldSetAside ? `mend the ${noun} or add --rejects FILE` : undefined;
+    const isOfLine = 'line' in failure.details || 'record' in failure.details;
+    const remedy = `mend the ${noun}${ledger.couldSetAside ? ' or add --rejects FILE' : ''}, and `;
     const amended = (advice: string, details: object = {}): Error =>
       new MillraceError(failure.code, `${failure.message}; ${advice}`, {
         details: { ...failure.details, ...details },
@@ -63,10 +64,10 @@ export class IngestAccount {
       );
     }
     if (rest === 'void' || (records + rejected === 0 && ledger.fromLine === 1)) {
-      return remedy === undefined ? failure : amended(`${stored}: ${remedy}, and run the command again`);
+      return ledger.couldSetAside ? amended(`${stored}: ${remedy}run the command again`) : failure;
     }
     const rerun = `run the command on the same input with --from-line ${line}`;
-    return amended(`${stored}: to resume, ${remedy === undefined ? '' : `${remedy}, and `}${rerun}`, {
+    return amended(`${stored}: to resume, ${isOfLine ? remedy : ''}${rerun}`, {
       fromLine: line,
     });
   }

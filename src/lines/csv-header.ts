@@ -135,7 +135,10 @@ function filledCells({ cells }: CsvRow): number {
 function checkFields(line: number, names: CsvHeader['names'], { keyField, timestampField }: HeaderOptions): void {
   const missing = [keyField, timestampField].find((field) => field !== undefined && !names.includes(field));
   if (missing === undefined) return;
-  const advice = names.length === 1 ? 'set --separator if these are several' : 'set --header-line if this is a title';
+  const advice =
+    names.length === 1
+      ? 'set --separator if these are several'
+      : 'match its spelling and case, or set --header-line below a title';
   throw refuse(line, `the header has no column ${quote(missing)}, only ${quote(names.join(', '))}: ${advice}`);
 }
 

@@ -37,7 +37,7 @@ const ISO = new RegExp(String.raw`^(\d{4})-?(\d\d)-?(\d\d)(?:[t ]${CLOCK}(?: ?${
 const FORMS = 'must be an ISO 8601 date such as 2026-01-31T12:00:00Z, another unambiguous date, or a number since 1970';
 const ASSUMPTIONS = {
   UTC:
-    'has no time zone, and is read as UTC, although --from and --to read such a time ' +
+    'has no time zone, and is read as UTC, although --since, --until, --from and --to read such a time ' +
     'as local: add Z or an offset such as +01:00',
   CST: 'is read as -06:00, as RFC 2822 defines CST: if it is the time of China, write +0800',
 } as const;
