@@ -176,7 +176,7 @@ async function* feedLines(feed: Feed, { json, followUntil, ...range }: FeedLines
   const ending = following ?? { to: Math.min(range.to ?? Infinity, (await feed.info()).nextPosition) };
   const keepAlive = following && setInterval(() => undefined, KEEP_ALIVE_INTERVAL);
   try {
-    for await (const group of groupsOf(feed.read({ ...range, ...ending }))) {
+    for await (const group of groupsOf(feed.readBatches({ ...range, ...ending }))) {
       const text = json
         ? feedLinesOf(group)
         : Buffer.concat(group.flatMap(({ value }) => (value === null ? [NEWLINE] : [value, NEWLINE])));

@@ -1,12 +1,16 @@
 /** `millrace read --feed`: the records of a feed on standard output. */
+import { systemClock } from '../base/clock.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { End, Place } from '../units/place.ts';
 import { usageError } from './failure.ts';
-import { print } from './output.ts';
+import { print, warn } from './output.ts';
 import { warnOfRange } from './range-warnings.ts';
 import { existingFeed } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, type StoreLocation } from './store-location.ts';
+
+/** A feed can have a gap behind every record. */
+const WARNING_INTERVAL = 60_000;
 
 interface ReadFeedOptions extends StoreOptions {
   readonly from?: Place;
@@ -27,10 +31,16 @@ export async function readFeed(
     throw usageError('--from of a feed must be first, next or a position');
   if (typeof to === 'object') throw usageError('--to of a feed must be a position');
   warnOfRange(options);
+  let warnedAt = -Infinity;
+  const skipped = (position: number): void => {
+    if (systemClock.monotonic() - warnedAt < WARNING_INTERVAL) return;
+    warnedAt = systemClock.monotonic();
+    warn(`skipping records that retention, a trim or a deletion has removed, the first at position ${position}`, json);
+  };
   const store = await accessStore(location, 'read', options);
   try {
     const feed = await existingFeed(store, name, until);
-    for await (const { text } of feed.lines({ from, to, limit, json, ...(until && { followUntil: until }) })) {
+    for await (const { text } of feed.lines({ from, to, limit, json, skipped, ...(until && { followUntil: until }) })) {
       await print(text);
     }
   } catch (error) {

@@ -70,6 +70,8 @@ export interface LinesRequest extends TimeOptions {
   readonly onDisorder?: (warning: string) => unknown;
   /** Waits for new records until this is aborted, then throws `ERR_MILLRACE_ABORTED`. */
   readonly followUntil?: AbortSignal;
+  /** Only for a feed: told where missed records begin, possibly more than once. */
+  readonly skipped?: (position: number) => void;
 }
 
 export interface Lines {

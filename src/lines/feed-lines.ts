@@ -1,5 +1,4 @@
 /** The records of a feed as lines, many at a time. */
-import { setImmediate } from 'node:timers/promises';
 import { KIB } from '../limits/limits.ts';
 import type { FeedRecord } from '../stream/feed/read-options.ts';
 import { jsonContentOf } from './record-lines.ts';
@@ -17,24 +16,20 @@ export function feedLinesOf(records: readonly FeedRecord[]): string {
   return records.map((record) => `${feedLineOf(record)}\n`).join('');
 }
 
-/** Groups the records that are ready together. No group is empty, and none is held back by a wait or an error. */
-export async function* groupsOf(records: AsyncIterator<FeedRecord>): AsyncGenerator<FeedRecord[], undefined> {
-  try {
-    for (let next = records.next(); (await next).done !== true;) {
-      const group: FeedRecord[] = [];
-      const turn = setImmediate(undefined);
-      for (let bytes = 0; bytes < GROUP_BYTES && group.length < GROUP_RECORDS; next = records.next()) {
-        const ready = await Promise.race([next, turn]).catch(() => undefined);
-        if (ready === undefined || ready.done === true) break;
-        group.push(ready.value);
-        bytes += bytesOf(ready.value);
+/** Divides batches into groups that are not too large to be turned into text at once. No group is empty. */
+export async function* groupsOf(batches: AsyncIterable<Iterable<FeedRecord>>): AsyncGenerator<FeedRecord[], undefined> {
+  for await (const batch of batches) {
+    let group: FeedRecord[] = [];
+    let bytes = 0;
+    for (const record of batch) {
+      if (bytes >= GROUP_BYTES || group.length === GROUP_RECORDS) {
+        yield group;
+        [group, bytes] = [[], 0];
       }
-      // An error is thrown when the next group is asked for.
-      next.catch(() => undefined);
-      yield group;
+      group.push(record);
+      bytes += bytesOf(record);
     }
-  } finally {
-    await records.return?.();
+    yield group;
   }
 }
 

@@ -2,13 +2,13 @@
 import { quote } from '../errors/quote.ts';
 import { feedLineOf, groupsOf } from '../lines/feed-lines.ts';
 import type { Feed } from '../stream/feed/feed.ts';
-import type { FeedReadFrom, FeedRecord } from '../stream/feed/read-options.ts';
+import type { FeedReadFrom, FeedReadOptions, FeedRecord } from '../stream/feed/read-options.ts';
 import { feedOf } from './context.ts';
-import { checkRoomToFollow, refuse, RETRY, sendEvents, serverStopping } from './events.ts';
+import { checkRoomToFollow, event, refuse, RETRY, sendEvents, serverStopping } from './events.ts';
 import { fingerprintOf } from './evidence.ts';
 import type { Exchange } from './exchange.ts';
 import { checkedFeedToken } from './feed-history.ts';
-import { feedRangeOf } from './feed-read.ts';
+import { feedRangeOf, type Gap, takeGaps } from './feed-read.ts';
 import { tokenOf } from './history.ts';
 import { badRequest } from './problem.ts';
 
@@ -33,8 +33,10 @@ export async function followFeed(exchange: Exchange): Promise<void> {
     const from = await startOf(feed, asked);
     id = `${from - 1}:${atStart}`;
     if (stopping.aborted) throw serverStopping();
-    const batches = groupsOf(feed.read({ ...range, from, limit, follow: true, signal: exchange.leaving }));
-    await sendEvents(exchange, { batches, first: batches.next() }, opening, (group) => [eventsOf(group, plain)]);
+    // The reader has to know a consumer, and that one who begins at the oldest record has missed nothing.
+    const isStillAtOldest = position === '-1' && range.from !== 'next' && typeof range.from !== 'number';
+    const start = asked === 'next' ? from : isStillAtOldest ? 'first' : asked;
+    await send(exchange, feed, { ...range, from: start, limit }, opening, plain);
   } catch (error) {
     // The client would take a 200 for being subscribed, and miss what is appended until it comes again.
     if (id === '' && asked === 'next') throw error;
@@ -42,6 +44,37 @@ export async function followFeed(exchange: Exchange): Promise<void> {
   } finally {
     metrics.followers -= 1;
   }
+}
+
+/** A gap is sent in front of the next record, or else when the reader is at its end. */
+async function send(
+  exchange: Exchange,
+  feed: Feed,
+  range: FeedReadOptions,
+  opening: () => string,
+  token: string,
+): Promise<void> {
+  const gaps: Gap[] = [];
+  const skipped = (from: number, to: number): void => void gaps.push({ from, to });
+  // Gaps that the reader has caught up with before the answer began.
+  let early = '';
+  const onCaughtUp = async (): Promise<void> => {
+    const events = gapEvents(gaps, Infinity);
+    if (!exchange.response.headersSent) early += events;
+    else await exchange.write(events);
+  };
+  const texts = async function* (): AsyncGenerator<string, undefined> {
+    const options = { ...range, skipped, onCaughtUp, follow: true, signal: exchange.leaving };
+    for await (const group of groupsOf(feed.readBatches(options))) yield eventsOf(group, gaps, token);
+    if (gaps.length > 0) yield gapEvents(gaps, Infinity);
+  };
+  const batches = texts();
+  await sendEvents(
+    exchange,
+    { batches, first: batches.next() },
+    () => opening() + early,
+    (text) => [text],
+  );
 }
 
 async function startOf(feed: Feed, from: FeedReadFrom): Promise<number> {
@@ -54,9 +87,16 @@ async function startOf(feed: Feed, from: FeedReadFrom): Promise<number> {
   return from;
 }
 
-function eventsOf(records: readonly FeedRecord[], token: string): string {
+function gapEvents(gaps: Gap[], position: number): string {
+  return takeGaps(gaps, position)
+    .map((gap) => event('skipped', gap))
+    .join('');
+}
+
+function eventsOf(records: readonly FeedRecord[], gaps: Gap[], token: string): string {
   let events = '';
   for (const record of records) {
+    if (gaps.length > 0) events += gapEvents(gaps, record.position);
     const line = feedLineOf(record);
     events += `id: ${record.position}:${token}.${fingerprintOf(record.timestamp, line)}\ndata: ${line}\n\n`;
   }

@@ -25,6 +25,8 @@ interface Piece {
 
 /** A range of a stream or a feed. */
 export interface PageSource {
+  /** In place of `AHEAD_BYTES`. */
+  readonly aheadBytes?: number;
   read(limit: number): AsyncIterable<Piece>;
   /** The number of offsets or positions from `first` to the end of the range. */
   span(first: number): Promise<number>;
@@ -54,8 +56,9 @@ export class Page {
 
   /** Returns whether more may follow the page. Throws only what keeps the first record from being read. */
   async readAhead(): Promise<boolean> {
+    const { aheadBytes = AHEAD_BYTES } = this.#source;
     try {
-      for (let length = 0; Math.max(length, this.#passedBytes) <= AHEAD_BYTES;) {
+      for (let length = 0; Math.max(length, this.#passedBytes) <= aheadBytes;) {
         const next = await this.#texts.next();
         if (next.done === true) return this.#hasMore || this.#limit === 0;
         this.#ahead.push(next.value);

@@ -37,6 +37,13 @@ for (const place of ['directory', 'URL']) {
     for (const wrong of ['--reverse', '--from=last', '--to=@2026-01-01']) {
       assert.equal((await host.run(['read', ...feed, wrong])).code, 2, wrong);
     }
+    await output('trim', at, 'o-1', '1');
+    assert.equal((await host.run(['read', ...feed])).stderr, '');
+    for (const more of [[], ['--follow', '--to', '3']]) {
+      const { stdout, stderr } = await host.run(['read', ...feed, '--from', '0', ...more]);
+      assert.equal(stdout, 'b\nc\n');
+      assert.match(stderr, /^millrace: warning: skipping records .* position 0\n$/);
+    }
     assert.equal((await host.run(['feeds', at, '--prefix', 'o-'])).code, 2);
     await output('feeds', at, 'f ?', '--delete');
     assert.match((await host.run(['feeds', at, 'f ?', '--delete'])).stderr, /there is no feed/);

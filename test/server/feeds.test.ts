@@ -1,5 +1,6 @@
 /** Feeds over HTTP. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test, type TestContext } from 'node:test';
 import type { OpenOptions } from '../../src/index.ts';
 import { serve, type ServeOptions } from '../../src/server.ts';
@@ -8,6 +9,7 @@ import { Follower } from './follower.ts';
 import { linesOf, served, ServedStore } from './server-fixture.ts';
 
 const FEED = '/v1/feeds/orders';
+const ROOMY = { wal: { slots: 2, slotBytes: 4 * 1024 * 1024 } };
 const DECLARATION = { json: { prefix: 'order-' } };
 
 async function append({ store }: ServedStore, ...values: readonly string[]): Promise<void> {
@@ -56,7 +58,7 @@ test('a feed is declared, listed and deleted, but not through a read-only server
 });
 
 test('pages say whether more follow, also beyond what is read ahead', async (t) => {
-  const client = await shop(t);
+  const client = await shop(t, {}, ROOMY);
   const page = async (query: string): Promise<unknown[]> => {
     const { text, headers } = await client.get(`${FEED}/records?${query}`);
     return [headers['millrace-more'], ...linesOf(text).map(({ position }) => position)];
@@ -71,9 +73,57 @@ test('pages say whether more follow, also beyond what is read ahead', async (t) 
     }
     assert.equal((await client.get(`${FEED}/${route}?from=4`)).status, 416);
   }
-  await append(client, ...Array<string>(10).fill('\0'.repeat(50_000)));
+  await append(client, ...Array<string>(10).fill('\0'.repeat(170_000)));
   assert.deepEqual(await page('from=3&limit=9'), ['true', 3, 4, 5, 6, 7, 8, 9, 10, 11]);
   assert.deepEqual(await page('from=4&limit=9'), ['false', 4, 5, 6, 7, 8, 9, 10, 11, 12]);
+});
+
+test('a page names the records that it has skipped', async (t) => {
+  const client = await shop(t, {}, ROOMY);
+  await append(client, 'd', 'e', 'f', 'g');
+  await (await client.store.feed('orders')).storeOffset('c', 0);
+  await client.store.deleteStream('order-1');
+  const page = async (query: string): Promise<unknown[]> => {
+    const { text, headers } = await client.get(`${FEED}/records?${query}`);
+    return [headers['millrace-skipped'], headers['millrace-more'], ...linesOf(text).map(({ position }) => position)];
+  };
+  assert.deepEqual(await page('consumer=c&limit=2'), ['from=1, to=2', 'true', 2, 3]);
+  assert.deepEqual(await page('from=4&limit=1'), ['from=4, to=7', 'false', 5]);
+  assert.deepEqual(await page('from=6'), ['from=6, to=7', 'false']);
+  assert.deepEqual(await page('consumer=new'), [undefined, 'false', 0, 2, 3, 5]);
+  for (const route of ['records', 'follow']) {
+    assert.equal((await client.get(`${FEED}/${route}?onTrimmed=never`)).status, 400);
+  }
+  assert.equal((await client.get(`${FEED}/records?from=1&onTrimmed=error`)).status, 416);
+  // As JSON, these are more than is read ahead.
+  for (let count = 0; count < 9; count += 1) await append(client, '\0'.repeat(200_000));
+  await append(client, 'x'.repeat(100_000), 'lost', 'last');
+  await client.store.deleteStream('order-1');
+  assert.equal((await page('from=7')).at(-1), 18);
+  const [skipped, more, ...positions] = await page('from=7&onTrimmed=skip');
+  assert.deepEqual([skipped, more], [undefined, 'true']);
+  assert.equal((await page(`from=${Number(positions.at(-1)) + 1}&onTrimmed=skip`))[0], 'from=17, to=18');
+});
+
+test('a follower gets each gap in its place, also at the end of the feed', async (t) => {
+  const client = await shop(t);
+  await append(client, 'd', 'e');
+  await (await client.store.feed('orders')).storeOffset('c', 0);
+  await client.store.deleteStream('order-1');
+  const events = async (count: number, query: string, lastId?: string): Promise<unknown[]> => {
+    const follower = await follow(client, query, lastId);
+    const seen: unknown[] = [];
+    while (seen.length < count) seen.push((await follower.next())?.replace(/^id: (\d+):.*/s, '$1'));
+    follower.request.destroy();
+    return seen;
+  };
+  const gap = (from: number): string => `event: skipped\ndata: {"from":${from},"to":${from + 1}}`;
+  const overtaken = once(client.store, 'overtaken');
+  assert.deepEqual(await events(4, '?consumer=c'), [gap(1), '2', '3', gap(4)]);
+  await overtaken;
+  assert.deepEqual(await events(1, '', '3'), [gap(4)]);
+  assert.deepEqual(await events(3, '?from=0&to=2'), ['0', gap(1), 'event: end\ndata: {}']);
+  assert.deepEqual(await events(3, '?from=first', '-1'), ['0', '2', '3']);
 });
 
 test('a follower resumes after a restart, but not in a feed that was declared again', async (t) => {

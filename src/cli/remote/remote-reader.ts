@@ -45,6 +45,12 @@ export class RemoteReader {
   /** Where the last answer gave up looking for records that match the time filter. */
   #next: string | undefined;
   #isAnswered = false;
+  /** Where the feed ended when a reader began at its oldest record. */
+  #firstEnd = 0;
+  /** Once such a reader resumes by a position, the server also names what was gone before it began. */
+  #missedFrom = 0;
+  /** Makes a feed's pages name all their gaps. Dropped for an older server, which refuses it. */
+  #onTrimmed: 'skip' | undefined;
 
   /** `path` is that of the stream, or of a feed, whose positions then stand for offsets. */
   constructor(client: Client, path: string, request: LinesRequest, history: HistoryToken) {
@@ -64,6 +70,7 @@ export class RemoteReader {
     if (this.#request.reverse === true) return this.#read();
     // A place that moves must not be looked up again after an outage.
     if (this.#from === 'next' || (this.#from === 'last' && records === 0)) this.#from = durableOffset;
+    if (this.#from === 'first') this.#firstEnd = durableOffset;
     const { followUntil } = this.#request;
     if (followUntil !== undefined) return this.#follow(followUntil);
     // Without an end, a reader that is slower than the writers would never finish.
@@ -74,6 +81,7 @@ export class RemoteReader {
 
   async *#read(): AsyncGenerator<WireRecord[]> {
     await loadChecksum();
+    this.#onTrimmed = this.#request.skipped && 'skip';
     // An error right behind the first records can abort the answer before they are sent: one record alone gets through.
     for (let isProbing = false; ;) {
       const left = this.#left;
@@ -87,6 +95,10 @@ export class RemoteReader {
         if (this.#left === left && !this.#skipAhead()) return;
         isProbing = false;
       } catch (error) {
+        if (this.#onTrimmed !== undefined && isMillraceError(error) && error.message.includes('"onTrimmed"')) {
+          this.#onTrimmed = undefined;
+          continue;
+        }
         if (!(error instanceof ConnectionLost) || (isProbing && this.#left === left)) throw error;
         isProbing = this.#left === left;
       }
@@ -97,7 +109,7 @@ export class RemoteReader {
     let hasConnected = false;
     for (let failures = 0; ;) {
       try {
-        const events = new RecordEvents(this.#history);
+        const events = new RecordEvents(this.#history, this.#skipped);
         const call = this.#call('follow', this.#left);
         for await (const lines of this.#client.lines({ ...call, signal }, 'text/event-stream')) {
           hasConnected = true;
@@ -133,6 +145,8 @@ export class RemoteReader {
 
   #answered(headers: NodeJS.Dict<string[]>): void {
     this.#next = headers['millrace-next']?.[0];
+    if (this.#from !== 'first') this.#missedFrom = this.#firstEnd;
+    this.#skipped(/^from=(?<from>\d+), to=(?<to>\d+)$/.exec(String(headers['millrace-skipped']))?.groups ?? {});
     // Only the first request has the time at which the range starts.
     if (this.#isAnswered) return;
     this.#isAnswered = true;
@@ -141,6 +155,11 @@ export class RemoteReader {
     const name = decodeURIComponent(this.#path.slice(this.#path.lastIndexOf('/') + 1));
     if (fault !== undefined) this.#request.onDisorder?.(notAscending(name) + fault);
   }
+
+  readonly #skipped = ({ from, to }: { readonly from?: unknown; readonly to?: unknown }): void => {
+    const position = Math.max(Number(from), this.#missedFrom);
+    if (position < Math.min(Number(to), this.#end)) this.#request.skipped?.(position);
+  };
 
   get #isDone(): boolean {
     return this.#left === 0 || (typeof this.#from === 'number' && this.#from >= this.#end);
@@ -162,7 +181,7 @@ export class RemoteReader {
     );
     return {
       path: `${this.#path}/${route}`,
-      query: { ...direction, ...place, to, since, until, limit },
+      query: { ...direction, ...place, to, since, until, limit, onTrimmed: this.#onTrimmed },
       history: this.#history,
       answered: (headers) => this.#answered(headers),
     };
@@ -193,11 +212,13 @@ class RecordEvents {
   /** Whether the server has sent all that was asked for. */
   hasEnded = false;
   readonly #history: HistoryToken;
+  readonly #skipped: (gap: object) => void;
   #event = '';
   /** Of the event that is arriving: it counts only together with its record. */
   #token: string | undefined;
 
-  constructor(history: HistoryToken) {
+  constructor(history: HistoryToken, skipped: (gap: object) => void) {
+    this.#skipped = skipped;
     this.#history = history;
   }
 
@@ -211,6 +232,7 @@ class RecordEvents {
       else if (this.#event === '') records.push(line.slice(DATA.length));
       else if (this.#event === 'event: end') this.hasEnded = true;
       else if (this.#event === 'event: problem') this.problem = line.slice(DATA.length);
+      else if (this.#event === 'event: skipped') this.#skipped(objectIn(line.slice(DATA.length)));
     }
     return records;
   }

@@ -9,6 +9,8 @@ import { newSchema } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 import { coded, collect, numbered, StoreFolder } from '../../support/test-store.ts';
 
+const DISKLESS = { wal: false, diskless: { interval: 1 } } as const;
+
 /** A position that was read, or a gap. */
 type Seen = number | [from: number, to: number];
 
@@ -104,7 +106,7 @@ async function runModel(seed: number, hasWal: boolean, join: (readOnly: boolean)
   await check(await join(false));
 }
 
-for (const [seed, mode] of [{}, { wal: false } as const].entries()) {
+for (const [seed, mode] of [{}, DISKLESS].entries()) {
   test(`gaps are the lost records, also once pruned, ${seed === 0 ? 'with' : 'without'} a WAL`, async (t) => {
     const folder = new StoreFolder(t);
     await runModel(seed + 1, seed === 0, (readOnly) =>
@@ -123,7 +125,12 @@ test('gaps are the lost records in a shared store', async (t) => {
   atEnd(t, () => server.stop());
   const [objects, database] = [new StoreFolder(t).parent, { ...server.options, schema: newSchema() }];
   await runModel(3, false, async (readOnly) => {
-    const store = await open({ wal: false, compaction: false, readOnly, objects, coordinator: postgres(database) });
+    const store = await open({
+      wal: false,
+      ...(readOnly ? { readOnly } : { ...DISKLESS, compaction: false }),
+      objects,
+      coordinator: postgres(database),
+    });
     atEnd(t, () => store.close());
     return store;
   });
