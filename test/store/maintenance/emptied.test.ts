@@ -101,10 +101,16 @@ for (const [mode, options] of Object.entries({ WAL: {}, diskless: { wal: false a
               .then(() => append(stream, store))
               .then(
                 () => (isStored = true),
-                (error: unknown) => ((isStored = false), GONE(error)),
+                (error: unknown) => {
+                  isStored = false;
+                  GONE(error);
+                },
               ),
           ]);
-          for (; isStored === undefined; time.advance(10)) await setImmediate();
+          while (isStored === undefined) {
+            await setImmediate();
+            time.advance(10);
+          }
           await racing;
           const found = await store.findStream(stream.name);
           assert.deepEqual(found && (await texts(found.read())), isStored ? ['new'] : undefined, `lead ${lead}`);
@@ -218,7 +224,9 @@ test('after a crash at any step of expiry, the next process deletes the stream',
   await (await store.stream('order', ENDING)).append('old');
   await store.flush();
   const crashes = [disk.copy()];
-  disk.onStep = ({ path }) => void (path.endsWith('.log') && crashes.push(disk.copy()));
+  disk.onStep = ({ path }) => {
+    if (path.endsWith('.log')) crashes.push(disk.copy());
+  };
   await pass(2 * DAY);
   const seen = new Set<number | undefined>();
   for (const crashed of crashes.slice()) {
@@ -249,13 +257,13 @@ test('deletions go in steps that share a write, and describe no idle stream', as
 });
 
 test('a deletion by another process refuses an append under way, but no opening', async (t) => {
-  let onLookup: (() => Promise<unknown>) | undefined;
+  let onLookup = (): Promise<void> => Promise.resolve();
   const findRuns = Reflect.get(EmbeddedCoordinator.prototype, 'findRuns');
   t.mock.method(
     EmbeddedCoordinator.prototype,
     'findRuns',
     async function (this: EmbeddedCoordinator, ...call: Parameters<typeof findRuns>) {
-      await onLookup?.();
+      await onLookup();
       return findRuns.apply(this, call);
     },
   );
