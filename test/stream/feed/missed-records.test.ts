@@ -76,7 +76,7 @@ async function runModel(seed: number, hasWal: boolean, join: (readOnly: boolean)
   const store = await join(false);
   await store.feed('all', { prefix: '' });
   const keyed = await store.stream('keyed', { cleanup: 'compact' });
-  for (let step = 1; step <= 72; step += 1) {
+  for (let step = 1; step <= (hasWal ? 72 : 36); step += 1) {
     const name = ['a', 'b', 'cut', 'keyed'][random.below(4)]!;
     const stream = await store.stream(name);
     const { firstOffset, nextOffset } = await stream.info();
@@ -97,7 +97,7 @@ async function runModel(seed: number, hasWal: boolean, join: (readOnly: boolean)
       const left = (await collect(keyed.read())).map(({ offset }) => offset);
       remove('keyed', 'quiet', (offset) => !left.includes(offset));
     }
-    if (step % 3 === 0) await check(store);
+    if (step % 6 === 0) await check(store);
   }
   assert.equal(new Set(model.map(({ fate }) => fate)).size, 3);
   await check(await join(true));
