@@ -106,7 +106,7 @@ function refuseTitle(header: CsvRow, { separator, table: [first] }: Sample): voi
   );
 }
 
-/** pandas and R leave the first name empty. Other unnamed columns are padding, and one with values gives a title away. */
+/** pandas and R leave the first name empty. Other unnamed columns are padding: values there suggest a title. */
 function namesOf(header: CsvRow, rows: readonly CsvRow[]): (string | undefined)[] {
   const alike = rows.filter(({ cells }) => cells.length === header.cells.length);
   const seen = new Set<string>();

@@ -12,7 +12,7 @@ import { LineLedger } from './line-ledger.ts';
 import type { LineReader } from './line-reader.ts';
 import type { LineRecord } from './record-line.ts';
 
-/** Headers and names of columns, which every record gets, can make a chunk of short lines thousands of times its size. */
+/** Headers and column names, which every record gets, can make a chunk of short lines thousands of times its size. */
 const BYTES_AT_ONCE: number = MIB;
 const CARRIAGE_RETURN = 13;
 

@@ -51,7 +51,11 @@ test('times of nginx, Go and RFC 2822 mean the same in a field and in an option'
     'Sat, 31 Jan 2026 11:59:60 -0000',
     '31 Jan 2026 07:00 EST',
   ]) {
-    assert.deepEqual([...timesOf([`"${text}"`]), readDate(text, assert.fail)], [NOON, NOON], text);
+    assert.deepEqual(
+      [...timesOf([`"${text}"`]), readDate(text, (reading) => assert.fail(reading))],
+      [NOON, NOON],
+      text,
+    );
   }
 });
 
