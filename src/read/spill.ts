@@ -15,7 +15,7 @@ import { type RecordTaker, type Rows, TOO_LONG, visitRows } from './spill-rows.t
 
 /** As in the block cache, which rounds every request to it. */
 export const BLOCK_BYTES: number = 256 * KIB;
-const FILE_BYTES_MAX: number = 2 * GIB;
+const FILE_BYTES_MAX: number = 16 * GIB;
 const MEMORY_BYTES_MAX: number = 2 ** 26;
 /** Memory of a span or an object, besides the lengths of rows. */
 const ENTRY_BYTES = 128;
