@@ -169,7 +169,10 @@ export class ScatteredChunks<Part extends RunPart> {
     const decode = (bytes: Uint8Array): Promise<void> => this.#decode(request, bytes);
     const copy = await spill.readBlocks(run.objectKey, position, end);
     try {
-      if (copy !== undefined) return await decode(copy);
+      if (copy !== undefined) {
+        await decode(copy);
+        return;
+      }
     } catch {
       // Only the object can tell whether it is corrupt itself.
       spill.forget(run.objectKey);
