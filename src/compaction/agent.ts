@@ -78,6 +78,11 @@ export class CompactionAgent {
     return { ...this.#driver.counters, ...this.#task.stats };
   }
 
+  /** As in `counters`, without the copy: the reader of a feed asks before each record. */
+  get recordsDropped(): number {
+    return this.#driver.counters.recordsDropped;
+  }
+
   /** Looks for work from now on. */
   start(): void {
     const { interval } = this.#options.settings;

@@ -69,7 +69,7 @@ export function streamContext(
     closing: guards.closing,
     shared: parts.shared,
     trackers: writer?.trackers,
-    compactedRecords: () => parts.compaction?.counters.recordsDropped ?? 0,
+    compactedRecords: () => parts.compaction?.recordsDropped ?? 0,
     spill: new Spill({
       ...parts.spillPlace,
       clock: parts.clock,
