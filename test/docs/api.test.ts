@@ -11,6 +11,8 @@ const HEADINGS = {
   Store: 'Store',
   Stream: 'Stream',
   Feed: 'Feed',
+  JsonFeed: 'Feed',
+  FeedBatch: 'FeedBatch',
   RecordBatch: 'RecordBatch',
   Publisher: 'Publisher',
   JsonStream: 'JsonStream',
