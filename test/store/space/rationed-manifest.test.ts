@@ -34,6 +34,9 @@ async function fullManifest() {
   const inner = await openOver(disk, { clock });
   for (const name of ['plain', 'ahead']) await makeStream(inner, name);
   await makeStream(inner, 'bounded', { retention: { maxAge: 1 } });
+  await makeStream(inner, 'emptied', { retention: { maxAge: 1, deleteWhenEmpty: true } });
+  await commitRuns(inner, [sampleRun(4, 0, 10)]);
+  await inner.enforceRetention();
   const taken = await commitRuns(inner, [sampleRun(1, 0, 10)]);
   const free = await commitRuns(inner, [sampleRun(1, 10, 10), sampleRun(3, 0, 10)]);
   await inner.trimUnflushed(2, 5, 0);
@@ -62,6 +65,7 @@ const BORROWING: Calls = {
   createStream: (manifest) => manifest.createStream('new', PLAIN),
   configureStream: (manifest) => manifest.configureStream(1, () => ({ ...PLAIN, compression: 'none' })),
   deleteStream: (manifest) => manifest.deleteStream(1),
+  deleteEmptied: (manifest) => manifest.deleteEmptied([4]),
   trim: (manifest) => manifest.trim(1, 10),
   trimUnflushed: (manifest) => manifest.trimUnflushed(1, 30, 0),
   dropPendingTrims: (manifest) => manifest.dropPendingTrims(),
