@@ -71,7 +71,7 @@ export function findHeader(text: Buffer, canWait: boolean, options: HeaderOption
   }
   const names = namesOf(header, rows);
   checkFields(header.line, names, options);
-  warnOfDoubts(header, rows[1], options);
+  warnOfDoubts(header, rows, options);
   const end = start + header.start + header.text.length + 1;
   return { separator: names.length > 1 ? separator : (given ?? ','), names, end, nextLine: header.nextLine };
 }
@@ -142,7 +142,11 @@ function checkFields(line: number, names: CsvHeader['names'], { keyField, timest
   throw refuse(line, `the header has no column ${quote(missing)}, only ${quote(names.join(', '))}: ${advice}`);
 }
 
-function warnOfDoubts(header: CsvRow, next: CsvRow | undefined, { separator, headerLine, warn }: HeaderOptions): void {
+function warnOfDoubts(
+  header: CsvRow,
+  [, next, third]: readonly CsvRow[],
+  { separator, headerLine, warn }: HeaderOptions,
+): void {
   const { line, cells } = header;
   if (cells.length === 1 && separator === undefined) {
     warn(`line ${line}: the header has one column, ${quote(cells.join())}: set --separator if these are several`);
@@ -151,10 +155,19 @@ function warnOfDoubts(header: CsvRow, next: CsvRow | undefined, { separator, hea
     warn(`line ${line}: spaces around the names of columns are removed, but those around values are stored`);
   }
   if (headerLine !== undefined) return;
-  const value = cells.find((cell) => NUMBER_OR_DATE.test(cell.trim()));
+  const value = cells.find(isValue);
   if (value !== undefined) {
     warn(`line ${line} is taken as the header, although ${quote(value)} looks like a value: the input must have one`);
   } else if (next !== undefined && next.line > header.nextLine) {
     warn(`line ${line} is taken as the header, although an empty row follows: set --header-line if it is a title`);
+  } else if (
+    next?.cells.every((cell) => cell !== '' && !isValue(cell)) === true &&
+    third?.cells.some(isValue) === true
+  ) {
+    warn(`line ${line} is taken as the header, but may be a title: if so, add --header-line ${next.line}`);
   }
+}
+
+function isValue(cell: string): boolean {
+  return NUMBER_OR_DATE.test(cell.trim());
 }

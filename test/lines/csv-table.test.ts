@@ -134,3 +134,9 @@ test('rows are stored as they arrive, and an open quote does not swallow an endl
   }
   await assert.rejects(readChunks(endless), { code: 'ERR_MILLRACE_RECORD_TOO_LARGE', message: /line 4: a quote/ });
 });
+
+test('a title that fills every column gets a warning that names the likely header', async () => {
+  const titled = `Weather,Seattle\n${CLEAN}`;
+  assert.match((await read(titled)).notes.join(), /title.*--header-line 2/);
+  assert.deepEqual(await read(titled, { headerLine: 2 }), { values: VALUES, rejects: [], notes: [] });
+});
