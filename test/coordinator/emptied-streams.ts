@@ -12,6 +12,28 @@ const retention = { maxAge: 1_000, deleteWhenEmpty: true };
 const NOW = { firstTimestamp: BENCH_START, lastTimestamp: BENCH_START };
 
 export function emptiedStreams(open: OpenCoordinator): void {
+  test('an emptied stream lasts by its newest record, whichever was removed last', async (t) => {
+    const clock = new ManualClock(BENCH_START);
+    let opened = await open(clock, BENCH_TIMES);
+    t.after(() => opened.dispose());
+    let coordinator = completeCoordinator(opened.coordinator);
+    const old = { firstTimestamp: 5, lastTimestamp: 5 };
+    const trimmed = await makeStream(coordinator, 'trimmed', { retention });
+    const cut = await makeStream(coordinator, 'cut', { retention });
+    await commitRuns(coordinator, [sampleRun(trimmed, 0, 1, NOW), sampleRun(cut, 0, 1, old)]);
+    await commitRuns(coordinator, [sampleRun(trimmed, 1, 1, old), sampleRun(cut, 1, 1, NOW)]);
+    await coordinator.trim(trimmed, 1);
+    opened = (await opened.reopen?.()) ?? opened;
+    coordinator = completeCoordinator(opened.coordinator);
+    await coordinator.trim(trimmed, 2);
+    await coordinator.truncateStream({ streamId: cut, nextOffset: 0, epoch: 1 });
+
+    clock.advance(1_000);
+    assert.deepEqual(await coordinator.emptiedStreams(), []);
+    clock.advance(1);
+    assert.deepEqual(await coordinator.emptiedStreams(), [trimmed, cut]);
+  });
+
   test('emptied streams are listed and deleted by one rule, also after reopening', async (t) => {
     const clock = new ManualClock(BENCH_START);
     let opened = await open(clock, BENCH_TIMES);

@@ -75,8 +75,8 @@ export class StreamRow {
   }
 
   /**
-   * Of a stream that became empty under `deleteWhenEmpty`, the time of its last record. Whatever removed that record,
-   * the stream lasts until `maxAge` would have.
+   * Under `deleteWhenEmpty`, the time of the newest record in any run that has ended. Whatever removed that record, an
+   * empty stream lasts until `maxAge` would have.
    */
   get lastRecordAt(): number | undefined {
     return this.extras?.lastRecordAt;

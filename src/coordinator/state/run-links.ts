@@ -74,9 +74,9 @@ export function killRun(state: State, row: number): void {
 export function countVisible(state: State, stream: StreamRow, row: number, sign: 1 | -1): void {
   const { runs } = state;
   stream.records += sign * recordsOf(state, row);
-  if (stream.config.retention.deleteWhenEmpty === true && recordsOf(state, row) > 0) {
-    const time = Math.max(0, Math.min(state.runs.get(row, RUN.lastTimestamp), state.now));
-    stream.lastRecordAt = stream.records === 0 ? time : undefined;
+  if (sign < 0 && stream.config.retention.deleteWhenEmpty === true && recordsOf(state, row) > 0) {
+    const time = Math.min(runs.get(row, RUN.lastTimestamp), state.now);
+    stream.lastRecordAt = Math.max(stream.lastRecordAt ?? 0, time);
   }
   stream.userBytes += sign * runs.get(row, RUN.userBytes);
   stream.trackingBytes += sign * runs.get(row, RUN.trackingBytes);
