@@ -135,7 +135,7 @@ test("a feed's batch is caught up when only removed records follow it", async (t
     headers: [['h', 'v']],
     epoch: 0,
   };
-  assert.deepEqual({ ...batch }, { length: 1, caughtUp: true, firstPosition: 1, nextPosition: 2 });
+  assert.deepEqual(structuredClone(batch), { length: 1, caughtUp: true, firstPosition: 1, nextPosition: 2 });
   assert.deepEqual(await collect(feed.json().read({ from: 1 })), [record]);
   for (const [name, value] of Object.entries(record)) assert.deepEqual(batch[name as 'key'](0), value);
   assert.throws(() => batch.record(1), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'no record 1'));
@@ -146,5 +146,5 @@ test('a backward JSON batch continues below its last record', async (t) => {
   const { stream } = await setUp(t, 'stream');
   await stream.appendMany(['0', '1', '2']);
   const [batch] = await collect(stream.json().readBatches({ reverse: true, limit: 2 }));
-  assert.deepEqual({ ...batch }, { length: 2, caughtUp: false, firstOffset: 2, nextOffset: 0 });
+  assert.deepEqual(structuredClone(batch), { length: 2, caughtUp: false, firstOffset: 2, nextOffset: 0 });
 });
