@@ -54,7 +54,7 @@ const CLOCK = new RegExp(
 /** A time that is the same on every machine. */
 export interface ExactDate {
   readonly timestamp: number;
-  /** `UTC` for a time of day without a zone, and `CST` where that name was read as RFC 2822 defines it. */
+  /** `UTC` for a text without a zone, and `CST` where that name was read as RFC 2822 defines it. */
   readonly assumedZone: 'UTC' | 'CST' | undefined;
 }
 
@@ -106,10 +106,10 @@ export function readDate(text: string, assumed?: (reading: string) => void, mend
 /** For a time that is stored. Throws as `readDate` does, and also for any form that has several readings. */
 export function readExactDate(text: string): ExactDate {
   const parts = partsOf(text);
-  const { plain, calendarDay, clock, zone } = parts;
+  const { plain, calendarDay, zone } = parts;
   if (calendarDay.doubt !== undefined) throw notADate(calendarDay.doubt);
   const timestamp = timestampOf(parts, 'Z');
-  if (zone === undefined) return { timestamp, assumedZone: clock === undefined ? undefined : 'UTC' };
+  if (zone === undefined) return { timestamp, assumedZone: 'UTC' };
   if (zone !== '-06:00' || !plain.includes('cst') || /-06:?00/.test(plain))
     return { timestamp, assumedZone: undefined };
   if (!RFC_2822.test(plain)) throw notADate('CST is ambiguous between America and China, so give its offset');

@@ -72,7 +72,13 @@ test('an assumed zone is named, and is not that of the machine', (t) => {
   );
   assert.deepEqual(times, [NOON, NOON, NOON, NOON]);
   assert.match(warnings.join('\n'), /^line 1: .* read as UTC.*\nline 4: .* read as -06:00.*$/);
-  assert.deepEqual(timesOf(['"Jan 1 2000"']), [Date.UTC(2000, 0)]);
+  for (const day of ['"Jan 1 2000"', '"2000/01/01"']) {
+    assert.deepEqual(
+      timesOf([day], undefined, (text) => warnings.push(text)),
+      [Date.UTC(2000, 0)],
+    );
+    assert.match(warnings.pop() ?? '', /2000.* read as UTC/);
+  }
 });
 
 test('numbers are scaled exactly and rounded down', () => {
