@@ -31,6 +31,7 @@ export interface InputOptions {
   readonly csv?: true;
   readonly separator?: string;
   readonly headerLine?: number;
+  readonly singleHeader?: true;
   readonly rejects?: string;
   readonly fromLine?: number;
   readonly crlf?: true;
@@ -58,6 +59,7 @@ export function withInputOptions(command: Command): Command {
     .option('--csv', 'read CSV, and store each row as a JSON object of strings, named by the header')
     .option('--separator <character>', 'separator of CSV cells (default: a comma, semicolon, tab or |)', parseSeparator)
     .option('--header-line <number>', 'line of the CSV header; a title above it is skipped', parseLine)
+    .option('--single-header', 'store CSV rows that hold the names of the columns, instead of taking them for headers')
     .option('--key-field <name>', 'parse lines as JSON objects and take the key from this field, such as id or user.id')
     .option(
       '--timestamp-field <name>',
@@ -88,6 +90,7 @@ export function withInputOptions(command: Command): Command {
       if (given.csv === undefined && (given.separator ?? given.headerLine) !== undefined) {
         throw usageError(`${given.separator === undefined ? '--header-line' : '--separator'} requires --csv`);
       }
+      if (given.csv === undefined && given.singleHeader) throw usageError('--single-header requires --csv');
       if (given.csv && given.raw) throw usageError('--csv reads text, and must not be combined with --raw');
       if (given.format === 'lines') return;
       if (given.csv) throw usageError('--csv must not be combined with --format records');

@@ -17,7 +17,7 @@ export interface HeaderOptions {
 
 export interface CsvHeader {
   readonly separator: string;
-  /** `undefined` for a column that must stay empty. */
+  /** `undefined` for a column without a name, which must stay empty unless it is the first. */
   readonly names: readonly (string | undefined)[];
   /** Where the rows below it begin in the text, and on which line. */
   readonly end: number;
@@ -113,8 +113,8 @@ function namesOf(header: CsvRow, rows: readonly CsvRow[]): (string | undefined)[
   return header.cells.map((cell, index) => {
     const name = cell.trim();
     const filled = alike.find(({ cells }) => cells[index]?.trim() !== '');
-    if (filled === undefined) return undefined;
-    if (name === '' && index > 0) {
+    if (filled === undefined || (name === '' && index === 0)) return undefined;
+    if (name === '') {
       const [fullest = filled] = alike.toSorted((a, b) => filledCells(b) - filledCells(a));
       throw refuse(
         header.line,

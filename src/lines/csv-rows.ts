@@ -45,7 +45,10 @@ export function* csvRows(text: Buffer, delimiter: string, firstLine: number): Ge
     const rows: CsvRow[] = [];
     // Of files that were concatenated, each may begin with a byte order mark.
     const from = start + (text.toString('utf8', start, start + 3) === '\uFEFF' ? 3 : 0);
-    const code = eachRow(text.subarray(from), { delimiter }, (cells, end) => rows.push(rowUntil(from + end, cells)));
+    const code = eachRow(text.subarray(from), { delimiter }, (cells, end) => {
+      if (text[start] === 0xef && cells[0]?.startsWith('\uFEFF') === true) cells[0] = cells[0].slice(1);
+      rows.push(rowUntil(from + end, cells));
+    });
     yield* rows;
     if (code === undefined) return;
     if (code !== 'CSV_QUOTE_NOT_CLOSED' && rows.length > 0) continue;
@@ -54,10 +57,8 @@ export function* csvRows(text: Buffer, delimiter: string, firstLine: number): Ge
       yield { ...rowUntil(end, []), fault: 'open' };
       return;
     }
-    const line = text.subarray(from, end);
-    const cells = unquotedCells(line, delimiter);
-    const fault = countOf(line, QUOTE) % 2 === 0 ? 'misplaced' : 'unpaired';
-    yield cells === undefined ? { ...rowUntil(end, []), fault } : rowUntil(end, cells);
+    const cells = relaxedCells(text.subarray(from, end), delimiter);
+    yield typeof cells === 'string' ? { ...rowUntil(end, []), fault: cells } : rowUntil(end, cells);
   }
 }
 
@@ -65,10 +66,13 @@ export function isEmptyRow({ cells, fault }: CsvRow): boolean {
   return fault === undefined && cells.every((cell) => cell.trim() === '');
 }
 
-/** Where no cell begins with a quote, one inside a cell, as in `5" disk`, can only stand for itself. */
-function unquotedCells(line: Buffer, delimiter: string): string[] | undefined {
-  const [cells = []] = parse(line, { ...SYNTAX, delimiter, quote: false });
-  return cells.some((cell) => cell.trimStart().startsWith('"')) ? undefined : cells;
+/** In a cell that does not begin with a quote, one can only stand for itself, as in `5" disk`. */
+function relaxedCells(line: Buffer, delimiter: string): string[] | 'misplaced' | 'unpaired' {
+  let cells: string[] = [];
+  if (eachRow(line, { delimiter, relax_quotes: true }, (found) => (cells = found)) !== undefined) return 'unpaired';
+  // The parser leaves its opening quote to a cell that goes on behind the closing one.
+  if (!cells.some((cell) => cell.trimStart().startsWith('"'))) return cells;
+  return countOf(line, QUOTE) % 2 === 0 ? 'misplaced' : 'unpaired';
 }
 
 /** Returns the code of the error that stopped the parser. */

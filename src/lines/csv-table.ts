@@ -12,6 +12,8 @@ import type { Rows, Table } from './line-appender.ts';
 
 export interface CsvOptions extends HeaderOptions {
   readonly maxRowBytes: number;
+  /** Rows are data even if they hold the names of the columns. */
+  readonly singleHeader?: boolean | undefined;
   /** Gets the text up to the end of the header, before any row is given out. */
   readonly onHeader: (text: Buffer) => void;
 }
@@ -29,7 +31,9 @@ export class CsvTable implements Table {
   #header: CsvHeader | undefined;
   /** By column, the JSON in front of its value. */
   #members: readonly (string | undefined)[] = [];
-  #names: ReadonlySet<string> = new Set();
+  /** What a later header would hold. Empty if there can be none. */
+  #names: readonly string[] = [];
+  #foldedNames: readonly string[] = [];
   #hasWarned = false;
 
   constructor(options: CsvOptions) {
@@ -68,7 +72,7 @@ export class CsvTable implements Table {
         this.#held.push(text.subarray(row.start));
         break;
       }
-      problem = this.#problemOfRest(row, header);
+      problem = this.#problemOfRest(row);
       if (problem !== undefined) break;
       rows.push(row);
       this.#line = row.nextLine;
@@ -91,22 +95,20 @@ export class CsvTable implements Table {
     if (header === undefined) return undefined;
     this.#line = header.nextLine;
     this.#members = header.names.map((name) => (name === undefined ? undefined : `${JSON.stringify(name)}:`));
-    this.#names = new Set(header.names.map((name) => name ?? ''));
+    if (this.#options.singleHeader !== true) this.#names = header.names.map((name) => name ?? '');
+    this.#foldedNames = this.#names.map(folded);
     this.#options.onHeader(text.subarray(0, header.end));
     return header;
   }
 
   /** What makes the rows behind this one doubtful too, so that setting it aside would not help. */
-  #problemOfRest({ cells, fault }: CsvRow, { names }: CsvHeader): string | undefined {
+  #problemOfRest({ line, cells, fault }: CsvRow): string | undefined {
     if (fault === 'open' || fault === 'unpaired') return QUOTE_FAULTS[fault];
-    if (!this.#isHeader(cells) || cells.every((cell, index) => cell.trim() === (names[index] ?? ''))) return undefined;
-    return 'this is the header in another order: ingest each file by itself';
-  }
-
-  /** As where files were concatenated. */
-  #isHeader(cells: readonly string[]): boolean {
-    const names = this.#names;
-    return cells.every((cell) => names.has(cell.trim())) && new Set(cells).size === names.size;
+    if (!isReordered(cells, this.#names, trimmed) && !isReordered(cells, this.#foldedNames, folded)) return undefined;
+    return (
+      'the row holds the names of the columns in another order: if it is data, add --single-header; if another ' +
+      `file begins on line ${line}, ingest that by itself instead of resuming`
+    );
   }
 
   /** Written as text, because an object would reorder names that are numbers, and treat `__proto__` specially. */
@@ -122,10 +124,10 @@ export class CsvTable implements Table {
         `the row must have as many cells as the header, ${names.length}, not ${cells.length}${advice}`,
       );
     }
-    if (this.#isHeader(cells)) {
+    if (cells.every((cell, index) => cell.trim() === this.#names[index])) {
       // In a single column, it may as well be a value.
       const isSkipped = names.length > 1;
-      const fate = isSkipped ? 'skipped, but a title above them counts as data' : 'stored';
+      const fate = isSkipped ? 'skipped without --single-header, but a title above them counts as data' : 'stored';
       if (!this.#hasWarned) this.#options.warn(`line ${line} repeats the header: such rows are ${fate}`);
       this.#hasWarned = true;
       if (isSkipped) return BLANK;
@@ -134,11 +136,35 @@ export class CsvTable implements Table {
     cells.forEach((cell, index) => {
       const member = this.#members[index];
       if (member === undefined) {
-        if (cell.trim() !== '') throw refuse(line, `column ${index + 1} has a value, but no name in the header`);
+        if (cell.trim() === '') return;
+        if (index > 0) throw refuse(line, `column ${index + 1} has a value, but no name in the header`);
+        members.push(`"":${JSON.stringify(cell)}`);
       } else if (cell === '' && names[index] === this.#options.keyField) {
         throw refuse(line, `column ${index + 1} holds the key, and must not be empty`);
       } else members.push(member + JSON.stringify(cell));
     });
     return Buffer.from(`{${members.join(',')}}`);
   }
+}
+
+function trimmed(name: string): string {
+  return name.trim();
+}
+
+function folded(name: string): string {
+  return name.trim().toLowerCase();
+}
+
+/** As where files were concatenated. Behind one without a last LF, the first name continues that file's last cell. */
+function isReordered(cells: readonly string[], names: readonly string[], nameOf: (cell: string) => string): boolean {
+  const isJoined = cells.length === 2 * names.length - 1;
+  if (!isJoined && cells.length !== names.length) return false;
+  // Almost every row ends the search here.
+  if (!names.includes(nameOf(cells.at(-1) ?? ''))) return false;
+  const [first = '', ...others] = cells.slice(-names.length).map(nameOf);
+  if (others.every((name, index) => name === names[index + 1])) return false;
+  const found = new Set(others);
+  const [missing, ...more] = names.filter((name) => !found.has(name));
+  if (more.length > 0) return false;
+  return missing === undefined || (isJoined ? first.includes(missing) : first === missing);
 }

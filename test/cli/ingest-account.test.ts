@@ -80,6 +80,17 @@ for (const kind of ['directory', 'server']) {
   });
 }
 
+test('a row that holds the names of the columns is stored once the user says that it is data', async (t) => {
+  const { ingest, read } = await site(t);
+  const input = 'a,b\n1,2\nb,a\na,b\n';
+  const stopped = await ingest(input, '--csv');
+  assert.match(stopped.stderr, /if it is data, add --single-header/);
+  const resume = ['--csv', ...adviceOf(stopped, '1 row was')];
+  assert.equal((await ingest(input, ...resume)).code, 1);
+  await ingest(input, ...resume, '--single-header');
+  assert.equal(await read(), '{"a":"1","b":"2"}\n{"a":"b","b":"a"}\n{"a":"a","b":"b"}\n');
+});
+
 test('rejects keep their bytes behind earlier ones, and a refused rerun adds none', async (t) => {
   const { ingest, read, file } = await site(t);
   writeFileSync(file, 'earlier');

@@ -56,6 +56,7 @@ test('a file gives the same records however it was saved', async () => {
     CLEAN.trimEnd(),
     CLEAN.replace('\n1', '\n\uFEFF"id","text"\n1'),
     CLEAN.replace('\n1', '\n\uFEFFid,text\n1'),
+    CLEAN.replace('\n1', '\n\uFEFF1'),
     gzipSync(Buffer.from(`\uFEFF${CLEAN}`, 'utf16le')),
   ]) {
     for (const size of [1, 4_096]) {
@@ -84,10 +85,18 @@ test('odd names and cells are kept', async () => {
     [',__proto__,2\n0,x,\n', '{"":"0","__proto__":"x","2":""}'],
     ['a\tb\n5" disk\t1,5\n', '{"a":"5\\" disk","b":"1,5"}'],
     ['a\nx;y\na\n', '{"a":"x;y"}', '{"a":"a"}'],
+    ['a,b\n1,2\n"x, y",5" disk\n', '{"a":"1","b":"2"}', '{"a":"x, y","b":"5\\" disk"}'],
+    ['a,b\na, a\nx,a\n', '{"a":"a","b":" a"}', '{"a":"x","b":"a"}'],
     ['a,b\n'],
     [''],
   ] as const) {
     assert.deepEqual((await read(input)).values, values);
+  }
+});
+
+test('a first column without a name is read alike in any chunks', async () => {
+  for (const size of [1, 4_096]) {
+    assert.deepEqual((await read(',a\n,x\n1,y\n', {}, size)).values, ['{"a":"x"}', '{"":"1","a":"y"}']);
   }
 });
 
@@ -109,6 +118,11 @@ test('a fault that puts later rows in doubt ends the input', async () => {
     [`${CLEAN}1,"x\n2,y\n`, /line 4: a quote is not closed/],
     [`${CLEAN}1,"x\n2,"y"\n`, /line 4: a quote is misplaced or not closed/],
     [`${CLEAN}text,id\n`, /line 4: .* another order/],
+    [`${CLEAN}Text,ID\n`, /line 4: .* another order/],
+    [`${CLEAN.trimEnd()}text,id\n`, /line 3: .* another order/],
+    [`${CLEAN.trimEnd()}"text","id"\n`, /line 3: .* another order/],
+    [`${CLEAN}5" disk,"x\ny,z"\n`, /line 4: a quote is misplaced or not closed/],
+    ['t,T\n1,2\nT,t\n', /line 3: .* another order/],
     [CLEAN, /no column "ID", only "id, text"/, { keyField: 'ID' }],
     [CLEAN, /no header on line 9/, { headerLine: 9 }],
   ] as const) {
