@@ -1,6 +1,5 @@
 /** The records of chunks as rows, each of which can be read, checked and decompressed by itself. */
 import { copyShort, viewOf } from '../base/bytes.ts';
-import { xxh64 } from '../codec/checksum.ts';
 import { CODEC, compress, decompressForNow } from '../codec/compression.ts';
 import { CHUNK_RAW_BYTES_TARGET } from '../limits/limits.ts';
 import { walkFrames } from '../record/frame-reader.ts';
@@ -61,7 +60,7 @@ export function rowsOf(span: ChunkSpan, chunks: readonly StoredChunk[], take: Re
         rows.setFloat64(end + ROW.timestamp, place.timestamp, true);
         rows.setUint32(end + ROW.keyWord, place.keyWord, true);
         rows.setInt32(end + ROW.valueBytes, place.valueBytes, true);
-        rows.setUint32(end + ROW.checksum, checksumOf(bytes, end, ROW.content + length), true);
+        rows.setInt32(end + ROW.checksum, checksumOf(rows, end, ROW.content + length), true);
         end += lengths[offset - span.firstOffset] = ROW.content + length;
       });
     });
@@ -75,7 +74,7 @@ export function visitRows({ bytes, lengths }: Rows, firstOffset: number, take: R
   for (let index = 0, at = 0; index < lengths.length; at += lengths[index++] as number) {
     const length = lengths[index] as number;
     if (length === 0) continue;
-    if (view.getUint32(at + ROW.checksum, true) !== checksumOf(bytes, at, length)) return false;
+    if (view.getInt32(at + ROW.checksum, true) !== checksumOf(view, at, length)) return false;
     const content = {
       timestamp: view.getFloat64(at + ROW.timestamp, true),
       keyWord: view.getUint32(at + ROW.keyWord, true),
@@ -94,6 +93,12 @@ export function visitRows({ bytes, lengths }: Rows, firstOffset: number, take: R
   return true;
 }
 
-function checksumOf(bytes: Uint8Array, at: number, length: number): number {
-  return Number(BigInt.asUintN(32, xxh64(bytes.subarray(at + ROW.epoch, at + length))));
+/** Most rows are too short to repay a call of XXH64. Each step is a bijection, so any one changed word shows. */
+function checksumOf(view: DataView, start: number, length: number): number {
+  const end = start + length;
+  let hash = length;
+  let at = start + ROW.epoch;
+  for (; at + 4 <= end; at += 4) hash = Math.imul(hash ^ (hash >>> 15) ^ view.getInt32(at, true), 0x9e3779b1);
+  for (; at < end; at += 1) hash = Math.imul(hash ^ (hash >>> 15) ^ view.getUint8(at), 0x9e3779b1);
+  return hash;
 }

@@ -3,6 +3,7 @@
  * When there are too many, the window ends earlier.
  */
 import { bufferOver } from '../../base/buffer-over.ts';
+import { copyShort } from '../../base/bytes.ts';
 import { ABSENT } from '../../record/frame-format.ts';
 import { headerCount, innerKeyBytes, KEY_PREFIX_BYTES, keyFieldBytes } from '../../record/header-format.ts';
 import { NO_HEADERS, readHeaders } from '../../record/header-format.ts';
@@ -145,11 +146,6 @@ export class HeldRecords {
 }
 
 function copy(source: DataView, from: number, target: DataView, to: number, bytes: number): void {
-  if (bytes > LOOP_BYTES_MAX) {
-    new Uint8Array(target.buffer).set(new Uint8Array(source.buffer, source.byteOffset + from, bytes), to);
-    return;
-  }
-  let done = 0;
-  for (; done + 4 <= bytes; done += 4) target.setInt32(to + done, source.getInt32(from + done, true), true);
-  for (; done < bytes; done += 1) target.setUint8(to + done, source.getUint8(from + done));
+  if (bytes <= LOOP_BYTES_MAX) copyShort(source, from, bytes, target, to);
+  else new Uint8Array(target.buffer).set(new Uint8Array(source.buffer, source.byteOffset + from, bytes), to);
 }
