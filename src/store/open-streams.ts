@@ -86,7 +86,12 @@ export class OpenStreams {
     checkStreamName(name);
     const { handle } = this.#settled(name) ?? (await this.#inTurn(name, () => this.#open(name, config)));
     if (this.#parts.writer === undefined) warnOfUnapplied(options, handle.config, 'in a read-only store');
-    else if (Object.keys(options).length > 0) await handle.takeOver(options);
+    else if (Object.keys(options).length > 0) {
+      const configured = handle.takeOver(options).then(() => handle);
+      if (handle.config.retention.deleteWhenEmpty !== true) return configured;
+      // Retention may delete it just now.
+      return (await unlessGone(configured, undefined)) ?? this.open(name, options);
+    }
     return handle;
   }
 

@@ -128,6 +128,15 @@ for (const [mode, options] of Object.entries({ WAL: {}, diskless: { wal: false a
       assert.deepEqual(await texts(stream.read()), ['new', 'newer']);
     });
 
+    test('an opening with other options outlasts a deletion that begins meanwhile', async (t) => {
+      const { store } = await simulated(t, options);
+      const stream = await dueStream(store);
+      const opening = store.stream('order', { ...ENDING, metadata: { state: 'reopened' } });
+      const [anew] = await Promise.all([opening, store.catalogue.deleteEmptied([stream])]);
+      assert.notEqual(anew.streamId, stream.streamId);
+      assert.deepEqual(anew.config.metadata, { state: 'reopened' });
+    });
+
     test('an opening during the deletion gets a new stream', async (t) => {
       const { store } = await simulated(t, options);
       const stream = await dueStream(store);
