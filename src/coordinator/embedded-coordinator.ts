@@ -76,7 +76,7 @@ import {
   streamRules,
   streamsWithExpiredRecords,
 } from './queries/due-queries.ts';
-import { feedJournal, journalSizes } from './queries/feed-queries.ts';
+import { feedJournal, journalSizes, logStarts } from './queries/feed-queries.ts';
 import {
   classifyKey,
   cutRuns,
@@ -207,6 +207,10 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
 
   feedJournal(streamId: number, fromPosition: number, maxBytes: number): Promise<FeedJournal> {
     return this.#ledger.read((state) => feedJournal(state, findStreamRow(state, streamId), fromPosition, maxBytes));
+  }
+
+  logStarts(prefix: string, limit: number): Promise<Map<number, number>> {
+    return this.#ledger.scan((state) => logStarts(state, prefix, limit));
   }
 
   journalSizes(): Promise<JournalSize[]> {

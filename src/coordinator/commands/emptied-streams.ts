@@ -8,7 +8,7 @@ import { buildIndex } from '../state/stream-index.ts';
 import type { Decision } from './decision.ts';
 
 /** In the metadata of a Kafka partition. Its topic would break without it, so it stays. */
-export const PARTITION_TEXT: string = `"${TOPIC_MARK_KEY}":{`;
+const PARTITION_TEXT: string = `"${TOPIC_MARK_KEY}":{`;
 
 export function* emptiedStreams(state: State, now: number): Sliced<number[]> {
   return yield* mapped((yield* buildIndex(state, endOf, state.configured)).below(now), 0.2, (streamId) => streamId);
@@ -27,12 +27,16 @@ export function deleteEmptied(state: State, streamIds: readonly number[]): Decis
   return { answer, events };
 }
 
-/** The time after which the stream may be deleted. `postgres/due-streams.ts` has the same rule. */
 function endOf(_: State, stream: StreamRow): number {
+  return deletionTime(stream);
+}
+
+/** The time after which the stream may be deleted. */
+export function deletionTime(stream: StreamRow): number {
   const { deleteWhenEmpty, maxAge = Infinity } = stream.config.retention;
   if (deleteWhenEmpty !== true || stream.records > 0 || stream.pendingTrims.length > 0) return Infinity;
   const { lastRecordAt } = stream;
   const wasWritten = stream.nextOffset > 0 || lastRecordAt !== undefined;
   if (!wasWritten || stream.metadata?.includes(PARTITION_TEXT) === true) return Infinity;
-  return lastRecordAt === undefined ? -Infinity : lastRecordAt + maxAge;
+  return lastRecordAt === undefined ? 0 : lastRecordAt + maxAge;
 }

@@ -122,6 +122,7 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
     commitBatches: (commit) => inner.commitBatches?.(commit) ?? refuse('batches'),
     declareFeed: (name, prefix) => inner.declareFeed?.(name, prefix) ?? refuse('feeds'),
     feedJournal: (streamId, from, maxBytes) => inner.feedJournal?.(streamId, from, maxBytes) ?? refuse('feeds'),
+    logStarts: (prefix, limit) => inner.logStarts?.(prefix, limit) ?? refuse('feeds'),
     journalSizes: () => inner.journalSizes?.() ?? Promise.resolve([]),
     enableInline: () => inner.enableInline?.() ?? refuse('inline'),
     reserveInline: (count) => inner.reserveInline?.(count) ?? refuse('inline'),

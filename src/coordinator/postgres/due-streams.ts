@@ -1,5 +1,4 @@
 /** The streams that retention may shorten, so that timers send no query for a stream of which nothing is to go. */
-import { PARTITION_TEXT } from '../commands/emptied-streams.ts';
 import type { OversizedStream } from '../coordinator.ts';
 import { CUT_ABOVE, ESTIMATE_MAX } from '../oversized.ts';
 import { timeOf } from './change.ts';
@@ -32,20 +31,6 @@ export async function dueStreams(database: Database, unit: 'runs' | 'records'): 
     ) AS oldest
     WHERE config ->> 'retention' <> '{}' AND (${isDue}) ORDER BY stream_id`;
   return database.read((session) => session.list(text, [], (row: { stream_id: number }) => row.stream_id));
-}
-
-/** By the rule of `commands/emptied-streams.ts`. */
-export async function emptiedStreams(database: Database): Promise<number[]> {
-  const text = `
-    SELECT stream_id FROM ${database.tables.streams}
-    WHERE records = 0 AND config #>> '{retention,deleteWhenEmpty}' = 'true'
-      AND coalesce((config ->> 'lastRecordAt')::bigint + ${MAX_AGE} < (SELECT ${timeOf(database.tables)}),
-        next_offset > 0)
-      AND strpos(coalesce(config ->> 'metadata', ''), $1) = 0
-    ORDER BY stream_id`;
-  return database.read((session) =>
-    session.list(text, [PARTITION_TEXT], (row: { stream_id: number }) => row.stream_id),
-  );
 }
 
 /** By the rule of `isOversized`. No run is read for a stream that is near its limit. */

@@ -46,9 +46,10 @@ import { openConnections } from './connections.ts';
 import { correctClock } from './correct-clock.ts';
 import { Database } from './database.ts';
 import { declareFeed } from './declare-feed.ts';
-import { dueStreams, emptiedStreams, oversizedStreams } from './due-streams.ts';
+import { dueStreams, oversizedStreams } from './due-streams.ts';
+import { emptiedStreams, ensureEmptiedIndex } from './emptied-streams.ts';
 import { limitedEncoding, type LimitedEncoding } from './encoding.ts';
-import { feedJournal, journalSizes } from './feed-queries.ts';
+import { feedJournal, journalSizes, logStarts } from './feed-queries.ts';
 import { readIdentity } from './identity.ts';
 import { findStream } from './find-stream.ts';
 import { inlineTotals, listInline, readInline } from './inline-rows.ts';
@@ -165,7 +166,12 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
     return removeStream(this.#database, streamId);
   }
 
-  emptiedStreams(): Promise<number[]> {
+  /** Expiry has just polled the configs, so a store without the option needs no query. */
+  async emptiedStreams(): Promise<number[]> {
+    const blocks = [...this.#configs.values()];
+    const isUsed = blocks.some(({ configs }) => configs.some(({ retention }) => retention.deleteWhenEmpty === true));
+    if (blocks.length > 0 && !isUsed) return [];
+    if (isUsed && this.#settings.migrate) await ensureEmptiedIndex(this.#database);
     return emptiedStreams(this.#database);
   }
 
@@ -226,6 +232,10 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
 
   feedJournal(streamId: number, fromPosition: number, maxBytes: number): Promise<FeedJournal> {
     return feedJournal(this.#database, streamId, fromPosition, maxBytes);
+  }
+
+  logStarts(prefix: string, limit: number): Promise<Map<number, number>> {
+    return logStarts(this.#database, prefix, limit);
   }
 
   journalSizes(): Promise<JournalSize[]> {

@@ -3,7 +3,7 @@ import { CONFIG_BLOCK_STREAMS, type ConfigBlock, type ConfigTable } from '../com
 import type { Database } from './database.ts';
 import { settingsOf, type StoredConfig } from './stored-config.ts';
 
-const SETTINGS = `config - 'metadata' - 'lastRecordAt'`;
+const SETTINGS = `config - 'metadata' - 'lastRecordAt' - 'deleteAfter'`;
 const HASH = `sum(hashtextextended(stream_id || (${SETTINGS})::text, 0))`;
 
 export async function readConfigs(database: Database, before: ConfigTable): Promise<ConfigTable> {

@@ -1,4 +1,5 @@
 /** Rows of the tables as the driver reads and writes them, and their twins in the state. */
+import { deletionTime } from '../commands/emptied-streams.ts';
 import type { FoundRun, ObjectState } from '../coordinator.ts';
 import type { JobKind } from '../job.ts';
 import { parseObjectKey } from '../object-key.ts';
@@ -125,7 +126,7 @@ export function streamRecordOf(stream: StreamRow, nextPosition: number, heldElse
   return {
     stream_id: stream.streamId,
     name: stream.name,
-    config: storedConfig(stream.config, stream.metadata, stream.lastRecordAt),
+    config: storedConfig(stream.config, stream.metadata, stream.lastRecordAt, deletionTime(stream)),
     first_offset: stream.firstOffset,
     next_offset: stream.nextOffset,
     epoch: stream.epoch,

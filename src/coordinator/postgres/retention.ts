@@ -1,4 +1,4 @@
-/** Enforces retention stream by stream, each in short transactions of its own. */
+/** Enforces retention in short transactions, which streams with few runs share. */
 import { checkInteger } from '../commands/checks.ts';
 import { decide, type Decision } from '../commands/decision.ts';
 import { coversOffsets, enforceRetention, RETENTION_RUNS_DEFAULT } from '../commands/retention.ts';
@@ -11,9 +11,12 @@ import { dueStreams } from './due-streams.ts';
 import { FAR, type Loader } from './loader.ts';
 import type { RunRecord } from './records.ts';
 import type { Tables } from './tables.ts';
+import type { Span } from './window-query.ts';
 
 /** Runs that one transaction judges. */
 const STEP_RUNS = 256;
+/** Streams whose writers it keeps waiting. */
+const STEP_STREAMS = 64;
 
 type TrimmedStream = RetentionResult['streams'][number];
 
@@ -29,46 +32,48 @@ export async function keepRetention(
 ): Promise<RetentionResult> {
   const { maxRuns = RETENTION_RUNS_DEFAULT } = limits;
   checkInteger(maxRuns, 'maxRuns', 1);
-  const targets = streamId === undefined ? await dueStreams(database, 'runs') : [streamId];
-  const streams: TrimmedStream[] = [];
+  const trimmed = new Map<number, TrimmedStream>();
   let budget = maxRuns;
-  let more = false;
-  for (const target of targets) {
-    const shortened = await shorten(database, target, budget, streamId !== undefined);
-    budget -= shortened.taken;
-    more ||= shortened.more;
-    streams.push(...shortened.streams);
+  for await (const group of streamId === undefined ? dueGroups(database) : [[streamId]]) {
+    let step: Step;
+    do {
+      step = await takeStep(database, group, budget, streamId);
+      budget -= step.taken;
+      for (const stream of step.streams) {
+        const { runs, bytes } = trimmed.get(stream.streamId) ?? { runs: 0, bytes: 0 };
+        trimmed.set(stream.streamId, { ...stream, runs: runs + stream.runs, bytes: bytes + stream.bytes });
+      }
+    } while (step.more && budget > 0 && step.streams.length > 0);
+    if (step.more) return { streams: [...trimmed.values()], more: true };
   }
-  return { streams, more };
+  return { streams: [...trimmed.values()], more: false };
 }
 
-/** Step by step, until nothing more is to go or the budget is used up. */
-async function shorten(database: Database, streamId: number, budget: number, mustExist: boolean): Promise<Step> {
-  let sum: TrimmedStream | undefined;
-  let taken = 0;
-  for (;;) {
-    const step = await takeStep(database, streamId, budget - taken, mustExist);
-    const [trimmed] = step.streams;
-    taken += step.taken;
-    if (trimmed !== undefined) {
-      const { runs, bytes } = sum ?? { runs: 0, bytes: 0 };
-      sum = { ...trimmed, runs: runs + trimmed.runs, bytes: bytes + trimmed.bytes };
+/** The due streams by ascending id. A group is one stream, or has no more runs than a step. */
+async function* dueGroups(database: Database): AsyncGenerator<number[]> {
+  const text = `SELECT stream_id, (
+      SELECT count(*) FROM (${coveringRuns(database.tables, '1', 'ASC')} LIMIT ${STEP_RUNS}) AS front
+    ) AS runs FROM ${namedStreams(database.tables)} ORDER BY stream_id`;
+  const due = await dueStreams(database, 'runs');
+  for (let from = 0; from < due.length; from += STEP_STREAMS) {
+    const values = [due.slice(from, from + STEP_STREAMS)];
+    const sizes = await database.read((session) => session.rows<{ stream_id: number; runs: number }>(text, values));
+    while (sizes.length > 0) {
+      let sum = 0;
+      const fitting = sizes.filter(({ runs }) => (sum += runs) <= STEP_RUNS);
+      yield sizes.splice(0, fitting.length).map(({ stream_id }) => stream_id);
     }
-    const goesOn = step.more && taken < budget && trimmed !== undefined;
-    if (!goesOn) return { streams: sum === undefined ? [] : [sum], more: step.more, taken };
   }
 }
 
-/** With no budget left, only tells whether there would be something to do. */
-function takeStep(database: Database, streamId: number, budget: number, mustExist: boolean): Promise<Step> {
+/** With no budget left, only tells whether there would be something to do. A stream that is `named` must exist. */
+function takeStep(database: Database, group: number[], budget: number, named: number | undefined): Promise<Step> {
   const maxRuns = Math.max(1, Math.min(budget, STEP_RUNS));
   return maintain<Step>(
     database,
-    (loader) => loadOldest(loader, streamId, maxRuns),
+    (loader) => loadOldest(loader, group, maxRuns),
     (state) => {
-      const isGone = !state.streams.has(streamId) && !mustExist;
-      if (isGone) return decide({ streams: [], more: false, taken: 0 });
-      const decision = enforceRetention(state, streamId, { maxRuns });
+      const decision = enforceRetention(state, named, { maxRuns });
       if (budget > 0) return { ...decision, answer: { ...decision.answer, taken: takenBy(state, decision) } };
       const { streams, more } = decision.answer;
       return decide({ streams: [], more: more || streams.length > 0, taken: 0 });
@@ -89,23 +94,26 @@ function takenBy(state: State, { events }: Decision<RetentionResult>): number {
 }
 
 /** Loads the oldest readable runs, one more than may go, and the newest one with offsets, which always stays. */
-async function loadOldest(loader: Loader, streamId: number, maxRuns: number): Promise<void> {
-  await loader.lockStreams([streamId]);
-  const stream = loader.excerpt.state.streams.get(streamId);
-  if (stream === undefined) return;
-  const { session, tables } = loader;
-  const [last] = await session.rows<{ position: number }>(coveringRuns(tables, 'position', 'ASC', maxRuns), [
-    streamId,
-    stream.firstOffset,
-  ]);
-  await loader.loadList(streamId, 0, last?.position ?? FAR);
-  const newest = coveringRuns(tables, '*', 'DESC', 0);
-  loader.excerpt.addRuns(await session.rows<RunRecord>(newest, [streamId, stream.firstOffset]));
-  await loader.lockObjects(loader.excerpt.objectNumbers());
+async function loadOldest(loader: Loader, streamIds: readonly number[], maxRuns: number): Promise<void> {
+  await loader.lockStreams(streamIds);
+  const { session, tables, excerpt } = loader;
+  const values = [[...excerpt.lockedStreams]];
+  const last = `${coveringRuns(tables, 'position', 'ASC')} OFFSET ${maxRuns} LIMIT 1`;
+  const spans = `SELECT stream_id, 0 AS first, coalesce((${last}), ${FAR}) AS last FROM ${namedStreams(tables)}`;
+  await loader.loadLists(await session.rows<Span>(spans, values));
+  const newest = `SELECT newest.* FROM ${namedStreams(tables)},
+    LATERAL (${coveringRuns(tables, '*', 'DESC')} LIMIT 1) AS newest`;
+  excerpt.addRuns(await session.rows<RunRecord>(newest, values));
+  await loader.lockObjects(excerpt.objectNumbers());
 }
 
-/** One of the runs that cover readable offsets, counted from one end. */
-function coveringRuns({ runs }: Tables, columns: string, order: 'ASC' | 'DESC', skip: number): string {
-  return `SELECT ${columns} FROM ${runs} WHERE stream_id = $1 AND end_offset > $2 AND end_offset > first_offset
-    ORDER BY end_offset ${order}, position ${order} OFFSET ${skip} LIMIT 1`;
+function namedStreams({ streams }: Tables): string {
+  return `(SELECT stream_id, first_offset FROM ${streams} WHERE stream_id = ANY ($1::bigint[])) AS stream`;
+}
+
+/** The runs of `stream` that cover readable offsets. */
+function coveringRuns({ runs }: Tables, columns: string, order: 'ASC' | 'DESC'): string {
+  return `SELECT ${columns} FROM ${runs} AS run
+    WHERE run.stream_id = stream.stream_id AND end_offset > stream.first_offset AND end_offset > run.first_offset
+    ORDER BY end_offset ${order}, position ${order}`;
 }

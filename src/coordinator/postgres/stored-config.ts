@@ -8,6 +8,8 @@ export interface StoredConfig extends Omit<StreamConfig, 'compression' | 'metada
   readonly metadata?: string;
   /** As in `StreamRow`. */
   readonly lastRecordAt?: number;
+  /** Its `deletionTime`, if it has one. Only queries read it. */
+  readonly deleteAfter?: number;
 }
 
 /**
@@ -22,6 +24,7 @@ export function storedConfig(
   settings: StreamConfig,
   metadata: string | undefined,
   lastRecordAt?: number,
+  deleteAfter: number = Infinity,
 ): StoredConfig {
   const { metadata: _, ...stored } = settings;
   const deletes = settings.retention.deleteWhenEmpty === true;
@@ -31,6 +34,7 @@ export function storedConfig(
     compression: stored.compression + (deletes ? DELETION_MARK : METADATA_MARK),
     ...(metadata === undefined ? {} : { metadata }),
     ...(lastRecordAt === undefined ? {} : { lastRecordAt }),
+    ...(deleteAfter === Infinity ? {} : { deleteAfter }),
   };
 }
 

@@ -1,7 +1,9 @@
-/** Questions about the journals of feeds. */
+/** Questions about feeds. */
+import type { Sliced } from '../../base/slices.ts';
 import type { FeedPage } from '../../record/feed-page.ts';
 import type { FeedJournal, JournalSize } from '../feeds.ts';
 import { pagesBelow } from '../state/feed-rows.ts';
+import { logStartOf } from '../state/pending-trims.ts';
 import type { StreamRow } from '../state/rows.ts';
 import type { State } from '../state/state.ts';
 
@@ -21,4 +23,14 @@ export function journalSizes({ feeds }: State): JournalSize[] {
   return [...feeds.values()].flatMap(({ streamId, pages, bytes }) =>
     pages.length === 0 ? [] : { streamId, pages: pages.length, bytes },
   );
+}
+
+export function* logStarts({ streams }: State, prefix: string, limit: number): Sliced<Map<number, number>> {
+  const starts = new Map<number, number>();
+  for (const stream of streams.values()) {
+    if (starts.size === limit) break;
+    if (stream.name.startsWith(prefix)) starts.set(stream.streamId, logStartOf(stream));
+    yield 0.5;
+  }
+  return starts;
 }

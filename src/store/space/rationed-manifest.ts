@@ -19,6 +19,7 @@ const UNRATIONED = {
   findStream: direct,
   streams: direct,
   feedJournal: direct,
+  logStarts: direct,
   journalSizes: direct,
   flushedSlots: direct,
   findRuns: direct,

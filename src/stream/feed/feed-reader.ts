@@ -12,6 +12,7 @@ import { type Steps, stepsOf } from '../../read/steps.ts';
 import { indexNameOf } from '../../record/feed-definition.ts';
 import type { StreamContext } from '../context.ts';
 import { interruptAtEnd } from '../stream-reader.ts';
+import type { KnownFeed } from './earlier-losses.ts';
 import type { FeedIndex, IndexWatch } from './feed-index.ts';
 import { FeedWindow } from './feed-window.ts';
 import { HeldRecords } from './held-records.ts';
@@ -24,11 +25,9 @@ import { WindowSize } from './window-size.ts';
 /** What handing out a record costs besides its bytes, as `READ_COST`. */
 const RECORD_COST = 128;
 
-export interface ReadFeed {
+export interface ReadFeed extends KnownFeed {
   readonly name: string;
   readonly index: FeedIndex;
-  /** Of the stream that holds the index. */
-  readonly indexId: number;
   /** Throws once the store is closed or the feed deleted. */
   check(): void;
   /** Throws `error` as users should see it. */
@@ -129,7 +128,7 @@ class FeedCursor {
     if (from === 'next') return index.end();
     if (typeof from !== 'number') {
       const stored = from === 'first' ? undefined : await this.#feed.storedPosition(from.reference);
-      if (stored === undefined) await this.#missed?.beginAtOldest(this.#feed.indexId, await index.end());
+      if (stored === undefined) await this.#missed?.beginAtOldest(this.#feed, await index.end());
       return (stored ?? -1) + 1;
     }
     checkOffset(from, 'position');
@@ -151,7 +150,8 @@ class FeedCursor {
           const entries = await plan.fill(this.#feed.index, this.#check);
           window = new FeedWindow(context, plan, new HeldRecords(plan.slots, limits), feedEnd);
           await window.load(this.#names, this.#check);
-          await this.#missed?.enter(new WindowLosses(plan, entries), this.#position);
+          const isLast = (): boolean => window?.satisfies(this.#left, this.#settings.to) === true;
+          await this.#missed?.enter(new WindowLosses(plan, entries), this.#position, isLast);
           window.missed = this.#missed;
           return window;
         });

@@ -88,6 +88,17 @@ export class FeedWindow {
     return slot === plan.slots && plan.nextPosition >= this.#feedEnd;
   }
 
+  /** Whether it has `limit` records, or else all up to the position `to` or the end of the feed. */
+  satisfies(limit: number, to: number): boolean {
+    const { plan, held } = this;
+    if (held.end === plan.slots && plan.nextPosition >= Math.min(to, this.#feedEnd)) return true;
+    let records = 0;
+    for (let slot = held.next(0); slot < held.end; slot = held.next(slot + 1)) {
+      if (held.offset(slot) >= this.#strandAt(slot).logStart) records += 1;
+    }
+    return records >= limit;
+  }
+
   /** Makes the next batch. False when the window has no more, or must be loaded again from `slot`. */
   async prepare(limit: number): Promise<boolean> {
     // A reader that itself removes records ends every batch early.

@@ -72,6 +72,7 @@ export class Feed {
     checkFeedReadOptions(options);
     const feed = {
       name: this.name,
+      prefix: this.prefix,
       index: this.#index,
       indexId: this.#target.streamId,
       check: (): void => void this.#target.readParts(),

@@ -3,7 +3,7 @@ import { termsOf } from '../../errors/feed-names.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { indexNameOf } from '../../record/feed-definition.ts';
 import type { StreamContext } from '../context.ts';
-import { EarlierLosses } from './earlier-losses.ts';
+import { EarlierLosses, type KnownFeed } from './earlier-losses.ts';
 import type { FeedReadOptions } from './read-options.ts';
 import type { WindowLosses } from './window-losses.ts';
 
@@ -43,14 +43,16 @@ export class MissedRecords {
   }
 
   /** The reader begins at the oldest record of a feed that ends at `end`. */
-  async beginAtOldest(indexId: number, end: number): Promise<void> {
-    if (end > 0) this.#earlier = await EarlierLosses.asOfNow(this.#context, indexId, end);
+  async beginAtOldest(feed: KnownFeed, end: number): Promise<void> {
+    if (end > 0) this.#earlier = await EarlierLosses.asOfNow(this.#context, feed, end);
   }
 
-  /** The reader has loaded a window that begins at `position`. */
-  async enter(window: WindowLosses, position: number): Promise<void> {
-    if (this.#earlier !== undefined && position < this.#earlier.end) await window.leaveOut(this.#earlier);
-    else this.#earlier = undefined;
+  /** The reader has loaded a window that begins at `position`. `isLast` tells whether that has all it still wants. */
+  async enter(window: WindowLosses, position: number, isLast: () => boolean): Promise<void> {
+    if (this.#earlier !== undefined && position < this.#earlier.end) {
+      if (!this.#hasDelivered && !isLast()) await this.#earlier.survey();
+      await window.leaveOut(this.#earlier, this.#hasDelivered);
+    } else this.#earlier = undefined;
     this.#window = window;
     this.#events = 0;
   }

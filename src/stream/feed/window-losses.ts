@@ -21,9 +21,9 @@ export class WindowLosses {
   }
 
   /** For a window that was just loaded. */
-  async leaveOut(earlier: EarlierLosses): Promise<void> {
+  async leaveOut(earlier: EarlierLosses, hasDelivered: boolean): Promise<void> {
     const { strands, holes } = this.#plan;
-    const logStarts = strands.map((strand) => earlier.logStartOf(strand));
+    const logStarts = strands.map((strand) => earlier.logStartOf(strand, hasDelivered));
     const holesTo = holes.length === 0 ? 0 : await earlier.unchangedTo(holes[1] as number);
     this.#earlier = { end: earlier.end, logStarts, holesTo };
   }

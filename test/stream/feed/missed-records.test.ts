@@ -5,6 +5,7 @@ import { SeededRandom } from '../../../src/base/random.ts';
 import { type Feed, type FeedReadOptions, open, type OvertakenMessage, type Store } from '../../../src/index.ts';
 import { postgres } from '../../../src/postgres.ts';
 import { atEnd } from '../../support/at-end.ts';
+import { until } from '../../support/child-processes.ts';
 import { newSchema } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 import { coded, collect, numbered, StoreFolder } from '../../support/test-store.ts';
@@ -106,12 +107,50 @@ async function runModel(seed: number, hasWal: boolean, join: (readOnly: boolean)
   await check(await join(false));
 }
 
+/** Another process removes records of streams beyond the reader's first window, before the read and during it. */
+async function removeAhead(t: TestContext, join: (readOnly: boolean) => Promise<Store>): Promise<void> {
+  const writer = await join(false);
+  await writer.feed('far', { prefix: 'far-' });
+  for (const [name, count] of Object.entries({ a: 300, old: 2, b: 1, trimmed: 3, deleted: 2, c: 2 })) {
+    await (await writer.stream(`far-${name}`)).appendMany(numbered(count, ''));
+  }
+  const [trimmed, last] = [await writer.stream('far-trimmed'), await writer.stream('far-c')];
+  await Promise.all([writer.deleteStream('far-old'), trimmed.trim(1), last.trim(1)]);
+  const reader = await join(true);
+  const feed = await reader.feed('far');
+  const { context } = feed.target.readParts();
+  const logStarts = t.mock.fn(context.coordinator.logStarts.bind(context.coordinator));
+  Object.assign(context, {
+    coordinator: Object.create(context.coordinator, { logStarts: { value: logStarts } }) as object,
+  });
+  for (const short of [{ limit: 10 }, { limit: 1_000 }, { to: 10 }])
+    assert.deepEqual(gapsIn(await trace(feed, short)), []);
+  assert.equal(logStarts.mock.callCount(), 0);
+  const seen = await trace(feed, {}, async () => {
+    await trimmed.trim(2);
+    await writer.deleteStream('far-deleted');
+    await until('the deletion shows', async () => (await reader.findStream('far-deleted')) === undefined);
+  });
+  assert.deepEqual(seen.slice(299), [299, 302, [304, 305], 305, [306, 308], 309]);
+  assert.equal(logStarts.mock.callCount(), 1);
+  assert.deepEqual([...(await logStarts('far-', 3)).values()], [0, 0, 2]);
+  // Beyond a survey that is full, old gaps are reported too.
+  const others = Array.from({ length: 2 ** 18 - 2 }, (_, at) => [at - 2 ** 18, 0] as const);
+  const full = new Map([...others, ...(await logStarts('far-', 2))]);
+  logStarts.mock.mockImplementation(() => Promise.resolve(full));
+  assert.deepEqual((await trace(feed, {})).slice(299), [299, 302, [303, 305], 305, [306, 309], 309]);
+}
+
 for (const [seed, mode] of [{}, DISKLESS].entries()) {
   test(`gaps are the lost records, also once pruned, ${seed === 0 ? 'with' : 'without'} a WAL`, async (t) => {
     const folder = new StoreFolder(t);
-    await runModel(seed + 1, seed === 0, (readOnly) =>
-      folder.open(readOnly ? { readOnly } : { ...mode, compaction: false }),
-    );
+    const join = (readOnly: boolean) => folder.open(readOnly ? { readOnly } : { ...mode, compaction: false });
+    await runModel(seed + 1, seed === 0, join);
+  });
+
+  test(`a read-only store tells new gaps from old ones, ${seed === 0 ? 'with' : 'without'} a WAL`, async (t) => {
+    const folder = new StoreFolder(t);
+    await removeAhead(t, (readOnly) => folder.open(readOnly ? { readOnly } : { ...mode, compaction: false }));
   });
 }
 
@@ -124,7 +163,7 @@ test('gaps are the lost records in a shared store', async (t) => {
   const server = await PostgresServer.start(programs.bin);
   atEnd(t, () => server.stop());
   const [objects, database] = [new StoreFolder(t).parent, { ...server.options, schema: newSchema() }];
-  await runModel(3, false, async (readOnly) => {
+  const join = async (readOnly: boolean): Promise<Store> => {
     const store = await open({
       wal: false,
       ...(readOnly ? { readOnly } : { ...DISKLESS, compaction: false }),
@@ -133,7 +172,9 @@ test('gaps are the lost records in a shared store', async (t) => {
     });
     atEnd(t, () => store.close());
     return store;
-  });
+  };
+  await runModel(3, false, join);
+  await removeAhead(t, () => join(false));
 });
 
 test('a consumer is told of each gap in its range, and a new one of none', async (t) => {
