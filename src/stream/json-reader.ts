@@ -1,4 +1,5 @@
 /** Parses what a stream or a feed reads, and applies `onInvalid`. */
+import { throwIfAborted } from '../errors/aborted.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { copyOptions } from '../errors/option-names.ts';
@@ -19,6 +20,7 @@ export interface JsonRecord<T> extends Omit<StreamRecord, 'value' | 'key' | 'hea
 interface PlainOptions {
   readonly limit?: number;
   readonly follow?: boolean;
+  readonly signal?: AbortSignal;
 }
 
 /** Of the read without parsing. */
@@ -92,6 +94,7 @@ async function* validBatches<Options extends PlainOptions, Raw, Item, Batch>(
     const last = items.findLastIndex((item) => !(item instanceof MillraceError));
     let valid: Item[] = [];
     for (let at = 0; at < items.length; at += 1) {
+      if (valid.length === 0) throwIfAborted(options?.signal);
       const item = items[at] as Item | MillraceError;
       if (item instanceof MillraceError) {
         await passOver(batch.record(at), item, onInvalid);

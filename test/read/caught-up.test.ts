@@ -114,6 +114,9 @@ for (const kind of ['stream', 'feed']) {
       assert.deepEqual(await read({ onInvalid: 'skip', limit: 3 }), ['123']);
       const onInvalid = ({ value }: { value: Buffer }) => seen.push(String(value));
       assert.deepEqual(await read({ onInvalid }), ['12', 'x', '34!', 'y']);
+      const stop = new AbortController();
+      await assert.rejects(read({ signal: stop.signal, onInvalid: () => stop.abort() }), coded('ERR_MILLRACE_ABORTED'));
+      assert.deepEqual(seen, ['12']);
     });
   });
 }
