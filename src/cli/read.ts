@@ -95,6 +95,8 @@ async function read(
   try {
     const stream = await existingStream(store, name, until);
     let late: string | undefined;
+    // Records in front of the limit cannot be wrong because of the end.
+    const harmless = typeof from === 'object' ? undefined : limit;
     const request = {
       from,
       reverse,
@@ -102,7 +104,7 @@ async function read(
       ...(end && { to: end.to }),
       ...timeOptionsOf(options),
       onDisorder: (warning: string): void => {
-        if (limit === undefined && until !== undefined) warn(warning, json);
+        if (harmless === undefined && until !== undefined) warn(warning, json);
         else late = warning;
       },
       ...(limit !== undefined && { limit }),
@@ -113,7 +115,7 @@ async function read(
       await print(text);
       printed += records;
     }
-    if (late !== undefined && printed !== limit) warn(late, json);
+    if (late !== undefined && printed !== harmless) warn(late, json);
   } catch (error) {
     // Ctrl-C is how following ends.
     if (until?.aborted !== true || !isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;
