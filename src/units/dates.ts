@@ -24,8 +24,8 @@ const GUESSED_FROM: number = Date.UTC(1500, 0);
 const LONE_YEAR_BELOW: number = Date.UTC(2200, 0);
 const DOTTED_DAY = /(?<![\d.:])([0-2]?\d|3[01])\. ?(0?\d|1[0-2])\. ?(?=\d\d)/;
 const NAME_BEHIND_OFFSET = /(?<=:\d\d.{0,12}[+-]\d\d:?\d\d) [A-Z]{3,5}\b/;
-/** Go ends a time with the name of its zone, which may be a number, and a reading of the monotonic clock. */
-const GO_SUFFIX = /(\d{4}.*:\d\d(?:\.\d+)? [+-]\d{4}) (?:[a-z]{3,5}(?:[+-]\d+)?|[+-]\d{2,4})(?: m=[ +-]\d+\.\d+)?$/;
+/** Go ends a time with the name of its zone, which may be the offset, and a reading of the monotonic clock. */
+const GO_SUFFIX = /(\d{4}.*:\d\d(?:\.\d+)? ([+-]\d\d)(\d\d)) (?:[a-z]{3,5}(?:[+-]\d+)?|\2\3?)(?: m=[ +-]\d+\.\d+)?$/;
 /** As in an access log. */
 const BRACKETED = /^\[(.*:.*)\]$/;
 const LEAP_SECOND = /(?<=\d:59):60(?!\d)/;

@@ -115,6 +115,7 @@ test('what would need a guess is refused', () => {
     [/no day/, '"2026-01"', '"Jan 2026"'],
     [/date is missing/, '"3:04PM"'],
     [/give its offset/, '"Sat, 31 Jan 2026 12:00:00 IST"', '"Sat Jan 31 12:00:00 CST 2026"'],
+    [/must be an ISO/, '"2026-01-31 12:00:00 +0100 +02"'],
     [/weekday is wrong/, '"Mon, 31 Jan 2026 12:00:00 GMT"'],
     [/must be an ISO/, 'null', 'true', '""', '{}', '[1]', '"01/02/2026"', '"2026-01-31 12:00 IST"', '1'.repeat(300)],
   ] as const)
