@@ -3,7 +3,7 @@ import { getJson } from './api.js';
 import { byId, element, setRows, setText } from './dom.js';
 import { bytes, count, UNKNOWN } from './format.js';
 
-/** With PostgreSQL, finding the feeds scans the names of all streams. */
+/** With PostgreSQL, each feed of a page takes several queries. */
 const INTERVAL_MS = 5_000;
 
 export class FeedList {
