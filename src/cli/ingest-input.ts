@@ -47,6 +47,7 @@ const NAMES: OptionNames = {
   lines: '--format lines',
   records: '--format records',
   unit: '--timestamp-unit',
+  csv: '--csv',
 };
 
 export function withInputOptions(command: Command): Command {

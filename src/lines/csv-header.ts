@@ -96,8 +96,14 @@ function checkText({ line, text }: CsvRow): void {
   if (!isUtf8(text)) throw refuse(line, NOT_UTF8);
 }
 
-function refuseTitle(header: CsvRow, { separator, table: [first] }: Sample): void {
+function refuseTitle(header: CsvRow, { separator, table }: Sample): void {
+  const [first] = table;
   if (first === undefined || first === header || header.fault !== undefined) return;
+  const { length } = header.cells;
+  if (length > 1 && table.every(({ cells }) => cells.length === length + 1 && cells[length] === '')) {
+    const remedy = 'add one to the header, or set --header-line below a title';
+    throw refuse(header.line, `later rows end with a ${quote(separator)} that this one lacks: ${remedy}`);
+  }
   throw refuse(
     header.line,
     `this looks like a title above the header, because later rows have ${first.cells.length} cells separated by ` +
@@ -161,7 +167,8 @@ function warnOfDoubts(
   } else if (next !== undefined && next.line > header.nextLine) {
     warn(`line ${line} is taken as the header, although an empty row follows: set --header-line if it is a title`);
   } else if (
-    next?.cells.every((cell) => cell !== '' && !isValue(cell)) === true &&
+    next?.cells.length === cells.length &&
+    next.cells.every((cell) => cell !== '' && !isValue(cell)) &&
     third?.cells.some(isValue) === true
   ) {
     warn(`line ${line} is taken as the header, but may be a title: if so, add --header-line ${next.line}`);

@@ -7,6 +7,8 @@ export interface OptionNames {
   readonly lines: string;
   readonly records: string;
   readonly unit: string;
+  /** Absent where CSV cannot be read. */
+  readonly csv?: string;
 }
 
 /** What is wrong with an input whose records are stored all the same. */

@@ -91,6 +91,11 @@ test('a row that holds the names of the columns is stored once the user says tha
   assert.equal(await read(), '{"a":"1","b":"2"}\n{"a":"b","b":"a"}\n{"a":"a","b":"b"}\n');
 });
 
+test('CSV that is read as JSON names the flag that is missing', async (t) => {
+  const { ingest } = await site(t);
+  assert.match((await ingest('id,t\na,2026-01-01\n', ...TIMED)).stderr, /line 1: .*add --csv/);
+});
+
 test('rejects keep their bytes behind earlier ones, and a refused rerun adds none', async (t) => {
   const { ingest, read, file } = await site(t);
   writeFileSync(file, 'earlier');

@@ -123,6 +123,7 @@ test('a fault that puts later rows in doubt ends the input', async () => {
     [`${CLEAN.trimEnd()}"text","id"\n`, /line 3: .* another order/],
     [`${CLEAN}5" disk,"x\ny,z"\n`, /line 4: a quote is misplaced or not closed/],
     ['t,T\n1,2\nT,t\n', /line 3: .* another order/],
+    ['a,b\n1,2,\n3,4,\n', /line 1: later rows end with a ","/],
     [CLEAN, /no column "ID", only "id, text"/, { keyField: 'ID' }],
     [CLEAN, /no header on line 9/, { headerLine: 9 }],
   ] as const) {
@@ -150,6 +151,7 @@ test('rows are stored as they arrive, and an open quote does not swallow an endl
 });
 
 test('a title that fills every column gets a warning that names the likely header', async () => {
+  assert.doesNotMatch((await read('a,b\n1,"x"y\n2,z\n')).notes.join(), /title/);
   const titled = `Weather,Seattle\n${CLEAN}`;
   assert.match((await read(titled)).notes.join(), /title.*--header-line 2/);
   assert.deepEqual(await read(titled, { headerLine: 2 }), { values: VALUES, rejects: [], notes: [] });
