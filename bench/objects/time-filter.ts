@@ -8,9 +8,10 @@ import { RECORD_BYTES } from './frames.ts';
 import type { Row } from './row.ts';
 
 const PARTS = 100;
-/** Where in its run a range lies decides how many chunk headers follow it. */
+/** Where in its run a range lies must not decide what it costs. */
 const MEASURED_PARTS = [0, 11, 22, 33, 44, 55, 66, 77, 88, 99];
 const TARGET = { bound: 'at most', limit: 1 / 50 } as const;
+const REQUESTS_TARGET = { bound: 'at most', limit: 50 } as const;
 
 export async function timeFilterRows(dir: string, bytes: number): Promise<Row[]> {
   const partRecords = Math.ceil(bytes / RECORD_BYTES / PARTS);
@@ -68,7 +69,7 @@ async function rowsOf(name: string, place: OpenOptions, partRecords: number): Pr
       target: TARGET,
     });
   }
-  return [...rows, { what: `${name}: requests`, value: requests, unit: 'operations' }];
+  return [...rows, { what: `${name}: requests`, value: requests, unit: 'operations', target: REQUESTS_TARGET }];
 }
 
 function readSoFar(store: Store, what: 'bytes' | 'requests'): number {

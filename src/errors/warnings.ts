@@ -40,6 +40,8 @@ type WarningCode =
   | 'MILLRACE_NOT_ATOMIC'
   /** [Consumer offsets](offset-tracking.md) were not written at an exit without `close()`. */
   | 'MILLRACE_OFFSETS_UNSAVED'
+  /** A [read](api.md) with a time in `from` or `to` checked only a part of a remote segment for late records. */
+  | 'MILLRACE_ORDER_UNCHECKED'
   /** A [preload](runtime.md) failed in a worker thread, so the workers skip all preloads. */
   | 'MILLRACE_PRELOAD_SKIPPED'
   /** The [reserve](../guides/operating.md) grew on a disk with less than 1 GiB free. */

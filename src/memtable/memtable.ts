@@ -240,7 +240,8 @@ export class Memtable {
     const index = this.#indexOf(streamId);
     const totals = { records: 0, userBytes: 0, firstTimestamp: Infinity, lastTimestamp: -Infinity };
     const durable = index?.countBefore(durableEnd) ?? 0;
-    for (let frame = 0; index !== undefined && frame < durable; frame += 1) {
+    const first = Math.max(0, index?.floor(stored.firstOffset) ?? 0);
+    for (let frame = first; index !== undefined && frame < durable; frame += 1) {
       const copy = this.#frame(index, frame);
       const header = readFrameHeader(copy.view, copy.at);
       if (header.epoch <= stored.epoch && header.firstOffset < stored.nextOffset) continue;

@@ -120,11 +120,6 @@ export class CachingObjectStore implements ObjectStore {
     }
   }
 
-  /** @internal For a few bytes that are not worth their block. */
-  readUncached(key: string, position: number, length: number): Promise<Uint8Array> {
-    return this.#inner.read(key, position, length);
-  }
-
   /** @internal The next calls about the object go to the store behind. */
   forget(key: string): void {
     this.#cache.forget(key);

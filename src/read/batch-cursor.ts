@@ -287,6 +287,9 @@ class ForwardCursor {
       this.#held = asked;
     }
     const isCaughtUp = Math.min(this.#offset, this.#endOffset) >= this.#seenEnd;
+    // Who has kept up with records that did not match wants the next one too.
+    if (isCaughtUp && this.#startTimestamp === undefined && this.#offset > this.#start.offset)
+      this.#hasDelivered = true;
     if (isCaughtUp || isGap || this.#offset >= this.#endOffset || this.#left <= 0) yield* this.#release(isCaughtUp);
   }
 

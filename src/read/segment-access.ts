@@ -114,12 +114,11 @@ export class SegmentAccess {
     return this.#fetches !== undefined;
   }
 
-  /** A few bytes of the run, unverified and without the cache block around them. */
-  peek(run: FoundRun, position: number, length: number): Promise<Uint8Array> {
-    const { objectKey, byteOffset, byteLength } = run;
-    const read = (): Promise<Uint8Array> =>
-      this.#blocks?.readUncached(objectKey, position, length) ?? this.#objects.read(objectKey, position, length);
-    return readRange({ size: byteOffset + byteLength, read }, objectKey, position, length);
+  /** A few bytes of the run, unverified. */
+  async peek(run: FoundRun, position: number, length: number): Promise<Uint8Array> {
+    const into = Buffer.allocUnsafe(length);
+    if (this.#objects.readNow?.(run.objectKey, position, into) === true) return into;
+    return readRange(this.#sourceOf(run, undefined), run.objectKey, position, length);
   }
 
   /** Drops the object from the block cache, for those who must see what the object store holds. */

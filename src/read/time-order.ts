@@ -1,21 +1,36 @@
 /**
  * A time in `from` or `to` is a place, not a filter. This finds out from stored time bounds whether the difference
- * shows. Every warning rests on a record that lies behind a later one, so a sorted stream never gets one.
+ * shows. It claims disorder only of a record that lies behind a later one, so never of a sorted stream.
  */
-import { sideBySide } from '../base/side-by-side.ts';
+import { viewOf } from '../base/bytes.ts';
+import { READ_COST } from '../base/loop-share.ts';
 import type { FindLimits, FoundRun } from '../coordinator/coordinator.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import { type BatchSource, type CursorStart, type CursorTarget, readBatchesFrom } from './batch-cursor.ts';
+import { CHUNK_HEADER_BYTES, readChunkHeader } from '../segment/chunk-format.ts';
+import { SMALL_RUN_BYTES } from '../segment/format.ts';
+import {
+  type BatchSource,
+  checkReadable,
+  type CursorStart,
+  type CursorTarget,
+  readBatchesFrom,
+} from './batch-cursor.ts';
 import { ChunkTimes } from './chunk-times.ts';
+import { earliestTimes, RUNS_A_STEP } from './earliest-times.ts';
 import { Halt } from './halt.ts';
+import { withoutLosing } from './lost-objects.ts';
 import { type ReadFrom, type ReadOptions, timestampOf } from './read-options.ts';
 import type { InfoSource } from './stream-info.ts';
 import { hasTimeFilter, TimeFilter } from './time-filter.ts';
+import { RUN_COST } from './time-scan.ts';
 
-/** These keep the cost of a check from growing with the stream. Of more chunks, a sample is looked at. */
-const RUNS_CHECKED: FindLimits = { maxRuns: 1_024, maxBytes: Infinity };
-const CHUNKS_CHECKED = { local: 2_048, remote: 16 } as const;
+/** In a sorted stream, the first runs settle it. */
+const FIRST_RUNS: FindLimits = { maxRuns: 4, maxBytes: Infinity };
+/** Chunk headers that are fetched side by side. A large remote run gets one such step in each check. */
+const HEADERS_A_STEP = 64;
+const UNCHECKED = 'were not checked for their order from offset';
+const ADVICE = 'to select records by time, use since and until (--since and --until on the command line)';
 
 /** Whether the reading relies on timestamps that ascend. */
 export function reliesOnOrder(options: ReadOptions): boolean {
@@ -28,14 +43,19 @@ export function isTime(place: ReadFrom | undefined): place is { readonly timesta
 }
 
 /** How every warning of this kind begins. */
-export function notAscending(name: string): string {
-  return `the timestamps of ${name} do not ascend`;
+export function timestampsOf(name: string): string {
+  return `the timestamps of ${name} `;
 }
 
-/** A record of a time that was looked for, or where bounds say that one may follow. */
+/** Whether a warning about the stream `name` says only that the check has stopped early. */
+export function isUnchecked(warning: string, name: string): boolean {
+  return warning.startsWith(timestampsOf(name) + UNCHECKED);
+}
+
+/** A record of a time that was looked for, where bounds say that one may follow, or where the search has stopped. */
 interface Stray {
   readonly offset: number;
-  readonly isCertain: boolean;
+  readonly evidence: 'record' | 'bounds' | 'none';
 }
 
 /** The check of one reading. Its methods return the warning, if one is due. */
@@ -80,7 +100,9 @@ export class OrderCheck {
       const first = since === -Infinity ? lowest : await this.#firstSince(lowest, since);
       if (first === Infinity) return undefined;
       const end = await this.#endFrom(first);
-      return (await this.#tooFew(end)) ?? this.#tooMany(await this.#findStray(first, end, this.#earlier));
+      const tooFew = await this.#tooFew(end);
+      if (tooFew !== undefined && !isUnchecked(tooFew, this.#target.name)) return tooFew;
+      return this.#tooMany(await this.#findStray(first, end, this.#earlier)) ?? tooFew;
     });
   }
 
@@ -94,19 +116,23 @@ export class OrderCheck {
   async #tooFew(end: number): Promise<string | undefined> {
     const stray = await this.#findStray(end, Infinity, this.#range);
     if (stray === undefined) return undefined;
-    const what = stray.isCertain ? 'leaves out the earlier time at' : 'may leave out earlier times at or after';
-    return this.#warning(`ends before offset ${end}, which ${what} offset ${stray.offset}`);
+    const what =
+      stray.evidence === 'record' ? 'leaves out the earlier time at' : 'may leave out earlier times at or after';
+    return this.#warning(`ends before offset ${end}, which ${what}`, stray);
   }
 
   #tooMany(stray: Stray | undefined): string | undefined {
     if (stray === undefined) return undefined;
-    const what = stray.isCertain ? 'includes an earlier time at' : 'may include earlier times at or after';
-    return this.#warning(`${what} offset ${stray.offset}`);
+    const what = stray.evidence === 'record' ? 'includes an earlier time at' : 'may include earlier times at or after';
+    return this.#warning(what, stray);
   }
 
-  #warning(fault: string): string {
-    const advice = 'to select records by time, use since and until (--since and --until on the command line)';
-    return `${notAscending(this.#target.name)}: the range ${fault}; ${advice}`;
+  #warning(fault: string, { offset, evidence }: Stray): string {
+    const finding =
+      evidence === 'none'
+        ? `${UNCHECKED} ${offset} on, which would take too many requests`
+        : `do not ascend: the range ${fault} offset ${offset}`;
+    return `${timestampsOf(this.#target.name)}${finding}; ${ADVICE}`;
   }
 
   /** Looks in [`from`, `to`) for `times`, if the first record there is later than them. */
@@ -117,49 +143,78 @@ export class OrderCheck {
     if (batch === undefined || batch.timestamp(0) < times.until) return undefined;
     const stray = strayIn(batch.first(batch.countBefore(to)), times);
     if (stray !== undefined || batch.nextOffset >= to) return stray;
-    const offset = await this.#byBounds(batch.nextOffset, to, times);
-    return offset === undefined ? undefined : { offset, isCertain: false };
+    return withoutLosing(this.#source.coordinator, () => this.#byBounds(batch.nextOffset, to, times));
   }
 
-  async #byBounds(from: number, to: number, times: TimeFilter): Promise<number | undefined> {
+  async #byBounds(from: number, to: number, times: TimeFilter): Promise<Stray | undefined> {
     const { coordinator, tail } = this.#source;
     const { streamId } = this.#target;
-    const { runs, nextOffset, epoch } = await coordinator.findRuns(streamId, from, RUNS_CHECKED);
-    const voidFrom = tail.unflushed.voidFrom(streamId, epoch);
-    const unflushedFrom = Math.max(from, Math.min(nextOffset, voidFrom));
-    if (unflushedFrom < to) {
-      const totals = tail.unflushedTotals(streamId, { firstOffset: from, nextOffset, epoch });
-      if (times.needs({ firstTimestamp: Infinity, lastTimestamp: -Infinity, ...totals })) return unflushedFrom;
+    let found = await coordinator.findRuns(streamId, from, FIRST_RUNS);
+    const earliestFrom = await earliestTimes(this.#source, this.#target, from, found);
+    let low = from;
+    let unchecked: Stray | undefined;
+    const isDone = (): boolean => low >= to || earliestFrom(low) >= times.until;
+    for (; !isDone(); found = await coordinator.findRuns(streamId, low, RUNS_A_STEP)) {
+      const [before, voidFrom] = [low, tail.unflushed.voidFrom(streamId, found.epoch)];
+      for (const run of found.runs) {
+        const high = Math.min(to, voidFrom, run.endOffset);
+        const stray = times.needs(run)
+          ? await this.#inRun(run, Math.max(low, run.firstOffset), high, times)
+          : undefined;
+        if (stray !== undefined && stray.evidence !== 'none') return stray;
+        unchecked ??= stray;
+        low = Math.max(low, high);
+        if (isDone()) return unchecked;
+      }
+      if (low === before) {
+        const totals = tail.unflushedTotals(streamId, { ...found, firstOffset: low });
+        const isMet = times.needs({ firstTimestamp: Infinity, lastTimestamp: -Infinity, ...totals });
+        return isMet ? { offset: low, evidence: 'bounds' } : unchecked;
+      }
+      await this.#pause(RUN_COST * found.runs.length);
     }
-    for (const run of runs) {
-      const [low, high] = [Math.max(from, run.firstOffset), Math.min(to, voidFrom, run.endOffset)];
-      if (low >= high || run.records === 0 || !times.needs(run)) continue;
-      const isWhole = low === run.firstOffset && high === run.nextOffset;
-      if (isWhole || (await this.#hasChunk(run, low, high, times))) return low;
+    return unchecked;
+  }
+
+  /** Looks in [`from`, `to`) of a run whose bounds meet `times`. No record rests on this, so headers alone will do. */
+  async #inRun(run: FoundRun, from: number, to: number, times: TimeFilter): Promise<Stray | undefined> {
+    if (from >= to || run.records === 0) return undefined;
+    if (from === run.firstOffset && to === run.nextOffset) return { offset: from, evidence: 'bounds' };
+    const { segments } = this.#source;
+    const chunks = new ChunkTimes(run, await segments.locate(run), 'unverified');
+    const [first, last] = chunks.covering(from, to);
+    const end = chunks.endBefore(first, last, times.until);
+    let stepsLeft = segments.isRemote && run.byteLength > SMALL_RUN_BYTES ? 1 : Infinity;
+    for (let index = first; index < end; index += 1) {
+      if (!chunks.isNeeded(index, times)) continue;
+      const { firstOffset, nextOffset } = chunks.span(index, index + 1);
+      const offset = Math.max(from, firstOffset);
+      if (!chunks.isKnown(index)) {
+        if (stepsLeft-- === 0) return { offset, evidence: 'none' };
+        await this.#readHeaders(run, chunks, index, Math.min(HEADERS_A_STEP, end - index));
+        if (!chunks.isNeeded(index, times)) continue;
+      }
+      if (firstOffset >= from && nextOffset <= to) return { offset, evidence: 'bounds' };
+      // These bounds include other records, such as those that a truncation has cut.
+      const batch = await this.#firstBatch(offset, {});
+      const stray = batch && strayIn(batch.first(batch.countBefore(to)), times);
+      if (stray !== undefined) return stray;
     }
     return undefined;
   }
 
-  /** Whether the bounds of a chunk that begins in [`from`, `to`) meet `times`. */
-  async #hasChunk(run: FoundRun, from: number, to: number, times: TimeFilter): Promise<boolean> {
-    const { segments, tail } = this.#source;
-    const chunks = new ChunkTimes(segments, run, await segments.locate(run));
-    const [first, end] = chunks.covering(from, to);
-    const count = Math.min(end - first, segments.isRemote ? CHUNKS_CHECKED.remote : CHUNKS_CHECKED.local);
-    // Most late records are only a little late: half are the nearest chunks, and the others are evenly spaced.
-    const near = Math.floor(count / 2);
-    const stride = (end - first - near) / (count - near);
-    const sample = Array.from({ length: count }, (_, index) =>
-      index < near ? first + index : end - 1 - Math.floor((index - near) * stride),
-    );
-    const cut = Math.min(run.endOffset, tail.unflushed.voidFrom(run.streamId, run.epoch));
-    let isFound = false;
-    await sideBySide(sample, async (index) => {
-      const { firstOffset, nextOffset } = chunks.span(index, index + 1);
-      // The bounds of a chunk that a truncation has cut include records that are gone.
-      if (!isFound && firstOffset >= from && nextOffset <= cut && (await chunks.isNeeded(index, times))) isFound = true;
-    });
-    return isFound;
+  async #readHeaders(run: FoundRun, chunks: ChunkTimes, first: number, count: number): Promise<void> {
+    const read = async (index: number): Promise<void> => {
+      const header = await this.#source.segments.peek(run, chunks.span(index, index + 1).position, CHUNK_HEADER_BYTES);
+      chunks.learn(index, readChunkHeader(viewOf(header), 0));
+    };
+    await Promise.all(Array.from({ length: count }, (_, index) => read(first + index)));
+    await this.#pause(count * READ_COST);
+  }
+
+  async #pause(bytes: number): Promise<void> {
+    await this.#source.loopShare.pause(bytes);
+    checkReadable(this.#source, this.#options.signal, new Halt());
   }
 
   /** `Infinity` without such a record. */
@@ -179,7 +234,7 @@ export class OrderCheck {
 
 function strayIn(batch: RecordBatch, times: TimeFilter): Stray | undefined {
   for (let index = 0; index < batch.length; index += 1) {
-    if (times.includes(batch.timestamp(index))) return { offset: batch.offset(index), isCertain: true };
+    if (times.includes(batch.timestamp(index))) return { offset: batch.offset(index), evidence: 'record' };
   }
   return undefined;
 }

@@ -3,17 +3,16 @@ import type { FoundRun } from '../coordinator/coordinator.ts';
 import { KIB, MIB } from '../limits/limits.ts';
 import { RecordBatch } from '../record/record-batch.ts';
 import type { BatchMemory } from '../record/record-index.ts';
+import { SMALL_RUN_BYTES } from '../segment/format.ts';
 import { ChunkTimes } from './chunk-times.ts';
-import { batchOf, type ChunkSpan, holdsRecords, type SegmentAccess } from './segment-access.ts';
+import { batchOf, holdsRecords, type SegmentAccess } from './segment-access.ts';
 import type { TimeFilter } from './time-filter.ts';
 
-/** A run up to this size costs little more than its segment's footer and a chunk. */
-const WHOLE_RUN_BYTES: number = 256 * KIB;
-/** One step judges this many chunks side by side, and holds this many of their bytes. */
-const STEP_CHUNKS = 64;
+/** One step judges at most this many chunks, and reads this many bytes unless one chunk has more. */
+const STEP_CHUNKS = 4_096;
 const STEP_BYTES: number = MIB;
 /** What passing a run counts as in `TimeFilter.passedBytes`. */
-const RUN_COST: number = KIB;
+export const RUN_COST: number = KIB;
 
 export class TimeScan {
   readonly #segments: SegmentAccess;
@@ -44,7 +43,7 @@ export class TimeScan {
   #isWhole(run: FoundRun): boolean {
     const filter = this.#filter;
     if (run.records === 0 || !filter.needs(run)) return false;
-    if (run.chunks === 1 || run.byteLength <= WHOLE_RUN_BYTES) return true;
+    if (run.chunks === 1 || run.byteLength <= SMALL_RUN_BYTES) return true;
     return filter.includes(run.firstTimestamp) && filter.includes(run.lastTimestamp);
   }
 
@@ -55,50 +54,46 @@ export class TimeScan {
       yield RecordBatch.empty(this.#isReverse ? from : to);
       return;
     }
-    const times = new ChunkTimes(this.#segments, run, await this.#segments.locate(run));
-    for (const [first, end] of this.#steps(times, ...times.covering(from, to))) {
-      const parts = partsOf(times, first, await times.choose(first, end, this.#filter));
-      for (const { span, isNeeded } of this.#inOrder(parts)) {
-        const chunks = isNeeded ? await this.#segments.chunks(run, span) : [];
-        for (const chunk of this.#inOrder(chunks)) {
-          if (holdsRecords(chunk, from, to)) yield batchOf(chunk, from, to, this.#memory);
+    const times = new ChunkTimes(run, await this.#segments.locate(run), 'verified');
+    const passed = (first: number, end: number): RecordBatch[] => {
+      const { firstOffset, nextOffset } = times.span(first, end);
+      const [low, high] = [Math.max(from, firstOffset), Math.min(to, nextOffset)];
+      return low < high ? [RecordBatch.empty(this.#isReverse ? low : high)] : [];
+    };
+    for (const [first, end, isRead] of this.#steps(times, ...times.covering(from, to))) {
+      if (!isRead) yield* passed(first, end);
+      const chunks = isRead ? [...(await this.#segments.chunks(run, times.span(first, end))).entries()] : [];
+      for (const [index, chunk] of this.#isReverse ? chunks.reverse() : chunks) {
+        times.learn(first + index, chunk.header);
+        if (times.isNeeded(first + index, this.#filter) && holdsRecords(chunk, from, to)) {
+          yield batchOf(chunk, from, to, this.#memory);
+        } else {
+          this.#filter.passedBytes += chunk.bytes.length;
+          yield* passed(first + index, first + index + 1);
         }
-        const [low, high] = [Math.max(from, span.firstOffset), Math.min(to, span.nextOffset)];
-        if (!isNeeded && low < high) yield RecordBatch.empty(this.#isReverse ? low : high);
       }
     }
   }
 
-  /** Groups of the chunks [`first`, `end`), in the order of reading. They start small, for readers of few records. */
-  *#steps(times: ChunkTimes, first: number, end: number): Generator<[first: number, end: number]> {
-    for (let done = 0; done < end - first;) {
+  /**
+   * Groups of the chunks [`first`, `end`), in the order of reading. One that is read begins and ends with a chunk that
+   * is needed. Reads start small, for readers of few records.
+   */
+  *#steps(times: ChunkTimes, first: number, end: number): Generator<[first: number, end: number, isRead: boolean]> {
+    for (let [done, maxBytes] = [0, STEP_BYTES / 16]; done < end - first;) {
       const step = (count: number): [number, number] =>
         this.#isReverse ? [end - done - count, end - done] : [first + done, first + done + count];
-      let count = Math.min(done + 1, STEP_CHUNKS, end - first - done);
-      while (count > 1 && times.span(...step(count)).length > STEP_BYTES) count -= 1;
-      yield step(count);
+      const endsNeeded = (count: number): boolean =>
+        times.isNeeded(this.#isReverse ? end - done - count : first + done + count - 1, this.#filter);
+      const isRead = endsNeeded(1);
+      const fits = (count: number): boolean =>
+        isRead ? times.span(...step(count)).length <= maxBytes : !endsNeeded(count);
+      let count = 1;
+      while (count < Math.min(STEP_CHUNKS, end - first - done) && fits(count + 1)) count += 1;
+      while (endsNeeded(count) !== isRead) count -= 1;
+      yield [...step(count), isRead];
       done += count;
+      if (isRead) maxBytes = Math.min(4 * maxBytes, STEP_BYTES);
     }
   }
-
-  #inOrder<Item>(items: Item[]): Item[] {
-    return this.#isReverse ? items.reverse() : items;
-  }
-}
-
-interface Part {
-  readonly span: ChunkSpan;
-  readonly isNeeded: boolean;
-}
-
-/** Joins the neighbours among the chunks from `first` on that are all needed, or all not. */
-function partsOf(times: ChunkTimes, first: number, needed: readonly boolean[]): Part[] {
-  const parts: Part[] = [];
-  let start = first;
-  for (const [index, isNeeded] of needed.entries()) {
-    if (needed[index + 1] === isNeeded) continue;
-    parts.push({ span: times.span(start, first + index + 1), isNeeded });
-    start = first + index + 1;
-  }
-  return parts;
 }

@@ -18,7 +18,8 @@ export interface SegmentDescription {
   /** One past the last chunk. */
   readonly runsEnd: number;
   readonly footerPosition: number;
-  readonly runs: readonly FooterRun[];
+  /** `dead` was never counted, and stays for programs that read a dump. */
+  readonly runs: readonly (FooterRun & { readonly dead: { readonly records: 0; readonly tracking: 0 } })[];
 }
 
 export interface ChunkDescription {
@@ -60,7 +61,7 @@ export function describeSegment(objectKey: string, footer: SegmentFooter): Segme
     chunks: footer.chunks,
     runsEnd: footer.runsEnd,
     footerPosition: footer.position,
-    runs: [...footer.listRuns()],
+    runs: Array.from(footer.listRuns(), (run) => ({ ...run, dead: { records: 0, tracking: 0 } })),
   };
 }
 

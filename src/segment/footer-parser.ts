@@ -16,6 +16,7 @@ import {
   FOOTER_MAGIC,
   type FooterRun,
   INDEX_ENTRY_BYTES,
+  LATENESS_MAX,
   NO_TIMESTAMP,
   objectKeyHash,
   RUN_BYTES,
@@ -183,14 +184,14 @@ function placeProblem(run: FooterRun, byteOffset: number, chunk: number, footer:
 }
 
 function summaryProblem(run: FooterRun): string | undefined {
-  const { firstOffset, nextOffset, records, firstTimestamp, lastTimestamp, byteLength, dead } = run;
+  const { firstOffset, nextOffset, records, firstTimestamp, lastTimestamp, byteLength, lateness } = run;
   // Comparisons with NaN are false: a field above 2^53 - 1 fails here.
   if (!(firstOffset <= nextOffset)) return `offsets from ${firstOffset} to ${nextOffset}`;
   if (!(records <= nextOffset - firstOffset)) return `${records} records over ${nextOffset - firstOffset} offsets`;
   if (!(firstTimestamp <= lastTimestamp)) return `timestamps from ${firstTimestamp} to ${lastTimestamp}`;
   if (!(run.userBytes >= 0)) return 'user bytes above 2^53 - 1';
   if (!(run.trackingBytes <= byteLength)) return `${run.trackingBytes} tracking bytes in ${byteLength}`;
-  if (!(dead.records + dead.tracking <= byteLength)) return 'more dead bytes than it has';
+  if (!(lateness <= LATENESS_MAX)) return `a lateness of ${lateness}`;
   return run.relative && firstOffset !== 0 ? `relative offsets from ${firstOffset}` : undefined;
 }
 

@@ -37,8 +37,8 @@
  *  72 last timestamp i64
  *  80 epoch u32
  *  84 flags u32          1: relative
- *  88 dead record bytes u64
- *  96 dead tracking bytes u64
+ *  88 lateness u64       0: not stated
+ *  96 unused u64 0
  * 104 first chunk u32    its index in the chunk index
  * 108 reserved u32 0
  * ```
@@ -120,8 +120,7 @@ export const RUN_FIELD = {
   lastTimestamp: 72,
   epoch: 80,
   flags: 84,
-  deadRecordBytes: 88,
-  deadTrackingBytes: 96,
+  lateness: 88,
   firstChunk: 104,
   reserved: 108,
 } as const;
@@ -139,19 +138,22 @@ export const INDEX_FIELD = {
   checksum: 24,
 } as const;
 
-/** Bytes of a run that nothing will ever need again, known when it was written. */
-export interface DeadBytes {
-  /** Stored bytes of records that are void or superseded. */
-  readonly records: number;
-  /** Stored bytes of tracking that later tracking of the same segment replaces. */
-  readonly tracking: number;
+/** A run up to this size costs little more to read than its segment's footer and a chunk, so it states no lateness. */
+export const SMALL_RUN_BYTES: number = 256 * 1024;
+/** Covers the distance between any two timestamps. */
+export const LATENESS_MAX = 56;
+
+/** The most milliseconds by which a record is earlier than one in an earlier chunk of a run with this `lateness`. */
+export function delayOf(lateness: number): number {
+  return lateness === 0 ? Infinity : Math.floor(2 ** (lateness - 2));
 }
 
 /** A run as the footer holds it. */
 export interface FooterRun extends SegmentRun {
   /** The coordinator assigns the first offset; offsets here count from 0. */
   readonly relative: boolean;
-  readonly dead: DeadBytes;
+  /** For `delayOf`: 0 if it is not stated, and 1 if the chunks are in order of time. */
+  readonly lateness: number;
   /** Index of its first chunk in the segment's chunk index. */
   readonly firstChunk: number;
 }

@@ -16,8 +16,7 @@ export function writeRun(view: DataView, at: number, run: FooterRun): void {
   writeInt64(view, at + RUN_FIELD.lastTimestamp, run.lastTimestamp);
   view.setUint32(at + RUN_FIELD.epoch, run.epoch, true);
   view.setUint32(at + RUN_FIELD.flags, run.relative ? RUN_FLAG.relative : 0, true);
-  writeUint64(view, at + RUN_FIELD.deadRecordBytes, run.dead.records);
-  writeUint64(view, at + RUN_FIELD.deadTrackingBytes, run.dead.tracking);
+  writeUint64(view, at + RUN_FIELD.lateness, run.lateness);
   view.setUint32(at + RUN_FIELD.firstChunk, run.firstChunk, true);
   view.setUint32(at + RUN_FIELD.reserved, 0, true);
 }
@@ -38,10 +37,7 @@ export function readRun(view: DataView, at: number): FooterRun {
     byteLength: readUint64(view, at + RUN_FIELD.byteLength),
     chunks: view.getUint32(at + RUN_FIELD.chunks, true),
     relative: (view.getUint32(at + RUN_FIELD.flags, true) & RUN_FLAG.relative) !== 0,
-    dead: {
-      records: readUint64(view, at + RUN_FIELD.deadRecordBytes),
-      tracking: readUint64(view, at + RUN_FIELD.deadTrackingBytes),
-    },
+    lateness: readUint64(view, at + RUN_FIELD.lateness),
     firstChunk: view.getUint32(at + RUN_FIELD.firstChunk, true),
   };
 }

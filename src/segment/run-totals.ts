@@ -3,7 +3,7 @@
  * can never count differently.
  */
 import { CHUNK_FLAG, type ChunkHeader, trackingBytesOf } from './chunk-format.ts';
-import { type DeadBytes, type FooterRun, NO_TIMESTAMP } from './format.ts';
+import { delayOf, type FooterRun, NO_TIMESTAMP, SMALL_RUN_BYTES } from './format.ts';
 
 export class RunTotals {
   readonly streamId: number;
@@ -16,6 +16,7 @@ export class RunTotals {
   #trackingBytes = 0;
   #firstTimestamp = 0;
   #lastTimestamp = 0;
+  #lateness = 1;
   #epoch = 0;
 
   constructor(streamId: number, firstOffset: number, relative: boolean) {
@@ -49,6 +50,7 @@ export class RunTotals {
   add(header: ChunkHeader): void {
     if (header.recordCount > 0) {
       const first = this.#records === 0;
+      while (header.firstTimestamp < this.latestTimestamp - delayOf(this.#lateness)) this.#lateness += 1;
       this.#firstTimestamp = first ? header.firstTimestamp : Math.min(this.#firstTimestamp, header.firstTimestamp);
       this.#lastTimestamp = first ? header.lastTimestamp : Math.max(this.#lastTimestamp, header.lastTimestamp);
     }
@@ -61,7 +63,7 @@ export class RunTotals {
   }
 
   /** The run as the footer holds it. Spelled out: a spread here costs 7 us a run, and a flush ends thousands. */
-  footerRun(byteOffset: number, byteLength: number, firstChunk: number, dead: DeadBytes): FooterRun {
+  footerRun(byteOffset: number, byteLength: number, firstChunk: number): FooterRun {
     return {
       streamId: this.streamId,
       firstOffset: this.firstOffset,
@@ -76,7 +78,7 @@ export class RunTotals {
       byteLength,
       chunks: this.#chunks,
       relative: this.relative,
-      dead,
+      lateness: byteLength > SMALL_RUN_BYTES ? this.#lateness : 0,
       firstChunk,
     };
   }

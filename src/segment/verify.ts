@@ -125,7 +125,7 @@ class Verification {
       if (!passed) index += 1;
     }
     if (!whole) return;
-    const counted = totals.footerRun(run.byteOffset, run.byteLength, run.firstChunk, run.dead);
+    const counted = totals.footerRun(run.byteOffset, run.byteLength, run.firstChunk);
     if (await this.attempt(async () => checkSummary(reader.objectKey, run, counted))) this.#runs += 1;
   }
 }
@@ -138,7 +138,7 @@ function checkTotals(chunk: StoredChunk, totals: RunTotals): void {
 
 function checkSummary(objectKey: string, claimed: FooterRun, counted: FooterRun): void {
   for (const field of Object.keys(counted) as (keyof FooterRun)[]) {
-    if (claimed[field] === counted[field]) continue;
+    if (claimed[field] === counted[field] || (field === 'lateness' && claimed.lateness === 0)) continue;
     const sums = `${field} is ${String(claimed[field])} in the footer and ${String(counted[field])} in the chunks`;
     throw segmentCorrupt(objectKey, claimed.byteOffset, `run of stream ${claimed.streamId}: ${sums}`);
   }

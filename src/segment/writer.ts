@@ -27,7 +27,6 @@ import {
 import type { StoredChunk } from './chunk-reader.ts';
 import { FooterBuilder } from './footer-builder.ts';
 import {
-  type DeadBytes,
   type FooterRun,
   objectKeyHash,
   type SegmentFacts,
@@ -85,7 +84,6 @@ export interface WrittenSegment {
 
 const NO_BYTES = new Uint8Array(0);
 const ZEROS = new Uint8Array(PAGE_BYTES);
-const NOTHING_DEAD: DeadBytes = { records: 0, tracking: 0 };
 
 export class SegmentWriter {
   /** The body of the next chunk is gathered here. */
@@ -203,13 +201,12 @@ export class SegmentWriter {
     await this.#append(run, header, checksum, [this.#header, rest]);
   }
 
-  /** Ends the open run, which holds at least one chunk. `dead`: bytes of it that nothing will ever need. */
-  endRun(dead: DeadBytes = NOTHING_DEAD): FooterRun {
+  /** Ends the open run, which holds at least one chunk. */
+  endRun(): FooterRun {
     const totals = this.#take();
     assert(totals.chunks > 0, 'a run has chunks');
     const byteLength = this.#output.position - this.#runPosition;
-    const run = totals.footerRun(this.#runPosition, byteLength, this.#footer.chunks - totals.chunks, dead);
-    assert(dead.records + dead.tracking <= run.byteLength, 'no more bytes are dead than there are');
+    const run = totals.footerRun(this.#runPosition, byteLength, this.#footer.chunks - totals.chunks);
     this.#footer.addRun(run);
     this.#lastRun = run;
     this.#run = undefined;

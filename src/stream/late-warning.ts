@@ -3,11 +3,12 @@ import { warn } from '../errors/warnings.ts';
 import type { CursorStart, CursorTarget } from '../read/batch-cursor.ts';
 import type { ReadOptions } from '../read/read-options.ts';
 import { isPromise, type Steps, wait } from '../read/steps.ts';
-import { OrderCheck } from '../read/time-order.ts';
+import { isUnchecked, OrderCheck } from '../read/time-order.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { StreamContext } from './context.ts';
 
 const warnedStores = new WeakSet<StreamContext>();
+const uncheckedStores = new WeakSet<StreamContext>();
 
 /** Looks at the batches that it passes on, and then behind their end, until the store has warned once. */
 export function* warningOfLateRecords(
@@ -19,9 +20,10 @@ export function* warningOfLateRecords(
 ): Steps<RecordBatch> {
   const check = new OrderCheck(context, target, start, options);
   const tell = (warning: string | undefined): void => {
-    if (warning === undefined || warnedStores.has(context)) return;
-    warnedStores.add(context);
-    warn('MILLRACE_LATE_RECORDS', warning);
+    if (warning === undefined) return;
+    const told = isUnchecked(warning, target.name) ? uncheckedStores : warnedStores;
+    if (!told.has(context)) warn(told === warnedStores ? 'MILLRACE_LATE_RECORDS' : 'MILLRACE_ORDER_UNCHECKED', warning);
+    told.add(context);
   };
   let [reached, left] = [start.offset, options.limit ?? Infinity];
   const look = (step: ReturnType<typeof steps.next>): typeof step => {

@@ -8,6 +8,7 @@ import type { BatchReadOptions, ReadOptions, Store, Stream } from '../../src/ind
 import { MIB } from '../../src/limits/limits.ts';
 import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
 import { CHUNK_FIELD } from '../../src/segment/chunk-format.ts';
+import { RunTotals } from '../../src/segment/run-totals.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
 import { openInThread } from '../support/single-thread.ts';
@@ -116,13 +117,14 @@ test('every way to read takes the filter, and what is no time is refused', async
   }
 });
 
-function countReads(t: TestContext): () => number {
+function countReads(t: TestContext): () => { bytes: number; requests: number } {
   t.mock.method(DirectoryObjectStore.prototype, 'readNow', () => false);
   const { mock } = t.mock.method(DirectoryObjectStore.prototype, 'read');
   return () => {
     const bytes = mock.calls.reduce((sum, call) => sum + call.arguments[2], 0);
+    const requests = mock.callCount();
     mock.resetCalls();
-    return bytes;
+    return { bytes, requests };
   };
 }
 
@@ -143,7 +145,8 @@ for (const isRemote of [false, true]) {
       ] as const) {
         bytesRead();
         assert.equal((await rowsOf(stream, { since, until: since + 16, reverse })).length, 16);
-        const bytes = bytesRead();
+        const { bytes, requests } = bytesRead();
+        assert.ok(requests <= 5, `${requests} requests`);
         assert.ok(bytes > 128_000 && bytes < (isRemote ? MIB : 300_000), `${bytes} of 12.8 MB`);
       }
     };
@@ -152,20 +155,50 @@ for (const isRemote of [false, true]) {
     assert.equal((await stream.info()).runs, 1);
     await check();
     assert.deepEqual(
-      [await rowsOf(stream, { until: 0 }), await rowsOf(stream, { since: 1_600 }), bytesRead()],
+      [await rowsOf(stream, { until: 0 }), await rowsOf(stream, { since: 1_600 }), bytesRead().bytes],
       [[], [], 0],
     );
   });
 }
 
-test('a chunk whose header contradicts the footer is not skipped', async (t) => {
+/** Runs are written as by releases up to 0.3.0. */
+function withoutLateness(t: TestContext): void {
+  const footerRun = Reflect.get(RunTotals.prototype, 'footerRun');
+  t.mock.method(RunTotals.prototype, 'footerRun', function (this: RunTotals, ...place: [number, number, number]) {
+    return { ...footerRun.apply(this, place), lateness: 0 };
+  });
+}
+
+test('a late record is found whatever its delay', async (t) => {
+  const store = await openInThread(t, OPTIONS);
+  for (const time of [39, 38, 37, 36, 35, 34, 7, 6, -Number.MAX_SAFE_INTEGER]) {
+    const stream = await withRuns(store, [[...times(40, Number), time]], `s${time}`);
+    assert.equal((await offsetsOf(stream.read({ since: time, until: time + 1 }))).at(-1), 40);
+  }
+  assert.deepEqual((await store.verify()).problems, []);
+});
+
+test('the rest of a run that states no lateness is read once, in large requests', async (t) => {
+  withoutLateness(t);
+  const store = await openInThread(t, OPTIONS);
+  const stream = await withRuns(store, [[...times(400, Number), 1]]);
+  t.mock.restoreAll();
+  assert.deepEqual((await store.verify()).problems, []);
+  const bytesRead = countReads(t);
+  assert.deepEqual(await offsetsOf(stream.read({ until: 2 })), [0, 1, 400]);
+  assert.ok(bytesRead().requests < 10);
+  assert.deepEqual(await offsetsOf(stream.read({ until: 2, reverse: true })), [400, 1, 0]);
+  assert.equal(bytesRead().requests, 2);
+});
+
+test('damage that raises the earliest time in a chunk header hides no record', async (t) => {
   const store = await openInThread(t, OPTIONS);
   const stream = await withRuns(store, [[...times(99, Number), 1]]);
   const root = String(store.directory);
   const path = join(root, String(readdirSync(root, { recursive: true }).find((name) => String(name).endsWith('.seg'))));
   const bytes = readFileSync(path);
   const header = bytes.lastIndexOf('MRCK') - CHUNK_FIELD.magic;
-  for (const field of [CHUNK_FIELD.firstTimestamp, CHUNK_FIELD.lastTimestamp]) bytes.writeUInt8(1, header + field + 1);
+  bytes.writeUInt8(96, header + CHUNK_FIELD.firstTimestamp);
   writeFileSync(path, bytes);
   await assert.rejects(rowsOf(stream, { until: 2 }), coded('ERR_MILLRACE_SEGMENT_CORRUPT'));
 });
@@ -203,6 +236,20 @@ test('a filtered reader hears of a trim, after the records before it', async (t)
   }
   assert.deepEqual(seen, [0, 1, [2, 4], 4]);
   for (const rest of [strict, backward]) await assert.rejects(collect(rest), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
+});
+
+test('a follower that has had no match yet hears of a trim that overtakes it', async (t) => {
+  const store = await openInThread(t, OPTIONS);
+  const stream = await withRuns(store, [[50]]);
+  const onCaughtUp = async (): Promise<void> => {
+    await append(stream, [1, 2]);
+    await store.flush();
+    await stream.trim(2);
+  };
+  await assert.rejects(
+    stream.read({ until: 10, follow: true, onCaughtUp }).next(),
+    coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'),
+  );
 });
 
 test('a follower hears of a truncation of records that it has skipped', async (t) => {
@@ -246,5 +293,62 @@ for (const [fault, runs, options, message] of [
       [{ code: 'MILLRACE_LATE_RECORDS' }],
     );
     for (const part of [message, /since and until/]) assert.match(String(mock.calls[0]?.arguments[0]), part);
+  });
+}
+
+function warningCodes(t: TestContext): () => unknown[] {
+  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
+  return () => mock.calls.map((call) => (call.arguments[1] as { code?: string }).code);
+}
+
+test('the check goes through all runs in steps, and then only through new ones', async (t) => {
+  const codes = warningCodes(t);
+  const { writer, coordinator } = await watchedStores(t);
+  const stream = await withRuns(
+    writer,
+    times(60, Number).map((time) => [time]),
+  );
+  const findRuns = coordinator.findRuns.bind(coordinator);
+  const { mock } = t.mock.method(coordinator, 'findRuns', (id: number, from: number) =>
+    findRuns(id, from, { maxRuns: 3, maxBytes: Infinity }),
+  );
+  for (const time of [20, 10]) await collect(stream.read(between(time, time + 1)));
+  await append(stream, [60]);
+  mock.resetCalls();
+  await collect(stream.read(between(1, 2)));
+  assert.ok(mock.callCount() < 10, `${mock.callCount()} lookups`);
+  assert.deepEqual(codes(), []);
+  await append(stream, [1]);
+  await collect(stream.read(between(1, 2)));
+  assert.deepEqual(codes(), ['MILLRACE_LATE_RECORDS']);
+});
+
+test('the check sees what a truncation has removed, and what has taken its place', async (t) => {
+  const codes = warningCodes(t);
+  const stream = await withRuns(await openInThread(t, OPTIONS), [[...SORTED, 25]]);
+  await stream.truncate({ after: 59 });
+  await append(stream, [60]);
+  for (const time of [20, 2]) await collect(stream.read(between(time, time + 10)));
+  assert.deepEqual(codes(), []);
+  await stream.truncate({ after: 59 });
+  await append(stream, [5]);
+  await collect(stream.read(between(2, 12)));
+  assert.deepEqual(codes(), ['MILLRACE_LATE_RECORDS']);
+});
+
+for (const isRemote of [false, true]) {
+  test(`the check of a long run ${isRemote ? 'says where it stops' : 'sees every chunk'}`, async (t) => {
+    const codes = warningCodes(t);
+    const objects = temporaryDirectory();
+    atEnd(t, () => objects.remove());
+    const store = await openInThread(t, { ...OPTIONS, ...(isRemote && { objects: objects.path }) });
+    await collect((await withRuns(store, [times(700, Number)], 'sorted')).read(between(1, 2)));
+    assert.deepEqual(codes(), []);
+    withoutLateness(t);
+    const stream = await withRuns(store, [times(700, (index) => (index === 650 ? 1 : index))]);
+    await collect(stream.read(between(1, 2)));
+    assert.deepEqual(codes(), [isRemote ? 'MILLRACE_ORDER_UNCHECKED' : 'MILLRACE_LATE_RECORDS']);
+    await collect(stream.read(between(1, 2)));
+    assert.equal(codes().at(-1), 'MILLRACE_LATE_RECORDS');
   });
 }

@@ -173,7 +173,7 @@ export async function smallSegment(): Promise<Buffer> {
     await writer.addChunk(recordsChunk(3, 100, [text('a'.repeat(90)), text('b')], late));
     const early = { firstTimestamp: 4, lastTimestamp: 4 };
     await writer.addChunk(recordsChunk(3, 102, [text('c')], { ...early, trailer: text('t') }));
-    writer.endRun({ records: 0, tracking: 8 });
+    writer.endRun();
     writer.beginRun(3, 200);
     await writer.addChunk(recordsChunk(3, 200, [text('d')], { compression: 'none' }));
     writer.endRun();

@@ -90,7 +90,7 @@ describe('a footer that lies', () => {
     ['about its first timestamp', run(0, RUN_FIELD.firstTimestamp), u64(6n), /timestamps from 6 to 5/],
     ['about its last timestamp', run(0, RUN_FIELD.lastTimestamp), u64(6n), /latest timestamp of 5, not 6/],
     ['about timestamps beyond 2^53', run(0, RUN_FIELD.lastTimestamp), u64(ALL_ONES >> 1n), /timestamps from 4 to NaN/],
-    ['about dead bytes', run(0, RUN_FIELD.deadRecordBytes), u64(1n << 40n), /more dead bytes/],
+    ['about lateness', run(0, RUN_FIELD.lateness), u64(1n << 40n), /a lateness of/],
     ['about relative offsets', run(0, RUN_FIELD.flags), u32(1), /relative offsets from 100/],
     ['about the reserved field of a run', run(0, RUN_FIELD.reserved), u32(1), /1 in its reserved field/],
     ['about the reserved fields of the footer', FOOTER_FIELD.lastReserved + 7, u8(1), /zero in a reserved field/],

@@ -141,7 +141,7 @@ describe('the segment writer', () => {
           trailer: text('0123456789'),
         }),
       );
-      writer.endRun({ records: 1, tracking: 2 });
+      writer.endRun();
     });
     assert.deepEqual(runs, [
       {
@@ -158,7 +158,7 @@ describe('the segment writer', () => {
         byteLength: runs[0]?.byteLength,
         chunks: 2,
         relative: false,
-        dead: { records: 1, tracking: 2 },
+        lateness: 0,
         firstChunk: 0,
       },
     ]);

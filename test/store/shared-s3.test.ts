@@ -10,7 +10,7 @@ import { failedAttempts, Followed } from '../support/followed.ts';
 import { newSchema } from '../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { checkStream, WriterProcess } from '../support/shared-world.ts';
-import { numbered, texts } from '../support/test-store.ts';
+import { collect, numbered, texts } from '../support/test-store.ts';
 
 const BUCKET = 'millrace-shared';
 
@@ -64,6 +64,32 @@ async function followThroughOutage(writer: Store, reader: Store, proxy: FaultPro
     assert.equal(proxy.log.filter(({ method, url }) => method === 'GET' && url.includes('segments/')).length, 1);
   }
   for (const { values } of followers) assert.deepEqual(values, numbered(2));
+}
+
+/** Four runs of 1.6 MB, in which the record at offset 410 is late, before and after a merge. */
+async function filterByTime(writer: Store, reader: Store, proxy: FaultProxy): Promise<void> {
+  const written = await writer.stream('s', { compression: 'none' });
+  const records = Array.from({ length: 800 }, (_, at) => ({
+    value: Buffer.alloc(8_000),
+    timestamp: at === 410 ? 391 : at,
+  }));
+  while (records.length > 0) await written.appendMany(records.splice(0, 200));
+  const stream = await reader.stream('s');
+  for (const isMerged of [false, true]) {
+    if (isMerged) assert.ok((await writer.compact({ force: true })).jobs > 0);
+    proxy.plan();
+    for (const reverse of [false, true]) {
+      const found = (await collect(stream.read({ since: 390, until: 392, reverse }))).map(({ offset }) => offset);
+      assert.deepEqual(found, reverse ? [410, 391, 390] : [390, 391, 410]);
+    }
+    assert.ok(proxy.log.length > 0 && proxy.log.length <= 12, `${proxy.log.length} requests`);
+  }
+  const following = collect(stream.read({ until: 1, follow: true, limit: 2 }));
+  await written.append('late', { timestamp: 0 });
+  assert.deepEqual(
+    (await following).map(({ offset }) => offset),
+    [0, 800],
+  );
 }
 
 const postgres = findPostgres();
@@ -164,6 +190,21 @@ if ('missing' in postgres || obstacle !== undefined) {
       await using writer = await openShared(schema, 'followed/');
       await using reader = await openShared(schema, 'followed/', { endpoint: await proxy.listen(), attempts: 1 });
       await followThroughOutage(writer, reader, proxy);
+    });
+
+    test('filters by time in few requests, and warns of times as places', async (t) => {
+      const schema = newSchema();
+      const proxy = new FaultProxy(bucket.endpoint);
+      t.after(() => proxy.close());
+      await using writer = await openShared(schema, 'times/');
+      await using reader = await openShared(schema, 'times/', { endpoint: await proxy.listen() });
+      await filterByTime(writer, reader, proxy);
+      const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
+      const stream = await reader.stream('s');
+      for (const timestamp of [100, 390])
+        await collect(stream.read({ from: { timestamp }, to: { timestamp: timestamp + 2 } }));
+      assert.equal(mock.callCount(), 1);
+      assert.match(String(mock.calls[0]?.arguments[0]), /do not ascend: the range ends before offset 392,/);
     });
 
     test('has each object in one job, though two agents want them at once', async () => {

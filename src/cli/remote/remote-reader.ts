@@ -12,7 +12,7 @@ import type { ErrorCode } from '../../errors/codes.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { type ReadFrom, timestampOf } from '../../read/read-options.ts';
 import type { StreamInfo } from '../../read/stream-info.ts';
-import { notAscending } from '../../read/time-order.ts';
+import { timestampsOf } from '../../read/time-order.ts';
 import { fingerprintOf } from '../../server/evidence.ts';
 import { note } from '../output.ts';
 import type { LinesRequest } from '../store-access.ts';
@@ -150,10 +150,10 @@ export class RemoteReader {
     // Only the first request has the time at which the range starts.
     if (this.#isAnswered) return;
     this.#isAnswered = true;
-    const unnamed = notAscending('the stream');
+    const unnamed = timestampsOf('the stream');
     const fault = headers['millrace-warning']?.find((text) => text.includes(unnamed))?.split(unnamed)[1];
     const name = decodeURIComponent(this.#path.slice(this.#path.lastIndexOf('/') + 1));
-    if (fault !== undefined) this.#request.onDisorder?.(notAscending(name) + fault);
+    if (fault !== undefined) this.#request.onDisorder?.(timestampsOf(name) + fault);
   }
 
   readonly #skipped = ({ from, to }: { readonly from?: unknown; readonly to?: unknown }): void => {
