@@ -121,3 +121,23 @@ test('likely mistakes get one line on standard error', async (t) => {
   await says(/--from is after --to/, 'read', 's', '--from=1', '--to=0');
   await says(/--from is after --to/, 'read', '--feed', 'f', '--from=1', '--to=0');
 });
+
+test('a read through a server warns of records that go after its answer has begun', async (t) => {
+  const { store, server } = await served(t, {}, { wal: { slots: 2, slotBytes: 4 * 1024 * 1024 } });
+  const feed = await store.feed('all', { prefix: '' });
+  const [kept, lost] = [await store.stream('kept'), await store.stream('lost')];
+  // As JSON, these are more than the server reads ahead.
+  await kept.appendMany(Array<string>(300).fill('\0'.repeat(6_000)));
+  await lost.append('lost');
+  await kept.append('last');
+  const readBatches = feed.readBatches.bind(feed);
+  t.mock.method(feed, 'readBatches', async function* (...call: Parameters<typeof readBatches>) {
+    for await (const batch of readBatches(...call)) {
+      yield batch;
+      await lost.trim(1);
+    }
+  });
+  const { stdout, stderr } = await host.run(['read', server.url, '--feed', 'all']);
+  assert.equal(stdout.replaceAll('\0', ''), `${'\n'.repeat(300)}last\n`);
+  assert.match(stderr, /skipping records .* position 300\n$/);
+});

@@ -45,12 +45,8 @@ export class RemoteReader {
   /** Where the last answer gave up looking for records that match the time filter. */
   #next: string | undefined;
   #isAnswered = false;
-  /** Where the feed ended when a reader began at its oldest record. */
-  #firstEnd = 0;
-  /** Once such a reader resumes by a position, the server also names what was gone before it began. */
-  #missedFrom = 0;
-  /** Makes a feed's pages name all their gaps. Dropped for an older server, which refuses it. */
-  #onTrimmed: 'skip' | undefined;
+  /** An answer has reached the end. The empty one that confirms it may name gaps that are older than the read. */
+  #knowsAllGaps = false;
 
   /** `path` is that of the stream, or of a feed, whose positions then stand for offsets. */
   constructor(client: Client, path: string, request: LinesRequest, history: HistoryToken) {
@@ -70,7 +66,6 @@ export class RemoteReader {
     if (this.#request.reverse === true) return this.#read();
     // A place that moves must not be looked up again after an outage.
     if (this.#from === 'next' || (this.#from === 'last' && records === 0)) this.#from = durableOffset;
-    if (this.#from === 'first') this.#firstEnd = durableOffset;
     const { followUntil } = this.#request;
     if (followUntil !== undefined) return this.#follow(followUntil);
     // Without an end, a reader that is slower than the writers would never finish.
@@ -81,7 +76,6 @@ export class RemoteReader {
 
   async *#read(): AsyncGenerator<WireRecord[]> {
     await loadChecksum();
-    this.#onTrimmed = this.#request.skipped && 'skip';
     // An error right behind the first records can abort the answer before they are sent: one record alone gets through.
     for (let isProbing = false; ;) {
       const left = this.#left;
@@ -95,10 +89,7 @@ export class RemoteReader {
         if (this.#left === left && !this.#skipAhead()) return;
         isProbing = false;
       } catch (error) {
-        if (this.#onTrimmed !== undefined && isMillraceError(error) && error.message.includes('"onTrimmed"')) {
-          this.#onTrimmed = undefined;
-          continue;
-        }
+        this.#knowsAllGaps = false;
         if (!(error instanceof ConnectionLost) || (isProbing && this.#left === left)) throw error;
         isProbing = this.#left === left;
       }
@@ -145,8 +136,8 @@ export class RemoteReader {
 
   #answered(headers: NodeJS.Dict<string[]>): void {
     this.#next = headers['millrace-next']?.[0];
-    if (this.#from !== 'first') this.#missedFrom = this.#firstEnd;
     this.#skipped(/^from=(?<from>\d+), to=(?<to>\d+)$/.exec(String(headers['millrace-skipped']))?.groups ?? {});
+    this.#knowsAllGaps = headers['millrace-more']?.[0] === 'false';
     // Only the first request has the time at which the range starts.
     if (this.#isAnswered) return;
     this.#isAnswered = true;
@@ -156,9 +147,8 @@ export class RemoteReader {
     if (fault !== undefined) this.#request.onDisorder?.(timestampsOf(name) + fault);
   }
 
-  readonly #skipped = ({ from, to }: { readonly from?: unknown; readonly to?: unknown }): void => {
-    const position = Math.max(Number(from), this.#missedFrom);
-    if (position < Math.min(Number(to), this.#end)) this.#request.skipped?.(position);
+  readonly #skipped = ({ from }: { readonly from?: unknown }): void => {
+    if (!this.#knowsAllGaps && Number(from) < this.#end) this.#request.skipped?.(Number(from));
   };
 
   get #isDone(): boolean {
@@ -181,7 +171,7 @@ export class RemoteReader {
     );
     return {
       path: `${this.#path}/${route}`,
-      query: { ...direction, ...place, to, since, until, limit, onTrimmed: this.#onTrimmed },
+      query: { ...direction, ...place, to, since, until, limit },
       history: this.#history,
       answered: (headers) => this.#answered(headers),
     };
