@@ -33,7 +33,8 @@ test('emptied streams are found by an index, and share transactions', { skip }, 
     await makeStream(coordinator, 'model', { retention: { maxAge: 1_000, deleteWhenEmpty: true } });
     await server.script(`SET search_path = ${schema};
       INSERT INTO streams SELECT copy.* FROM streams AS model, generate_series(3, ${idle + 130}) AS id,
-        jsonb_populate_record(model, jsonb_build_object('stream_id', id, 'name', id)) AS copy WHERE model.name = 'model';
+        jsonb_populate_record(model, jsonb_build_object('stream_id', id, 'name', id)) AS copy
+        WHERE model.name = 'model';
       UPDATE counters SET next = 100000 WHERE name = 'stream'; ANALYZE streams`);
     const due = Array.from({ length: 128 }, (_, at) => 3 + at);
     // One has more runs than a transaction takes.
