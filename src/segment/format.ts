@@ -121,6 +121,7 @@ export const RUN_FIELD = {
   epoch: 80,
   flags: 84,
   lateness: 88,
+  unused: 96,
   firstChunk: 104,
   reserved: 108,
 } as const;
