@@ -48,6 +48,8 @@ class FeedSource implements PageSource {
   readonly #exchange: Exchange;
   readonly #feed: Feed;
   readonly #range: FeedRange;
+  /** Whether the page ends before a gap that its header has not named. Other clients count on a full page. */
+  readonly #endsEarly: boolean;
   /** From the first to the last position that the page has skipped. */
   #skipped: Gap | undefined;
 
@@ -55,6 +57,7 @@ class FeedSource implements PageSource {
     this.#exchange = exchange;
     this.#feed = feed;
     this.#range = range;
+    this.#endsEarly = exchange.query('onTrimmed') === 'skip';
   }
 
   async *read(limit: number): ReturnType<PageSource['read']> {
@@ -65,8 +68,7 @@ class FeedSource implements PageSource {
     let left = pageLimitOf(this.#exchange);
     for await (const group of groupsOf(this.#feed.readBatches({ ...this.#range, limit, skipped, signal }))) {
       const passed = takeGaps(gaps, group[Math.min(left, group.length) - 1]?.position ?? 0);
-      // It is too late for this page's header, so the next page names the gap.
-      if (passed.length > 0 && response.headersSent) return;
+      if (passed.length > 0 && this.#endsEarly && response.headersSent) return;
       this.#note(passed);
       left -= group.length;
       const texts = (count: number): string[] => [feedLinesOf(group.slice(0, count))];
@@ -75,9 +77,8 @@ class FeedSource implements PageSource {
     if (left >= 0) this.#note(gaps);
   }
 
-  /** A page that is longer than what was read ahead may end at a gap, so it never claims to be the last. */
-  span(): Promise<number> {
-    return Promise.resolve(Infinity);
+  async span(first: number): Promise<number> {
+    return this.#endsEarly ? Infinity : Math.min((await this.#feed.info()).nextPosition, this.#range.to) - first;
   }
 
   headers(): Record<string, string> | undefined {
@@ -86,6 +87,8 @@ class FeedSource implements PageSource {
 
   #note(gaps: readonly Gap[]): void {
     for (const { from, to } of gaps) this.#skipped = { from: this.#skipped?.from ?? from, to };
+    const { response } = this.#exchange;
+    if (gaps.length > 0 && response.headersSent && !this.#endsEarly) response.addTrailers({ ...this.headers() });
   }
 }
 

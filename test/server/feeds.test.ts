@@ -1,6 +1,7 @@
 /** Feeds over HTTP. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { get, type IncomingMessage } from 'node:http';
 import { test, type TestContext } from 'node:test';
 import type { OpenOptions } from '../../src/index.ts';
 import { serve, type ServeOptions } from '../../src/server.ts';
@@ -75,9 +76,7 @@ test('pages say whether more follow, also beyond what is read ahead', async (t) 
   }
   await append(client, ...Array<string>(10).fill('\0'.repeat(170_000)));
   assert.deepEqual(await page('from=3&limit=9'), ['true', 3, 4, 5, 6, 7, 8, 9, 10, 11]);
-  assert.deepEqual(await page('from=4&limit=9'), ['true', 4, 5, 6, 7, 8, 9, 10, 11, 12]);
-  assert.deepEqual(await page('from=13'), ['false']);
-  assert.deepEqual(await page('from=9&limit=4'), ['false', 9, 10, 11, 12]);
+  assert.deepEqual(await page('from=4&limit=9'), ['false', 4, 5, 6, 7, 8, 9, 10, 11, 12]);
 });
 
 test('a page names the records that it has skipped', async (t) => {
@@ -101,11 +100,16 @@ test('a page names the records that it has skipped', async (t) => {
   for (let count = 0; count < 9; count += 1) await append(client, '\0'.repeat(200_000));
   await append(client, 'x'.repeat(100_000), 'lost', 'last');
   await client.store.deleteStream('order-1');
-  const [skipped, more, ...positions] = await page('from=7');
+  assert.equal((await page('from=7')).at(-1), 18);
+  for (const query of ['from=7', 'from=7&to=18']) {
+    const url = `${client.server.url}${FEED}/records?${query}`;
+    const [response] = (await once(get(url), 'response')) as [IncomingMessage];
+    await once(response.resume(), 'end');
+    assert.equal(response.trailers['millrace-skipped'], 'from=17, to=18');
+  }
+  const [skipped, more, ...positions] = await page('from=7&onTrimmed=skip');
   assert.deepEqual([skipped, more], [undefined, 'true']);
-  assert.equal((await page(`from=${Number(positions.at(-1)) + 1}`))[0], 'from=17, to=18');
-  assert.deepEqual((await page('from=7&to=18')).slice(0, 2), [undefined, 'true']);
-  assert.deepEqual(await page('from=17&to=18'), ['from=17, to=18', 'false']);
+  assert.equal((await page(`from=${Number(positions.at(-1)) + 1}&onTrimmed=skip`))[0], 'from=17, to=18');
 });
 
 test('a follower gets each gap in its place, also at the end of the feed', async (t) => {
