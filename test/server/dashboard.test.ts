@@ -120,6 +120,8 @@ suite('dashboard: feeds', { skip: reason }, () => {
     assert.equal(await textOf(page, '#feeds tr:nth-child(2) td'), 'b<b>');
     await expectAccessible(page, 'feeds');
     assert.equal(await page.evaluate<number>('document.documentElement.scrollWidth'), NARROW.width);
+    const hidden = "(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)(feeds.closest('.scroll'))";
+    assert.equal(await page.evaluate<number>(hidden), 0);
     await page.press('#feeds-next', 'Enter');
     await page.waitForSelector('#feeds tr:only-child[data-key="feed-7"]');
     assert.equal(await page.evaluate<string>('document.activeElement.id'), 'feeds-previous');
