@@ -11,6 +11,7 @@ import { appendInput, type InputOptions, openAccount, refuseDirectory, withInput
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
+import { RenewingTarget } from './renewing-target.ts';
 import { existingStream, type StoreAccess, type StreamAccess } from './store-access.ts';
 import { inlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, directoryOf, storeCommand, type StoreLocation } from './store-location.ts';
@@ -117,10 +118,20 @@ async function appendTo(
   const configured = (): Promise<StreamAccess> => store.stream(name, streamOptionsOf(options, known?.config));
   let stream = known && (await configured());
   const failed = new AbortController();
+  let expired: Kept | undefined;
+  const renew = async ({ config }: StreamAccess): Promise<AppendTarget> => {
+    stream = await store.stream(name, config);
+    expired = appender.kept;
+    note(`${name} was deleted: created it again, so its offsets start at 0`, options.json === true);
+    return stream;
+  };
+  const open = async (): Promise<AppendTarget> => {
+    const first = (stream ??= await configured());
+    const mayEnd = first.config.retention.deleteWhenEmpty === true;
+    return watched(mayEnd ? new RenewingTarget(first, () => renew(first)) : first, failed);
+  };
   // A new one is made for the first line that is good.
-  const appender = new BoundedAppender(() =>
-    abortingOnFailure(failed, async () => watched((stream ??= await configured()), failed)),
-  );
+  const appender = new BoundedAppender(() => abortingOnFailure(failed, open));
   const maxAge = maxAgeOf(options, known);
   const failure = await attempt(() =>
     appendInput(appender, options, AbortSignal.any([signal, failed.signal]), maxAge, account),
@@ -131,11 +142,18 @@ async function appendTo(
   await appender.settled();
   // That of an append is about earlier lines than one of the input, and may leave their outcome unknown.
   const appendFailure = await attempt(() => appender.finish());
-  const kept = stream?.kept ?? appender.kept;
+  const kept = keptOf(appender.kept, stream?.kept, expired);
   // The summary must not depend on a server that may be gone by now.
   const info = failure === undefined && kept.records === 0 ? await stream?.info() : before;
   const rest = appendFailure === undefined || isRefusal(appendFailure) ? 'absent' : 'unknown';
   return { kept, next: info?.durableOffset ?? 0, failure: appendFailure ?? failure, rest };
+}
+
+/** A server also counts parts of batches, but not what went to the `expired` predecessors of its stream. */
+function keptOf(batches: Kept, served: Kept | undefined, expired: Kept | undefined): Kept {
+  if (expired === undefined) return served ?? batches;
+  if (served === undefined || served.records === 0) return { ...batches, firstOffset: 0 };
+  return { ...served, records: expired.records + served.records, bytes: expired.bytes + served.bytes };
 }
 
 /** All of the input or nothing. The settings come last, so that a writer that loses a race changes nothing. */

@@ -7,7 +7,7 @@ import { after, test, type TestContext } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { served } from '../server/server-fixture.ts';
 import { atEnd } from '../support/at-end.ts';
-import { CliHost, type CliResult, MAIN } from './cli-process.ts';
+import { CliHost, type CliResult, finished, MAIN, startCli } from './cli-process.ts';
 import { storeWith } from './store-fixture.ts';
 
 const host = new CliHost();
@@ -94,6 +94,23 @@ test('a row that holds the names of the columns is stored once the user says tha
 test('CSV that is read as JSON names the flag that is missing', async (t) => {
   const { ingest } = await site(t);
   assert.match((await ingest('id,t\na,2026-01-01\n', ...TIMED)).stderr, /line 1: .*add --csv/);
+});
+
+test('a live input goes on in a new stream when its own was deleted as empty', async (t) => {
+  const { store, server } = await served(t);
+  const retention = { maxAge: 3_600_000, deleteWhenEmpty: true };
+  const first = await store.stream('s', { retention, compression: 'none', metadata: { a: 1 } });
+  const child = startCli('ingest', server.url, 's', '--json');
+  atEnd(t, () => void child.kill());
+  child.stdin.write('early\n');
+  await first.read({ follow: true, limit: 1 }).next();
+  await store.deleteStream('s');
+  const later = Array.from({ length: 50_000 }, (_, index) => `${index}\n`).join('');
+  child.stdin.end(later);
+  const { stdout, stderr } = await finished(child);
+  assert.match(stdout, /"records":50001,.*"firstOffset":0,"nextOffset":50000,"complete":true/, stderr);
+  assert.equal(await host.succeed(['read', server.url, 's']), later);
+  assert.deepEqual((await store.stream('s')).config, first.config);
 });
 
 test('rejects keep their bytes behind earlier ones, and a refused rerun adds none', async (t) => {
