@@ -1,29 +1,27 @@
 /** A consumer that follows a stream: how long after a record was due it is read. */
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import type { Stream } from '../../stream/stream.ts';
 import { TimeHistogram } from './histogram.ts';
-import { preciseNow, stampOf } from './stamp.ts';
+import type { Plan } from './plan.ts';
+import { Schedule } from './profile.ts';
+import { preciseNow } from './stamp.ts';
+import type { TargetStream } from './targets.ts';
 
 export class Follower {
-  readonly #stream: Stream;
+  readonly stream: TargetStream;
+  nextOffset: number;
+  hasEnded: boolean = false;
+  /** When the measurement begins, by `preciseNow`. */
+  start: number = 0;
   readonly #controller = new AbortController();
-  #nextOffset: number;
+  readonly #reading: Promise<void>;
   #latency = new TimeHistogram();
-  #reading: Promise<void> | undefined;
 
-  private constructor(stream: Stream, nextOffset: number) {
-    this.#stream = stream;
-    this.#nextOffset = nextOffset;
-  }
-
-  /** Reads what is appended from now on. */
-  static async start(stream: Stream): Promise<Follower> {
-    const { nextOffset } = await stream.info();
-    const follower = new Follower(stream, nextOffset);
-    follower.#reading = follower.#read(nextOffset);
+  constructor(stream: TargetStream, plan: Plan) {
+    this.stream = stream;
+    this.nextOffset = stream.startOffset;
+    this.#reading = this.#read(plan);
     // Judged when it is stopped; until then nobody listens.
-    follower.#reading.catch(() => undefined);
-    return follower;
+    this.#reading.catch(() => undefined);
   }
 
   /** Times from when records were due to when they were read, of those read since this was last called. */
@@ -33,32 +31,27 @@ export class Follower {
     return latency;
   }
 
-  /** Whether all that the stream holds was read. */
-  async caughtUp(): Promise<boolean> {
-    const { nextOffset } = await this.#stream.info();
-    return this.#nextOffset >= nextOffset;
-  }
-
   /** Ends the reading; rejects with what ended it before. */
   async stop(): Promise<void> {
     this.#controller.abort();
     await this.#reading;
   }
 
-  async #read(from: number): Promise<void> {
-    const { signal } = this.#controller;
+  async #read({ senders, records, measured: { segments, firstId } }: Plan): Promise<void> {
+    const schedule = new Schedule(segments);
     try {
-      // Key compaction and retention may be faster than a reader that has fallen behind.
-      for await (const batch of this.#stream.readBatches({ from, follow: true, onTrimmed: 'skip', signal })) {
-        const now = preciseNow();
-        for (let index = 0; index < batch.length; index += 1) {
-          const value = batch.value(index);
-          if (value !== null) this.#latency.record(now - stampOf(value));
+      for await (const { ids, nextOffset } of this.stream.read(true, this.#controller.signal)) {
+        const elapsed = preciseNow() - this.start;
+        for (const id of ids) {
+          if (!(id >= firstId && id < records)) continue;
+          this.#latency.record(elapsed - 1_000 * schedule.dueOf(Math.floor((id - firstId) / senders)));
         }
-        this.#nextOffset = batch.nextOffset;
+        this.nextOffset = nextOffset;
       }
     } catch (error) {
       if (!isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;
+    } finally {
+      this.hasEnded = true;
     }
   }
 }

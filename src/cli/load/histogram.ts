@@ -8,17 +8,8 @@ const COUNT_BITS = 32;
 /** Of the curve by percentile: a line of the chart needs no more. */
 const TICKS_PER_HALF = 5;
 
-/** Milliseconds. */
-export interface Percentiles {
-  readonly count: number;
-  readonly mean: number;
-  readonly p50: number;
-  readonly p90: number;
-  readonly p99: number;
-  readonly p999: number;
-  readonly p9999: number;
-  readonly max: number;
-}
+/** Milliseconds, except for the `count` of records. */
+export type Percentiles = Readonly<Record<'count' | 'mean' | 'p50' | 'p90' | 'p99' | 'p999' | 'p9999' | 'max', number>>;
 
 export class TimeHistogram {
   #histogram: Histogram = build({
@@ -32,9 +23,19 @@ export class TimeHistogram {
     return this.#histogram.totalCount;
   }
 
-  record(milliseconds: number): void {
+  record(milliseconds: number, count: number = 1): void {
     const microseconds = Math.round(milliseconds * MICROSECONDS);
-    this.#histogram.recordValue(Math.min(HIGHEST, Math.max(0, microseconds)));
+    this.#histogram.recordValueWithCount(Math.min(HIGHEST, Math.max(0, microseconds)), count);
+  }
+
+  /** The times from each of the ascending `starts` to `end`. Those that agree in all digits are recorded at once. */
+  recordSince(starts: readonly number[], end: number): void {
+    for (let from = 0, to = 1; from < starts.length; from = to++) {
+      const start = starts[from] as number;
+      const alike = start + (end - start) / 10 ** DIGITS;
+      while (to < starts.length && (starts[to] as number) <= alike) to += 1;
+      this.record(end - start, to - from);
+    }
   }
 
   add(other: TimeHistogram): void {

@@ -1,14 +1,15 @@
 /** The report of a load test: one HTML file with its plots. */
 import { scaled, short, shortScaled, significant } from '../../report/format.ts';
 import { escape, htmlTable } from '../../report/html.ts';
-import { linePlot, type LinePlot } from '../../report/line-plot.ts';
+import { type Line, linePlot, type LinePlot } from '../../report/line-plot.ts';
 import { htmlPage } from '../../report/page.ts';
 import { percentileScale } from '../../report/scale.ts';
 import { machineText } from '../machine.ts';
 import { bytes, count } from '../text.ts';
+import { byRate, type Finding, findingsOf } from './findings.ts';
 import type { Percentiles } from './histogram.ts';
 import type { LoadResult, LoadSample } from './result.ts';
-import { castText, scheduleText, verdictText } from './text.ts';
+import { castText, scheduleText, targetText, verdictText } from './text.ts';
 
 const MEBIBYTE = 1_024 * 1_024;
 const NINES = 5;
@@ -17,7 +18,10 @@ export function loadPage(result: LoadResult): string {
   return htmlPage('millrace under load', [
     `<p>${escape(scheduleText(result))}; ${escape(castText(result.settings))}.</p>`,
     `<p class="${result.verdict.keptUp === true ? 'met' : 'missed'}">${escape(capitalized(verdictText(result)))}.</p>`,
+    ...(result.settings.target === 'directory' ? [] : [targetNote(result)]),
     cards(result),
+    ...findingsOf(result).toReversed().flatMap(findingSection),
+    ...searchPlots(result),
     '<h2>Latency</h2>',
     '<p>Latency is measured from the time a record was due to be sent, not from when it was sent, so a stall ' +
       'counts',
@@ -42,6 +46,55 @@ export function loadPage(result: LoadResult): string {
     `<pre>${escape(machineText(result.machine).trimEnd())}\nstarted      ${escape(result.startedAt)}</pre>`,
     `<p>To repeat it: <code>${escape(result.command)}</code></p>`,
   ]);
+}
+
+function targetNote({ settings }: LoadResult): string {
+  return (
+    `<p>Target: ${escape(targetText(settings))}. Memory, cores, event loop and machine are those of the process ` +
+    'that ran the test. The plots of ring and storage cover the whole store.</p>'
+  );
+}
+
+function findingSection({ title, summary, isGood, heading, rows }: Finding): string[] {
+  const mark = isGood === undefined ? '' : ` class="${isGood ? 'met' : 'missed'}"`;
+  const parts = [`<h2>${title}</h2>`, `<p${mark}>${escape(capitalized(summary))}.</p>`];
+  return rows.length === 0 ? parts : [...parts, htmlTable(heading, rows)];
+}
+
+function searchPlots({ search, thresholds, settings }: LoadResult): string[] {
+  if (search === undefined) return [];
+  const trials = byRate(search.trials);
+  const common = { x: trials.map(({ rate }) => rate), xText: (rate: number): string => `${shortScaled(rate)}/s` };
+  const times = (name: string, of: 'latency' | 'endToEnd', at: keyof Percentiles): Line => ({
+    name,
+    values: trials.map((trial) => (trial[of].count === 0 ? undefined : trial[of][at])),
+  });
+  const bound = thresholds.find(({ unit, limit }) => unit === 'ms' && limit > 0);
+  return [
+    '<div class="plots">',
+    linePlot({
+      ...common,
+      title: 'Latency against rate',
+      note: 'ms, logarithmic',
+      scale: 'log',
+      lines: [
+        ...(['p50', 'p99', 'p999', 'max'] as const).map((name) => times(name, 'latency', name)),
+        ...(settings.followers > 0 ? [times('follower.p99', 'endToEnd', 'p99')] : []),
+      ],
+      ...(bound && { limit: { name: bound.threshold, value: bound.limit } }),
+    }),
+    linePlot({
+      ...common,
+      title: 'Achieved against asked rate',
+      yText: shortScaled,
+      lines: [
+        { name: 'asked', values: common.x },
+        { name: 'acknowledged', values: trials.map(({ achievedRate }) => achievedRate) },
+      ],
+    }),
+    '</div>',
+    `<p>All other figures are those of the trial at ${count(settings.rate)} records/s.</p>`,
+  ];
 }
 
 function cards({
@@ -103,8 +156,9 @@ function latencyPlot(result: LoadResult, title: string, of: (sample: LoadSample)
   });
 }
 
-function percentilePlot({ latencyCurve, endToEndCurve }: LoadResult): string {
-  const percentiles = [...new Set([...latencyCurve, ...endToEndCurve].map(([percentile]) => percentile))];
+function percentilePlot({ latencyCurve, endToEndCurve, baseline }: LoadResult): string {
+  const earlier = baseline?.latencyCurve ?? [];
+  const percentiles = [...new Set([...latencyCurve, ...endToEndCurve, ...earlier].map(([percentile]) => percentile))];
   percentiles.sort((left, right) => left - right);
   const values = (curve: LoadResult['latencyCurve']): (number | undefined)[] => {
     const byPercentile = new Map(curve);
@@ -120,6 +174,7 @@ function percentilePlot({ latencyCurve, endToEndCurve }: LoadResult): string {
     lines: [
       { name: 'due to acknowledged', values: values(latencyCurve) },
       ...(endToEndCurve.length === 0 ? [] : [{ name: 'due to read', values: values(endToEndCurve) }]),
+      ...(earlier.length === 0 ? [] : [{ name: 'baseline, due to acknowledged', values: values(earlier) }]),
     ],
   });
 }
@@ -141,6 +196,7 @@ function percentileTable({ latency, endToEnd, lateness }: LoadResult): string {
 }
 
 function resourcePlots(result: LoadResult): string[] {
+  const hasRing = result.settings.target !== 'server';
   return [
     overTime(result, {
       title: 'Records per second',
@@ -155,12 +211,12 @@ function resourcePlots(result: LoadResult): string[] {
     }),
     overTime(result, {
       title: 'Memory',
-      note: 'MiB; the dashed line is the ring at its full size',
+      note: hasRing ? 'MiB; the dashed line is the ring at its full size' : 'MiB',
       lines: [
         { name: 'resident', values: valuesOf(result, ({ residentBytes }) => residentBytes / MEBIBYTE) },
         { name: 'JavaScript heap', values: valuesOf(result, ({ heapBytes }) => heapBytes / MEBIBYTE) },
       ],
-      limit: { name: 'ring', value: (result.slots * result.slotBytes) / MEBIBYTE },
+      ...(hasRing && { limit: { name: 'ring', value: (result.slots * result.slotBytes) / MEBIBYTE } }),
     }),
     overTime(result, {
       title: 'Ring',

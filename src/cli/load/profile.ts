@@ -48,40 +48,27 @@ export class Schedule {
   readonly #segments: readonly Segment[];
   /** Records in all. */
   readonly count: number;
-  #next = 0;
-  /** The segment of the next record, and what lies before it. */
+  /** The segment of the record last asked for, and what lies before it. */
   #index = 0;
   #segmentStart = 0;
   #recordsBefore = 0;
-  #due: number;
 
   constructor(segments: readonly Segment[]) {
     this.#segments = segments;
     this.count = Math.floor(recordsDue(segments, Infinity) + ROUNDING);
-    this.#due = this.#find();
   }
 
-  /** How many were taken. */
-  get taken(): number {
-    return this.#next;
-  }
-
-  /** Seconds from the start to when the next record is due; `Infinity` when there is none. */
-  get due(): number {
-    return this.#due;
-  }
-
-  /** Goes on to the next record. */
-  take(): void {
-    this.#next += 1;
-    this.#due = this.#find();
-  }
-
-  #find(): number {
-    if (this.#next >= this.count) return Infinity;
+  /** Seconds from the start to when a record is due; `Infinity` behind the last. Fast for one near the one before. */
+  dueOf(record: number): number {
+    if (record >= this.count) return Infinity;
+    while (record < this.#recordsBefore && this.#index > 0) {
+      const segment = this.#segments[--this.#index] as Segment;
+      this.#recordsBefore -= recordsOf(segment);
+      this.#segmentStart -= segment.seconds;
+    }
     for (;;) {
       const segment = this.#segments[this.#index] as Segment;
-      const within = this.#next - this.#recordsBefore;
+      const within = record - this.#recordsBefore;
       const records = recordsOf(segment);
       if (within <= records || this.#index === this.#segments.length - 1) {
         return this.#segmentStart + secondsUntil(segment, Math.min(within, records));

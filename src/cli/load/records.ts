@@ -31,7 +31,7 @@ class Sequence {
 /** Records of exactly `bytes` bytes. Their number is a power of two. */
 export function recordPool(bytes: number): Buffer[] {
   const sequence = new Sequence(bytes);
-  const count = Math.min(POOL_RECORDS_MAX, 2 ** Math.floor(Math.log2(POOL_BYTES / bytes)));
+  const count = Math.min(POOL_RECORDS_MAX, 2 ** Math.max(0, Math.floor(Math.log2(POOL_BYTES / bytes))));
   return Array.from({ length: count }, (_, index) => record(sequence, index, bytes));
 }
 

@@ -1,19 +1,19 @@
 /** Looks at a running load test again and again. */
 import { monitorEventLoopDelay } from 'node:perf_hooks';
-import type { Store } from '../../store/store.ts';
 import type { Follower } from './follower.ts';
 import { TimeHistogram } from './histogram.ts';
 import { recordsDue, type Segment } from './profile.ts';
 import type { LoadSample } from './result.ts';
 import { addCounts, type LoadSource, newCounts, type SenderCounts } from './sender.ts';
 import { preciseNow } from './stamp.ts';
+import type { Target } from './targets.ts';
 
 const MILLISECONDS = 1_000;
 const NANOSECONDS_PER_MILLISECOND = 1e6;
 const MICROSECONDS_PER_SECOND = 1e6;
 
 export interface SampledParts {
-  readonly store: Store;
+  readonly target: Target;
   readonly senders: readonly LoadSource[];
   readonly followers: readonly Follower[];
   /** What all senders together are to send. */
@@ -107,14 +107,14 @@ export class Sampler {
   }
 
   #storeFigures(): StoreFigures {
-    const { objects, ring, compaction } = this.#parts.store.stats();
+    const { objects, ring, compaction } = this.#parts.target.stats() ?? {};
     const jobs = Object.values(compaction?.jobs ?? {}).reduce((total, count) => total + count, 0);
     return {
       slotsInUse: ring?.slotsInUse ?? 0,
       queuedBytes: ring?.queuedBytes ?? 0,
-      objects: objects.objects.committed,
-      deletingObjects: objects.objects.deleting,
-      deadBytes: objects.committedBytes - objects.liveBytes + objects.deletingBytes,
+      objects: objects?.objects.committed ?? 0,
+      deletingObjects: objects?.objects.deleting ?? 0,
+      deadBytes: objects === undefined ? 0 : objects.committedBytes - objects.liveBytes + objects.deletingBytes,
       compactionJobs: jobs,
       compactionRunning: compaction?.running ?? 0,
     };

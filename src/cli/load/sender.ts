@@ -3,31 +3,28 @@
  * record was due. A loop that waited for answers would leave out just the records that a stall would have delayed.
  */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { MIB } from '../../limits/limits.ts';
 import { TimeHistogram } from './histogram.ts';
-import type { Schedule } from './profile.ts';
-import { preciseNow, RecordMaker } from './stamp.ts';
+import type { Call, Maker } from './makers.ts';
+import { type Phase, sendersOf } from './plan.ts';
+import { Schedule } from './profile.ts';
+import type { LoadSettings } from './settings.ts';
+import { preciseNow } from './stamp.ts';
+import type { Appender } from './targets.ts';
 
-/** Where records go; resolves when all of them are durable. */
-export type Target = (records: readonly LoadRecord[]) => Promise<unknown>;
-
-export interface LoadRecord {
-  readonly value: Buffer;
-  readonly key: string | undefined;
-}
-
-export interface SenderOptions {
-  readonly schedule: Schedule;
+export interface SenderOptions extends Pick<LoadSettings, 'batch' | 'maxInFlight' | 'connections' | 'threads'> {
+  /** Among the senders, from 0. */
+  readonly number: number;
   /** Take turns, a batch each. */
-  readonly targets: readonly Target[];
-  readonly recordBytes: number;
-  readonly batch: number;
-  readonly keys: number;
-  readonly maxInFlight: number;
+  readonly appenders: readonly Appender[];
+  readonly maker: Maker;
 }
 
 /** What happened since the counts were last taken. Times are milliseconds. */
 export interface SenderCounts {
   sent: number;
+  /** Of their values. */
+  bytes: number;
   acknowledged: number;
   /** Refused or lost: by error code. */
   readonly failed: Map<string, number>;
@@ -45,124 +42,166 @@ export interface LoadSource {
   readonly unsent: number;
   /** Milliseconds for which due records waited because too many were in flight. */
   readonly held: number;
+  /** The share of its time in which the sender's thread was busy. */
+  readonly utilization: number;
   /** What happened since this was last called. */
   takeCounts(): SenderCounts;
+  /** Sends the phase from `start` of `preciseNow` on, and waits for the answers. All counts begin anew. */
+  run(phase: Phase, start: number, signal: AbortSignal): Promise<void>;
+  stop(): Promise<void>;
 }
 
 /** Records sent in one turn of the event loop, so that answers are heard in between. */
 const TURN_RECORDS = 2_048;
+const TURN_BYTES: number = 16 * MIB;
 const MILLISECONDS = 1_000;
 /** How long answers are waited for after the last record. */
 const DRAIN_LIMIT = 30_000;
 /** Timers are a millisecond apart: what is due within one is sent by the next. */
 const TICK = 1;
+/** A store refuses what it has no room for, but requests would pile up here. */
+const REQUEST_BYTES_MAX: number = 256 * MIB;
 
 export class Sender implements LoadSource {
+  held: number = 0;
+  utilization: number = 0;
   readonly #options: SenderOptions;
-  readonly #maker: RecordMaker;
   #counts: SenderCounts = newCounts();
-  #inFlight = 0;
+  #schedule = new Schedule([]);
+  /** Of this phase. */
+  #flight = { records: 0, calls: 0, bytes: 0 };
   #sent = 0;
-  #held = 0;
+  #calls = 0;
+  #wake: (() => void) | undefined;
 
   constructor(options: SenderOptions) {
     this.#options = options;
-    this.#maker = new RecordMaker(options.recordBytes);
   }
 
-  /** Records sent and not answered yet. */
   get inFlight(): number {
-    return this.#inFlight;
+    return this.#flight.records;
   }
 
-  /** What happened since this was last called. */
+  get unsent(): number {
+    return this.#schedule.count - this.#sent;
+  }
+
   takeCounts(): SenderCounts {
     const counts = this.#counts;
     this.#counts = newCounts();
     return counts;
   }
 
-  /** Records that were never sent. */
-  get unsent(): number {
-    return this.#options.schedule.count - this.#options.schedule.taken;
-  }
-
-  get held(): number {
-    return this.#held;
-  }
-
-  /** Sends the whole schedule, which begins at `start` of `preciseNow`, and waits for the answers. */
-  async run(start: number, signal: AbortSignal): Promise<void> {
-    const { schedule, maxInFlight } = this.#options;
+  async run({ segments, firstId, maxSeconds }: Phase, start: number, signal: AbortSignal): Promise<void> {
+    this.#schedule = new Schedule(segments);
+    this.#flight = { records: 0, calls: 0, bytes: 0 };
+    this.#sent = this.held = 0;
+    this.takeCounts();
+    const before = performance.eventLoopUtilization();
     let stalledSince: number | undefined;
-    while (schedule.due !== Infinity && !signal.aborted) {
-      const late = (preciseNow() - start) / MILLISECONDS - schedule.due;
-      if (late < 0) await sleep(Math.max(TICK, Math.floor(-late * MILLISECONDS)), undefined, { ref: true });
-      else if (this.#inFlight >= maxInFlight) {
-        const now = preciseNow();
+    while (this.unsent > 0 && !signal.aborted) {
+      const now = preciseNow();
+      const early = start + this.#schedule.dueOf(this.#sent) * MILLISECONDS - now;
+      if (now - start > maxSeconds * MILLISECONDS) break;
+      if (early > 0) await sleep(Math.max(TICK, Math.floor(early)));
+      else if (this.#isFull()) {
         stalledSince ??= now;
         if (now - stalledSince > DRAIN_LIMIT) return;
-        await sleep(TICK);
-        this.#held += preciseNow() - now;
+        await this.#nextAnswer();
+        this.held += preciseNow() - now;
       } else {
         stalledSince = undefined;
-        this.#sendDue(start);
-        await nextTurn();
+        // Otherwise it would spend all its time on requests for the few records that came due during the last.
+        const lingers = this.#sendDue(firstId, start) && this.#options.connections !== undefined;
+        await (lingers && this.#options.batch > 1 ? sleep(TICK) : nextTurn());
       }
     }
+    this.utilization = performance.eventLoopUtilization(before).utilization || 0;
     const limit = preciseNow() + DRAIN_LIMIT;
-    while (this.#inFlight > 0 && preciseNow() < limit) await sleep(TICK);
+    while (this.inFlight > 0 && preciseNow() < limit) await this.#nextAnswer();
   }
 
-  /** A turn ends with what is due now, with the bound on what is in flight, or when others should have their turn. */
-  #sendDue(start: number): void {
-    const { schedule, batch, maxInFlight } = this.#options;
-    const now = (preciseNow() - start) / MILLISECONDS;
-    for (let sent = 0; sent < TURN_RECORDS && schedule.due <= now && this.#inFlight < maxInFlight;) {
-      const due: number[] = [];
-      // A batch has one target, whether it is sent at once or bit by bit.
-      const room = batch - (this.#sent % batch);
-      while (due.length < room && schedule.due <= now) {
-        due.push(start + schedule.due * MILLISECONDS);
-        schedule.take();
-      }
-      this.#send(due);
-      sent += due.length;
-    }
+  /** It runs on the caller's thread, so nothing outlasts `run`. */
+  stop(): Promise<void> {
+    return Promise.resolve();
   }
 
-  #send(due: readonly number[]): void {
-    const { targets, batch, keys } = this.#options;
-    const counts = this.#counts;
-    const target = targets[Math.floor(this.#sent / batch) % targets.length] as Target;
-    const now = preciseNow();
-    const records = due.map((stamp, index) => {
-      counts.lateness.record(now - stamp);
-      return { value: this.#maker.make(stamp), key: keys === 0 ? undefined : `key-${(this.#sent + index) % keys}` };
+  #isFull(): boolean {
+    const { maxInFlight, connections } = this.#options;
+    const { records, calls, bytes } = this.#flight;
+    return records >= maxInFlight || (connections !== undefined && (calls >= connections || bytes > REQUEST_BYTES_MAX));
+  }
+
+  /** Also resolves after a while without one, so that limits and the signal are looked at. */
+  async #nextAnswer(): Promise<void> {
+    let timer: NodeJS.Timeout | undefined;
+    await new Promise<void>((resolve) => {
+      timer = setTimeout((this.#wake = resolve), 50 * TICK);
     });
-    this.#sent += due.length;
-    this.#inFlight += due.length;
-    counts.sent += due.length;
-    const answered = (): void => {
+    this.#wake = undefined;
+    clearTimeout(timer);
+  }
+
+  /** Returns whether all that is due was sent. Otherwise too much is in flight, or others should have their turn. */
+  #sendDue(firstId: number, start: number): boolean {
+    const { appenders, maker, batch, connections, number } = this.#options;
+    const now = preciseNow();
+    for (let records = 0, bytes = 0; records < TURN_RECORDS && bytes < TURN_BYTES && !this.#isFull();) {
+      // A batch has one producer, whether it is sent at once or bit by bit. Each request is a batch.
+      const place = connections === undefined ? this.#sent : this.#calls * batch;
+      const due: number[] = [];
+      for (const room = batch - (place % batch); due.length < room;) {
+        const time = start + this.#schedule.dueOf(this.#sent + due.length) * MILLISECONDS;
+        if (time > now) break;
+        due.push(time);
+      }
+      if (due.length === 0) return true;
+      const call = maker(firstId + number + this.#sent * sendersOf(this.#options), due.length);
+      if (call.length === 0) break;
+      due.length = call.length;
+      this.#send(appenders[Math.floor(place / batch) % appenders.length] as Appender, call, due);
+      records += call.length;
+      bytes += call.bytes;
+    }
+    return false;
+  }
+
+  #send(appender: Appender, call: Call, due: readonly number[]): void {
+    const { length, bytes } = call;
+    const flight = this.#flight;
+    this.#counts.lateness.recordSince(due, preciseNow());
+    this.#counts.sent += length;
+    this.#counts.bytes += bytes;
+    this.#sent += length;
+    this.#calls += 1;
+    flight.records += length;
+    flight.calls += 1;
+    flight.bytes += bytes;
+    const settle = (code?: string): void => {
+      // An answer to the warm-up may come after the wait for it has ended.
+      if (flight !== this.#flight) return;
+      flight.records -= length;
+      flight.calls -= 1;
+      flight.bytes -= bytes;
+      this.#wake?.();
       const counts = this.#counts;
-      this.#inFlight -= due.length;
-      const heard = preciseNow();
-      for (const stamp of due) counts.latency.record(heard - stamp);
-      counts.acknowledged += due.length;
+      if (code !== undefined) counts.failed.set(code, (counts.failed.get(code) ?? 0) + length);
+      else {
+        counts.latency.recordSince(due, preciseNow());
+        counts.acknowledged += length;
+      }
     };
-    const failed = (error: unknown): void => {
-      const counts = this.#counts;
-      this.#inFlight -= due.length;
-      const code = String((error as { code?: unknown }).code ?? error);
-      counts.failed.set(code, (counts.failed.get(code) ?? 0) + due.length);
-    };
-    target(records).then(answered, failed);
+    appender(call).then(
+      () => settle(),
+      (error: unknown) => settle(String((error as { code?: unknown }).code ?? error)),
+    );
   }
 }
 
 /** Adds what another part of the test counted. */
 export function addCounts(sum: SenderCounts, part: SenderCounts): void {
   sum.sent += part.sent;
+  sum.bytes += part.bytes;
   sum.acknowledged += part.acknowledged;
   for (const [code, count] of part.failed) sum.failed.set(code, (sum.failed.get(code) ?? 0) + count);
   sum.latency.add(part.latency);
@@ -170,5 +209,5 @@ export function addCounts(sum: SenderCounts, part: SenderCounts): void {
 }
 
 export function newCounts(): SenderCounts {
-  return { sent: 0, acknowledged: 0, failed: new Map(), latency: new TimeHistogram(), lateness: new TimeHistogram() };
+  return { sent: 0, bytes: 0, acknowledged: 0, failed: new Map(), latency: new TimeHistogram(), lateness: new TimeHistogram() };
 }

@@ -1,53 +1,51 @@
 /** Who sends the records: this thread, or several with producers of their own. */
-import type { Store } from '../../store/store.ts';
-import type { Stream } from '../../stream/stream.ts';
-import { Schedule, type Segment } from './profile.ts';
+import type { Ledger } from './ledger.ts';
+import { makerOf, type OwnRecords, recordsOfParts } from './makers.ts';
+import type { PayloadFile } from './payload-file.ts';
 import { type LoadSource, Sender } from './sender.ts';
 import type { LoadSettings } from './settings.ts';
-import { publishersOf, targetsOf } from './targets.ts';
+import { producersOf, type Target, type TargetStream } from './targets.ts';
 import { ThreadSender } from './thread-sender.ts';
 
-/** A schedule that is ready to be sent. */
-export interface LoadRun {
-  readonly senders: readonly LoadSource[];
-  /** Sends all of it from `start` of `preciseNow` on, and waits for the answers. */
-  start(start: number, signal: AbortSignal): Promise<unknown>;
-}
-
 export interface Sending {
-  prepare(segments: readonly Segment[]): LoadRun;
-  end(): Promise<unknown>;
+  readonly settings: LoadSettings;
+  readonly ledger: Ledger | undefined;
+  /** Without either, records are made up. */
+  readonly payload: PayloadFile | undefined;
+  readonly own: OwnRecords | undefined;
 }
 
-export async function startHere(streams: readonly Stream[], settings: LoadSettings): Promise<Sending> {
-  const { producers, publishers } = settings;
-  const targets = await (publishers ? publishersOf(streams, producers) : targetsOf(streams, producers));
-  return {
-    prepare: (segments) => {
-      const sender = new Sender({ schedule: new Schedule(segments), targets, ...settings });
-      return { senders: [sender], start: (start, signal) => sender.run(start, signal) };
-    },
-    end: async () => undefined,
-  };
+export async function startHere(streams: readonly TargetStream[], sending: Sending): Promise<LoadSource> {
+  const { settings, ledger, payload, own } = sending;
+  const { producers, publishers, connections } = settings;
+  const appenders = await producersOf([...streams.keys()], producers, ledger, (stream, producer) =>
+    (streams[stream] as TargetStream).appender(publishers ? `producer-${producer}` : undefined),
+  );
+  const maker = makerOf(settings, payload === undefined ? own : await recordsOfParts(payload.nextPart));
+  // A publisher has one request in flight on each of its streams.
+  const usable = connections && Math.min(connections, publishers ? Math.max(producers, streams.length) : Infinity);
+  return new Sender({ ...settings, connections: usable, number: 0, appenders, maker });
 }
 
-/** Every thread has a share of the rate, of the streams and of the producers. */
-export async function startThreads(store: Store, streams: readonly Stream[], settings: LoadSettings): Promise<Sending> {
-  const { threads, producers } = settings;
-  const senders: ThreadSender[] = [];
-  for (let thread = 0; thread < threads; thread += 1) {
-    const own = streams.filter((_stream, index) => index % threads === thread);
-    const share = { streams: own.map(({ name }) => name), producers: Math.max(1, Math.ceil(producers / threads)) };
-    senders.push(await ThreadSender.start({ handle: await store.producer(), settings, ...share }));
-  }
-  return {
-    prepare: (segments) => {
-      const shares = segments.map(({ seconds, from, to }) => ({ seconds, from: from / threads, to: to / threads }));
-      return {
-        senders,
-        start: (start, signal) => Promise.all(senders.map((sender) => sender.run(shares, start, signal))),
-      };
-    },
-    end: () => Promise.all(senders.map((sender) => sender.end())),
+/** Every thread has a share of the rate, the streams, the producers and the connections. */
+export async function startThread(
+  number: number,
+  target: Target,
+  streams: readonly TargetStream[],
+  { settings, ledger, payload }: Sending,
+): Promise<LoadSource> {
+  const { threads, producers, connections } = settings;
+  const shares = {
+    producers: Math.ceil(producers / threads),
+    connections: connections && Math.ceil(connections / threads),
   };
+  const names = streams.map(({ name }, index) => [index, name] as const);
+  const data = {
+    number,
+    access: await target.threadAccess(),
+    streams: new Map(names.filter(([index]) => index % threads === number)),
+    settings: { ...settings, ...shares },
+    ledger: ledger?.entries,
+  };
+  return ThreadSender.start(data, payload);
 }

@@ -3,11 +3,31 @@
 export const PROFILES = ['steady', 'ramp', 'burst'] as const;
 export type ProfileName = (typeof PROFILES)[number];
 
-/** In front of each record: when it was due. */
+/** In front of each made-up record: its id. */
 export const STAMP_BYTES = 8;
 
+export const DEFAULTS = {
+  profile: 'steady',
+  rate: 10_000,
+  seconds: 10,
+  warmUp: 1,
+  period: 4,
+  size: 1_024,
+  streams: 1,
+  producers: 1,
+  threads: 0,
+  followers: 1,
+  keys: 0,
+  maxInFlight: 65_536,
+  connections: 64,
+} as const;
+
 export interface LoadSettings {
-  readonly dir: string;
+  readonly target: 'directory' | 'server' | 'shared';
+  readonly dir?: string;
+  readonly url?: string;
+  /** Of the names of all streams that the test writes to. */
+  readonly prefix: string;
   readonly profile: ProfileName;
   /** Records a second: the rate of `steady`, the end of `ramp`, the height of `burst`. */
   readonly rate: number;
@@ -18,6 +38,8 @@ export interface LoadSettings {
   readonly warmUpSeconds: number;
   /** Seconds from burst to burst; a quarter of it is the burst. */
   readonly period: number;
+  readonly records: 'made up' | 'file' | 'function';
+  /** In a result, the mean of the values that were sent. */
   readonly recordBytes: number;
   /** Records that share a call, when that many are due. */
   readonly batch: number;
@@ -39,4 +61,7 @@ export interface LoadSettings {
   readonly preallocate: boolean;
   /** Records sent and not yet answered; what is due beyond them waits, and its waiting counts. */
   readonly maxInFlight: number;
+  /** The same for requests; only for a server. */
+  readonly connections: number | undefined;
+  readonly verify: boolean;
 }

@@ -1,38 +1,36 @@
-/** Records that carry when they were due, so that whoever reads one knows how long it took. */
-import { recordPool } from './records.ts';
+/**
+ * Every record of a test has an id, from which a reader knows when it was due and whether it was acknowledged. A
+ * made-up value begins with it. The user's values stay as they are, so those records have it in a header.
+ */
 import { STAMP_BYTES } from './settings.ts';
+
+export const ID_HEADER = 'load-id';
+/** A stamp has six bits in each byte, from this character on: it is text, and has no line break. */
+const ZERO = 48;
+
+export interface StampedRecord {
+  readonly value: Buffer | null;
+  readonly headers: readonly (readonly [string, Buffer | null])[];
+}
 
 /** Milliseconds since the epoch, with a fraction: a clock that all threads of a process share, and that never jumps. */
 export function preciseNow(): number {
   return performance.timeOrigin + performance.now();
 }
 
-/** Below this, records of the pool have no room for what they are made of. */
-const POOL_BYTES_MIN = 128;
-
-/** Makes records of `bytes` bytes, `STAMP_BYTES` or more: the stamp, then text that compresses as JSON does. */
-export class RecordMaker {
-  readonly #bytes: number;
-  readonly #pool: readonly Buffer[];
-  #next = 0;
-
-  constructor(bytes: number) {
-    this.#bytes = bytes;
-    this.#pool = recordPool(Math.max(bytes, POOL_BYTES_MIN));
-  }
-
-  /** A record that was due at `stamp`, of `preciseNow`. */
-  make(stamp: number): Buffer {
-    const record = Buffer.allocUnsafe(this.#bytes);
-    const content = this.#pool[this.#next] as Buffer;
-    this.#next = (this.#next + 1) % this.#pool.length;
-    content.copy(record, STAMP_BYTES, 0, this.#bytes - STAMP_BYTES);
-    record.writeDoubleLE(stamp, 0);
-    return record;
+export function writeStamp(bytes: Buffer, at: number, id: number): void {
+  const high = Math.floor(id / 2 ** 24);
+  for (let digit = 0; digit < 4; digit += 1) {
+    bytes[at + digit] = ZERO + ((id >>> (6 * digit)) & 63);
+    bytes[at + 4 + digit] = ZERO + ((high >>> (6 * digit)) & 63);
   }
 }
 
-/** When the record was due. */
-export function stampOf(record: Buffer): number {
-  return record.readDoubleLE(0);
+/** Of a record that no test has sent, any number or `NaN`. */
+export function idOf({ value, headers }: StampedRecord): number {
+  const header = headers.at(-1);
+  if (header?.[0] === ID_HEADER) return Number(String(header[1]));
+  let id = 0;
+  for (let at = STAMP_BYTES - 1; at >= 0; at -= 1) id = 64 * id + (value?.[at] ?? NaN) - ZERO;
+  return id;
 }

@@ -1,75 +1,83 @@
-/** Producers: each appends to its streams, as it is or as a publisher. */
+/** What a test needs of a store, wherever that is, and how producers share its streams. */
+import type { OffsetRange } from '../../server/append-tally.ts';
 import type { ProducerStream } from '../../store/producers/guest.ts';
-import type { Stream } from '../../stream/stream.ts';
-import type { LoadRecord, Target } from './sender.ts';
+import type { Store } from '../../store/store.ts';
+import type { StreamOptions } from '../../stream/stream-options.ts';
+import type { Ledger } from './ledger.ts';
+import type { Call } from './makers.ts';
+import type { ThreadAccess } from './thread-messages.ts';
 
 export const STREAM_PREFIX = 'load-';
 
-export function streamName(index: number): string {
-  return `${STREAM_PREFIX}${String(index).padStart(5, '0')}`;
+/** The first offset of a call, or the offsets of its last records: a publisher's duplicates have none. */
+export type Stored = number | readonly OffsetRange[];
+
+/** Resolves when all records are durable. */
+export type Appender = (call: Call) => Promise<Stored>;
+
+export interface ReadIds {
+  readonly ids: readonly number[];
+  readonly nextOffset: number;
 }
 
-type Appendable = Pick<ProducerStream, 'append' | 'appendMany'>;
-
-/** Publishers, in the order of their numbers; see `targetsOf`. */
-export function publishersOf(streams: readonly Stream[], count: number): Promise<Target[]> {
-  return shared(streams, count, (stream, number) => publishing(stream, `producer-${number}`));
+export interface TargetStream {
+  readonly name: string;
+  /** Where the records of this test begin. */
+  readonly startOffset: number;
+  appender(publisher: string | undefined): Promise<Appender>;
+  nextOffset(): Promise<number>;
+  /** From `startOffset` on. Throws `ERR_MILLRACE_ABORTED` for the signal. */
+  read(follow: boolean, signal: AbortSignal): AsyncIterable<ReadIds>;
 }
 
-/** One for each producer, in the order of their numbers. */
-export function targetsOf(streams: readonly Appendable[], producers: number): Promise<Target[]> {
-  return shared(streams, producers, async (stream) => appending(stream));
+export interface Target {
+  stream(name: string, options: StreamOptions): Promise<TargetStream>;
+  deleteStream(name: string): Promise<unknown>;
+  feeds: Store['feeds'];
+  /** Those of a server are of the call before, and missing until it has sent any. */
+  stats(): Pick<ReturnType<Store['stats']>, 'objects' | 'ring' | 'compaction'> | undefined;
+  threadAccess(): Promise<ThreadAccess>;
+  close(): Promise<void>;
+}
+
+export function streamName(prefix: string, index: number): string {
+  return `${prefix}${String(index).padStart(5, '0')}`;
 }
 
 /**
- * Where there are more streams than producers, each producer goes round its share of them; otherwise several producers
- * share a stream.
+ * One for each producer. Where there are more streams than producers, each producer goes round its share of them;
+ * otherwise several producers share a stream. `streams` are their numbers in the test.
  */
-function shared<S>(
-  streams: readonly S[],
+export function producersOf(
+  streams: readonly number[],
   producers: number,
-  targetOf: (stream: S, producer: number) => Promise<Target>,
-): Promise<Target[]> {
-  const numbers = Array.from({ length: producers }, (_, producer) => producer);
+  ledger: Ledger | undefined,
+  open: (stream: number, producer: number) => Promise<Appender>,
+): Promise<Appender[]> {
   return Promise.all(
-    numbers.map(async (producer) => {
+    Array.from({ length: producers }, async (_, producer) => {
       const own = streams.filter((_stream, index) => index % producers === producer);
-      const shares = own.length > 0 ? own : [streams[producer % streams.length] as S];
-      return inTurns(await Promise.all(shares.map((stream) => targetOf(stream, producer))));
+      const shares = own.length > 0 ? own : [streams[producer % streams.length] as number];
+      const opening = shares.map(async (stream) => {
+        const appender = await open(stream, producer);
+        return ledger?.watching(stream, appender) ?? appender;
+      });
+      return inTurns(await Promise.all(opening));
     }),
   );
 }
 
-function inTurns(targets: readonly Target[]): Target {
+function inTurns(appenders: readonly Appender[]): Appender {
   let turn = 0;
-  return (records) => {
-    const target = targets[turn] as Target;
-    turn = (turn + 1) % targets.length;
-    return target(records);
-  };
+  return (call) => (appenders[turn++ % appenders.length] as Appender)(call);
 }
 
-function appending(stream: Appendable): Target {
-  return (records) => {
+export function appending(stream: Pick<ProducerStream, 'append' | 'appendMany'>): Appender {
+  return (call) => {
+    const records = call.records();
     const [first] = records;
-    if (records.length === 1 && first !== undefined) return stream.append(first.value, keyOf(first));
-    return stream.appendMany(records.map((record) => ({ value: record.value, ...keyOf(record) })));
+    if (first === undefined || records.length > 1) return stream.appendMany(records);
+    const { value, ...options } = first;
+    return stream.append(value, options);
   };
-}
-
-/** Ids go on where an earlier test ended. */
-async function publishing(stream: Stream, reference: string): Promise<Target> {
-  const publisher = stream.publisher(reference);
-  let nextId = ((await publisher.lastPublishingId()) ?? -1) + 1;
-  return (records) => {
-    const published = records.map((record, index) => {
-      return { publishingId: nextId + index, value: record.value, ...keyOf(record) };
-    });
-    nextId += records.length;
-    return publisher.appendMany(published);
-  };
-}
-
-function keyOf({ key }: LoadRecord): { readonly key?: string } {
-  return key === undefined ? {} : { key };
 }

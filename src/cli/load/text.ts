@@ -1,13 +1,14 @@
 /** The result of a load test for a terminal. */
 import { scaled, significant } from '../../report/format.ts';
 import { bytes, count, counted, pairs, table } from '../text.ts';
+import { findingsOf } from './findings.ts';
 import type { Percentiles } from './histogram.ts';
 import type { LoadResult, LoadSample } from './result.ts';
 
 const HEADING = ['milliseconds', 'p50', 'p90', 'p99', 'p99.9', 'p99.99', 'max'];
 
 export function loadText(result: LoadResult): string {
-  const { latency, endToEnd, lateness, settings, acknowledged, seconds, processorSeconds, compaction } = result;
+  const { latency, endToEnd, lateness, settings, acknowledged } = result;
   const { achievedRate } = result.verdict;
   const megabytes = (achievedRate * settings.recordBytes) / 1e6;
   return [
@@ -19,16 +20,36 @@ export function loadText(result: LoadResult): string {
     pairs([
       ['acknowledged', `${counted(acknowledged, 'record')}, ${scaled(achievedRate)}/s, ${megabytes.toFixed(1)} MB/s`],
       ['asked', scheduleText(result)],
-      [
-        'memory',
-        `${bytes(result.peakResidentBytes)} peak, with a ring of up to ${bytes(result.slots * result.slotBytes)}`,
-      ],
-      ['CPU', `${(processorSeconds / seconds).toFixed(2)} of ${result.machine.cores} cores`],
-      ['stored', result.storedBytes === 0 ? 'all still in the log' : `${bytes(result.storedBytes)} in segments`],
-      ['compaction', `${counted(compaction.jobs, 'job')}, ${bytes(compaction.readBytes)} read`],
+      ...resourcesOf(result),
       ['verdict', verdictText(result)],
     ]),
+    ...findingsOf(result).map(
+      ({ title, summary, heading, rows }) => `\n${title}: ${summary}\n${rows.length > 0 ? table(heading, rows) : ''}`,
+    ),
   ].join('');
+}
+
+function resourcesOf(result: LoadResult): (readonly [string, string])[] {
+  const { settings, seconds, processorSeconds, compaction } = result;
+  const memory = `${bytes(result.peakResidentBytes)} peak`;
+  const cores = `${(processorSeconds / seconds).toFixed(2)} of ${result.machine.cores} cores`;
+  if (settings.target !== 'directory') {
+    return [
+      ['target', targetText(settings)],
+      ['this process', `${memory}, ${cores}`],
+    ];
+  }
+  return [
+    ['memory', `${memory}, with a ring of up to ${bytes(result.slots * result.slotBytes)}`],
+    ['CPU', cores],
+    ['stored', result.storedBytes === 0 ? 'all still in the log' : `${bytes(result.storedBytes)} in segments`],
+    ['compaction', `${counted(compaction.jobs, 'job')}, ${bytes(compaction.readBytes)} read`],
+  ];
+}
+
+/** Of a server or a shared store. */
+export function targetText({ url = 'a shared store', prefix }: LoadResult['settings']): string {
+  return `${url}, streams with the prefix ${prefix}`;
 }
 
 /** What was asked for, in a few words. */
@@ -40,7 +61,8 @@ export function scheduleText({ settings }: Pick<LoadResult, 'settings'>): string
     burst: `${count(lowRate)} records/s, bursts of ${count(rate)} every ${period} s`,
   }[profile];
   const together = batch === 1 ? '' : `, up to ${batch} per call`;
-  return `${rates} of ${count(recordBytes)} B for ${seconds} s${together}`;
+  const mean = settings.records === 'made up' ? '' : ' on average';
+  return `${rates} of ${count(recordBytes)} B${mean} for ${seconds} s${together}`;
 }
 
 /** Who took part, in a few words. */

@@ -1,30 +1,45 @@
 /** What the command and its threads say to each other. Types only: importing this runs nothing. */
 import type { ProducerHandle } from '../../store/producers/handle.ts';
-import type { Segment } from './profile.ts';
+import type { PayloadPart } from './makers.ts';
+import type { Phase } from './plan.ts';
 import type { LoadSettings } from './settings.ts';
+
+export interface ServerAccess {
+  readonly url: string;
+  readonly token: string;
+}
+
+export type ThreadAccess = ServerAccess | { readonly handle: ProducerHandle };
 
 /** What a thread is started with. */
 export interface LoadThreadData {
-  readonly handle: ProducerHandle;
-  /** Streams that it takes. */
-  readonly streams: readonly string[];
-  /** Producers in it. */
-  readonly producers: number;
+  /** Among the threads, from 0. */
+  readonly number: number;
+  readonly access: ThreadAccess;
+  /** The names of the streams that it takes, by their numbers. */
+  readonly streams: ReadonlyMap<number, string>;
+  /** With its share of producers and connections. */
   readonly settings: LoadSettings;
+  readonly ledger: Float64Array | undefined;
 }
 
 /** To a thread. */
 export type LoadOrder =
-  /** Send this schedule, which begins at `start` of `preciseNow`. */
-  { readonly type: 'run'; readonly segments: readonly Segment[]; readonly start: number } | { readonly type: 'stop' };
+  /** Send this phase, which begins at `start` of `preciseNow`. */
+  | { readonly type: 'run'; readonly phase: Phase; readonly start: number }
+  | { readonly type: 'part'; readonly part: PayloadPart | Error }
+  | { readonly type: 'stop' };
 
 /** From a thread. */
 export type LoadReply =
   | { readonly type: 'ready' }
+  /** It wants the next part of the payload file. */
+  | { readonly type: 'more' }
   /** What has happened since the last one. */
   | {
       readonly type: 'counts';
       readonly sent: number;
+      readonly bytes: number;
       readonly acknowledged: number;
       readonly failed: readonly (readonly [string, number])[];
       /** Packed histograms. */
@@ -33,6 +48,7 @@ export type LoadReply =
       readonly inFlight: number;
       readonly unsent: number;
       readonly held: number;
+      readonly utilization: number;
     }
   /** The schedule is over; its last counts came before. */
   | { readonly type: 'done' };

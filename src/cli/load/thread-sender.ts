@@ -1,56 +1,48 @@
 /** A sender in another thread, as the command sees it. */
 import { Worker } from 'node:worker_threads';
 import { workerFiles } from '../../thread/worker-files.ts';
-import type { ProducerHandle } from '../../store/producers/handle.ts';
 import { workerOptions } from '../../thread/worker-options.ts';
 import { TimeHistogram } from './histogram.ts';
-import type { Segment } from './profile.ts';
+import type { PayloadFile } from './payload-file.ts';
+import type { Phase } from './plan.ts';
 import { addCounts, type LoadSource, newCounts, type SenderCounts } from './sender.ts';
 import type { LoadOrder, LoadReply, LoadThreadData } from './thread-messages.ts';
 
 export class ThreadSender implements LoadSource {
+  inFlight: number = 0;
+  unsent: number = 0;
+  held: number = 0;
+  utilization: number = 0;
   readonly #worker: Worker;
   readonly #ready: Promise<void>;
   #counts: SenderCounts = newCounts();
-  #inFlight = 0;
-  #unsent = 0;
-  #held = 0;
+  /** A thread that reaches it throws a copy, which has no code. */
+  #payloadFailure: Error | undefined;
   #done: () => void = () => undefined;
   #failed: (error: unknown) => void = () => undefined;
 
-  private constructor(data: LoadThreadData, handle: ProducerHandle) {
+  private constructor(data: LoadThreadData, payload: PayloadFile | undefined) {
     this.#worker = new Worker(workerFiles.load, {
       workerData: data,
-      transferList: handle.transferList,
+      transferList: 'handle' in data.access ? data.access.handle.transferList : [],
       name: 'millrace-load',
       ...workerOptions(),
     });
     this.#ready = this.#awaited();
     this.#worker.on('message', (reply: LoadReply) => {
-      this.#receive(reply);
+      if (reply.type === 'more') void this.#sendPart(payload as PayloadFile);
+      else this.#receive(reply);
     });
     this.#worker.on('error', (error) => {
-      this.#failed(error);
+      this.#failed(this.#payloadFailure ?? error);
     });
   }
 
   /** Resolves when the thread has its streams. */
-  static async start(data: LoadThreadData): Promise<ThreadSender> {
-    const sender = new ThreadSender(data, data.handle);
+  static async start(data: LoadThreadData, payload: PayloadFile | undefined): Promise<ThreadSender> {
+    const sender = new ThreadSender(data, payload);
     await sender.#ready;
     return sender;
-  }
-
-  get inFlight(): number {
-    return this.#inFlight;
-  }
-
-  get unsent(): number {
-    return this.#unsent;
-  }
-
-  get held(): number {
-    return this.#held;
   }
 
   takeCounts(): SenderCounts {
@@ -59,13 +51,14 @@ export class ThreadSender implements LoadSource {
     return counts;
   }
 
-  /** As `Sender.run`, with a schedule of its own. */
-  async run(segments: readonly Segment[], start: number, signal: AbortSignal): Promise<void> {
+  async run(phase: Phase, start: number, signal: AbortSignal): Promise<void> {
     const done = this.#awaited();
     const stop = (): void => {
       this.#order({ type: 'stop' });
     };
-    this.#order({ type: 'run', segments, start });
+    this.takeCounts();
+    if (signal.aborted) stop();
+    this.#order({ type: 'run', phase, start });
     signal.addEventListener('abort', stop, { once: true });
     try {
       await done;
@@ -74,8 +67,13 @@ export class ThreadSender implements LoadSource {
     }
   }
 
-  async end(): Promise<void> {
+  async stop(): Promise<void> {
     await this.#worker.terminate();
+  }
+
+  async #sendPart(payload: PayloadFile): Promise<void> {
+    const part = await payload.nextPart().catch((error: unknown) => (this.#payloadFailure = error as Error));
+    this.#order({ type: 'part', part });
   }
 
   #awaited(): Promise<void> {
@@ -94,11 +92,9 @@ export class ThreadSender implements LoadSource {
       this.#done();
       return;
     }
-    const { sent, acknowledged, failed, inFlight, unsent, held } = reply;
+    const { sent, bytes, acknowledged, failed, inFlight, unsent, held, utilization } = reply;
     const [latency, lateness] = [TimeHistogram.unpack(reply.latency), TimeHistogram.unpack(reply.lateness)];
-    addCounts(this.#counts, { sent, acknowledged, failed: new Map(failed), latency, lateness });
-    this.#inFlight = inFlight;
-    this.#unsent = unsent;
-    this.#held = held;
+    addCounts(this.#counts, { sent, bytes, acknowledged, failed: new Map(failed), latency, lateness });
+    Object.assign(this, { inFlight, unsent, held, utilization });
   }
 }

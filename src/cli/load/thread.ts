@@ -1,9 +1,11 @@
-/** A thread that sends a share of the records, through a producer of its own. Runs in the load worker. */
+/** A thread that sends a share of the records, through a producer or connections of its own. Runs in the load worker. */
 import { attachProducer } from '../../store/producers/guest.ts';
-import { Schedule } from './profile.ts';
+import { Ledger } from './ledger.ts';
+import { makerOf, type PayloadPart, recordsOfParts } from './makers.ts';
 import { Sender } from './sender.ts';
-import { targetsOf } from './targets.ts';
-import type { LoadOrder, LoadReply, LoadThreadData } from './thread-messages.ts';
+import { ServerTarget } from './server-target.ts';
+import { type Appender, appending, producersOf } from './targets.ts';
+import type { LoadOrder, LoadReply, LoadThreadData, ThreadAccess } from './thread-messages.ts';
 
 export interface LoadThreadPort {
   onOrder(listener: (order: LoadOrder) => void): void;
@@ -14,22 +16,22 @@ export interface LoadThreadPort {
 const COUNTS_INTERVAL = 200;
 
 export async function runLoadThread(data: LoadThreadData, port: LoadThreadPort): Promise<void> {
-  const { handle, streams, producers, settings } = data;
-  const producer = await attachProducer(handle);
-  const opened = await Promise.all(streams.map((name) => producer.stream(name)));
-  const targets = await targetsOf(opened, producers);
-  let controller = new AbortController();
+  const { number, access, streams, settings } = data;
+  const open = await openerOf(access);
+  const ledger = data.ledger && new Ledger(data.ledger, settings);
+  const appenders = await producersOf([...streams.keys()], settings.producers, ledger, (stream) =>
+    open(streams.get(stream) as string),
+  );
+  const maker = makerOf(settings, settings.records === 'file' ? await recordsOfParts(partsFrom(port)) : undefined);
+  const sender = new Sender({ ...settings, number, appenders, maker });
+  const controller = new AbortController();
   port.onOrder((order) => {
-    if (order.type === 'stop') {
-      controller.abort();
-      return;
-    }
-    controller = new AbortController();
-    const sender = new Sender({ schedule: new Schedule(order.segments), targets, ...settings });
+    if (order.type === 'stop') controller.abort();
+    if (order.type !== 'run') return;
     const timer = setInterval(() => {
       sendCounts(sender, port);
     }, COUNTS_INTERVAL);
-    void sender.run(order.start, controller.signal).then(() => {
+    void sender.run(order.phase, order.start, controller.signal).then(() => {
       clearInterval(timer);
       sendCounts(sender, port);
       port.send({ type: 'done' });
@@ -38,11 +40,31 @@ export async function runLoadThread(data: LoadThreadData, port: LoadThreadPort):
   port.send({ type: 'ready' });
 }
 
+async function openerOf(access: ThreadAccess): Promise<(stream: string) => Promise<Appender>> {
+  if ('url' in access) {
+    const server = new ServerTarget(access);
+    return async (stream) => server.appender(stream);
+  }
+  const producer = await attachProducer(access.handle);
+  return async (stream) => appending(await producer.stream(stream));
+}
+
+function partsFrom(port: LoadThreadPort): () => Promise<PayloadPart> {
+  let deliver: (part: PayloadPart | Error) => void;
+  port.onOrder((order) => order.type === 'part' && deliver(order.part));
+  return () =>
+    new Promise((resolve, reject) => {
+      deliver = (part) => (part instanceof Error ? reject(part) : resolve(part));
+      port.send({ type: 'more' });
+    });
+}
+
 function sendCounts(sender: Sender, port: LoadThreadPort): void {
-  const { sent, acknowledged, failed, latency, lateness } = sender.takeCounts();
+  const { sent, bytes, acknowledged, failed, latency, lateness } = sender.takeCounts();
   port.send({
     type: 'counts',
     sent,
+    bytes,
     acknowledged,
     failed: [...failed],
     latency: latency.pack(),
@@ -50,5 +72,6 @@ function sendCounts(sender: Sender, port: LoadThreadPort): void {
     inFlight: sender.inFlight,
     unsent: sender.unsent,
     held: sender.held,
+    utilization: sender.utilization,
   });
 }

@@ -15,16 +15,16 @@ const GROWTH_MAX = 250;
 /** Of the samples: those that count as the end. */
 const END_SHARE = 0.1;
 const END_SAMPLES_MIN = 2;
+const UTILIZATION_MAX = 0.9;
 
 export function verdictOf(figures: LoadFigures): LoadVerdict {
-  const { settings, seconds, acknowledged, interrupted } = figures;
+  const { settings, seconds, interrupted } = figures;
   const askedRate = recordsDue(segmentsOf(settings), Infinity) / settings.seconds;
+  const rates = { askedRate, achievedRate: achievedRateOf(figures) };
   if (interrupted !== undefined) {
     const reasons = [`${interrupted} ended it after ${seconds.toFixed(1)} of ${settings.seconds} s`];
-    return { keptUp: null, askedRate, achievedRate: seconds > 0 ? acknowledged / seconds : 0, behind: null, reasons };
+    return { keptUp: null, ...rates, behind: null, reasons };
   }
-  // The last record is due before the schedule ends.
-  const rates = { askedRate, achievedRate: acknowledged / Math.max(seconds, settings.seconds) };
   const lost = losses(figures);
   const late = [...shortfall(figures, rates), ...backlog(figures)];
   if (lost.length > 0 || late.length > 0) {
@@ -35,14 +35,20 @@ export function verdictOf(figures: LoadFigures): LoadVerdict {
   return { keptUp: reasons.length === 0, ...rates, behind: reasons.length === 0 ? null : 'followers', reasons };
 }
 
-function losses({ failed, unsent, unanswered }: LoadFigures): string[] {
+export function achievedRateOf({ settings, seconds, acknowledged, interrupted }: LoadFigures): number {
+  if (interrupted !== undefined) return seconds > 0 ? acknowledged / seconds : 0;
+  // The last record is due before the schedule ends.
+  return acknowledged / Math.max(seconds, settings.seconds);
+}
+
+export function losses({ failed, unsent, unanswered }: LoadFigures): string[] {
   const reasons = Object.entries(failed).map(([code, records]) => `${count(records)} refused with ${code}`);
   if (unsent > 0) reasons.push(`${count(unsent)} never sent`);
   if (unanswered > 0) reasons.push(`${count(unanswered)} never acknowledged`);
   return reasons;
 }
 
-function shortfall(
+export function shortfall(
   { seconds, settings }: LoadFigures,
   { askedRate, achievedRate }: Pick<LoadVerdict, 'askedRate' | 'achievedRate'>,
 ): string[] {
@@ -60,12 +66,18 @@ function backlog({ latency, samples }: LoadFigures): string[] {
 }
 
 /** A record is late because it was sent late or answered late. A sender that waits for answers is not to blame. */
-function blame({ latency, lateness, heldSeconds }: LoadFigures): readonly ['store' | 'sender', readonly string[]] {
+export function blame(figures: LoadFigures): readonly ['store' | 'sender', readonly string[]] {
+  const { latency, lateness, heldSeconds, senderUtilization, settings } = figures;
+  const isRemote = settings.target === 'server';
+  // Answers that have arrived wait for such a thread, which looks like a slow server.
+  if (isRemote && senderUtilization > UTILIZATION_MAX) {
+    return ['sender', [`the sending thread was busy ${Math.round(100 * senderUtilization)} % of the time`]];
+  }
   if (lateness.p99 < latency.p99 / 2) return ['store', []];
   if (heldSeconds * 1_000 < lateness.max / 2) {
     return ['sender', [`records sent up to ${significant(lateness.max)} ms late by a busy or paused thread`]];
   }
-  return ['store', [`${significant(heldSeconds)} s spent waiting at --max-in-flight`]];
+  return ['store', [`${significant(heldSeconds)} s spent waiting at ${isRemote ? '--connections or ' : ''}--max-in-flight`]];
 }
 
 function slowFollowers({ settings, followersCaughtUp, endToEnd }: LoadFigures): string[] {

@@ -1,0 +1,105 @@
+/** Thresholds, verification, search and baseline in words and rows, for both the terminal and the report. */
+import { significant } from '../../report/format.ts';
+import { count, counted } from '../text.ts';
+import type { LoadComparison, LoadResult, LoadSearch, LoadThreshold, LoadTrial, LoadVerification } from './result.ts';
+import { unitOf } from './thresholds.ts';
+
+export interface Finding {
+  readonly title: string;
+  readonly summary: string;
+  /** `undefined` where nothing is judged. */
+  readonly isGood?: boolean;
+  readonly heading: readonly string[];
+  readonly rows: readonly (readonly string[])[];
+}
+
+export function findingsOf(result: LoadResult): Finding[] {
+  const { search, thresholds, verification, baseline } = result;
+  return [
+    search && searchFinding(search, result),
+    baseline && baselineFinding(baseline),
+    verification && verificationFinding(verification),
+    thresholds.length > 0 ? thresholdFinding(thresholds) : undefined,
+  ].filter((finding) => finding !== undefined);
+}
+
+export function trialText({ rate, latency, passed, reasons }: LoadTrial): string {
+  return `${count(rate)} records/s: p99 ${significant(latency.p99)} ms, ${passed ? 'passed' : reasons.join(', ')}`;
+}
+
+function searchFinding({ maxRate, limitedBy, trials }: LoadSearch, { interrupted, settings }: LoadResult): Finding {
+  const sofar = interrupted === undefined ? '' : ' before the interruption';
+  const found =
+    maxRate === null ? `no rate passed${sofar}` : `the highest rate that passed${sofar} is ${count(maxRate)} records/s`;
+  const window = settings.target === 'server' ? ' at this --batch and --connections' : '';
+  const limits = {
+    store: `the store was the limit${window}`,
+    followers: "the followers were the limit, which run on the generator's main thread",
+    generator: 'the generator, not the store, was the limit: try a larger --batch, --threads or fewer --followers',
+  };
+  return {
+    title: 'Search',
+    summary: limitedBy === null ? found : `${found}; ${limits[limitedBy]}`,
+    isGood: maxRate !== null,
+    heading: ['records/s', 'achieved', 'p50 ms', 'p99 ms', 'result'],
+    rows: byRate(trials).map(({ rate, achievedRate, latency, passed, reasons }) => [
+      count(rate),
+      ...[achievedRate, latency.p50, latency.p99].map(significant),
+      passed ? 'passed' : reasons.join(', '),
+    ]),
+  };
+}
+
+export function byRate(trials: readonly LoadTrial[]): LoadTrial[] {
+  return trials.toSorted((left, right) => left.rate - right.rate);
+}
+
+function baselineFinding({ startedAt, differences, figures }: LoadComparison): Finding {
+  return {
+    title: 'Baseline',
+    summary: [`compared with the run of ${startedAt}`, ...differences].join('; '),
+    heading: ['metric', 'baseline', 'this run', 'change'],
+    rows: figures.map(({ metric, baseline, current }) => {
+      const unit = unitOf(metric);
+      const change = 100 * ((current ?? NaN) / (baseline ?? NaN) - 1);
+      const percent = Number.isFinite(change) ? `${change < 0 ? '' : '+'}${change.toFixed(1)} %` : '-';
+      return [`${metric} (${unit})`, figureText(baseline, unit), figureText(current, unit), percent];
+    }),
+  };
+}
+
+function verificationFinding(verification: LoadVerification): Finding {
+  const { ok, error, acknowledged, lost, repeated, outOfOrder, unacknowledged, compacted, examples } = verification;
+  const parts = [
+    `${count(lost)} lost, ${count(repeated)} repeated and ${count(outOfOrder)} out of order, ` +
+      `of ${counted(acknowledged, 'acknowledged record')} including the warm-up`,
+    ...(unacknowledged > 0 ? [`${count(unacknowledged)} more are stored without an acknowledgement`] : []),
+    ...(compacted > 0 ? [`${count(compacted)} were replaced by key compaction`] : []),
+  ];
+  return {
+    title: 'Verification',
+    summary: error === undefined ? parts.join('; ') : `the records could not all be read back (${error})`,
+    isGood: ok,
+    heading: ['example', 'stream', 'record'],
+    rows: examples.map(({ kind, stream, record }) => [kind === 'outOfOrder' ? 'out of order' : kind, stream, count(record)]),
+  };
+}
+
+function thresholdFinding(thresholds: readonly LoadThreshold[]): Finding {
+  const missed = thresholds.filter(({ met }) => !met).map(({ threshold }) => threshold);
+  return {
+    title: 'Thresholds',
+    summary: missed.length === 0 ? 'all were met' : `missed ${missed.join(', ')}`,
+    isGood: missed.length === 0,
+    heading: ['threshold', 'measured', 'result'],
+    rows: thresholds.map(({ threshold, actual, unit, met }) => [
+      threshold,
+      actual === null ? 'not known' : `${figureText(actual, unit)} ${unit}`,
+      met ? 'met' : 'missed',
+    ]),
+  };
+}
+
+function figureText(value: number | null, unit: LoadThreshold['unit']): string {
+  return value === null ? '-' : unit === 'records' ? count(value) : significant(value);
+}

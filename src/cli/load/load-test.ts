@@ -1,0 +1,146 @@
+/** A load test from its options to its report, for scripts and for the command. */
+import { randomBytes } from 'node:crypto';
+import { closeSync, existsSync, openSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { messageOf } from '../../base/any-error.ts';
+import { sideBySide } from '../../base/side-by-side.ts';
+import { throwIfAborted } from '../../errors/aborted.ts';
+import type { Warn } from '../../lines/input-forms.ts';
+import { isInFeed } from '../../record/feed-definition.ts';
+import { usageError } from '../failure.ts';
+import { compare, readBaseline } from './baseline.ts';
+import { Ledger } from './ledger.ts';
+import { recordsOfFunction } from './makers.ts';
+import { formatOf, settingsOf } from './option-checks.ts';
+import type { LoadOptions } from './options.ts';
+import { outcomeOf } from './outcome.ts';
+import { loadPage } from './page.ts';
+import { PayloadFile } from './payload-file.ts';
+import { planOf } from './plan.ts';
+import type { LoadFigures, LoadResult } from './result.ts';
+import { type Run, runLoad } from './run.ts';
+import { findMax } from './search.ts';
+import { ServerTarget } from './server-target.ts';
+import type { LoadSettings } from './settings.ts';
+import { openDirectoryTarget, openSharedTarget } from './store-target.ts';
+import { STREAM_PREFIX, streamName, type Target, type TargetStream } from './targets.ts';
+import { judge, parseThreshold } from './thresholds.ts';
+import { verdictOf } from './verdict.ts';
+import { Verifier } from './verification.ts';
+
+export interface Caller {
+  /** How the test is repeated. */
+  readonly command: string;
+  readonly warn: Warn;
+  /** Called before the report is written, which may fail. */
+  readonly finished?: (result: LoadResult) => Promise<void>;
+}
+
+type Measured = LoadFigures & Pick<LoadResult, 'verification'>;
+
+export async function loadTest(options: LoadOptions, caller: Caller): Promise<LoadResult> {
+  const warn = onceEach(caller.warn);
+  const common = settingsOf(options, warn);
+  const { payloadFile, record, report, progress, signal = new AbortController().signal } = options;
+  const limits = (options.thresholds ?? []).map((text) => parseThreshold(text, common.followers));
+  const baseline = options.baseline === undefined ? undefined : readBaseline(options.baseline);
+  if (report !== undefined) checkReport(report, [payloadFile, options.baseline]);
+  throwIfAborted(signal);
+  const payload =
+    payloadFile === undefined ? undefined : await PayloadFile.open(payloadFile, formatOf(options), warn, signal);
+  const parts = { command: caller.command, signal, progress, payload, own: record && recordsOfFunction(record) };
+  const isSearch = options.findMax === true;
+  const prefix = common.target === 'directory' ? STREAM_PREFIX : `${STREAM_PREFIX}${randomBytes(6).toString('hex')}-`;
+  const test = async (rate: number): Promise<LoadResult> => {
+    const settings = { ...common, prefix, rate };
+    const plan = planOf(settings, isSearch);
+    const ledger = settings.verify ? new Ledger(plan.records, settings) : undefined;
+    const figures = await testOnce({ ...parts, settings, plan, ledger }, options, warn);
+    const judged = { ...figures, verdict: verdictOf(figures), thresholds: limits.map((one) => judge(one, figures)) };
+    return { ...judged, outcome: outcomeOf(judged) };
+  };
+  const testing = isSearch ? findMax(common.rate, test, options) : test(common.rate);
+  const found = await testing.finally(() => payload?.close());
+  const result = baseline === undefined ? found : { ...found, baseline: compare(baseline, found) };
+  await caller.finished?.(result);
+  if (report !== undefined) writeFileSync(report, loadPage(result));
+  return result;
+}
+
+async function testOnce(run: Run, options: LoadOptions, warn: Warn): Promise<Measured> {
+  const { dir } = run.settings;
+  let doomed = options.remove === true ? dir : undefined;
+  if (doomed !== undefined && existsSync(doomed)) {
+    warn('--remove is ignored because the directory exists already');
+    doomed = undefined;
+  }
+  try {
+    const target = await openTarget(run.settings, options, warn);
+    return await testStreams(target, run, options, warn).finally(() => target.close());
+  } finally {
+    if (doomed !== undefined) rmSync(doomed, { recursive: true, force: true });
+  }
+}
+
+async function openTarget(settings: LoadSettings, options: LoadOptions, warn: Warn): Promise<Target> {
+  const { dir, url } = settings;
+  const { coordinator, objects, inline = false, signal, token = process.env['MILLRACE_TOKEN'] ?? '' } = options;
+  if (dir !== undefined) return openDirectoryTarget(dir, settings, warn);
+  if (url !== undefined) return new ServerTarget({ url, token }, signal, warn);
+  return openSharedTarget({ coordinator, objects }, inline, warn);
+}
+
+async function testStreams(target: Target, run: Run, options: LoadOptions, warn: Warn): Promise<Measured> {
+  const { settings, ledger, signal } = run;
+  const isGuest = settings.target !== 'directory';
+  // A request that one trial has given up could otherwise land in the next.
+  const prefix = isGuest && options.findMax === true ? `${settings.prefix}${settings.rate}-` : settings.prefix;
+  const names = Array.from({ length: settings.streams }, (_, index) => streamName(prefix, index));
+  const streams: TargetStream[] = [];
+  let begun = 0;
+  try {
+    await sideBySide(names, async (name) => {
+      throwIfAborted(signal);
+      streams[begun++] = await target.stream(name, settings.keys === 0 ? {} : { cleanup: 'compact' });
+    });
+    for (const feed of isGuest ? await target.feeds() : []) {
+      if (isInFeed(prefix, feed.prefix)) warn(`the consumers of the feed ${feed.name} will get the test's records`);
+    }
+    const figures = await runLoad(target, streams, run);
+    if (ledger === undefined) return figures;
+    return { ...figures, verification: await new Verifier(ledger, streams, settings).verify(signal) };
+  } finally {
+    if (isGuest && options.remove === true) {
+      const remove = async (name: string): Promise<void> => void (await target.deleteStream(name));
+      await sideBySide(names.slice(0, begun), remove).catch((error: unknown) => {
+        if (streams.length > 0) warn(`streams with the prefix ${prefix} were not removed: ${messageOf(error)}`);
+      });
+    }
+  }
+}
+
+/** Before the test: what it found would be lost. */
+function checkReport(path: string, inputs: readonly unknown[]): void {
+  const isNew = !existsSync(path);
+  try {
+    closeSync(openSync(path, 'a'));
+    if (isNew) rmSync(path);
+  } catch (error) {
+    throw usageError(`the report cannot be written (${String(error)}): pass a writable file to --report`);
+  }
+  const identityOf = (file: unknown): string | undefined => {
+    const stat = typeof file === 'string' && existsSync(file) ? statSync(file, { bigint: true }) : undefined;
+    return stat && `${stat.dev}:${stat.ino}`;
+  };
+  if (!isNew && inputs.map(identityOf).includes(identityOf(path))) {
+    throw usageError('--report must not name the payload file or the baseline, which it would overwrite');
+  }
+}
+
+/** Each trial of a search has the same warnings. */
+function onceEach(warn: Warn): Warn {
+  const told = new Set<string>();
+  return (warning) => {
+    if (!told.has(warning)) warn(warning);
+    told.add(warning);
+  };
+}

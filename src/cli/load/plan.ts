@@ -1,0 +1,45 @@
+/** Numbers the records of a test: first those of the warm-up, and in turns those of each sender. Pure. */
+import { Schedule, type Segment, segmentsOf } from './profile.ts';
+import type { LoadSettings } from './settings.ts';
+
+/** One sender's share of the warm-up or of the measurement. */
+export interface Phase {
+  readonly segments: readonly Segment[];
+  /** Of sender 0. */
+  readonly firstId: number;
+  /** From the start. What is not sent by then never is. */
+  readonly maxSeconds: number;
+}
+
+export interface Plan {
+  readonly senders: number;
+  readonly warmUp: Phase;
+  readonly measured: Phase;
+  /** Of all senders and both phases. */
+  readonly records: number;
+}
+
+export function sendersOf({ threads }: Pick<LoadSettings, 'threads'>): number {
+  return Math.max(1, threads);
+}
+
+/** The number of a made-up record's key. */
+export function keyNumberOf(id: number, settings: Pick<LoadSettings, 'threads' | 'keys'>): number {
+  return Math.floor(id / sendersOf(settings)) % settings.keys;
+}
+
+/** A trial of a search may ask for far too much, so it does not work off its backlog. */
+export function planOf(settings: LoadSettings, isTrial: boolean): Plan {
+  const senders = sendersOf(settings);
+  const segments = segmentsOf({ ...settings, rate: settings.rate / senders, lowRate: settings.lowRate / senders });
+  const rate = segments[0]?.from ?? 0;
+  const { seconds, warmUpSeconds } = settings;
+  const warmUp = warmUpSeconds === 0 ? [] : [{ seconds: warmUpSeconds, from: rate, to: rate }];
+  const firstId = senders * new Schedule(warmUp).count;
+  return {
+    senders,
+    warmUp: { segments: warmUp, firstId: 0, maxSeconds: isTrial ? warmUpSeconds : Infinity },
+    measured: { segments, firstId, maxSeconds: isTrial ? 1.1 * seconds + 1 : Infinity },
+    records: firstId + senders * new Schedule(segments).count,
+  };
+}

@@ -1,0 +1,79 @@
+/** Searches for the highest steady rate that meets the thresholds, by doubling and then by bisection. */
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { LoadOptions } from './options.ts';
+import { outcomeOf } from './outcome.ts';
+import type { LoadResult, LoadTrial } from './result.ts';
+import { blame, losses, shortfall } from './verdict.ts';
+
+/** The search ends when a rate that failed is at most this many times one that passed. */
+const PRECISION = 1.05;
+/** While no trial has passed. A threshold that no rate meets should not take long to find. */
+const STEP_DOWN = 4;
+
+/** Returns the best trial, or else the last. One that fails its verification ends the search, and is returned. */
+export async function findMax(
+  firstRate: number,
+  test: (rate: number) => Promise<LoadResult>,
+  { signal, onTrial }: Pick<LoadOptions, 'signal' | 'onTrial'>,
+): Promise<LoadResult> {
+  const trials: LoadTrial[] = [];
+  let last = await test(firstRate);
+  let best: LoadResult | undefined;
+  let limit: LoadTrial | undefined;
+  while (signal?.aborted !== true) {
+    const trial = trialOf(last);
+    trials.push(trial);
+    onTrial?.(trial);
+    if (trial.passed) best = last;
+    else limit = trial;
+    const rate = nextRate(best?.settings.rate ?? 0, limit?.rate ?? Infinity);
+    if (rate === undefined || last.verification?.ok === false) break;
+    try {
+      last = await test(rate);
+    } catch (error) {
+      if (!isMillraceError(error, 'ERR_MILLRACE_ABORTED') || !signal?.aborted) throw error;
+    }
+  }
+  const isInterrupted = signal?.aborted === true;
+  const result = {
+    ...(last.verification?.ok === false && !isInterrupted ? last : (best ?? last)),
+    ...(isInterrupted && { interrupted: String(signal.reason) }),
+    search: { maxRate: best?.settings.rate ?? null, limitedBy: limit?.limitedBy ?? null, trials },
+  };
+  return { ...result, outcome: outcomeOf(result) };
+}
+
+function nextRate(passed: number, failed: number): number | undefined {
+  if (failed === Infinity) return 2 * passed;
+  if (failed <= Math.max(passed + 1, PRECISION * passed)) return undefined;
+  return Math.ceil(passed === 0 ? failed / STEP_DOWN : (passed + failed) / 2);
+}
+
+function trialOf(result: LoadResult): LoadTrial {
+  const { settings, verdict, latency, endToEnd, thresholds, verification } = result;
+  // A lower rate does not help to meet a lower bound such as `rate>=19000`, so only the search's result is held to it.
+  const bounds = thresholds.filter(({ operator }) => !operator.startsWith('>'));
+  const missed = bounds.filter(({ met }) => !met);
+  const errors = bounds.some(({ metric }) => metric === 'errors') ? [] : losses(result);
+  const behind = [...shortfall(result, verdict), ...errors];
+  const reasons = [
+    ...(verification?.ok === false ? ['the verification failed'] : []),
+    ...missed.map(({ threshold }) => `missed ${threshold}`),
+    // The verdict's own reasons blame a part, which `limitedBy` does here.
+    ...(bounds.length === 0 && behind.length === 0 ? verdict.reasons : behind),
+  ];
+  const areFollowers =
+    bounds.length === 0
+      ? verdict.behind === 'followers'
+      : behind.length === 0 && missed.every(({ metric }) => metric.startsWith('follower'));
+  const passed = reasons.length === 0;
+  const limitedBy = passed ? null : limitOf(result, areFollowers);
+  return { rate: settings.rate, achievedRate: verdict.achievedRate, latency, endToEnd, passed, reasons, limitedBy };
+}
+
+function limitOf(result: LoadResult, areFollowers: boolean): LoadTrial['limitedBy'] {
+  const { failed, unanswered, verification } = result;
+  if (Object.keys(failed).length > 0 || unanswered > 0 || verification?.ok === false) return 'store';
+  if (areFollowers) return 'followers';
+  return blame(result)[0] === 'sender' ? 'generator' : 'store';
+}

@@ -1,0 +1,205 @@
+/** A store behind its HTTP server, which may restart during the test. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { messageOf } from '../../base/any-error.ts';
+import { Turns } from '../../base/turns.ts';
+import { unlessGone } from '../../coordinator/unless-gone.ts';
+import { throwIfAborted } from '../../errors/aborted.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { Warn } from '../../lines/input-forms.ts';
+import type { FeedDescription } from '../../record/feed-definition.ts';
+import type { OffsetRange } from '../../server/append-tally.ts';
+import type { StreamOptions } from '../../stream/stream-options.ts';
+import { type Call as Request, Client, objectIn } from '../remote/client.ts';
+import { notMillrace, problemFailure, readOnlyServer } from '../remote/failures.ts';
+import { RecordEvents } from '../remote/remote-reader.ts';
+import { encodeRecords, PLAIN_LINES } from '../remote/request-lines.ts';
+import { decoded, type WireRecord } from '../remote/wire-records.ts';
+import type { Call } from './makers.ts';
+import { idOf, preciseNow } from './stamp.ts';
+import type { Appender, ReadIds, Stored, Target, TargetStream } from './targets.ts';
+import type { ServerAccess } from './thread-messages.ts';
+
+/** How long a request that can be repeated waits for a server that has answered before. */
+const OUTAGE_MAX = 30_000;
+const RETRY_DELAY = 100;
+const PAGE_RECORDS = 100_000;
+const STOPPING: readonly string[] = ['ERR_MILLRACE_CLOSED', 'ERR_MILLRACE_ABORTED'];
+
+type Stats = NonNullable<ReturnType<Target['stats']>>;
+
+export class ServerTarget implements Target {
+  readonly #access: ServerAccess;
+  readonly #signal: AbortSignal | undefined;
+  readonly #warn: Warn | undefined;
+  /** Each has one connection. */
+  readonly #clients: Client[] = [];
+  readonly #idle: Client[] = [];
+  /** When a request last succeeded. */
+  #answeredAt = -Infinity;
+  #stats: Stats | undefined;
+  #asking: Promise<unknown> | undefined;
+  #isClosed = false;
+
+  /** After `signal`, no request is repeated. */
+  constructor(access: ServerAccess, signal?: AbortSignal, warn?: Warn) {
+    this.#access = access;
+    this.#signal = signal;
+    this.#warn = warn;
+  }
+
+  async stream(name: string, body: StreamOptions): Promise<TargetStream> {
+    const path = pathOf(name);
+    const creating = this.#patiently(() => this.#json({ method: 'PUT', path, body, signal: this.#signal }, 'config'));
+    if ((await unlessGone(creating, undefined)) === undefined) throw readOnlyServer(this.#access.url);
+    const info = (): Promise<{ durableOffset: number }> => this.#json({ path, signal: this.#signal }, 'durableOffset');
+    return {
+      name,
+      startOffset: 0,
+      appender: async (publisher) => this.appender(name, publisher),
+      // An end that is not known is never reached.
+      nextOffset: async () => (await this.#patiently(info).catch(() => undefined))?.durableOffset ?? Infinity,
+      read: (follow, signal) => (follow ? this.#follow(name, signal) : this.#readAll(name, signal)),
+    };
+  }
+
+  /** Only a publisher can repeat a request. It sends one at a time, so that none passes another. */
+  appender(name: string, publisher?: string): Appender {
+    const path = `${pathOf(name)}/records`;
+    if (publisher === undefined) return (call) => this.#append(path, call);
+    const turns = new Turns();
+    let nextId = 0;
+    return (call) => {
+      const headers = { 'millrace-publisher': publisher, 'millrace-publishing-id': String(nextId) };
+      nextId += call.length;
+      return turns.run(() => this.#patiently(() => this.#append(path, call, headers)));
+    };
+  }
+
+  deleteStream(name: string): Promise<unknown> {
+    const request = { method: 'DELETE', path: pathOf(name) } as const;
+    return this.#patiently(() => this.#use((client) => unlessGone(client.noContent(request), undefined)));
+  }
+
+  /** An older server has none. */
+  async feeds(): Promise<FeedDescription[]> {
+    const asking = this.#json<{ feeds: FeedDescription[] }>({ path: '/v1/feeds', signal: this.#signal }, 'feeds');
+    return (await asking.catch(() => undefined))?.feeds ?? [];
+  }
+
+  stats(): Stats | undefined {
+    this.#asking ??= this.#json<Stats>({ path: '/v1/stats' }, 'objects')
+      .then((stats) => (this.#stats = stats))
+      .catch(() => undefined)
+      .finally(() => (this.#asking = undefined));
+    return this.#stats;
+  }
+
+  async threadAccess(): Promise<ServerAccess> {
+    return this.#access;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const client of this.#clients) client.close();
+  }
+
+  async #append(path: string, call: Call, headers?: Request['headers']): Promise<Stored> {
+    const lines = call.lines();
+    const { query, text } = lines === undefined ? encodeRecords(call.records()) : { query: PLAIN_LINES, text: lines };
+    const request = { method: 'POST', path, query, headers, body: text } as const;
+    return (await this.#json<{ records: number; ranges?: OffsetRange[] }>(request, 'records')).ranges ?? [];
+  }
+
+  /** Only a page without a new record proves the end. */
+  async *#readAll(name: string, signal: AbortSignal): AsyncGenerator<ReadIds> {
+    const path = `${pathOf(name)}/records`;
+    for (let from = -1, nextOffset = 0; nextOffset > from;) {
+      from = nextOffset;
+      const query = { from, limit: PAGE_RECORDS, onTrimmed: 'skip' };
+      const readPage = async (client: Client): Promise<ReadIds[]> => {
+        const parts: ReadIds[] = [];
+        const answer = client.lines({ path, query, signal }, 'application/x-ndjson');
+        for await (const lines of answer) parts.push(this.#idsOf(lines, from));
+        return parts;
+      };
+      // A stream that is gone has lost its records.
+      const page = await this.#patiently(() => unlessGone(this.#use(readPage), []));
+      for (const part of page) nextOffset = Math.max(nextOffset, part.nextOffset);
+      yield* page;
+    }
+  }
+
+  /** Ends with a warning if the server refuses it, as after a loss of records. */
+  async *#follow(name: string, signal: AbortSignal): AsyncGenerator<ReadIds> {
+    const client = this.#connect();
+    for (let from = 0; ; await sleep(RETRY_DELAY)) {
+      const request = { path: `${pathOf(name)}/follow`, query: { from, onTrimmed: 'skip' }, signal };
+      const events = new RecordEvents({ token: undefined }, () => undefined);
+      try {
+        for await (const lines of client.lines(request, 'text/event-stream')) {
+          const part = this.#idsOf(events.recordsIn(lines), from);
+          from = part.nextOffset;
+          yield part;
+          if (events.problem !== undefined) throw problemFailure(client.url, objectIn(events.problem));
+        }
+      } catch (error) {
+        throwIfAborted(signal);
+        if (isPassing(error) && !isMillraceError(error, 'ERR_MILLRACE_TOO_MANY_REQUESTS')) continue;
+        this.#warn?.(`a follower has stopped: ${messageOf(error)}`);
+        return;
+      }
+    }
+  }
+
+  #idsOf(lines: readonly string[], from: number): ReadIds {
+    let nextOffset = from;
+    const ids = lines.map((line) => {
+      const fields = objectIn(line) as WireRecord['fields'];
+      if (!Number.isSafeInteger(fields.offset)) throw notMillrace(this.#access.url, 'expected a record');
+      nextOffset = Math.max(nextOffset, fields.offset + 1);
+      return idOf(decoded({ line, fields }));
+    });
+    return { ids, nextOffset };
+  }
+
+  #json<T extends object = Record<string, unknown>>(request: Request, field: keyof T & string): Promise<T> {
+    return this.#use((client) => client.json<T>(request, field));
+  }
+
+  async #use<T>(work: (client: Client) => Promise<T>): Promise<T> {
+    if (this.#isClosed) throwIfAborted(AbortSignal.abort());
+    const client = this.#idle.pop() ?? this.#connect();
+    try {
+      const result = await work(client);
+      this.#answeredAt = preciseNow();
+      return result;
+    } finally {
+      this.#idle.push(client);
+    }
+  }
+
+  #connect(): Client {
+    const client = new Client(this.#access.url, this.#access.token);
+    this.#clients.push(client);
+    return client;
+  }
+
+  async #patiently<T>(attempt: () => Promise<T>): Promise<T> {
+    for (const start = preciseNow(); ; await sleep(RETRY_DELAY)) {
+      try {
+        return await attempt();
+      } catch (error) {
+        const isOver = preciseNow() - Math.min(start, this.#answeredAt) > OUTAGE_MAX;
+        if (!isPassing(error) || isOver || this.#isClosed || this.#signal?.aborted === true) throw error;
+      }
+    }
+  }
+}
+
+function isPassing(error: unknown): boolean {
+  return isMillraceError(error) && (error.retryable || STOPPING.includes(error.code));
+}
+
+function pathOf(name: string): string {
+  return `/v1/streams/${encodeURIComponent(name)}`;
+}
