@@ -7,14 +7,18 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { parseArgs } from 'node:util';
+import type { LoadOptions } from '../src/cli/load/index.ts';
+import { makerOf } from '../src/cli/load/makers.ts';
 import { open } from '../src/index.ts';
 import { serve } from '../src/server.ts';
+import { loadInChild } from './load/in-child.ts';
 import { parseCount, workingDirectory } from './options.ts';
 import { makeScratch } from './scratch.ts';
 
 const HELP = `usage: npm run bench:http -- [options]
 
 Loads a store's HTTP server with wrk, which must be installed, and reports throughput, latency and failed requests.
+Then compares the rate of millrace load with that of wrk.
 
   --seconds <n>      duration for each kind of request (default 10)
   --connections <n>  concurrent connections, each with one request in flight (default 64)
@@ -24,6 +28,7 @@ Loads a store's HTTP server with wrk, which must be installed, and reports throu
 const RECORDS = '/v1/streams/load/records';
 const VALUE = 'x'.repeat(100);
 const LINES = 100;
+const GENERATOR_ROUNDS = 3;
 
 interface Load {
   readonly name: string;
@@ -73,23 +78,33 @@ async function measure(seconds: number, connections: number): Promise<void> {
   try {
     await store.stream('load');
     print(['', 'requests/s', 'records/s', 'p50', 'p99', 'failed']);
-    for (const load of LOADS) {
+    const wrk = (load: Load): Promise<string> => {
       const script = join(dir, 'request.lua');
       writeFileSync(script, scriptOf(load));
-      const said = await runWrk([
-        '-t1',
-        `-c${connections}`,
-        `-d${seconds}s`,
-        '--latency',
-        '-s',
-        script,
-        server.url + load.path,
-      ]);
-      print([load.name, ...cellsOf(said, load.records)]);
-    }
+      return runWrk(['-t1', `-c${connections}`, `-d${seconds}s`, '--latency', '-s', script, server.url + load.path]);
+    };
+    for (const load of LOADS) print([load.name, ...cellsOf(await wrk(load), load.records)]);
+    await compareGenerator(wrk, { target: server.url, seconds, connections });
   } finally {
     await server.close();
     await store.close();
+  }
+}
+
+/** `millrace load` is asked for a little more than wrk has just reached, with the same kind of records. */
+async function compareGenerator(wrk: (load: Load) => Promise<string>, options: LoadOptions): Promise<void> {
+  const size = VALUE.length;
+  const body = makerOf({ recordBytes: size, keys: 0, threads: 0, followers: 0, verify: false })(0, LINES).lines();
+  const path = `${RECORDS}?format=lines&raw=true`;
+  process.stdout.write(`\nmillrace load against wrk, ${LINES} records in each request (target: 0.7x)\n`);
+  print(['', 'wrk', 'millrace load', 'ratio', 'outcome']);
+  for (let round = 1; round <= GENERATOR_ROUNDS; round += 1) {
+    const said = await wrk({ name: '', path, body: String(body), type: 'application/x-ndjson', records: LINES });
+    const theirs = Number(cellsOf(said, LINES)[1]);
+    const asked = { ...options, rate: Math.round(1.1 * theirs), size, batch: LINES, followers: 0 };
+    const { verdict, outcome } = await loadInChild(asked);
+    const ours = verdict.achievedRate;
+    print([`records/s in round ${round}`, String(theirs), ours.toFixed(0), `${(ours / theirs).toFixed(2)}x`, outcome]);
   }
 }
 

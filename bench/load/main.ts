@@ -1,15 +1,15 @@
 /** `npm run bench:load`: load tests one after the other, each a process of its own with a page of its own. */
-import { spawn } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import type { LoadResult } from '../../src/cli/load/result.ts';
+import { loadPage } from '../../src/cli/load/page.ts';
 import { table } from '../../src/cli/text.ts';
 import { requireDisk } from '../../src/cli/machine.ts';
 import { makeDirectory, workingDirectory } from '../options.ts';
 import { makeScratch } from '../scratch.ts';
+import { loadInChild } from './in-child.ts';
 import { indexPage, loadRow, ROW_HEADING, type ScenarioResult } from './index-page.ts';
-import { argumentsOf, quick, type Scenario, SCENARIOS } from './scenarios.ts';
+import { quick, type Scenario, SCENARIOS } from './scenarios.ts';
 
 const HELP = `usage: npm run bench:load -- [options]
 
@@ -22,7 +22,6 @@ Runs the load tests, and writes a page of plots for each and an index page.
   --out <path>    output directory for the pages and JSON results (default .data/load)
 `;
 const EXIT_USAGE = 2;
-const CLI = join(import.meta.dirname, '..', '..', 'bundle', 'cli.js');
 
 try {
   const { values } = parseArgs({
@@ -62,22 +61,13 @@ async function runAll(scenarios: readonly Scenario[], parent: string, out: strin
   for (const scenario of scenarios) {
     process.stderr.write(`${scenario.name}: ${scenario.what}\n`);
     const store = join(dir, scenario.name);
-    const result = await runScenario(scenario, store, join(out, `${scenario.name}.html`));
-    writeFileSync(join(out, `${scenario.name}.json`), `${JSON.stringify(result)}\n`);
+    const { name, rate, seconds, options } = scenario;
+    const measured = await loadInChild({ ...options, target: store, rate, seconds });
+    const result = { ...measured, command: `npm run bench:load -- --only ${name}` };
+    writeFileSync(join(out, `${name}.html`), loadPage(result));
+    writeFileSync(join(out, `${name}.json`), `${JSON.stringify(result)}\n`);
     results.push({ scenario, result });
     rmSync(store, { recursive: true, force: true });
   }
   return results;
-}
-
-async function runScenario(scenario: Scenario, store: string, report: string): Promise<LoadResult> {
-  const args = [CLI, 'load', store, ...argumentsOf(scenario), '--report', report, '--json'];
-  // Its remark on where the page is would come once a test.
-  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
-  let [output, errors] = ['', ''];
-  child.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()));
-  child.stderr.on('data', (chunk: Buffer) => (errors += chunk.toString()));
-  await new Promise((ended) => child.once('close', ended));
-  if (output === '') throw new Error(`${scenario.name} failed: ${errors.trim()}`);
-  return JSON.parse(output) as LoadResult;
 }

@@ -13,6 +13,7 @@ import { type End, type Place, readEnd, readPlace, readTime, type Time } from '.
 import { DURATION_UNITS, readDuration, readSize } from '../units/quantities.ts';
 import { usageError } from './failure.ts';
 
+export const SERVER_URL: RegExp = /^https?:\/\//i;
 const PORT_MAX = 65_535;
 const WHOLE = /^\d+$/;
 /** The tokens of valid JSON that can hold digits. */
@@ -24,8 +25,8 @@ export function parseDirectory(text: string): string {
   // An error of the argument would repeat it, and a URL may hold a password.
   if (/^https?:/i.test(text)) {
     throw usageError(
-      'a directory path is required, not a URL: only ingest, batch, read, ls, info, offsets, configure and trim ' +
-        'take the URL of a server',
+      'a directory path is required, not a URL: only ingest, batch, read, ls, info, offsets, configure, trim ' +
+        'and load take the URL of a server',
     );
   }
   throw usageError(

@@ -7,7 +7,7 @@ import { printable } from '../errors/quote.ts';
 import { BrokenPipe } from './output.ts';
 import { forShell } from './shell-words.ts';
 
-export const EXIT = { ok: 0, failed: 1, usage: 2, conflict: 3 } as const;
+export const EXIT = { ok: 0, failed: 1, usage: 2, conflict: 3, missed: 4 } as const;
 
 /** The parser quotes a misplaced argument or a mistyped `--option=value`, and a database's URL may hold a password. */
 const QUOTED_DATABASE = /\b((?:postgres|postgresql|socket):\/+)(?:[^@]*@)?\S*(?=['"])/gi;

@@ -1,78 +1,35 @@
 /** The input side of `millrace ingest`: its options, and standard input on the way to an appender. */
 import { type BigIntStats, fstatSync } from 'node:fs';
 import type { Readable } from 'node:stream';
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { Command } from 'commander';
 import { type LineMemory, lineMemory } from '../codec/line-memory.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { KIB, LINE_BYTES_DEFAULT, RECORD_BYTES_DEFAULT } from '../limits/limits.ts';
+import { KIB } from '../limits/limits.ts';
 import type { BoundedAppender } from '../lines/bounded-appender.ts';
-import { TIMESTAMP_UNITS, type TimestampUnit } from '../lines/event-time.ts';
-import type { OptionNames, Warn } from '../lines/input-forms.ts';
-import type { LineHeaders } from '../lines/json-content.ts';
-import type { Table } from '../lines/line-appender.ts';
+import type { Warn } from '../lines/input-forms.ts';
 import { appendLines } from '../lines/line-input.ts';
-import { LINE_FORMATS, type LineFormat } from '../lines/line-reader.ts';
-import { parseHeader, parseOffset } from './arguments.ts';
-import { usageError } from './failure.ts';
+import { parseOffset } from './arguments.ts';
 import { fileInput } from './file-input.ts';
 import { IngestAccount } from './ingest-account.ts';
+import { checkFormat, type FormatOptions, lineOptionsOf, parseLine, withFormatOptions } from './input-format.ts';
 import { note } from './output.ts';
 import { startProgress } from './progress.ts';
 import { RejectsFile } from './rejects-file.ts';
 import { counted } from './text.ts';
 
-export interface InputOptions {
-  readonly format: LineFormat;
-  readonly keyField?: string;
-  readonly timestampField?: string;
-  readonly timestampUnit?: TimestampUnit;
-  readonly header?: LineHeaders;
+export interface InputOptions extends FormatOptions {
   readonly expectedOffset?: number;
-  readonly csv?: true;
-  readonly separator?: string;
-  readonly headerLine?: number;
-  readonly singleHeader?: true;
   readonly rejects?: string;
   readonly fromLine?: number;
-  readonly crlf?: true;
-  readonly raw?: true;
   readonly json?: true;
 }
 
 /** What one read of a pipe gives. */
 const PIPE_BYTES: number = 64 * KIB;
 const STDIN = 0;
-const NAMES: OptionNames = {
-  raw: '--raw',
-  lines: '--format lines',
-  records: '--format records',
-  unit: '--timestamp-unit',
-  csv: '--csv',
-};
 
 export function withInputOptions(command: Command): Command {
-  const format = new Option(
-    '--format <format>',
-    'lines: each line is a value; records: lines as read --json prints them, with keys, timestamps and headers',
-  );
-  return command
-    .addOption(format.choices(LINE_FORMATS).default('lines'))
-    .option('--csv', 'read CSV, and store each row as a JSON object of strings, named by the header')
-    .option('--separator <character>', 'separator of CSV cells (default: a comma, semicolon, tab or |)', parseSeparator)
-    .option('--header-line <number>', 'line of the CSV header; a title above it is skipped', parseLine)
-    .option('--single-header', 'store CSV rows that hold the names of the columns, instead of taking them for headers')
-    .option('--key-field <name>', 'parse lines as JSON objects and take the key from this field, such as id or user.id')
-    .option(
-      '--timestamp-field <name>',
-      'parse lines as JSON objects and take the timestamp from this field: a date as in ISO 8601, RFC 2822, ' +
-        'nginx or Go, or a number since 1970',
-    )
-    .addOption(new Option('--timestamp-unit <unit>', 'unit of numbers in the timestamp field').choices(TIMESTAMP_UNITS))
-    .option(
-      '--header <name=value>',
-      'add a header to every record, after those it has; can be repeated; a name alone has the value null',
-      parseHeader,
-    )
+  return withFormatOptions(command)
     .option(
       '--expected-offset <offset>',
       'store the whole input atomically if its first record gets this offset; otherwise store nothing and exit ' +
@@ -81,49 +38,13 @@ export function withInputOptions(command: Command): Command {
     )
     .option('--rejects <file>', 'append rejected lines to this file and go on; otherwise the first one ends the input')
     .option('--from-line <number>', 'skip the lines before this one, to resume where an error says', parseLine)
-    .option('--crlf', 'strip CRLF as well as LF line endings; otherwise the CR stays in the record')
-    .option('--raw', 'split at LF only, and do not decode gzip, byte order marks (UTF-8, UTF-16) or CR line endings')
-    .hook('preAction', () => {
-      const given = command.opts<InputOptions>();
-      if (given.timestampUnit !== undefined && given.timestampField === undefined) {
-        throw usageError('--timestamp-unit requires --timestamp-field');
-      }
-      if (given.csv === undefined && (given.separator ?? given.headerLine) !== undefined) {
-        throw usageError(`${given.separator === undefined ? '--header-line' : '--separator'} requires --csv`);
-      }
-      if (given.csv === undefined && given.singleHeader) throw usageError('--single-header requires --csv');
-      if (given.csv && given.raw) throw usageError('--csv reads text, and must not be combined with --raw');
-      if (given.format === 'lines') return;
-      if (given.csv) throw usageError('--csv must not be combined with --format records');
-      if (given.keyField !== undefined)
-        throw usageError('--key-field requires --format lines: records have their own keys');
-      if (given.timestampField === undefined) return;
-      throw usageError('--timestamp-field requires --format lines: records have their own timestamps');
-    });
-}
-
-function parseLine(text: string): number {
-  if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError('Use the number of a line, counted from 1.');
-  return Number(text);
-}
-
-function parseSeparator(text: string): string {
-  if (text === 'tab' || text === String.raw`\t`) return '\t';
-  if (!/^[^"\r\n]$/u.test(text)) throw new InvalidArgumentError('Use tab, or one character other than a quote.');
-  return text;
+    .hook('preAction', () => void checkFormat(command.opts<InputOptions>()));
 }
 
 /** Opens the file for rejects, which the caller closes. */
 export function openAccount({ csv, rejects, fromLine }: InputOptions, storeDirectory?: string): IngestAccount {
   const file = rejects === undefined ? undefined : new RejectsFile(rejects, statOfInput(), storeDirectory);
   return new IngestAccount(csv ? 'row' : 'line', fromLine, file);
-}
-
-/** Only this loads the parser. */
-async function csvTable(options: InputOptions, rejects: RejectsFile | undefined, warn: Warn): Promise<Table> {
-  const { CsvTable } = await import('../lines/csv-table.ts');
-  const onHeader = (text: Buffer): void => rejects?.useHeader(text);
-  return new CsvTable({ ...options, maxRowBytes: RECORD_BYTES_DEFAULT, warn, onHeader });
 }
 
 /** `maxAge` is the retention that the records will be under. */
@@ -134,7 +55,7 @@ export async function appendInput(
   maxAge: number = Infinity,
   account?: IngestAccount,
 ): Promise<void> {
-  const { format, keyField, timestampField, timestampUnit, header, expectedOffset, crlf, raw, json } = options;
+  const { expectedOffset, json } = options;
   const { memory, chunks, totalBytes } = openInput(signal);
   let progress = startProgress('ingest', totalBytes);
   const state = expectedOffset === undefined ? 'durable' : 'read';
@@ -157,25 +78,12 @@ export async function appendInput(
     signal.throwIfAborted();
   }
   try {
-    await appendLines(watched(), memory, appender, {
-      format,
-      keyField,
-      timestampField,
-      timestampUnit,
-      maxAge,
-      headers: header,
-      crlf: crlf === true,
-      raw: raw === true,
-      maxLineBytes: LINE_BYTES_DEFAULT,
-      maxRecordBytes: RECORD_BYTES_DEFAULT,
-      names: NAMES,
-      pace: (taken) => taken,
-      warn,
-      ledger: account?.ledger,
-      table: options.csv && (await csvTable(options, account?.rejects, warn)),
-    }).catch((error: unknown) => {
-      if (!signal.aborted || error !== signal.reason) throw error;
-    });
+    const lineOptions = await lineOptionsOf(options, warn, (text) => account?.rejects?.useHeader(text));
+    await appendLines(watched(), memory, appender, { ...lineOptions, maxAge, ledger: account?.ledger }).catch(
+      (error: unknown) => {
+        if (!signal.aborted || error !== signal.reason) throw error;
+      },
+    );
     await appender.finish();
   } finally {
     progress.end();

@@ -1,70 +1,80 @@
-/** `millrace load`: what a machine can take, and how long it takes for it. */
-import { closeSync, existsSync, openSync, rmSync, writeFileSync } from 'node:fs';
+/** `millrace load`: what a store can take, and how long it takes for it. */
 import { resolve } from 'node:path';
-import { Command, InvalidArgumentError, Option } from 'commander';
-import {
-  parseBytes,
-  parseDirectory,
-  parseLimit,
-  parsePositive,
-  parsePositiveSeconds,
-  parseSeconds,
-} from './arguments.ts';
+import { type Command, Option } from 'commander';
+import { parseBytes, parseLimit, parsePositive, parsePositiveSeconds, parseSeconds } from './arguments.ts';
+import { asUsage, EXIT } from './failure.ts';
 import { examples } from './help.ts';
-import { warnIgnored } from './ignored-options.ts';
+import { withFormatOptions } from './input-format.ts';
 import { interruptible } from './interruption.ts';
-import { type LoadSettings, PROFILES, type ProfileName, STAMP_BYTES } from './load/settings.ts';
-import { note, print, printJson } from './output.ts';
-import { startProgress } from './progress.ts';
-import { asUsage, EXIT, usageError } from './failure.ts';
+import type { LoadOptions } from './load/options.ts';
+import type { LoadResult } from './load/result.ts';
+import { DEFAULTS, PROFILES } from './load/settings.ts';
+import { BrokenPipe, note, print, printJson, warn } from './output.ts';
+import { PLACES } from './place.ts';
+import { type Progress, startProgress } from './progress.ts';
+import { inlineOption } from './store-command.ts';
+import { storeCommand, type StoreLocation } from './store-location.ts';
 
-interface LoadOptions {
-  readonly profile: ProfileName;
-  readonly rate: number;
-  readonly lowRate?: number;
-  readonly seconds: number;
-  readonly warmUp: number;
-  readonly period: number;
-  readonly size: number;
-  readonly batch: number;
-  readonly streams: number;
-  readonly producers: number;
-  readonly publishers?: true;
-  readonly threads: number;
-  readonly followers: number;
-  readonly keys: number;
-  readonly eagerCompaction?: true;
-  readonly slots?: number;
-  readonly slotBytes?: number;
-  readonly preallocate?: true;
-  readonly maxInFlight: number;
-  readonly report?: string;
-  readonly remove?: true;
-  readonly json?: true;
+interface Flags extends LoadOptions {
+  readonly threshold?: LoadOptions['thresholds'];
+  readonly header?: LoadOptions['headers'];
+  readonly json?: boolean;
 }
 
-const RATE_DEFAULT = 10_000;
-const SECONDS_DEFAULT = 10;
-const PERIOD_DEFAULT = 4;
-const IN_FLIGHT_DEFAULT = 65_536;
-/** Of the rate, where none is given. */
-const LOW_SHARE = 0.1;
+const SECRET_FLAG = /^--(?:token|coordinator)(?==|$)/;
 
 export function loadCommand(): Command {
-  return new Command('load')
-    .summary('run a load test on this machine')
+  const command = storeCommand('load')
+    .summary('run a load test on a directory, a server or a shared store')
     .description(
       'Sends records at a fixed rate without waiting for acknowledgements. Reports the latency from each ' +
-        "record's scheduled time until it is durable, and until a follower has read it. Creates the store and " +
-        'keeps it for further tests. The verdict is "did not keep up" below 95 % of the asked rate, above 1 s of ' +
-        'latency at p99, or with a growing backlog. Exit code 1 only if a record was rejected, never sent or ' +
-        'never acknowledged.',
+        "record's scheduled time until it is durable, and until a follower has read it. In a directory, it creates " +
+        'a store and keeps it for further tests. Elsewhere, it writes to new streams with a prefix of their own. ' +
+        'The verdict is "did not keep up" below 95 % of the asked rate, above 1 s of latency at p99, or with a ' +
+        'growing backlog. Exit code 4 if a threshold is missed; 1 if --verify finds a fault, or if a record was ' +
+        'rejected, never sent or never acknowledged and no threshold allows that.',
     )
-    .argument('<dir>', 'directory of the store, on the disk to test', parseDirectory)
+    .option('--objects <place>', `with --coordinator: ${PLACES}`)
+    .addOption(inlineOption())
+    .option('--token <token>', "the server's token; MILLRACE_TOKEN keeps it out of the process list")
+    .option('--remove', "delete the test's streams afterwards, or the directory if this command created it");
+  withLoad(command.optionsGroup('Load:'));
+  withResults(command.optionsGroup('Results:'));
+  command
+    .optionsGroup('Your own records:')
+    .option('--payload-file <file>', 'send the records of this file, again and again; - is standard input');
+  return withFormatOptions(command)
+    .optionsGroup('Only for a directory:')
+    .option('--eager-compaction', 'merge segments after seconds instead of minutes')
+    .option('--slots <n>', "ring slots (default: 4, or the store's setting)", parsePositive)
+    .option('--slot-bytes <size>', "slot size (default: 32 MiB, or the store's setting)", parseBytes)
+    .option('--preallocate', 'give the WAL files their full size at open, instead of growing them on demand')
+    .addHelpText(
+      'after',
+      examples(
+        'millrace load ./data-load --rate 50000 --seconds 30 --report load.html',
+        "millrace load http://127.0.0.1:6455 --payload-file events.ndjson --threshold 'p99<50ms' --verify --remove",
+        "millrace load http://127.0.0.1:6455 --find-max --threshold 'p99<50ms' --remove",
+        'millrace load ./data-load --profile ramp --rate 500000 --batch 256',
+        'millrace load ./data-load --streams 1000 --producers 16 --publishers --followers 4',
+        'millrace load ./data-load --threads 2 --streams 2 --rate 200000 --batch 64',
+        'millrace load ./data-load --keys 10000 --eager-compaction --seconds 60 --remove',
+      ),
+    )
+    .action((target: StoreLocation, flags: Flags) => {
+      const given = Object.entries(flags).filter(([name]) => command.getOptionValueSource(name) !== 'default');
+      return asUsage(() => interruptible((signal) => load({ ...Object.fromEntries(given), target, signal })));
+    });
+}
+
+function withLoad(command: Command): void {
+  command
     .addOption(
-      new Option('--profile <name>', 'shape of the load: steady, ramp or burst').choices(PROFILES).default('steady'),
+      new Option('--profile <name>', 'shape of the load: steady, ramp or burst')
+        .choices(PROFILES)
+        .default(DEFAULTS.profile),
     )
-    .option('--rate <n>', 'records per second; the peak rate of ramps and bursts', parsePositive, RATE_DEFAULT)
+    .option('--rate <n>', 'records per second; the peak rate of ramps and bursts', parsePositive, DEFAULTS.rate)
     .option(
       '--low-rate <n>',
       'initial rate of ramps, and rate between bursts (default: a tenth of --rate)',
@@ -74,142 +84,80 @@ export function loadCommand(): Command {
       '--seconds <n>',
       'duration of the measurement: seconds, or with a unit such as 5m',
       parsePositiveSeconds,
-      SECONDS_DEFAULT,
+      DEFAULTS.seconds,
     )
-    .option('--warm-up <n>', 'seconds of warm-up, which are not measured', parseSeconds, 1)
-    .option('--period <n>', 'seconds from one burst to the next', parsePositiveSeconds, PERIOD_DEFAULT)
-    .option('--size <size>', 'record size, such as 100 or 4KiB', parseBytes, 1_024)
-    .option('--batch <n>', 'maximum records per appendMany call', parsePositive, 1)
-    .option('--streams <n>', 'streams', parsePositive, 1)
-    .option('--producers <n>', 'number of producers, which share the rate', parsePositive, 1)
+    .option('--warm-up <n>', 'seconds of warm-up, which are not measured', parseSeconds, DEFAULTS.warmUp)
+    .option('--period <n>', 'seconds from one burst to the next', parsePositiveSeconds, DEFAULTS.period)
+    .option('--size <size>', 'size of made-up records, such as 100 or 4KiB', parseBytes, DEFAULTS.size)
+    .option('--batch <n>', 'maximum records per call or request (default: 1, and 100 for a server)', parsePositive)
+    .option('--streams <n>', 'streams', parsePositive, DEFAULTS.streams)
+    .option('--producers <n>', 'number of producers, which share the rate', parsePositive, DEFAULTS.producers)
     .option('--publishers', 'send through publishers, whose records are deduplicated')
-    .option('--threads <n>', "producer threads, each with its own lane; 0 uses the store's thread", parseLimit, 0)
-    .option('--followers <n>', 'number of consumers, each following one stream', parseLimit, 1)
-    .option('--keys <n>', 'distinct keys, in streams compacted by key; 0 for no keys', parseLimit, 0)
-    .option('--eager-compaction', 'merge segments after seconds instead of minutes')
-    .option('--slots <n>', "ring slots (default: 4, or the store's setting)", parsePositive)
-    .option('--slot-bytes <size>', "slot size (default: 32 MiB, or the store's setting)", parseBytes)
-    .option('--preallocate', 'give the WAL files their full size at open, instead of growing them on demand')
-    .option('--max-in-flight <n>', 'maximum unacknowledged records', parsePositive, IN_FLIGHT_DEFAULT)
-    .option('--report <file>', 'write an HTML report with plots')
-    .option('--remove', 'delete the directory afterwards, if this command created it')
-    .option('--json', 'print the result, samples included, as a JSON object')
-    .addHelpText(
-      'after',
-      examples(
-        'millrace load ./data-load --rate 50000 --seconds 30 --report load.html',
-        'millrace load ./data-load --profile ramp --rate 500000 --batch 256',
-        'millrace load ./data-load --streams 1000 --producers 16 --publishers --followers 4',
-        'millrace load ./data-load --threads 2 --streams 2 --rate 200000 --batch 64',
-        'millrace load ./data-load --keys 10000 --eager-compaction --seconds 60 --remove',
-      ),
+    .option('--threads <n>', 'sending threads; 0 uses the main thread', parseLimit, DEFAULTS.threads)
+    .option('--followers <n>', 'number of consumers, each following one stream', parseLimit, DEFAULTS.followers)
+    .option('--keys <n>', 'distinct keys, in streams compacted by key; 0 for no keys', parseLimit, DEFAULTS.keys)
+    .option('--max-in-flight <n>', 'maximum unacknowledged records', parsePositive, DEFAULTS.maxInFlight)
+    .option('--connections <n>', 'maximum unanswered requests to a server', parsePositive, DEFAULTS.connections);
+}
+
+function withResults(command: Command): void {
+  command
+    .option(
+      '--threshold <limit>',
+      "such as 'p99<50ms', 'rate>=19000', 'errors<0.1%' or 'follower.p99<1s'; latencies are p50, p99, p999 and max; " +
+        'can be repeated',
+      (text: string, before: readonly string[] = []) => [...before, text],
     )
-    .action((dir: string, options: LoadOptions, command: Command) => {
-      warnOfIgnored(dir, options, command.getOptionValueSource('period') === 'cli');
-      return load(dir, options);
-    });
+    .option('--find-max', 'search for the highest rate that meets the thresholds, starting at --rate')
+    .option('--verify', 'read everything back, and count records that are lost, repeated or out of order')
+    .option('--baseline <file>', 'compare with the --json output of an earlier run')
+    .option('--report <file>', 'write an HTML report with plots')
+    .option('--json', 'print the result, samples included, as a JSON object');
 }
 
-async function load(dir: string, options: LoadOptions): Promise<void> {
-  checkOptions(options);
-  if (options.report !== undefined) checkReport(options.report);
-  const made = !existsSync(dir);
-  try {
-    await asUsage(() => measure(settingsOf(dir, options), options));
-  } finally {
-    if (made && options.remove === true) rmSync(dir, { recursive: true, force: true });
-  }
-}
-
-async function measure(settings: LoadSettings, { report, json }: LoadOptions): Promise<void> {
+async function load({ threshold: thresholds, header: headers, json = false, ...flags }: Flags): Promise<void> {
   // Loaded here: no other command needs them.
-  const { runLoad } = await import('./load/run.ts');
+  const { loadTest } = await import('./load/load-test.ts');
   const { sampleText, loadText } = await import('./load/text.ts');
-  const { isComplete } = await import('./load/result.ts');
-  const { recordsDue, segmentsOf } = await import('./load/profile.ts');
-  const { recordBytes } = settings;
-  const progress = startProgress('load', Math.round(recordsDue(segmentsOf(settings), Infinity)) * recordBytes);
-  let acknowledged = 0;
-  const result = await interruptible((signal) =>
-    runLoad(settings, {
-      command: ['millrace', ...process.argv.slice(2)].join(' '),
-      signal,
-      foundDiskless: () => warnOfWalOptions(settings, json),
-      sampled: (sample, records) => {
-        acknowledged += records;
-        progress.update(acknowledged * recordBytes, sampleText(sample));
-      },
-    }),
-  ).finally(() => {
-    progress.end();
-  });
-  await (json === true ? printJson(result) : print(loadText(result)));
-  if (!isComplete(result)) process.exitCode = EXIT.failed;
-  if (report === undefined) return;
-  const { loadPage } = await import('./load/page.ts');
-  writeFileSync(report, loadPage(result));
-  note(`the report is ${resolve(report)}`, json === true);
-}
-
-function warnOfIgnored(dir: string, { profile, lowRate, remove, json }: LoadOptions, hasPeriod: boolean): void {
-  if (lowRate !== undefined && profile === 'steady') warnIgnored('--low-rate', 'without --profile ramp or burst', json);
-  if (hasPeriod && profile !== 'burst') warnIgnored('--period', 'without --profile burst', json);
-  if (remove === true && existsSync(dir)) warnIgnored('--remove', 'because the directory exists already', json);
-}
-
-function warnOfWalOptions({ slots, slotBytes, preallocate }: LoadSettings, json: true | undefined): void {
-  const reason = 'because the store is diskless';
-  if (slots !== undefined) warnIgnored('--slots', reason, json);
-  if (slotBytes !== undefined) warnIgnored('--slot-bytes', reason, json);
-  if (preallocate) warnIgnored('--preallocate', reason, json);
-}
-
-/** What no single option can tell. */
-function checkOptions({ size, threads, streams, publishers }: LoadOptions): void {
-  const problem =
-    size < STAMP_BYTES
-      ? `--size must be at least ${STAMP_BYTES} bytes, because each record carries its scheduled time.`
-      : threads > streams
-        ? `Each thread needs its own stream: use --streams ${threads} or more with --threads ${threads}.`
-        : threads > 0 && publishers === true
-          ? "Publishers run in the store's thread: omit --threads or --publishers."
-          : undefined;
-  if (problem !== undefined) throw new InvalidArgumentError(problem);
-}
-
-/** Before the test: what it found would be lost. */
-function checkReport(path: string): void {
-  const isNew = !existsSync(path);
-  try {
-    closeSync(openSync(path, 'a'));
-    if (isNew) rmSync(path);
-  } catch (error) {
-    throw usageError(`the report cannot be written (${String(error)}): pass a writable file to --report`);
-  }
-}
-
-function settingsOf(dir: string, options: LoadOptions): LoadSettings {
-  const { rate, lowRate = Math.max(1, Math.round(rate * LOW_SHARE)) } = options;
-  return {
-    dir,
-    profile: options.profile,
-    rate,
-    lowRate,
-    seconds: options.seconds,
-    warmUpSeconds: options.warmUp,
-    period: options.period,
-    recordBytes: options.size,
-    batch: options.batch,
-    streams: options.streams,
-    producers: options.producers,
-    publishers: options.publishers === true,
-    threads: options.threads,
-    followers: options.followers,
-    keys: options.keys,
-    eagerCompaction: options.eagerCompaction === true,
-    slots: options.slots,
-    slotBytes: options.slotBytes,
-    preallocate: options.preallocate === true,
-    maxInFlight: options.maxInFlight,
+  const { trialText } = await import('./load/findings.ts');
+  let line: Progress | undefined;
+  const clear = (): void => {
+    line?.end();
+    line = undefined;
   };
+  const remark = (say: typeof note, text: string): void => {
+    clear();
+    say(text, json);
+  };
+  const options: LoadOptions = {
+    ...flags,
+    thresholds,
+    headers,
+    progress: ({ sample, acknowledged, total, recordBytes }) => {
+      line ??= startProgress('load', total * recordBytes);
+      line.update(acknowledged * recordBytes, sampleText(sample));
+    },
+    onTrial: (trial) => remark(note, trialText(trial)),
+  };
+  const finished = async (result: LoadResult): Promise<void> => {
+    clear();
+    if (result.outcome !== 'passed') process.exitCode = EXIT[result.outcome];
+    await (json ? printJson(result) : print(loadText(result))).catch((error: unknown) => {
+      // A reader that has gone must not turn a missed threshold into a success.
+      if (!(error instanceof BrokenPipe) || (thresholds ?? flags.verify ?? flags.findMax) === undefined) throw error;
+    });
+  };
+  await loadTest(options, { command: commandLine(), warn: (text) => remark(warn, text), finished }).finally(clear);
+  if (flags.report !== undefined) note(`the report is ${resolve(flags.report)}`, json);
+}
+
+/** For a shell. Reports are passed around, so it has no token and no URL of a database. */
+function commandLine(): string {
+  const words = process.argv.slice(2).map((word, index, all) => {
+    const before = all[index - 1] ?? '';
+    if (SECRET_FLAG.exec(before)?.[0] === before) return '...';
+    if (SECRET_FLAG.test(word)) return word.replace(/=.*/s, '=...');
+    return /^[^\s<>&?*;|$'"()]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
+  });
+  return ['millrace', ...words].join(' ');
 }

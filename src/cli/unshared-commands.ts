@@ -10,7 +10,6 @@ const REASONS: Readonly<Record<string, string>> = {
   backups: BACKUP,
   restore: BACKUP,
   dump: 'it reads files; "millrace objects" describes the objects of a shared store',
-  load: 'it tests a disk of this machine, with a store of its own',
   completion: 'it opens no store',
 };
 

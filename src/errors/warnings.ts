@@ -30,6 +30,8 @@ type WarningCode =
   | 'MILLRACE_INVALID_DESCRIPTOR'
   /** A [read](api.md) with a time in `from` or `to` met timestamps that do not ascend: use `since` and `until`. */
   | 'MILLRACE_LATE_RECORDS'
+  /** A [load test](../guides/load-testing.md) in a script has met what the command would warn of. */
+  | 'MILLRACE_LOAD'
   /** A [reader of a diskless directory](read-only.md#failed-syncs) cannot confirm that a commit is on disk. */
   | 'MILLRACE_MANIFEST_UNSYNCED'
   /** The store has more than three times its [bound on runs](compaction.md). */

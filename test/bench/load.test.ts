@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
-import { argumentsOf, quick, SCENARIOS } from '../../bench/load/scenarios.ts';
+import { quick, SCENARIOS } from '../../bench/load/scenarios.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 const MAIN = join(import.meta.dirname, '..', '..', 'bench', 'load', 'main.js');
@@ -17,7 +17,7 @@ suite('the load tests', () => {
   test('have names of their own and a quick form', () => {
     const names = SCENARIOS.map(({ name }) => name);
     assert.equal(new Set(names).size, names.length);
-    for (const scenario of SCENARIOS) assert.ok(argumentsOf(quick(scenario)).includes(String(scenario.rate / 10)));
+    for (const scenario of SCENARIOS) assert.equal(quick(scenario).rate, scenario.rate / 10);
   });
 
   test('a name that is none is a usage error that says so', () => {

@@ -51,7 +51,7 @@ test('wrong uses of --coordinator are explained, without its password', async (t
     assert.match(stderr, message);
     assert.doesNotMatch(stderr, /hunter2/);
   };
-  for (const name of ['recover', 'backup', 'backups', 'restore', 'dump', 'load', 'completion']) {
+  for (const name of ['recover', 'backup', 'backups', 'restore', 'dump', 'completion']) {
     await refused(new RegExp(`${name} does not take --coordinator: \\w`), name, ...place);
   }
   await refused(/either a directory/, 'serve', 'data', ...place);
@@ -155,6 +155,17 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     }
     assert.match((await runCli(['batch', '--inline', ...placeOf('absent')], BATCH)).stderr, /holds no store/);
     assert.deepEqual(await database.query(`SELECT FROM pg_namespace WHERE nspname = 'absent'`), []);
+  });
+
+  test('load writes and removes only its own streams, and does not print the URL of the database', async () => {
+    const place = placeOf('loaded');
+    await runCli(['ingest', 'load-00000', ...place], 'kept\n');
+    const flags = '--rate 100 --seconds 1 --warm-up 0 --streams 2 --verify --remove --json'.split(' ');
+    const printed = await succeed(['load', ...place, ...flags]);
+    assert.match(printed, /"verification":\{"ok":true,"acknowledged":100,"read":100,/);
+    assert.doesNotMatch(printed, /postgresql:/);
+    assert.deepEqual((await succeed(['ls', ...place])).match(/load-\S+/g), ['load-00000']);
+    assert.equal(await succeed(['read', 'load-00000', ...place]), 'kept\n');
   });
 
   test('declaring a feed upgrades an existing schema, and listing feeds does not', async () => {

@@ -81,7 +81,11 @@ function verificationFinding(verification: LoadVerification): Finding {
     summary: error === undefined ? parts.join('; ') : `the records could not all be read back (${error})`,
     isGood: ok,
     heading: ['example', 'stream', 'record'],
-    rows: examples.map(({ kind, stream, record }) => [kind === 'outOfOrder' ? 'out of order' : kind, stream, count(record)]),
+    rows: examples.map(({ kind, stream, record }) => [
+      kind === 'outOfOrder' ? 'out of order' : kind,
+      stream,
+      count(record),
+    ]),
   };
 }
 

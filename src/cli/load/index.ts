@@ -24,8 +24,8 @@ export type {
 
 /**
  * Runs a load test, and resolves with what `millrace load --json` prints: check its `outcome`. Rejects with
- * `ERR_MILLRACE_INVALID_ARGUMENT` for a wrong option, before any load is sent, with `ERR_MILLRACE_ABORTED` if the signal
- * aborts before the measurement, and with the error of a target that cannot be opened or of a callback.
+ * `ERR_MILLRACE_INVALID_ARGUMENT` for a wrong option, before any load is sent, with `ERR_MILLRACE_ABORTED` if the
+ * signal aborts before the measurement, and with the error of a target that cannot be opened or of a callback.
  */
 export async function load(options: LoadOptions): Promise<LoadResult> {
   try {

@@ -209,5 +209,12 @@ export function addCounts(sum: SenderCounts, part: SenderCounts): void {
 }
 
 export function newCounts(): SenderCounts {
-  return { sent: 0, bytes: 0, acknowledged: 0, failed: new Map(), latency: new TimeHistogram(), lateness: new TimeHistogram() };
+  return {
+    sent: 0,
+    bytes: 0,
+    acknowledged: 0,
+    failed: new Map(),
+    latency: new TimeHistogram(),
+    lateness: new TimeHistogram(),
+  };
 }

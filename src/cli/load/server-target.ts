@@ -71,7 +71,7 @@ export class ServerTarget implements Target {
     return (call) => {
       const headers = { 'millrace-publisher': publisher, 'millrace-publishing-id': String(nextId) };
       nextId += call.length;
-      return turns.run(() => this.#patiently(() => this.#append(path, call, headers)));
+      return turns.take(() => this.#patiently(() => this.#append(path, call, headers)));
     };
   }
 

@@ -3,7 +3,6 @@ import type { OffsetRange } from '../../server/append-tally.ts';
 import type { ProducerStream } from '../../store/producers/guest.ts';
 import type { Store } from '../../store/store.ts';
 import type { StreamOptions } from '../../stream/stream-options.ts';
-import type { Ledger } from './ledger.ts';
 import type { Call } from './makers.ts';
 import type { ThreadAccess } from './thread-messages.ts';
 
@@ -51,7 +50,7 @@ export function streamName(prefix: string, index: number): string {
 export function producersOf(
   streams: readonly number[],
   producers: number,
-  ledger: Ledger | undefined,
+  ledger: { watching(stream: number, appender: Appender): Appender } | undefined,
   open: (stream: number, producer: number) => Promise<Appender>,
 ): Promise<Appender[]> {
   return Promise.all(

@@ -1,4 +1,4 @@
-/** A thread that sends a share of the records, through a producer or connections of its own. Runs in the load worker. */
+/** A thread that sends a share of the records, through its own producer or connections. Runs in the load worker. */
 import { attachProducer } from '../../store/producers/guest.ts';
 import { Ledger } from './ledger.ts';
 import { makerOf, type PayloadPart, recordsOfParts } from './makers.ts';

@@ -77,7 +77,10 @@ export function blame(figures: LoadFigures): readonly ['store' | 'sender', reado
   if (heldSeconds * 1_000 < lateness.max / 2) {
     return ['sender', [`records sent up to ${significant(lateness.max)} ms late by a busy or paused thread`]];
   }
-  return ['store', [`${significant(heldSeconds)} s spent waiting at ${isRemote ? '--connections or ' : ''}--max-in-flight`]];
+  return [
+    'store',
+    [`${significant(heldSeconds)} s spent waiting at ${isRemote ? '--connections or ' : ''}--max-in-flight`],
+  ];
 }
 
 function slowFollowers({ settings, followersCaughtUp, endToEnd }: LoadFigures): string[] {

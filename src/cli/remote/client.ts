@@ -23,6 +23,7 @@ export interface Call {
   /** Percent-encoded, from `/v1` on. */
   readonly path: string;
   readonly query?: Readonly<Record<string, string | number | undefined>>;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
   /** Bytes, or an object to send as JSON. */
   readonly body?: Buffer | object;
   /** Of the body. Default: lines for bytes, otherwise JSON. */
@@ -134,7 +135,7 @@ export class Client {
     });
   }
 
-  #start({ method, path, query = {}, body, mediaType, signal, history }: Call): ClientRequest {
+  #start({ method, path, query = {}, headers, body, mediaType, signal, history }: Call): ClientRequest {
     const given = Object.entries(query).filter(([, value]) => value !== undefined);
     const search = new URLSearchParams(given.map(([name, value]): [string, string] => [name, String(value)]));
     const areBytes = Buffer.isBuffer(body);
@@ -143,7 +144,12 @@ export class Client {
     const request = httpRequest(this.#base, {
       method,
       path: `${this.url.slice(this.#base.origin.length)}${path}${given.length > 0 ? '?' : ''}${search.toString()}`,
-      headers: { ...this.#authorization, ...type, ...(history && { [HISTORY_HEADER]: history.token ?? NO_HISTORY }) },
+      headers: {
+        ...this.#authorization,
+        ...type,
+        ...headers,
+        ...(history && { [HISTORY_HEADER]: history.token ?? NO_HISTORY }),
+      },
       agent: this.#agent,
       timeout,
       signal,

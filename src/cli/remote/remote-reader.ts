@@ -203,11 +203,11 @@ export class RemoteReader {
 }
 
 /** Server-sent events as the server writes them: the data of each is one line. */
-class RecordEvents {
+export class RecordEvents {
   /** The data of the event that ends the answer with an error. */
   problem: string | undefined;
   /** Whether the server has sent all that was asked for. */
-  hasEnded = false;
+  hasEnded: boolean = false;
   readonly #history: HistoryToken;
   readonly #skipped: (gap: object) => void;
   #event = '';

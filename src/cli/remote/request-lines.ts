@@ -11,7 +11,7 @@ export interface Encoded {
   readonly valueBytes: Uint32Array;
 }
 
-const PLAIN_LINES = { format: 'lines', raw: 'true' };
+export const PLAIN_LINES: Encoded['query'] = { format: 'lines', raw: 'true' };
 const RECORDS = { format: 'records' };
 const NEWLINE = 10;
 

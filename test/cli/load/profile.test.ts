@@ -14,10 +14,9 @@ const anySettings = fc.record({
 
 function dueTimes(schedule: Schedule): number[] {
   const times: number[] = [];
-  while (schedule.due !== Infinity) {
-    times.push(schedule.due);
-    schedule.take();
-  }
+  while (schedule.dueOf(times.length) !== Infinity) times.push(schedule.dueOf(times.length));
+  // A follower asks for records in any order.
+  for (let at = times.length - 1; at >= 0; at -= 7) assert.ok(Math.abs(schedule.dueOf(at) - times[at]!) < 1e-6);
   return times;
 }
 

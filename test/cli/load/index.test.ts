@@ -1,0 +1,151 @@
+/** Whole load tests, from scripts and from the command, on directories and servers. */
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { load, type LoadOptions, type LoadResult } from '../../../src/cli/load/index.ts';
+import { MIB } from '../../../src/limits/limits.ts';
+import { serve } from '../../../src/server.ts';
+import { atEnd } from '../../support/at-end.ts';
+import { coded, collect, numbered, StoreFolder, texts } from '../../support/test-store.ts';
+import { runCli } from '../cli-process.ts';
+
+const SHORT = { rate: 100, seconds: 1, warmUp: 0 };
+const FLAGS = ['--rate', '100', '--seconds', '1', '--warm-up', '0'];
+const token = 'sixteen-secret-letters';
+
+async function served(t: TestContext) {
+  const folder = new StoreFolder(t);
+  const store = await folder.open({ wal: {} });
+  const server = await serve(store, { port: 0, token });
+  atEnd(t, () => server.close());
+  return { store, target: server.url, pathOf: (name: string) => join(folder.parent, name) };
+}
+
+test('on a server, a test writes and removes only its own streams', async (t) => {
+  const { store, target } = await served(t);
+  for (const name of ['load-00000', 'orders']) await (await store.stream(name)).append('kept');
+  const [kept, removed] = await Promise.all([
+    load({ ...SHORT, target, token, followers: 0, connections: 1, record: (index) => `r${index}` }),
+    load({ ...SHORT, target, token, streams: 3, threads: 2, followers: 3, keys: 5, verify: true, remove: true }),
+  ]);
+  assert.deepEqual([removed.outcome, removed.received, removed.verification!.read], ['passed', 100, 100]);
+  const own = `${kept.settings.prefix}00000`;
+  assert.deepEqual(new Set((await store.streams()).map(({ name }) => name)), new Set(['load-00000', own, 'orders']));
+  assert.deepEqual(await texts((await store.stream('load-00000')).read()), ['kept']);
+  assert.deepEqual(await texts((await store.stream(own)).read()), numbered(100, 'r'));
+  await assert.rejects(load({ target, token: 'wrong', remove: true }), coded('ERR_MILLRACE_UNAUTHORIZED'));
+});
+
+test('a missed threshold exits with 4, and every output names it, the baseline and no secret', async (t) => {
+  const { store, target, pathOf } = await served(t);
+  await store.feed('all', { prefix: '' });
+  writeFileSync(pathOf('events'), '{"device":"a"}\n{"device":"b"}\n');
+  const args = ['load', target, ...FLAGS, '--payload-file', pathOf('events'), '--key-field', 'device'];
+  args.push('--threshold', 'p99<1us', '--threshold', 'errors==0');
+  const first = await runCli([...args, '--token', token, '--json']);
+  const { thresholds, settings, received } = JSON.parse(first.stdout) as LoadResult;
+  assert.deepEqual([first.code, received, settings.recordBytes], [4, 100, 14]);
+  assert.equal(thresholds.map(({ threshold, met }) => `${threshold} ${met}`).join(), 'p99<1us false,errors==0 true');
+  assert.match(first.stderr, /consumers of the feed all/);
+  const records = await collect((await store.stream(`${settings.prefix}00000`)).read());
+  const distinct = new Set(records.map(({ key, value }) => [key, value].join(' ')));
+  assert.deepEqual(distinct, new Set(['a {"device":"a"}', 'b {"device":"b"}']));
+
+  writeFileSync(pathOf('before'), first.stdout);
+  const second = await runCli([
+    ...args,
+    `--token=${token}`,
+    '--baseline',
+    pathOf('before'),
+    '--report',
+    pathOf('page'),
+  ]);
+  const page = readFileSync(pathOf('page'), 'utf8');
+  assert.equal(second.code, 4);
+  assert.match(second.stdout, /metric +baseline +this run[^]*\nThresholds: missed p99<1us\n/);
+  assert.match(page, /"missed">Missed p99&lt;1us[^]*<h2>Baseline[^]*baseline, due to acknowledged/);
+  assert.doesNotMatch(page + first.stdout + second.stdout, /secret|NaN|undefined|Infinity/);
+});
+
+test('a malformed threshold is a usage error before a store is made', async (t) => {
+  const { dir } = new StoreFolder(t);
+  const { code, stderr } = await runCli(['load', dir, '--threshold', 'p99<fast']);
+  assert.deepEqual([code, existsSync(dir)], [2, false]);
+  assert.match(stderr, /the threshold .p99<fast. must/);
+});
+
+test('the smallest and the largest record work', async (t) => {
+  for (const place of [{ target: new StoreFolder(t).dir }, { target: (await served(t)).target, token }]) {
+    for (const size of [8, 16 * MIB]) {
+      const { outcome, received, verification } = await load({ ...SHORT, ...place, rate: 1, size, verify: true });
+      assert.deepEqual([outcome, received, verification!.read], ['passed', 1, 1]);
+    }
+  }
+});
+
+test('threads are verified with their warm-up, which followers do not count', async (t) => {
+  const cast = { streams: 2, threads: 2, followers: 2, warmUp: 1, verify: true };
+  const { outcome, received, verification } = await load({ ...SHORT, ...cast, target: new StoreFolder(t).dir });
+  assert.deepEqual([outcome, received, verification!.acknowledged], ['passed', 100, 200]);
+});
+
+test('a function may reuse its buffer, and gives every field of a record', async (t) => {
+  const folder = new StoreFolder(t);
+  const value = Buffer.alloc(1);
+  const record = (index: number) => ({ value: value.fill(index), key: value, timestamp: index });
+  await load({ ...SHORT, target: folder.dir, rate: 20_000, batch: 50, record });
+  const records = await collect((await (await folder.open({ wal: {} })).stream('load-00000')).read());
+  assert.equal(records.length, 20_000);
+  assert.ok(records.every((one, at) => one.value![0] === at % 256 && one.key![0] === at % 256 && one.timestamp === at));
+});
+
+test('a signal or a failing callback ends the test, and its streams are removed', async (t) => {
+  const { store, target } = await served(t);
+  const stop = new AbortController();
+  const long = { ...SHORT, target, token, seconds: 60, remove: true };
+  const result = await load({ ...long, signal: stop.signal, progress: () => stop.abort('enough') });
+  assert.deepEqual([result.interrupted, result.outcome], ['enough', 'failed']);
+  await assert.rejects(load({ ...long, signal: stop.signal }), coded('ERR_MILLRACE_ABORTED'));
+  await assert.rejects(load({ ...long, progress: () => assert.fail('mine') }), /mine/);
+  await assert.rejects(load({ ...long, record: () => assert.fail('mine') }), /mine/);
+  for (const made of [undefined, 7, { id: 1 }, Promise.resolve('a'), { value: 'a', keys: 'b' }]) {
+    await assert.rejects(load({ ...long, record: () => made as never }), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
+  }
+  assert.deepEqual(await store.streams(), []);
+});
+
+test('a search shows each trial and plots them', async (t) => {
+  const { store, target, pathOf } = await served(t);
+  const flags = '--rate 4 --seconds 1 --warm-up 0 --find-max --threshold p99<1us --verify --remove'.split(' ');
+  const { code, stdout, stderr } = await runCli(['load', target, '--token', token, ...flags, '--report', pathOf('p')]);
+  assert.deepEqual([code, await store.streams()], [4, []]);
+  assert.match(stderr, /note: 4 records\/s: .*missed p99<1us.*\n.*note: 1 records\/s/);
+  assert.match(stdout, /Search: no rate passed/);
+  assert.match(readFileSync(pathOf('p'), 'utf8'), /<figcaption>Latency against rate/);
+});
+
+test('wrong options are refused by their names, before a store is made', async (t) => {
+  const { dir, parent } = new StoreFolder(t);
+  const file = join(parent, 'file');
+  writeFileSync(file, 'a\n');
+  const cases: [object, string][] = [
+    [{ rat: 1 }, 'no option rat'],
+    [{ rate: '5' }, 'option rate must'],
+    [{ target: undefined }, 'specify either'],
+    [{ thresholds: 'p99<1' }, 'array of strings'],
+    [{ size: 16 * MIB + 1 }, 'size must be at most 16 MiB'],
+    [{ keyField: 'a' }, 'keyField requires payloadFile'],
+    [{ payloadFile: file, size: 9 }, 'size is for made-up records'],
+    [{ payloadFile: file, report: file }, 'would overwrite'],
+    [{ record: String, threads: 1 }, 'threads must not be combined with record'],
+    [{ findMax: true, profile: 'ramp' }, 'findMax requires profile steady'],
+    [{ baseline: file }, 'cannot be read'],
+    [{ verify: true, rate: 1e6, seconds: 500 }, 'at most 500000000 records'],
+  ];
+  for (const [options, text] of cases) {
+    const all: LoadOptions = { target: dir, ...options };
+    await assert.rejects(load(all), coded('ERR_MILLRACE_INVALID_ARGUMENT', text));
+  }
+  assert.ok(!existsSync(dir));
+});

@@ -1,0 +1,119 @@
+/** Thresholds, outcomes and the search, on the figures of a store that is only a formula. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { compare, readBaseline } from '../../../src/cli/load/baseline.ts';
+import { findingsOf } from '../../../src/cli/load/findings.ts';
+import { settingsOf } from '../../../src/cli/load/option-checks.ts';
+import { outcomeOf } from '../../../src/cli/load/outcome.ts';
+import type { LoadResult, LoadVerification } from '../../../src/cli/load/result.ts';
+import { findMax } from '../../../src/cli/load/search.ts';
+import { judge, parseThreshold } from '../../../src/cli/load/thresholds.ts';
+import { verdictOf } from '../../../src/cli/load/verdict.ts';
+
+function times(p99: number, count = 1) {
+  return { count, mean: p99 / 2, p50: p99 / 2, p90: p99, p99, p999: 2 * p99, p9999: 3 * p99, max: 4 * p99 };
+}
+
+function resultOf(rate: number, limits: readonly string[], changed: Partial<LoadResult> = {}): LoadResult {
+  const figures = {
+    ...{ version: 1, startedAt: '2026-01-01T00:00:00Z', seconds: 10, samples: [], latencyCurve: [] },
+    settings: settingsOf({ target: 'http://127.0.0.1:6455', rate }, assert.ifError),
+    ...{ sent: 10 * rate, acknowledged: 10 * rate, unsent: 0, unanswered: 0, failed: {}, followersCaughtUp: 1 },
+    ...{ latency: times(10), endToEnd: times(100), lateness: times(0.1), heldSeconds: 0, senderUtilization: 0.2 },
+    ...changed,
+  } as LoadResult;
+  const thresholds = limits.map((text) => judge(parseThreshold(text, 1), figures));
+  const judged = { ...figures, verdict: verdictOf(figures), thresholds };
+  return { ...judged, outcome: outcomeOf(judged) };
+}
+
+test('each metric is compared in its unit, exactly at its limit', () => {
+  const changed = { sent: 9_998, unsent: 2, unanswered: 3, failed: { a: 1, b: 4 } };
+  const exact = [
+    'p50 5',
+    'p99 10ms',
+    'p999 0.02s',
+    'p99.9 20000us',
+    'max 40ms',
+    'rate 1k/s',
+    'errors 10',
+    'errors 0.1%',
+  ];
+  for (const pair of [...exact, 'follower.p50 50ms', 'follower.p99 0.1s', 'follower.max 400']) {
+    const limits = ['<', ' <= ', '==', '>=', '>'].map((operator) => pair.replace(' ', operator));
+    const met = resultOf(1_000, limits, changed).thresholds.map((threshold) => threshold.met);
+    assert.deepEqual(met, [false, true, true, true, false], pair);
+  }
+});
+
+test('a malformed threshold is named', () => {
+  const texts = ['', 'p99', 'p99<', 'p98<1', 'p99<-1', 'p99<1,5s', 'p99<5%', 'rate>1ms', 'rate=>1', 'errors<0.01'];
+  for (const text of [...texts, 'p99<1 max<2', 'p99<1constructor', 'follower.p99<1s']) {
+    assert.throws(() => parseThreshold(text, 0), { message: new RegExp(`the threshold .${text}. (must|requires)`) });
+  }
+});
+
+test('the outcome follows the thresholds, and never passes on what was not measured', () => {
+  const cases: [string[], Partial<LoadResult>, string][] = [
+    [[], { seconds: 30 }, 'passed'],
+    [['rate>=950'], { seconds: 30 }, 'missed'],
+    [['p99<1s'], { unsent: 1 }, 'failed'],
+    [['errors<2'], { unsent: 1 }, 'passed'],
+    [['errors<1'], { unsent: 1 }, 'missed'],
+    [['errors<2'], { unsent: 1, interrupted: 'SIGINT' }, 'failed'],
+    [['p99<1s'], { latency: times(0, 0) }, 'missed'],
+    [['follower.p99<1s'], { followersCaughtUp: 0 }, 'missed'],
+  ];
+  for (const [limits, changed, outcome] of cases) assert.equal(resultOf(1_000, limits, changed).outcome, outcome);
+});
+
+function search(capacity: number, limits: readonly string[], beyond: Partial<LoadResult>) {
+  return findMax(10_000, async (rate) => resultOf(rate, limits, rate > capacity ? beyond : {}), {});
+}
+
+test('the search comes within 5% of the limit from either side', async () => {
+  for (const capacity of [1, 7, 333, 9_999, 10_000, 1_234_567]) {
+    const { search: found, settings, outcome } = await search(capacity, ['p99<50ms'], { latency: times(60) });
+    assert.ok(found!.maxRate! <= capacity && found!.maxRate! >= capacity / 1.05, `${found!.maxRate} of ${capacity}`);
+    assert.deepEqual([settings.rate, outcome, found!.limitedBy], [found!.maxRate, 'passed', 'store']);
+    assert.ok(found!.trials.length <= 13);
+  }
+  const none = await search(0, [], { seconds: 12 });
+  assert.deepEqual([none.search!.maxRate, none.outcome], [null, 'missed']);
+});
+
+test('a lower bound on the rate judges the result of a search, not its trials', async () => {
+  assert.equal((await search(50_000, ['rate>=40k'], { seconds: 12 })).outcome, 'passed');
+  assert.equal((await search(30_000, ['rate>=40k'], { seconds: 12 })).outcome, 'missed');
+});
+
+test('the search names what was the limit', async () => {
+  const late = { seconds: 12, unsent: 9, latency: times(2_000), lateness: times(1_990) };
+  const cases: [Partial<LoadResult>, RegExp][] = [
+    [late, /the generator, not the store, was the limit/],
+    [{ ...late, heldSeconds: 9 }, /the store was/],
+    [{ ...late, heldSeconds: 9, senderUtilization: 0.99 }, /the generator, not/],
+    [{ ...late, failed: { ERR_MILLRACE_QUEUE_FULL: 1 } }, /the store was/],
+    [{ endToEnd: times(2_000) }, /the followers were/],
+  ];
+  for (const [beyond, text] of cases) assert.match(findingsOf(await search(20_000, [], beyond))[0]!.summary, text);
+});
+
+test('a failed verification or a signal ends the search, and fails it', async () => {
+  const faulty = await search(20_000, [], { verification: { ok: false } as LoadVerification });
+  assert.deepEqual([faulty.outcome, faulty.settings.rate, faulty.search!.trials.length], ['failed', 40_000, 3]);
+  const stop = new AbortController();
+  const options = { signal: stop.signal, onTrial: () => stop.abort('enough') };
+  const stopped = await findMax(5, async (rate) => resultOf(rate, []), options);
+  assert.deepEqual([stopped.outcome, stopped.interrupted, stopped.search!.maxRate], ['failed', 'enough', 5]);
+});
+
+test('a baseline needs no verdict, and its other settings are named', () => {
+  const { verdict: _verdict, ...old } = resultOf(500, [], { latency: times(20) });
+  const current = resultOf(1_000, []);
+  const [finding] = findingsOf({ ...current, baseline: compare(readBaseline(old as LoadResult), current) });
+  assert.match(finding!.summary, /Z; rate was 500 and is 1000$/);
+  assert.deepEqual(finding!.rows[0], ['rate (records/s)', '500', '1,000', '+100.0 %']);
+  assert.deepEqual(finding!.rows[3], ['p99 (ms)', '20.0', '10.0', '-50.0 %']);
+  assert.throws(() => readBaseline({ ...old, latency: {} } as LoadResult), /lacks figures/);
+});
