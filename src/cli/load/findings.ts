@@ -3,6 +3,7 @@ import { significant } from '../../report/format.ts';
 import { count, counted } from '../text.ts';
 import type { LoadComparison, LoadResult, LoadSearch, LoadThreshold, LoadTrial, LoadVerification } from './result.ts';
 import { unitOf } from './thresholds.ts';
+import { windowFlags } from './verdict.ts';
 
 export interface Finding {
   readonly title: string;
@@ -24,14 +25,19 @@ export function findingsOf(result: LoadResult): Finding[] {
 }
 
 export function trialText({ rate, latency, passed, reasons }: LoadTrial): string {
-  return `${count(rate)} records/s: p99 ${significant(latency.p99)} ms, ${passed ? 'passed' : reasons.join(', ')}`;
+  return `${count(rate)} records/s: p99 ${timeText(latency, 'p99')} ms, ${passed ? 'passed' : reasons.join(', ')}`;
 }
 
-function searchFinding({ maxRate, limitedBy, trials }: LoadSearch, { interrupted, settings }: LoadResult): Finding {
-  const sofar = interrupted === undefined ? '' : ' before the interruption';
+function searchFinding(
+  { maxRate, limitedBy, trials, error }: LoadSearch,
+  { interrupted, settings }: LoadResult,
+): Finding {
+  const cause = interrupted ?? error;
+  const sofar = cause === undefined ? '' : ` before the search was cut short (${cause})`;
   const found =
     maxRate === null ? `no rate passed${sofar}` : `the highest rate that passed${sofar} is ${count(maxRate)} records/s`;
-  const window = settings.target === 'server' ? ' at this --batch and --connections' : '';
+  const window =
+    settings.target === 'server' ? `, unless it takes more with a larger --batch, ${windowFlags(settings)}` : '';
   const limits = {
     store: `the store was the limit${window}`,
     followers: "the followers were the limit, which run on the generator's main thread",
@@ -40,11 +46,13 @@ function searchFinding({ maxRate, limitedBy, trials }: LoadSearch, { interrupted
   return {
     title: 'Search',
     summary: limitedBy === null ? found : `${found}; ${limits[limitedBy]}`,
-    isGood: maxRate !== null,
+    isGood: maxRate !== null && cause === undefined,
     heading: ['records/s', 'achieved', 'p50 ms', 'p99 ms', 'result'],
     rows: byRate(trials).map(({ rate, achievedRate, latency, passed, reasons }) => [
       count(rate),
-      ...[achievedRate, latency.p50, latency.p99].map(significant),
+      significant(achievedRate),
+      timeText(latency, 'p50'),
+      timeText(latency, 'p99'),
       passed ? 'passed' : reasons.join(', '),
     ]),
   };
@@ -102,6 +110,10 @@ function thresholdFinding(thresholds: readonly LoadThreshold[]): Finding {
       met ? 'met' : 'missed',
     ]),
   };
+}
+
+function timeText(latency: LoadTrial['latency'], name: 'p50' | 'p99'): string {
+  return latency.count === 0 ? '-' : significant(latency[name]);
 }
 
 function figureText(value: number | null, unit: LoadThreshold['unit']): string {

@@ -1,5 +1,6 @@
 /** A load test from its options to its report, for scripts and for the command. */
 import { randomBytes } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
 import { closeSync, existsSync, openSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { messageOf } from '../../base/any-error.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
@@ -20,7 +21,6 @@ import type { LoadFigures, LoadResult } from './result.ts';
 import { type Run, runLoad } from './run.ts';
 import { findMax } from './search.ts';
 import { ServerTarget } from './server-target.ts';
-import type { LoadSettings } from './settings.ts';
 import { openDirectoryTarget, openSharedTarget } from './store-target.ts';
 import { STREAM_PREFIX, streamName, type Target, type TargetStream } from './targets.ts';
 import { judge, parseThreshold } from './thresholds.ts';
@@ -40,21 +40,23 @@ type Measured = LoadFigures & Pick<LoadResult, 'verification'>;
 export async function loadTest(options: LoadOptions, caller: Caller): Promise<LoadResult> {
   const warn = onceEach(caller.warn);
   const common = settingsOf(options, warn);
-  const { payloadFile, record, report, progress, signal = new AbortController().signal } = options;
+  const { payloadFile, record, report, progress } = options;
+  const signal = AbortSignal.any(options.signal === undefined ? [] : [options.signal]);
+  setMaxListeners(0, signal);
   const limits = (options.thresholds ?? []).map((text) => parseThreshold(text, common.followers));
   const baseline = options.baseline === undefined ? undefined : readBaseline(options.baseline);
   if (report !== undefined) checkReport(report, [payloadFile, options.baseline]);
   throwIfAborted(signal);
   const payload =
     payloadFile === undefined ? undefined : await PayloadFile.open(payloadFile, formatOf(options), warn, signal);
-  const parts = { command: caller.command, signal, progress, payload, own: record && recordsOfFunction(record) };
+  const parts = { command: caller.command, signal, progress, warn, payload, own: record && recordsOfFunction(record) };
   const isSearch = options.findMax === true;
   const prefix = common.target === 'directory' ? STREAM_PREFIX : `${STREAM_PREFIX}${randomBytes(6).toString('hex')}-`;
   const test = async (rate: number): Promise<LoadResult> => {
     const settings = { ...common, prefix, rate };
     const plan = planOf(settings, isSearch);
     const ledger = settings.verify ? new Ledger(plan.records, settings) : undefined;
-    const figures = await testOnce({ ...parts, settings, plan, ledger }, options, warn);
+    const figures = await testOnce({ ...parts, settings, plan, ledger }, options, rate !== common.rate);
     const judged = { ...figures, verdict: verdictOf(figures), thresholds: limits.map((one) => judge(one, figures)) };
     return { ...judged, outcome: outcomeOf(judged) };
   };
@@ -66,31 +68,31 @@ export async function loadTest(options: LoadOptions, caller: Caller): Promise<Lo
   return result;
 }
 
-async function testOnce(run: Run, options: LoadOptions, warn: Warn): Promise<Measured> {
+async function testOnce(run: Run, options: LoadOptions, isRepeat: boolean): Promise<Measured> {
   const { dir } = run.settings;
   let doomed = options.remove === true ? dir : undefined;
   if (doomed !== undefined && existsSync(doomed)) {
-    warn('--remove is ignored because the directory exists already');
+    run.warn('--remove is ignored because the directory exists already');
     doomed = undefined;
   }
   try {
-    const target = await openTarget(run.settings, options, warn);
-    return await testStreams(target, run, options, warn).finally(() => target.close());
+    const target = await openTarget(run, options, isRepeat);
+    return await testStreams(target, run, options).finally(() => target.close());
   } finally {
     if (doomed !== undefined) rmSync(doomed, { recursive: true, force: true });
   }
 }
 
-async function openTarget(settings: LoadSettings, options: LoadOptions, warn: Warn): Promise<Target> {
+async function openTarget({ settings, signal, warn }: Run, options: LoadOptions, isRepeat: boolean): Promise<Target> {
   const { dir, url } = settings;
-  const { coordinator, objects, inline = false, signal, token = process.env['MILLRACE_TOKEN'] ?? '' } = options;
+  const { coordinator, objects, inline = false, token = process.env['MILLRACE_TOKEN'] ?? '' } = options;
   if (dir !== undefined) return openDirectoryTarget(dir, settings, warn);
-  if (url !== undefined) return new ServerTarget({ url, token }, signal, warn);
+  if (url !== undefined) return new ServerTarget({ url, token }, signal, warn, isRepeat);
   return openSharedTarget({ coordinator, objects }, inline, warn);
 }
 
-async function testStreams(target: Target, run: Run, options: LoadOptions, warn: Warn): Promise<Measured> {
-  const { settings, ledger, signal } = run;
+async function testStreams(target: Target, run: Run, options: LoadOptions): Promise<Measured> {
+  const { settings, ledger, signal, warn } = run;
   const isGuest = settings.target !== 'directory';
   // A request that one trial has given up could otherwise land in the next.
   const prefix = isGuest && options.findMax === true ? `${settings.prefix}${settings.rate}-` : settings.prefix;
@@ -102,6 +104,9 @@ async function testStreams(target: Target, run: Run, options: LoadOptions, warn:
       throwIfAborted(signal);
       streams[begun++] = await target.stream(name, settings.keys === 0 ? {} : { cleanup: 'compact' });
     });
+    if (settings.verify && settings.records !== 'made up' && streams.some(({ isCompacted }) => isCompacted)) {
+      throw usageError('--verify needs another directory: an earlier test with --keys left these streams compacted');
+    }
     for (const feed of isGuest ? await target.feeds() : []) {
       if (isInFeed(prefix, feed.prefix)) warn(`the consumers of the feed ${feed.name} will get the test's records`);
     }

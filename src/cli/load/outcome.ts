@@ -6,7 +6,7 @@ export function outcomeOf(result: Omit<LoadResult, 'outcome'>): LoadResult['outc
   const { thresholds, verification, search, interrupted } = result;
   // Without anything to judge, a signal that comes after the last acknowledgement has taken nothing away.
   const isCutShort = interrupted !== undefined && (thresholds.length > 0 || search !== undefined);
-  if (verification?.ok === false || isCutShort) return 'failed';
+  if (verification?.ok === false || isCutShort || search?.error !== undefined) return 'failed';
   if (thresholds.some(({ met }) => !met) || search?.maxRate === null) return 'missed';
   return isComplete(result) || thresholds.some(({ metric }) => metric === 'errors') ? 'passed' : 'failed';
 }

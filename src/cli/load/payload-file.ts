@@ -20,6 +20,7 @@ const CHUNK_BYTES: number = 64 * KIB;
 const AHEAD_BYTES: number = 32 * MIB;
 /** The memory of a record's or a header's objects. */
 const OBJECT_BYTES = 256;
+const QUIET_WAIT = 5_000;
 
 export class PayloadFile implements AppendTarget {
   readonly #changed = new Signal();
@@ -37,7 +38,13 @@ export class PayloadFile implements AppendTarget {
       .#read(path, options, warn, AbortSignal.any([signal, file.#closing.signal]))
       .catch((error: unknown) => (file.#failure = failureOf(path, error)))
       .finally(() => file.#changed.notify());
-    while (!file.#wasFull && file.#whole === undefined) await file.#nextChange();
+    const waiting = `waiting for more of the payload: the test begins at its end, or after ${AHEAD_BYTES / MIB} MiB`;
+    const timer = setTimeout(warn, QUIET_WAIT, waiting);
+    try {
+      while (!file.#wasFull && file.#whole === undefined) await file.#nextChange();
+    } finally {
+      clearTimeout(timer);
+    }
     return file;
   }
 

@@ -163,7 +163,7 @@ export interface LoadVerification {
   readonly lost: number;
   /** Copies beyond the first. */
   readonly repeated: number;
-  /** Directly behind a record that was acknowledged at a later offset. */
+  /** Directly behind a record that was sent after its acknowledgement, or acknowledged at a later offset. */
   readonly outOfOrder: number;
   /** Stored without an acknowledgement, as when a connection breaks. That is no fault. */
   readonly unacknowledged: number;
@@ -195,6 +195,8 @@ export interface LoadSearch {
   readonly limitedBy: LoadTrial['limitedBy'];
   /** In the order in which they ran. */
   readonly trials: readonly LoadTrial[];
+  /** Why the next trial could not run, which ended the search. */
+  readonly error?: string;
 }
 
 /** An earlier run beside this one. The time and the curve are the earlier one's. */

@@ -1,6 +1,8 @@
 /** Runs a load test on a store: streams, followers, senders and samples, from the first record to the last answer. */
+import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { throwIfAborted } from '../../errors/aborted.ts';
+import type { Warn } from '../../lines/input-forms.ts';
 import { machineFacts } from '../machine.ts';
 import { Follower } from './follower.ts';
 import type { LoadOptions } from './options.ts';
@@ -29,6 +31,7 @@ export interface Run extends Sending {
   /** How the test is repeated. */
   readonly command: string;
   readonly signal: AbortSignal;
+  readonly warn: Warn;
   readonly progress: LoadOptions['progress'];
 }
 
@@ -48,6 +51,10 @@ export async function runLoad(target: Target, streams: readonly TargetStream[], 
     // This compiles the code and touches the memory. Nothing of it is counted.
     await Promise.all(senders.map((sender) => sender.run(plan.warmUp, preciseNow(), signal)));
     throwIfAborted(signal);
+    for (const sender of senders) {
+      for (const code of sender.takeCounts().failed.keys())
+        run.warn(`records of the warm-up were refused with ${code}`);
+    }
     return await measure(target, senders, followers, run);
   } finally {
     await Promise.all([...followers, ...senders].map((part) => part.stop()));
@@ -66,6 +73,7 @@ async function measure(
   const sampler = new Sampler({ target, senders, followers, segments: segmentsOf(settings), start });
   const failed = new AbortController();
   const signal = AbortSignal.any([interruption, failed.signal]);
+  setMaxListeners(0, signal);
   const takeSample = (): void => {
     try {
       const sample = sampler.take();

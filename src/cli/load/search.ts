@@ -3,7 +3,7 @@ import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { LoadOptions } from './options.ts';
 import { outcomeOf } from './outcome.ts';
 import type { LoadResult, LoadTrial } from './result.ts';
-import { blame, losses, shortfall } from './verdict.ts';
+import { blame, losses, RATE_SHARE_MIN, rateText, shortfall } from './verdict.ts';
 
 /** The search ends when a rate that failed is at most this many times one that passed. */
 const PRECISION = 1.05;
@@ -20,6 +20,7 @@ export async function findMax(
   let last = await test(firstRate);
   let best: LoadResult | undefined;
   let limit: LoadTrial | undefined;
+  let failure: { readonly error: string } | undefined;
   while (signal?.aborted !== true) {
     const trial = trialOf(last);
     trials.push(trial);
@@ -31,14 +32,21 @@ export async function findMax(
     try {
       last = await test(rate);
     } catch (error) {
-      if (!isMillraceError(error, 'ERR_MILLRACE_ABORTED') || !signal?.aborted) throw error;
+      if (!isMillraceError(error)) throw error;
+      failure = { error: `${error.code}: ${error.message}` };
+      break;
     }
   }
   const isInterrupted = signal?.aborted === true;
   const result = {
     ...(last.verification?.ok === false && !isInterrupted ? last : (best ?? last)),
     ...(isInterrupted && { interrupted: String(signal.reason) }),
-    search: { maxRate: best?.settings.rate ?? null, limitedBy: limit?.limitedBy ?? null, trials },
+    search: {
+      maxRate: best?.settings.rate ?? null,
+      limitedBy: limit?.limitedBy ?? null,
+      trials,
+      ...(!isInterrupted && failure),
+    },
   };
   return { ...result, outcome: outcomeOf(result) };
 }
@@ -55,7 +63,8 @@ function trialOf(result: LoadResult): LoadTrial {
   const bounds = thresholds.filter(({ operator }) => !operator.startsWith('>'));
   const missed = bounds.filter(({ met }) => !met);
   const errors = bounds.some(({ metric }) => metric === 'errors') ? [] : losses(result);
-  const behind = [...shortfall(result, verdict), ...errors];
+  const isFew = result.acknowledged < RATE_SHARE_MIN * settings.rate * settings.seconds;
+  const behind = [...(isFew ? [rateText(verdict)] : shortfall(result, verdict)), ...errors];
   const reasons = [
     ...(verification?.ok === false ? ['the verification failed'] : []),
     ...missed.map(({ threshold }) => `missed ${threshold}`),

@@ -57,6 +57,7 @@ const TURN_BYTES: number = 16 * MIB;
 const MILLISECONDS = 1_000;
 /** How long answers are waited for after the last record. */
 const DRAIN_LIMIT = 30_000;
+const ABORTED_DRAIN_LIMIT = 5_000;
 /** Timers are a millisecond apart: what is due within one is sent by the next. */
 const TICK = 1;
 /** A store refuses what it has no room for, but requests would pile up here. */
@@ -117,8 +118,10 @@ export class Sender implements LoadSource {
       }
     }
     this.utilization = performance.eventLoopUtilization(before).utilization || 0;
-    const limit = preciseNow() + DRAIN_LIMIT;
-    while (this.inFlight > 0 && preciseNow() < limit) await this.#nextAnswer();
+    const end = preciseNow();
+    while (this.inFlight > 0 && preciseNow() - end < (signal.aborted ? ABORTED_DRAIN_LIMIT : DRAIN_LIMIT)) {
+      await this.#nextAnswer();
+    }
   }
 
   /** It runs on the caller's thread, so nothing outlasts `run`. */

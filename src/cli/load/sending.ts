@@ -45,7 +45,7 @@ export async function startThread(
     access: await target.threadAccess(),
     streams: new Map(names.filter(([index]) => index % threads === number)),
     settings: { ...settings, ...shares },
-    ledger: ledger?.entries,
+    ledger: ledger?.memory,
   };
   return ThreadSender.start(data, payload);
 }

@@ -27,6 +27,12 @@ const STOPPING: readonly string[] = ['ERR_MILLRACE_CLOSED', 'ERR_MILLRACE_ABORTE
 
 type Stats = NonNullable<ReturnType<Target['stats']>>;
 
+interface Appended {
+  readonly records: number;
+  readonly duplicates?: number;
+  readonly ranges?: readonly OffsetRange[];
+}
+
 export class ServerTarget implements Target {
   readonly #access: ServerAccess;
   readonly #signal: AbortSignal | undefined;
@@ -35,13 +41,14 @@ export class ServerTarget implements Target {
   readonly #clients: Client[] = [];
   readonly #idle: Client[] = [];
   /** When a request last succeeded. */
-  #answeredAt = -Infinity;
+  #answeredAt: number;
   #stats: Stats | undefined;
   #asking: Promise<unknown> | undefined;
   #isClosed = false;
 
   /** After `signal`, no request is repeated. */
-  constructor(access: ServerAccess, signal?: AbortSignal, warn?: Warn) {
+  constructor(access: ServerAccess, signal?: AbortSignal, warn?: Warn, hasAnswered: boolean = false) {
+    this.#answeredAt = hasAnswered ? preciseNow() : -Infinity;
     this.#access = access;
     this.#signal = signal;
     this.#warn = warn;
@@ -49,12 +56,14 @@ export class ServerTarget implements Target {
 
   async stream(name: string, body: StreamOptions): Promise<TargetStream> {
     const path = pathOf(name);
-    const creating = this.#patiently(() => this.#json({ method: 'PUT', path, body, signal: this.#signal }, 'config'));
+    const request = { method: 'PUT', path, body, signal: this.#signal, silenceMax: OUTAGE_MAX } as const;
+    const creating = this.#patiently(() => this.#json(request, 'config'));
     if ((await unlessGone(creating, undefined)) === undefined) throw readOnlyServer(this.#access.url);
     const info = (): Promise<{ durableOffset: number }> => this.#json({ path, signal: this.#signal }, 'durableOffset');
     return {
       name,
       startOffset: 0,
+      isCompacted: body.cleanup === 'compact',
       appender: async (publisher) => this.appender(name, publisher),
       // An end that is not known is never reached.
       nextOffset: async () => (await this.#patiently(info).catch(() => undefined))?.durableOffset ?? Infinity,
@@ -76,7 +85,7 @@ export class ServerTarget implements Target {
   }
 
   deleteStream(name: string): Promise<unknown> {
-    const request = { method: 'DELETE', path: pathOf(name) } as const;
+    const request = { method: 'DELETE', path: pathOf(name), silenceMax: OUTAGE_MAX } as const;
     return this.#patiently(() => this.#use((client) => unlessGone(client.noContent(request), undefined)));
   }
 
@@ -107,7 +116,9 @@ export class ServerTarget implements Target {
     const lines = call.lines();
     const { query, text } = lines === undefined ? encodeRecords(call.records()) : { query: PLAIN_LINES, text: lines };
     const request = { method: 'POST', path, query, headers, body: text } as const;
-    return (await this.#json<{ records: number; ranges?: OffsetRange[] }>(request, 'records')).ranges ?? [];
+    const { records, duplicates = 0, ranges = [] } = await this.#json<Appended>(request, 'records');
+    if (records + duplicates < call.length) throw notMillrace(this.#access.url, 'it has not counted every record');
+    return ranges;
   }
 
   /** Only a page without a new record proves the end. */
@@ -153,13 +164,15 @@ export class ServerTarget implements Target {
 
   #idsOf(lines: readonly string[], from: number): ReadIds {
     let nextOffset = from;
+    const offsets: number[] = [];
     const ids = lines.map((line) => {
       const fields = objectIn(line) as WireRecord['fields'];
       if (!Number.isSafeInteger(fields.offset)) throw notMillrace(this.#access.url, 'expected a record');
       nextOffset = Math.max(nextOffset, fields.offset + 1);
+      offsets.push(fields.offset);
       return idOf(decoded({ line, fields }));
     });
-    return { ids, nextOffset };
+    return { ids, offsets, nextOffset };
   }
 
   #json<T extends object = Record<string, unknown>>(request: Request, field: keyof T & string): Promise<T> {

@@ -77,6 +77,7 @@ async function streamOf(stream: Stream): Promise<TargetStream> {
   return {
     name: stream.name,
     startOffset,
+    isCompacted: stream.config.cleanup === 'compact',
     nextOffset,
     appender: async (publisher) => (publisher === undefined ? appending(stream) : publishing(stream, publisher)),
     async *read(follow, signal) {
@@ -84,7 +85,7 @@ async function streamOf(stream: Stream): Promise<TargetStream> {
       for await (const batch of stream.readBatches({ from: startOffset, follow, onTrimmed: 'skip', signal })) {
         const ids: number[] = [];
         for (let index = 0; index < batch.length; index += 1) ids.push(idOf(batch.record(index)));
-        yield { ids, nextOffset: batch.nextOffset };
+        yield { ids, offsets: ids.map((_, index) => batch.offset(index)), nextOffset: batch.nextOffset };
       }
     },
   };

@@ -16,6 +16,7 @@ export type Appender = (call: Call) => Promise<Stored>;
 
 export interface ReadIds {
   readonly ids: readonly number[];
+  readonly offsets: readonly number[];
   readonly nextOffset: number;
 }
 
@@ -23,6 +24,7 @@ export interface TargetStream {
   readonly name: string;
   /** Where the records of this test begin. */
   readonly startOffset: number;
+  readonly isCompacted: boolean;
   appender(publisher: string | undefined): Promise<Appender>;
   nextOffset(): Promise<number>;
   /** From `startOffset` on. Throws `ERR_MILLRACE_ABORTED` for the signal. */

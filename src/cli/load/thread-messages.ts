@@ -20,7 +20,7 @@ export interface LoadThreadData {
   readonly streams: ReadonlyMap<number, string>;
   /** With its share of producers and connections. */
   readonly settings: LoadSettings;
-  readonly ledger: Float64Array | undefined;
+  readonly ledger: SharedArrayBuffer | undefined;
 }
 
 /** To a thread. */

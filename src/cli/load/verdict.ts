@@ -5,7 +5,7 @@ import { recordsDue, segmentsOf } from './profile.ts';
 import type { LoadFigures, LoadVerdict } from './result.ts';
 
 /** Of the asked rate. */
-const RATE_SHARE_MIN = 0.95;
+export const RATE_SHARE_MIN = 0.95;
 /** Seconds that the last acknowledgement may always take: in a short test, one sync is a large share. */
 const LAST_ANSWER = 0.1;
 /** Milliseconds at p99: more is a backlog, even if it was worked off before the end. */
@@ -48,13 +48,21 @@ export function losses({ failed, unsent, unanswered }: LoadFigures): string[] {
   return reasons;
 }
 
-export function shortfall(
-  { seconds, settings }: LoadFigures,
-  { askedRate, achievedRate }: Pick<LoadVerdict, 'askedRate' | 'achievedRate'>,
-): string[] {
-  if (seconds <= Math.max(settings.seconds / RATE_SHARE_MIN, settings.seconds + LAST_ANSWER)) return [];
-  const percent = Math.floor((achievedRate / askedRate) * 100);
-  return [`${scaled(achievedRate)} of ${scaled(askedRate)} records/s (${percent} %)`];
+type Rates = Pick<LoadVerdict, 'askedRate' | 'achievedRate'>;
+
+export function shortfall({ seconds, settings }: LoadFigures, rates: Rates): string[] {
+  return seconds <= Math.max(settings.seconds / RATE_SHARE_MIN, settings.seconds + LAST_ANSWER)
+    ? []
+    : [rateText(rates)];
+}
+
+export function rateText({ askedRate, achievedRate }: Rates): string {
+  return `${scaled(achievedRate)} of ${scaled(askedRate)} records/s (${Math.floor((achievedRate / askedRate) * 100)} %)`;
+}
+
+/** The flags that bound what is in flight. */
+export function windowFlags({ target, publishers }: LoadFigures['settings']): string {
+  return `${target === 'server' ? `${publishers ? '--producers, ' : ''}--connections or ` : ''}--max-in-flight`;
 }
 
 function backlog({ latency, samples }: LoadFigures): string[] {
@@ -68,19 +76,15 @@ function backlog({ latency, samples }: LoadFigures): string[] {
 /** A record is late because it was sent late or answered late. A sender that waits for answers is not to blame. */
 export function blame(figures: LoadFigures): readonly ['store' | 'sender', readonly string[]] {
   const { latency, lateness, heldSeconds, senderUtilization, settings } = figures;
-  const isRemote = settings.target === 'server';
   // Answers that have arrived wait for such a thread, which looks like a slow server.
-  if (isRemote && senderUtilization > UTILIZATION_MAX) {
+  if (settings.target === 'server' && senderUtilization > UTILIZATION_MAX) {
     return ['sender', [`the sending thread was busy ${Math.round(100 * senderUtilization)} % of the time`]];
   }
   if (lateness.p99 < latency.p99 / 2) return ['store', []];
   if (heldSeconds * 1_000 < lateness.max / 2) {
     return ['sender', [`records sent up to ${significant(lateness.max)} ms late by a busy or paused thread`]];
   }
-  return [
-    'store',
-    [`${significant(heldSeconds)} s spent waiting at ${isRemote ? '--connections or ' : ''}--max-in-flight`],
-  ];
+  return ['store', [`${significant(heldSeconds)} s spent waiting at ${windowFlags(settings)}`]];
 }
 
 function slowFollowers({ settings, followersCaughtUp, endToEnd }: LoadFigures): string[] {

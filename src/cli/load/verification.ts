@@ -22,7 +22,10 @@ export class Verifier {
   readonly #seen: Uint8Array;
   readonly #counts = { acknowledged: 0, read: 0, lost: 0, repeated: 0, outOfOrder: 0, unacknowledged: 0, compacted: 0 };
   readonly #examples: LoadFault[] = [];
-  /** By stream and key, the id of the last record that was read. In shards, because a map holds only 2^24 entries. */
+  /**
+   * By stream and key, the last record that was read: its id, or -1 minus its offset if it was not acknowledged. In
+   * shards, because a map holds only 2^24 entries.
+   */
   readonly #latest: Map<number, number>[] = Array.from({ length: 61 }, () => new Map<number, number>());
 
   constructor(ledger: Ledger, streams: readonly ReadStream[], settings: Keys) {
@@ -54,19 +57,20 @@ export class Verifier {
   }
 
   async #read(stream: number, signal: AbortSignal): Promise<void> {
-    let previous = -1;
-    for await (const { ids } of (this.#streams[stream] as ReadStream).read(false, signal)) {
+    const ledger = this.#ledger;
+    let previous: number | undefined;
+    for await (const { ids, offsets } of (this.#streams[stream] as ReadStream).read(false, signal)) {
       this.#counts.read += ids.length;
-      for (const id of ids) {
-        if (!this.#see(stream, id) || this.#ledger.placeOf(id) < 0) continue;
-        if (this.#precedes(id, previous)) this.#fault('outOfOrder', stream, id);
+      for (const [at, id] of ids.entries()) {
+        if (!this.#see(stream, id, offsets[at] as number) || ledger.streamOf(id) === undefined) continue;
+        if (previous !== undefined && ledger.precedes(id, previous)) this.#fault('outOfOrder', stream, id);
         previous = id;
       }
     }
   }
 
   /** Returns whether it is the first copy of a record that may be in this stream. */
-  #see(stream: number, id: number): boolean {
+  #see(stream: number, id: number, offset: number): boolean {
     const acknowledgedIn = this.#ledger.streamOf(id);
     if (this.#seen[id] === 1) this.#fault('repeated', stream, id);
     else if (acknowledgedIn !== stream) this.#counts.unacknowledged += 1;
@@ -74,7 +78,7 @@ export class Verifier {
     this.#seen[id] = 1;
     if (this.#settings.keys > 0) {
       const [shard, key] = this.#latestOf(stream, id);
-      shard.set(key, id);
+      shard.set(key, acknowledgedIn === undefined ? -1 - offset : id);
     }
     return true;
   }
@@ -84,14 +88,11 @@ export class Verifier {
     const stream = this.#ledger.streamOf(id) as number;
     const [shard, key] = this.#settings.keys > 0 ? this.#latestOf(stream, id) : [undefined, 0];
     const latest = shard?.get(key);
-    if (latest === undefined || this.#precedes(latest, id)) this.#fault('lost', stream, id);
-    else this.#counts.compacted += 1;
-  }
-
-  /** Whether the acknowledgements prove that order. Requests that overlap may be stored in any. */
-  #precedes(first: number, second: number): boolean {
-    const place = this.#ledger.placeOf(first);
-    return place >= 0 && (place - this.#ledger.placeOf(second) || first - second) < 0;
+    const isReplaced =
+      latest !== undefined &&
+      (latest < 0 ? -1 - latest > this.#ledger.placeOf(id) : !this.#ledger.precedes(latest, id));
+    if (isReplaced) this.#counts.compacted += 1;
+    else this.#fault('lost', stream, id);
   }
 
   #fault(kind: LoadFault['kind'], stream: number, record: number): void {

@@ -29,6 +29,8 @@ export interface Call {
   /** Of the body. Default: lines for bytes, otherwise JSON. */
   readonly mediaType?: string;
   readonly signal?: AbortSignal | undefined;
+  /** In place of the client's limit. */
+  readonly silenceMax?: number;
   /** Sent with the request, and replaced from a successful answer. */
   readonly history?: HistoryToken;
   /** Shown the headers of a successful answer. */
@@ -135,12 +137,12 @@ export class Client {
     });
   }
 
-  #start({ method, path, query = {}, headers, body, mediaType, signal, history }: Call): ClientRequest {
+  #start({ method, path, query = {}, headers, body, mediaType, signal, silenceMax, history }: Call): ClientRequest {
     const given = Object.entries(query).filter(([, value]) => value !== undefined);
     const search = new URLSearchParams(given.map(([name, value]): [string, string] => [name, String(value)]));
     const areBytes = Buffer.isBuffer(body);
     const type = body && { 'content-type': mediaType ?? (areBytes ? 'application/x-ndjson' : 'application/json') };
-    const timeout = this.#silenceMax * (method === undefined ? 1 : CHANGE_SILENCE_FACTOR);
+    const timeout = silenceMax ?? this.#silenceMax * (method === undefined ? 1 : CHANGE_SILENCE_FACTOR);
     const request = httpRequest(this.#base, {
       method,
       path: `${this.url.slice(this.#base.origin.length)}${path}${given.length > 0 ? '?' : ''}${search.toString()}`,

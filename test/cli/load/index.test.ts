@@ -117,10 +117,12 @@ test('a signal or a failing callback ends the test, and its streams are removed'
 
 test('a search shows each trial and plots them', async (t) => {
   const { store, target, pathOf } = await served(t);
-  const flags = '--rate 4 --seconds 1 --warm-up 0 --find-max --threshold p99<1us --verify --remove'.split(' ');
+  const flags = '--rate 4 --seconds 1 --warm-up 0 --streams 20 --find-max --threshold p99<1us --verify --remove'.split(
+    ' ',
+  );
   const { code, stdout, stderr } = await runCli(['load', target, '--token', token, ...flags, '--report', pathOf('p')]);
   assert.deepEqual([code, await store.streams()], [4, []]);
-  assert.match(stderr, /note: 4 records\/s: .*missed p99<1us.*\n.*note: 1 records\/s/);
+  assert.match(stderr, /^millrace: note: 4 records\/s: .*missed p99<1us.*\n.*note: 1 records\/s/);
   assert.match(stdout, /Search: no rate passed/);
   assert.match(readFileSync(pathOf('p'), 'utf8'), /<figcaption>Latency against rate/);
 });

@@ -9,6 +9,7 @@ import type { LoadResult, LoadVerification } from '../../../src/cli/load/result.
 import { findMax } from '../../../src/cli/load/search.ts';
 import { judge, parseThreshold } from '../../../src/cli/load/thresholds.ts';
 import { verdictOf } from '../../../src/cli/load/verdict.ts';
+import { MillraceError } from '../../../src/errors/millrace-error.ts';
 
 function times(p99: number, count = 1) {
   return { count, mean: p99 / 2, p50: p99 / 2, p90: p99, p99, p999: 2 * p99, p9999: 3 * p99, max: 4 * p99 };
@@ -106,6 +107,17 @@ test('a failed verification or a signal ends the search, and fails it', async ()
   const options = { signal: stop.signal, onTrial: () => stop.abort('enough') };
   const stopped = await findMax(5, async (rate) => resultOf(rate, []), options);
   assert.deepEqual([stopped.outcome, stopped.interrupted, stopped.search!.maxRate], ['failed', 'enough', 5]);
+});
+
+test('a search keeps its trials when the store goes away', async () => {
+  const gone = new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'gone');
+  const result = await findMax(5, async (rate) => (rate > 10 ? Promise.reject(gone) : resultOf(rate, [])), {});
+  assert.equal(result.outcome, 'failed');
+  assert.match(findingsOf(result)[0]!.summary, /cut short \(ERR_MILLRACE_UNAVAILABLE: gone\) is 10 records/);
+});
+
+test('a trial must reach its rate, whatever errors it may have', async () => {
+  assert.equal((await search(0, ['errors<=100%'], { acknowledged: 0 })).search!.maxRate, null);
 });
 
 test('a baseline needs no verdict, and its other settings are named', () => {

@@ -70,6 +70,20 @@ test('a fault exits with 1 even beside a missed threshold, and is in the text an
   assert.match(readFileSync(report, 'utf8'), /"missed">1 lost/);
 });
 
+test('an answer that counts too few records acknowledges none', async (t) => {
+  const server = new ScriptedServer();
+  server.script(() => ({ headers: { 'content-type': 'application/json' }, body: '{"config":{},"records":0}' }));
+  atEnd(t, () => server.close());
+  const { failed } = await load({ ...SHORT, verify: false, target: await server.listen() });
+  assert.deepEqual(failed, { ERR_MILLRACE_REFUSED: 200 });
+});
+
+test('own records are not verified in streams that an earlier test left compacted', async (t) => {
+  const options = { ...SHORT, rate: 1, target: new StoreFolder(t).dir };
+  await load({ ...options, keys: 5 });
+  await assert.rejects(load({ ...options, record: String }), /verify needs another directory/);
+});
+
 test('records that cannot be read back fail the test, which keeps its figures', async (t) => {
   const result = await load({ ...SHORT, target: await faultyServer(t, () => undefined, 403) });
   assert.deepEqual([result.outcome, result.acknowledged], ['failed', 200]);
@@ -77,15 +91,19 @@ test('records that cannot be read back fail the test, which keeps its figures', 
 });
 
 test('the acknowledged offsets decide the order, and only a later record of its key excuses a missing one', async () => {
+  let overlap = true;
   const check = async (keys: number, answers: Stored[], ...streams: number[][]) => {
     const ledger = new Ledger(6, { streams: streams.length, threads: 0 });
+    const calls: Promise<unknown>[] = [];
     for (const [at, stored] of answers.entries()) {
-      await ledger.watching(0, async () => stored)({ firstId: 2 * at, length: 2 } as Call);
+      calls.push(ledger.watching(0, async () => stored)({ firstId: 2 * at, length: 2 } as Call));
+      if (!overlap) await calls[at];
     }
+    await Promise.all(calls);
     const readers = streams.map((ids) => ({
       name: 's',
       async *read() {
-        yield { ids, nextOffset: ids.length };
+        yield { ids, offsets: [...ids.keys()], nextOffset: ids.length };
       },
     }));
     const found = await new Verifier(ledger, readers, { keys, threads: 0 }).verify(new AbortController().signal);
@@ -99,6 +117,12 @@ test('the acknowledged offsets decide the order, and only a later record of its 
   assert.deepEqual(await check(0, [0, []], [0, 1, 2, 4, 4]), [1, 1, 0, 1, 0]);
   assert.deepEqual(await check(0, [0], [0], [1]), [1, 0, 0, 1, 0]);
   assert.deepEqual(await check(2, [0, 2], [1, 2]), [1, 0, 0, 0, 1]);
+  assert.deepEqual(await check(2, [2], [4, 5]), [2, 0, 0, 2, 0]);
+  assert.deepEqual(await check(2, [0], [1, 4]), [0, 0, 0, 1, 1]);
+  // A request that is sent after an acknowledgement comes later, whatever the answers say.
+  overlap = false;
+  assert.deepEqual(await check(0, [2, 0], [2, 3, 0, 1]), [0, 0, 1, 0, 0]);
+  assert.deepEqual(await check(0, [[], []], [2, 3, 0, 1]), [0, 0, 1, 0, 0]);
 });
 
 test('a server that is killed and restarted loses nothing, and publishers get every record through', async (t) => {
