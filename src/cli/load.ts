@@ -149,6 +149,8 @@ async function load({ threshold: thresholds, header: headers, json = false, ...f
   };
   await loadTest(options, { command: commandLine(), warn: (text) => remark(warn, text), finished }).finally(clear);
   if (flags.report !== undefined) note(`the report is ${resolve(flags.report)}`, json);
+  // This fires only if an outage keeps the store from closing.
+  if (flags.coordinator !== undefined) setTimeout(() => process.exit(), 5_000).unref();
 }
 
 /** For a shell. Reports are passed around, so it has no token and no URL of a database. */

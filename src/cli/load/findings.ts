@@ -17,11 +17,20 @@ export interface Finding {
 export function findingsOf(result: LoadResult): Finding[] {
   const { search, thresholds, verification, baseline } = result;
   return [
-    search && searchFinding(search, result),
     baseline && baselineFinding(baseline),
+    search && searchFinding(search, result),
     verification && verificationFinding(verification),
     thresholds.length > 0 ? thresholdFinding(thresholds) : undefined,
   ].filter((finding) => finding !== undefined);
+}
+
+/** Empty where nothing was judged but the verdict. */
+export function outcomeText(result: LoadResult): string {
+  const judged = findingsOf(result).filter(({ isGood }) => isGood !== undefined);
+  if (judged.length === 0) return '';
+  if (result.outcome === 'passed') return 'The test passed.';
+  const causes = judged.filter(({ isGood }) => isGood === false).map(({ title }) => title.toLowerCase());
+  return `The test failed: see the ${causes.join(' and the ') || 'verdict'}.`;
 }
 
 export function trialText({ rate, latency, passed, reasons }: LoadTrial): string {
@@ -38,10 +47,11 @@ function searchFinding(
     maxRate === null ? `no rate passed${sofar}` : `the highest rate that passed${sofar} is ${count(maxRate)} records/s`;
   const window =
     settings.target === 'server' ? `, unless it takes more with a larger --batch, ${windowFlags(settings)}` : '';
+  const threads = settings.target === 'shared' ? '' : ', --threads';
   const limits = {
     store: `the store was the limit${window}`,
     followers: "the followers were the limit, which run on the generator's main thread",
-    generator: 'the generator, not the store, was the limit: try a larger --batch, --threads or fewer --followers',
+    generator: `the generator, not the store, was the limit: try a larger --batch${threads} or fewer --followers`,
   };
   return {
     title: 'Search',

@@ -111,7 +111,9 @@ export function recordsOfFunction(make: (index: number) => RecordInput): OwnReco
     const value: unknown = (record as Partial<typeof record> | undefined)?.value;
     if (value !== null && typeof value !== 'string' && !(value instanceof Uint8Array)) {
       const given = made instanceof Promise ? 'a promise' : shown(value ?? made);
-      throw invalid(`option record must return a string, bytes or an object with such a value, not ${given}`);
+      throw invalid(
+        `option record must return a value or { value }, where the value is a string or bytes, not ${given}`,
+      );
     }
     checkOptionNames(record, RECORD_FIELDS, 'a record');
     const { key = null, headers, timestamp } = record;

@@ -133,6 +133,7 @@ function checkCombinations(options: LoadOptions, settings: LoadSettings, warn: W
   }
   if (target !== 'server') refuse(['token', 'connections'], 'requires the URL of a server');
   if (target !== 'shared') refuse(['inline'], 'requires --coordinator');
+  else refuse(['threads'], 'must not be combined with --coordinator: run several tests at once instead');
   if (target !== 'directory') refuse(['eagerCompaction', 'slots', 'slotBytes', 'preallocate'], 'requires a directory');
   if (records !== 'file') refuse(Object.keys(PAYLOAD_CHECKS) as Name[], 'requires --payload-file');
   if (records !== 'made up') refuse(['size', 'keys'], 'is for made-up records, and must not be used with your own');

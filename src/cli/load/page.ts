@@ -6,7 +6,7 @@ import { htmlPage } from '../../report/page.ts';
 import { percentileScale } from '../../report/scale.ts';
 import { machineText } from '../machine.ts';
 import { bytes, count } from '../text.ts';
-import { byRate, type Finding, findingsOf } from './findings.ts';
+import { byRate, type Finding, findingsOf, outcomeText } from './findings.ts';
 import type { Percentiles } from './histogram.ts';
 import type { LoadResult, LoadSample } from './result.ts';
 import { castText, scheduleText, targetText, verdictText } from './text.ts';
@@ -17,11 +17,12 @@ const NINES = 5;
 export function loadPage(result: LoadResult): string {
   return htmlPage('millrace under load', [
     `<p>${escape(scheduleText(result))}; ${escape(castText(result.settings))}.</p>`,
-    `<p class="${result.verdict.keptUp === true ? 'met' : 'missed'}">${escape(capitalized(verdictText(result)))}.</p>`,
+    headline(result),
     ...(result.settings.target === 'directory' ? [] : [targetNote(result)]),
     cards(result),
-    ...findingsOf(result).toReversed().flatMap(findingSection),
-    ...searchPlots(result),
+    ...findingsOf(result)
+      .toReversed()
+      .flatMap((one) => [...findingSection(one), ...(one.title === 'Search' ? searchPlots(result) : [])]),
     '<h2>Latency</h2>',
     '<p>Latency is measured from the time a record was due to be sent, not from when it was sent, so a stall ' +
       'counts',
@@ -46,6 +47,13 @@ export function loadPage(result: LoadResult): string {
     `<pre>${escape(machineText(result.machine).trimEnd())}\nstarted      ${escape(result.startedAt)}</pre>`,
     `<p>To repeat it: <code>${escape(result.command)}</code></p>`,
   ]);
+}
+
+function headline(result: LoadResult): string {
+  const [outcome, verdict] = [outcomeText(result), escape(verdictText(result))];
+  if (outcome === '')
+    return `<p class="${result.verdict.keptUp === true ? 'met' : 'missed'}">${capitalized(verdict)}.</p>`;
+  return `<p class="${result.outcome === 'passed' ? 'met' : 'missed'}">${outcome}</p><p>Verdict: ${verdict}.</p>`;
 }
 
 function targetNote({ settings }: LoadResult): string {

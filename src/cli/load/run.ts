@@ -113,7 +113,8 @@ async function measure(
 async function catchUp(followers: readonly Follower[], signal: AbortSignal): Promise<number> {
   const limit = preciseNow() + FOLLOW_LIMIT;
   const waits = followers.map(async (follower) => {
-    const end = await follower.stream.nextOffset();
+    // An end that is not known is never reached.
+    const end = await follower.stream.nextOffset().catch(() => Infinity);
     while (follower.nextOffset < end) {
       if (end === Infinity || follower.hasEnded || signal.aborted || preciseNow() > limit) return false;
       await sleep(FOLLOW_POLL);

@@ -3,7 +3,7 @@ import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { LoadOptions } from './options.ts';
 import { outcomeOf } from './outcome.ts';
 import type { LoadResult, LoadTrial } from './result.ts';
-import { blame, losses, RATE_SHARE_MIN, rateText, shortfall } from './verdict.ts';
+import { backlog, blame, losses, RATE_SHARE_MIN, rateText, shortfall, slowFollowers } from './verdict.ts';
 
 /** The search ends when a rate that failed is at most this many times one that passed. */
 const PRECISION = 1.05;
@@ -64,20 +64,25 @@ function trialOf(result: LoadResult): LoadTrial {
   const missed = bounds.filter(({ met }) => !met);
   const errors = bounds.some(({ metric }) => metric === 'errors') ? [] : losses(result);
   const isFew = result.acknowledged < RATE_SHARE_MIN * settings.rate * settings.seconds;
-  const behind = [...(isFew ? [rateText(verdict)] : shortfall(result, verdict)), ...errors];
+  const behind = [...(isFew ? [rateText(verdict)] : shortfall(result, verdict, leastDelay(result))), ...errors];
+  if (bounds.length === 0) behind.push(...backlog(result));
+  const unread = bounds.length === 0 ? slowFollowers(result) : [];
   const reasons = [
     ...(verification?.ok === false ? ['the verification failed'] : []),
     ...missed.map(({ threshold }) => `missed ${threshold}`),
-    // The verdict's own reasons blame a part, which `limitedBy` does here.
-    ...(bounds.length === 0 && behind.length === 0 ? verdict.reasons : behind),
+    ...behind,
+    ...unread,
   ];
-  const areFollowers =
-    bounds.length === 0
-      ? verdict.behind === 'followers'
-      : behind.length === 0 && missed.every(({ metric }) => metric.startsWith('follower'));
+  const areFollowers = behind.length === 0 && missed.every(({ metric }) => metric.startsWith('follower'));
   const passed = reasons.length === 0;
   const limitedBy = passed ? null : limitOf(result, areFollowers);
   return { rate: settings.rate, achievedRate: verdict.achievedRate, latency, endToEnd, passed, reasons, limitedBy };
+}
+
+/** Seconds that answers took even at the best of times, as over a long distance. That is no backlog. */
+function leastDelay({ samples }: LoadResult): number {
+  const times = samples.flatMap(({ latency }) => latency?.p99 ?? []);
+  return times.length === 0 ? 0 : Math.min(...times) / 1_000;
 }
 
 function limitOf(result: LoadResult, areFollowers: boolean): LoadTrial['limitedBy'] {

@@ -21,6 +21,10 @@ import type { ServerAccess } from './thread-messages.ts';
 
 /** How long a request that can be repeated waits for a server that has answered before. */
 const OUTAGE_MAX = 30_000;
+/** For each request after such a wait has failed, or after the signal. */
+const LAST_SILENCE_MAX = 3_000;
+/** Leaves time to repeat a request whose answer is lost. */
+const PUBLISHER_SILENCE_MAX = 10_000;
 const RETRY_DELAY = 100;
 const PAGE_RECORDS = 100_000;
 const STOPPING: readonly string[] = ['ERR_MILLRACE_CLOSED', 'ERR_MILLRACE_ABORTED'];
@@ -44,6 +48,7 @@ export class ServerTarget implements Target {
   #answeredAt: number;
   #stats: Stats | undefined;
   #asking: Promise<unknown> | undefined;
+  #hasGivenUp = false;
   #isClosed = false;
 
   /** After `signal`, no request is repeated. */
@@ -56,17 +61,17 @@ export class ServerTarget implements Target {
 
   async stream(name: string, body: StreamOptions): Promise<TargetStream> {
     const path = pathOf(name);
-    const request = { method: 'PUT', path, body, signal: this.#signal, silenceMax: OUTAGE_MAX } as const;
-    const creating = this.#patiently(() => this.#json(request, 'config'));
+    const request = { method: 'PUT', path, body, signal: this.#signal } as const;
+    const creating = this.#patiently((silenceMax) => this.#json({ ...request, silenceMax }, 'config'));
     if ((await unlessGone(creating, undefined)) === undefined) throw readOnlyServer(this.#access.url);
-    const info = (): Promise<{ durableOffset: number }> => this.#json({ path, signal: this.#signal }, 'durableOffset');
+    const info = (silenceMax: number): Promise<{ durableOffset: number }> =>
+      this.#json({ path, signal: this.#signal, silenceMax }, 'durableOffset');
     return {
       name,
       startOffset: 0,
       isCompacted: body.cleanup === 'compact',
       appender: async (publisher) => this.appender(name, publisher),
-      // An end that is not known is never reached.
-      nextOffset: async () => (await this.#patiently(info).catch(() => undefined))?.durableOffset ?? Infinity,
+      nextOffset: async () => (await this.#patiently(info)).durableOffset,
       read: (follow, signal) => (follow ? this.#follow(name, signal) : this.#readAll(name, signal)),
     };
   }
@@ -80,13 +85,17 @@ export class ServerTarget implements Target {
     return (call) => {
       const headers = { 'millrace-publisher': publisher, 'millrace-publishing-id': String(nextId) };
       nextId += call.length;
-      return turns.take(() => this.#patiently(() => this.#append(path, call, headers)));
+      return turns.take(() =>
+        this.#patiently(() => this.#append(path, call, { headers, silenceMax: PUBLISHER_SILENCE_MAX })),
+      );
     };
   }
 
   deleteStream(name: string): Promise<unknown> {
-    const request = { method: 'DELETE', path: pathOf(name), silenceMax: OUTAGE_MAX } as const;
-    return this.#patiently(() => this.#use((client) => unlessGone(client.noContent(request), undefined)));
+    const request = { method: 'DELETE', path: pathOf(name) } as const;
+    return this.#patiently((silenceMax) =>
+      this.#use((client) => unlessGone(client.noContent({ ...request, silenceMax }), undefined)),
+    );
   }
 
   /** An older server has none. */
@@ -112,10 +121,10 @@ export class ServerTarget implements Target {
     for (const client of this.#clients) client.close();
   }
 
-  async #append(path: string, call: Call, headers?: Request['headers']): Promise<Stored> {
+  async #append(path: string, call: Call, more?: Partial<Request>): Promise<Stored> {
     const lines = call.lines();
     const { query, text } = lines === undefined ? encodeRecords(call.records()) : { query: PLAIN_LINES, text: lines };
-    const request = { method: 'POST', path, query, headers, body: text } as const;
+    const request = { method: 'POST', path, query, body: text, ...more } as const;
     const { records, duplicates = 0, ranges = [] } = await this.#json<Appended>(request, 'records');
     if (records + duplicates < call.length) throw notMillrace(this.#access.url, 'it has not counted every record');
     return ranges;
@@ -127,14 +136,19 @@ export class ServerTarget implements Target {
     for (let from = -1, nextOffset = 0; nextOffset > from;) {
       from = nextOffset;
       const query = { from, limit: PAGE_RECORDS, onTrimmed: 'skip' };
-      const readPage = async (client: Client): Promise<ReadIds[]> => {
+      const readPage = async (client: Client, silenceMax: number): Promise<ReadIds[]> => {
         const parts: ReadIds[] = [];
-        const answer = client.lines({ path, query, signal }, 'application/x-ndjson');
+        const answer = client.lines({ path, query, signal, silenceMax }, 'application/x-ndjson');
         for await (const lines of answer) parts.push(this.#idsOf(lines, from));
         return parts;
       };
       // A stream that is gone has lost its records.
-      const page = await this.#patiently(() => unlessGone(this.#use(readPage), []));
+      const page = await this.#patiently((limit) =>
+        unlessGone(
+          this.#use((client) => readPage(client, limit)),
+          [],
+        ),
+      );
       for (const part of page) nextOffset = Math.max(nextOffset, part.nextOffset);
       yield* page;
     }
@@ -185,6 +199,7 @@ export class ServerTarget implements Target {
     try {
       const result = await work(client);
       this.#answeredAt = preciseNow();
+      this.#hasGivenUp = false;
       return result;
     } finally {
       this.#idle.push(client);
@@ -197,12 +212,13 @@ export class ServerTarget implements Target {
     return client;
   }
 
-  async #patiently<T>(attempt: () => Promise<T>): Promise<T> {
+  async #patiently<T>(attempt: (silenceMax: number) => Promise<T>): Promise<T> {
     for (const start = preciseNow(); ; await sleep(RETRY_DELAY)) {
       try {
-        return await attempt();
+        return await attempt(this.#hasGivenUp || this.#signal?.aborted === true ? LAST_SILENCE_MAX : OUTAGE_MAX);
       } catch (error) {
         const isOver = preciseNow() - Math.min(start, this.#answeredAt) > OUTAGE_MAX;
+        this.#hasGivenUp = isOver;
         if (!isPassing(error) || isOver || this.#isClosed || this.#signal?.aborted === true) throw error;
       }
     }

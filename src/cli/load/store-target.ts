@@ -1,6 +1,8 @@
 /** A store that this process opens: in a directory, or shared. */
 import { resolve } from 'node:path';
+import { finishesWithin } from '../../base/bounded-wait.ts';
 import { NodeFileSystem } from '../../base/node-file-system.ts';
+import { systemTimers } from '../../base/timers.ts';
 import type { CompactionOptions } from '../../compaction/common/settings.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
@@ -15,6 +17,7 @@ import type { LoadSettings } from './settings.ts';
 import { idOf } from './stamp.ts';
 import { type Appender, appending, STREAM_PREFIX, type Target, type TargetStream } from './targets.ts';
 
+const CLOSE_LIMIT = 30_000;
 const EAGER_COMPACTION: CompactionOptions = {
   interval: 500,
   minFirstGenerationAge: 1_000,
@@ -45,7 +48,13 @@ export async function openDirectoryTarget(dir: string, settings: LoadSettings, w
 export async function openSharedTarget(place: PlaceOptions, inline: boolean, warn: Warn): Promise<Target> {
   await refuseMisplaced(place);
   const made = (schema: string): void => warn(`there was no store in schema ${schema}: created a new one`);
-  return targetOf(await openShared(place, { diskless: { inline } }, made));
+  const store = await openShared(place, { diskless: { inline } }, made);
+  // A diskless store waits for the end of an outage, which must not hold back the result.
+  const close = async (): Promise<void> => {
+    if (await finishesWithin(store.close(), CLOSE_LIMIT, systemTimers, { keepAlive: true })) return;
+    warn('the store has not closed: it still waits for its database or its objects');
+  };
+  return { ...targetOf(store), close };
 }
 
 /** A mistyped path must not fill somebody's store with records that say nothing. */

@@ -1,7 +1,7 @@
 /** The result of a load test for a terminal. */
 import { scaled, significant } from '../../report/format.ts';
 import { bytes, count, counted, pairs, table } from '../text.ts';
-import { findingsOf } from './findings.ts';
+import { findingsOf, outcomeText } from './findings.ts';
 import type { Percentiles } from './histogram.ts';
 import type { LoadResult, LoadSample } from './result.ts';
 
@@ -10,6 +10,7 @@ const HEADING = ['milliseconds', 'p50', 'p90', 'p99', 'p99.9', 'p99.99', 'max'];
 export function loadText(result: LoadResult): string {
   const { latency, endToEnd, lateness, settings, acknowledged } = result;
   const { achievedRate } = result.verdict;
+  const outcome = outcomeText(result);
   const megabytes = (achievedRate * settings.recordBytes) / 1e6;
   return [
     table(HEADING, [
@@ -26,6 +27,7 @@ export function loadText(result: LoadResult): string {
     ...findingsOf(result).map(
       ({ title, summary, heading, rows }) => `\n${title}: ${summary}\n${rows.length > 0 ? table(heading, rows) : ''}`,
     ),
+    outcome && `\n${outcome}\n`,
   ].join('');
 }
 

@@ -35,10 +35,16 @@ export function verdictOf(figures: LoadFigures): LoadVerdict {
   return { keptUp: reasons.length === 0, ...rates, behind: reasons.length === 0 ? null : 'followers', reasons };
 }
 
-export function achievedRateOf({ settings, seconds, acknowledged, interrupted }: LoadFigures): number {
+export function achievedRateOf(figures: LoadFigures): number {
+  const { settings, seconds, acknowledged, interrupted } = figures;
   if (interrupted !== undefined) return seconds > 0 ? acknowledged / seconds : 0;
   // The last record is due before the schedule ends.
-  return acknowledged / Math.max(seconds, settings.seconds);
+  return acknowledged / Math.max(answeredSeconds(figures), settings.seconds);
+}
+
+/** Without the wait for answers that never came. */
+function answeredSeconds({ seconds, unanswered, samples }: LoadFigures): number {
+  return (unanswered > 0 ? samples.findLast(({ latency }) => latency !== undefined)?.seconds : undefined) ?? seconds;
 }
 
 export function losses({ failed, unsent, unanswered }: LoadFigures): string[] {
@@ -50,14 +56,16 @@ export function losses({ failed, unsent, unanswered }: LoadFigures): string[] {
 
 type Rates = Pick<LoadVerdict, 'askedRate' | 'achievedRate'>;
 
-export function shortfall({ seconds, settings }: LoadFigures, rates: Rates): string[] {
-  return seconds <= Math.max(settings.seconds / RATE_SHARE_MIN, settings.seconds + LAST_ANSWER)
-    ? []
-    : [rateText(rates)];
+/** `excused`: seconds by which the last answer may come later still. */
+export function shortfall(figures: LoadFigures, rates: Rates, excused: number = 0): string[] {
+  const { seconds } = figures.settings;
+  const limit = Math.max(seconds / RATE_SHARE_MIN, seconds + LAST_ANSWER) + excused;
+  return answeredSeconds(figures) <= limit ? [] : [rateText(rates)];
 }
 
 export function rateText({ askedRate, achievedRate }: Rates): string {
-  return `${scaled(achievedRate)} of ${scaled(askedRate)} records/s (${Math.floor((achievedRate / askedRate) * 100)} %)`;
+  const percent = Math.floor((achievedRate / askedRate) * 100);
+  return `${scaled(achievedRate)} of ${scaled(askedRate)} records/s (${percent} %)`;
 }
 
 /** The flags that bound what is in flight. */
@@ -65,7 +73,7 @@ export function windowFlags({ target, publishers }: LoadFigures['settings']): st
   return `${target === 'server' ? `${publishers ? '--producers, ' : ''}--connections or ` : ''}--max-in-flight`;
 }
 
-function backlog({ latency, samples }: LoadFigures): string[] {
+export function backlog({ latency, samples }: LoadFigures): string[] {
   if (latency.p99 > LATENCY_MAX) return [`p99 latency ${significant(latency.p99)} ms`];
   const medians = samples.flatMap((sample) => sample.latency?.p50 ?? []);
   const best = Math.min(...medians);
@@ -87,7 +95,7 @@ export function blame(figures: LoadFigures): readonly ['store' | 'sender', reado
   return ['store', [`${significant(heldSeconds)} s spent waiting at ${windowFlags(settings)}`]];
 }
 
-function slowFollowers({ settings, followersCaughtUp, endToEnd }: LoadFigures): string[] {
+export function slowFollowers({ settings, followersCaughtUp, endToEnd }: LoadFigures): string[] {
   const left = settings.followers - followersCaughtUp;
   return [
     ...(left > 0 ? [`${counted(left, 'follower')} did not reach the end`] : []),

@@ -1,6 +1,9 @@
 /** Whole load tests, from scripts and from the command, on directories and servers. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { load, type LoadOptions, type LoadResult } from '../../../src/cli/load/index.ts';
@@ -113,6 +116,21 @@ test('a signal or a failing callback ends the test, and its streams are removed'
     await assert.rejects(load({ ...long, record: () => made as never }), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
   }
   assert.deepEqual(await store.streams(), []);
+});
+
+test('after the signal, a server that has stopped answering does not hold back the result', async (t) => {
+  const server = createServer((request, response) => {
+    if (request.method === 'POST' || request.method === 'DELETE') return;
+    response.setHeader('content-type', 'application/json').end('{"config":{}}');
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  atEnd(t, () => server.close());
+  const target = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const stop = new AbortController();
+  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
+  const options = { ...SHORT, target, followers: 0, remove: true, signal: stop.signal, progress: () => stop.abort() };
+  assert.equal((await load(options)).outcome, 'failed');
+  assert.match(String(mock.calls[0]?.arguments[0]), /were not removed: .*no answer for 3 s/);
 });
 
 test('a search shows each trial and plots them', async (t) => {

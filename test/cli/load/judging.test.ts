@@ -120,6 +120,13 @@ test('a trial must reach its rate, whatever errors it may have', async () => {
   assert.equal((await search(0, ['errors<=100%'], { acknowledged: 0 })).search!.maxRate, null);
 });
 
+test('a constant latency is no overload, and the wait for a lost answer does not lower the rate', async () => {
+  const samples = [{ seconds: 10, latency: times(600) }, { seconds: 40 }] as unknown as LoadResult['samples'];
+  const distant = async (rate: number) => resultOf(rate, [], { samples, seconds: rate > 400 ? 12 : 10.6 });
+  assert.equal((await findMax(100, distant, {})).search!.maxRate, 400);
+  assert.equal(resultOf(100, [], { samples, seconds: 40, unanswered: 1 }).verdict.achievedRate, 100);
+});
+
 test('a baseline needs no verdict, and its other settings are named', () => {
   const { verdict: _verdict, ...old } = resultOf(500, [], { latency: times(20) });
   const current = resultOf(1_000, []);

@@ -67,7 +67,7 @@ test('a fault exits with 1 even beside a missed threshold, and is in the text an
   const { code, stdout } = await runCli(['load', url, ...flags.split(' '), '--report', report]);
   assert.equal(code, 1);
   assert.match(stdout, /Verification: 1 lost, 0 repeated and 0 out of order[^]*\nlost +load-\w+-00000 +9\n/);
-  assert.match(readFileSync(report, 'utf8'), /"missed">1 lost/);
+  assert.match(readFileSync(report, 'utf8'), /"missed">The test failed: see the verification[^]*"missed">1 lost/);
 });
 
 test('an answer that counts too few records acknowledges none', async (t) => {
