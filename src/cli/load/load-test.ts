@@ -115,7 +115,9 @@ async function testStreams(target: Target, run: Run, options: LoadOptions): Prom
     return { ...figures, verification: await new Verifier(ledger, streams, settings).verify(signal) };
   } finally {
     if (isGuest && options.remove === true) {
-      const remove = async (name: string): Promise<void> => void (await target.deleteStream(name));
+      const remove = async (name: string): Promise<void> => {
+        await target.deleteStream(name);
+      };
       await sideBySide(names.slice(0, begun), remove).catch((error: unknown) => {
         if (streams.length > 0) warn(`streams with the prefix ${prefix} were not removed: ${messageOf(error)}`);
       });

@@ -57,7 +57,7 @@ export function settingsOf(options: LoadOptions, warn: Warn): LoadSettings {
     if (options[name as Name] !== undefined) check(name, options[name as Name] as never);
   }
   const given = <N extends keyof typeof DEFAULTS>(name: N): NonNullable<LoadOptions[N]> =>
-    (options[name] ?? DEFAULTS[name]) as NonNullable<LoadOptions[N]>;
+    options[name] ?? DEFAULTS[name];
   const place = placeOf(options);
   const isServer = place.target === 'server';
   const settings: LoadSettings = {

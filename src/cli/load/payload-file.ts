@@ -49,9 +49,12 @@ export class PayloadFile implements AppendTarget {
   }
 
   readonly nextPart = async (): Promise<PayloadPart> => {
-    for (; this.#whole === undefined; await this.#nextChange()) {
+    while (this.#whole === undefined) {
       const part = this.#parts.shift();
-      if (part === undefined) continue;
+      if (part === undefined) {
+        await this.#nextChange();
+        continue;
+      }
       this.#bytes -= part.bytes;
       this.#changed.notify();
       return { records: part.records, isWhole: false };

@@ -105,7 +105,8 @@ export class ServerTarget implements Target {
   }
 
   stats(): Stats | undefined {
-    this.#asking ??= this.#json<Stats>({ path: '/v1/stats' }, 'objects')
+    if (this.#asking !== undefined) return this.#stats;
+    this.#asking = this.#json<Stats>({ path: '/v1/stats' }, 'objects')
       .then((stats) => (this.#stats = stats))
       .catch(() => undefined)
       .finally(() => (this.#asking = undefined));
@@ -157,7 +158,8 @@ export class ServerTarget implements Target {
   /** Ends with a warning if the server refuses it, as after a loss of records. */
   async *#follow(name: string, signal: AbortSignal): AsyncGenerator<ReadIds> {
     const client = this.#connect();
-    for (let from = 0; ; await sleep(RETRY_DELAY)) {
+    for (let from = 0, attempts = 0; ;) {
+      if (attempts++ > 0) await sleep(RETRY_DELAY);
       const request = { path: `${pathOf(name)}/follow`, query: { from, onTrimmed: 'skip' }, signal };
       const events = new RecordEvents({ token: undefined }, () => undefined);
       try {
@@ -213,7 +215,7 @@ export class ServerTarget implements Target {
   }
 
   async #patiently<T>(attempt: (silenceMax: number) => Promise<T>): Promise<T> {
-    for (const start = preciseNow(); ; await sleep(RETRY_DELAY)) {
+    for (const start = preciseNow(); ;) {
       try {
         return await attempt(this.#hasGivenUp || this.#signal?.aborted === true ? LAST_SILENCE_MAX : OUTAGE_MAX);
       } catch (error) {
@@ -221,6 +223,7 @@ export class ServerTarget implements Target {
         this.#hasGivenUp = isOver;
         if (!isPassing(error) || isOver || this.#isClosed || this.#signal?.aborted === true) throw error;
       }
+      await sleep(RETRY_DELAY);
     }
   }
 }
