@@ -47,6 +47,11 @@ export function timestampsOf(name: string): string {
   return `the timestamps of ${name} `;
 }
 
+/** For a reading that begins before its check has ended. */
+export function notCheckedInTime(name: string): string {
+  return `${timestampsOf(name)}were not checked for their order, which took too long; ${ADVICE}`;
+}
+
 /** Whether a warning about the stream `name` says only that the check has stopped early. */
 export function isUnchecked(warning: string, name: string): boolean {
   return warning.startsWith(timestampsOf(name) + UNCHECKED);

@@ -88,9 +88,9 @@ export async function sendEvents<Batch>(
   });
 }
 
-/** Waits for it, but no longer than this. */
-export async function within(milliseconds: number, awaited: Promise<unknown>): Promise<void> {
-  await finishesWithin(awaited, milliseconds, systemTimers, { keepAlive: true });
+/** Waits for it, but no longer than this. Resolves to whether it came in time. */
+export function within(milliseconds: number, awaited: Promise<unknown>): Promise<boolean> {
+  return finishesWithin(awaited, milliseconds, systemTimers, { keepAlive: true });
 }
 
 export function event(name: string, data: object): string {

@@ -4,6 +4,7 @@ import { jsonRecordOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { CursorStart } from '../read/batch-cursor.ts';
 import type { ReadOptions } from '../read/read-options.ts';
+import { notCheckedInTime, reliesOnOrder } from '../read/time-order.ts';
 import type { Stream } from '../stream/stream.ts';
 import { streamOf } from './context.ts';
 import {
@@ -113,7 +114,7 @@ async function send(
   });
   // What cannot be begun is refused with a status; what waits for its first record has begun.
   const checked = started.then(() => warnOfLateRecords(exchange, stream, options, begun));
-  await within(START_WAIT, checked);
+  if (!(await within(START_WAIT, checked)) && reliesOnOrder(options)) exchange.warn(notCheckedInTime('the stream'));
   const events = function* (batch: RecordBatch): Generator<string> {
     position.delivered();
     for (const part of partsOf(batch)) yield eventsOf(part, position);

@@ -1,6 +1,7 @@
 /** Where a page of records ends, and what it says of the next. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { OrderCheck } from '../../src/read/time-order.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
 import { numbered } from '../support/test-store.ts';
 import { served, type ServedStore } from './server-fixture.ts';
@@ -74,6 +75,15 @@ test('the last page and a follow warn of a late record behind the time in to', a
   for (const query of ['limit=1', 'consumer=behind', 'reverse=true', `from=@${1e12 + 16}`]) {
     assert.equal(await warning(`records?${query}`), undefined, query);
   }
+});
+
+test('a follow that begins before its check of the order has ended says so', async (t) => {
+  const client = await served(t);
+  const stream = await client.store.stream('orders');
+  await stream.appendMany([10, 30, 15].map((time) => ({ value: 'x', timestamp: 1e12 + time })));
+  t.mock.method(OrderCheck.prototype, 'ofRange', () => new Promise(() => undefined));
+  const { headers } = await client.get(`/v1/streams/orders/follow?from=first&to=@${1e12 + 20}`);
+  assert.match(String(headers['millrace-warning']), /not checked for their order.*since and until/);
 });
 
 test('a future time in front of the range does not hide a late record behind it', async (t) => {
