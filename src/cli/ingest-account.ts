@@ -20,6 +20,8 @@ export class IngestAccount {
   readonly noun: 'line' | 'row';
   /** Gets the reasons for the first rejects. */
   onReason: Warn | undefined;
+  /** Of a CSV input. The summary shows them, because nothing tells a title above a table of text from its header. */
+  columns: readonly string[] = [];
 
   constructor(noun: 'line' | 'row', fromLine: number | undefined, rejects: RejectsFile | undefined) {
     this.noun = noun;
@@ -36,6 +38,11 @@ export class IngestAccount {
           return bytes;
         }),
     );
+  }
+
+  useHeader(text: Buffer, names: readonly (string | undefined)[]): void {
+    this.columns = names.filter((name) => name !== undefined);
+    this.rejects?.useHeader(text);
   }
 
   /** The rejects that stand, because a resumed import will not meet them again. */

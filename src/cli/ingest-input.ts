@@ -78,7 +78,7 @@ export async function appendInput(
     signal.throwIfAborted();
   }
   try {
-    const lineOptions = await lineOptionsOf(options, warn, (text) => account?.rejects?.useHeader(text));
+    const lineOptions = await lineOptionsOf(options, warn, (text, names) => account?.useHeader(text, names));
     await appendLines(watched(), memory, appender, { ...lineOptions, maxAge, ledger: account?.ledger }).catch(
       (error: unknown) => {
         if (!signal.aborted || error !== signal.reason) throw error;

@@ -1,6 +1,7 @@
 /** `millrace ingest`: lines on standard input become records. */
 import type { Command } from 'commander';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { quote } from '../errors/quote.ts';
 import { type AppendTarget, BoundedAppender, type Kept } from '../lines/bounded-appender.ts';
 import { RecordCollector } from '../lines/record-collector.ts';
 import { parseStreamName } from './arguments.ts';
@@ -76,7 +77,7 @@ async function ingest(
   if (rejectsFailure !== undefined && outcome.failure !== undefined)
     note(rejectsFailure.message, options.json === true);
   const failure = outcome.failure ?? rejectsFailure;
-  await printSummary(name, { ...outcome, failure }, rejected, options);
+  await printSummary(name, { ...outcome, failure }, rejected, account.columns, options);
   if (failure !== undefined) throw account.explained(failure, stored);
 }
 
@@ -236,12 +237,20 @@ async function printSummary(
   name: string,
   { kept, next, failure }: Outcome,
   rejected: number,
+  columns: readonly string[],
   { json, csv, rejects }: IngestOptions,
 ): Promise<void> {
   const { firstOffset = next, nextOffset = next, records } = kept;
   if (json) {
     const counts = { records, ...(rejects === undefined ? {} : { rejected }), bytes: kept.bytes };
-    await printJson({ stream: name, ...counts, firstOffset, nextOffset, complete: failure === undefined });
+    await printJson({
+      stream: name,
+      ...(csv && { columns }),
+      ...counts,
+      firstOffset,
+      nextOffset,
+      complete: failure === undefined,
+    });
     return;
   }
   const offsets = records === 0 ? `the next offset is ${next}` : `offsets ${firstOffset} to ${nextOffset - 1}`;
@@ -250,4 +259,5 @@ async function printSummary(
       ? ''
       : `; ${counted(rejected, csv ? 'rejected row' : 'rejected line')} set aside in ${rejects}`;
   await print(`${counted(records, 'record')} (${bytes(kept.bytes)}) kept in ${name}: ${offsets}${aside}\n`);
+  if (columns.length > 0) await print(`${counted(columns.length, 'column')}: ${quote(columns.join(', '))}\n`);
 }

@@ -90,7 +90,7 @@ export function parseSeparator(text: string): string {
 export async function lineOptionsOf(
   options: FormatOptions,
   warn: Warn,
-  onHeader: (text: Buffer) => void = () => undefined,
+  onHeader: (text: Buffer, names: readonly (string | undefined)[]) => void = () => undefined,
 ): Promise<LineInputOptions> {
   const { format, keyField, timestampField, timestampUnit, header, crlf, raw } = options;
   // Only this loads the parser.

@@ -15,7 +15,7 @@ export interface CsvOptions extends HeaderOptions {
   /** Rows are data even if they hold the names of the columns. */
   readonly singleHeader?: boolean | undefined;
   /** Gets the text up to the end of the header, before any row is given out. */
-  readonly onHeader: (text: Buffer) => void;
+  readonly onHeader: (text: Buffer, names: CsvHeader['names']) => void;
 }
 
 const HEAD_BYTES_MAX: number = MIB;
@@ -97,7 +97,7 @@ export class CsvTable implements Table {
     this.#members = header.names.map((name) => (name === undefined ? undefined : `${JSON.stringify(name)}:`));
     if (this.#options.singleHeader !== true) this.#names = header.names.map((name) => name ?? '');
     this.#foldedNames = this.#names.map(folded);
-    this.#options.onHeader(text.subarray(0, header.end));
+    this.#options.onHeader(text.subarray(0, header.end), header.names);
     return header;
   }
 

@@ -84,6 +84,7 @@ test('a row that holds the names of the columns is stored once the user says tha
   const { ingest, read } = await site(t);
   const input = 'a,b\n1,2\nb,a\na,b\n';
   const stopped = await ingest(input, '--csv');
+  assert.match(stopped.stdout, /^2 columns: "a, b"$/m);
   assert.match(stopped.stderr, /if it is data, add --single-header/);
   const resume = ['--csv', ...adviceOf(stopped, '1 row was')];
   assert.equal((await ingest(input, ...resume)).code, 1);
