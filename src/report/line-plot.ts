@@ -114,6 +114,8 @@ function pathOf(
     if (value === undefined) pen = 'M';
     else {
       path += `${pen}${x(places[index] as number).toFixed(1)} ${y(value)}`;
+      // A value without neighbours becomes a dot.
+      if (pen === 'M' && values[index + 1] === undefined) path += 'h1';
       pen = 'L';
     }
   }

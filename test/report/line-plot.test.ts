@@ -42,7 +42,7 @@ suite('scales', () => {
 suite('line plots', () => {
   test('a gap in the values is a gap in the line', () => {
     const plot = linePlot({ title: 't', x: [0, 1, 2, 3], lines: [{ name: 'l', values: [1, undefined, 2, 3] }] });
-    assert.match(plot, /d="M[\d. ]+M[\d. ]+L[\d. ]+"/);
+    assert.match(plot, /d="M[\d. ]+h1M[\d. ]+L[\d. ]+"/);
   });
 
   test('figures are shown to who points at a place, as text', () => {
