@@ -25,8 +25,8 @@ take the URL of a server in place of the directory, with the token in
 MILLRACE_TOKEN. They then work beside the writer, and see every durable record
 at once.
 
-Those commands, serve, verify, compact, gc, objects and take-over also work on a
-store that processes share through PostgreSQL: replace the directory with
+Those commands, serve, verify, compact, gc, objects, take-over and load also work
+on a store that processes share through PostgreSQL: replace the directory with
 --coordinator and --objects.
 
 Examples:
