@@ -1,7 +1,7 @@
 /** `millrace load`: what a store can take, and how long it takes for it. */
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
-import { parseBytes, parseLimit, parsePositive, parsePositiveSeconds, parseSeconds } from './arguments.ts';
+import { parseBytes, parseLimit, parsePositive, parsePositiveSeconds, parseSeconds, SERVER_URL } from './arguments.ts';
 import { asUsage, EXIT } from './failure.ts';
 import { examples } from './help.ts';
 import { withFormatOptions } from './input-format.ts';
@@ -129,6 +129,9 @@ async function load({ threshold: thresholds, header: headers, json = false, ...f
     clear();
     say(text, json);
   };
+  if (flags.coordinator !== undefined || SERVER_URL.test(flags.target ?? '')) {
+    flags.signal?.addEventListener('abort', () => remark(note, 'stopping; a second Ctrl-C exits without a result'));
+  }
   const options: LoadOptions = {
     ...flags,
     thresholds,

@@ -1,8 +1,11 @@
 /** Commands and servers on a store in a real PostgreSQL. */
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { LOOK_INTERVAL } from '../../src/base/stall-watch.ts';
 import { noteFailures, taskNotes } from '../../src/cli/failure-notes.ts';
 import { problemLine } from '../../src/cli/verify.ts';
 import { checkPostgresOptions } from '../../src/coordinator/postgres/options.ts';
@@ -15,7 +18,7 @@ import type { StoreEvents } from '../../src/store/store-events.ts';
 import { atEnd } from '../support/at-end.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { CliHost, type CliProcess, finished, nextLines, runCli, startCli, succeed } from './cli-process.ts';
+import { CliHost, type CliProcess, finished, MAIN, nextLines, runCli, startCli, succeed } from './cli-process.ts';
 
 const programs = findPostgres();
 const BATCH = JSON.stringify({ appends: [{ stream: 's', expectedOffset: 2, records: [{ value: 'c' }] }] });
@@ -166,6 +169,30 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.doesNotMatch(printed, /postgresql:/);
     assert.deepEqual((await succeed(['ls', ...place])).match(/load-\S+/g), ['load-00000']);
     assert.equal(await succeed(['read', 'load-00000', ...place]), 'kept\n');
+  });
+
+  test('load prints its result after a signal, although the database stalls', async (t) => {
+    const place = placeOf('stalled');
+    await runCli(['ingest', 's', ...place], 'a\n');
+    // A stall takes a twentieth of its time.
+    const hurry = `const real = setInterval;
+      globalThis.setInterval = (call, delay) => real(call, delay === ${LOOK_INTERVAL} ? delay / 20 : delay);`;
+    const args = ['load', ...place, ...'--rate 20 --seconds 300 --warm-up 0 --json'.split(' ')];
+    const child = spawn(process.execPath, [
+      `--import=data:text/javascript,${encodeURIComponent(hurry)}`,
+      MAIN,
+      ...args,
+    ]);
+    atEnd(t, () => child.kill('SIGKILL'));
+    const ending = finished(child);
+    while ((await database.query('SELECT FROM stalled.runs')).length < 2) await sleep(50);
+    const stalling = database.query('DO $$ BEGIN LOCK stalled.runs; PERFORM pg_sleep(4); END $$');
+    await sleep(500);
+    child.kill('SIGINT');
+    const [{ code, stdout, stderr }] = await Promise.all([ending, stalling]);
+    assert.equal(code, 1, stderr);
+    assert.match(stdout, /"interrupted":"SIGINT"/);
+    assert.match(stderr, /a second Ctrl-C exits/);
   });
 
   test('declaring a feed upgrades an existing schema, and listing feeds does not', async () => {

@@ -28,7 +28,11 @@ export function findingsOf(result: LoadResult): Finding[] {
 export function outcomeText(result: LoadResult): string {
   const judged = findingsOf(result).filter(({ isGood }) => isGood !== undefined);
   if (judged.length === 0) return '';
-  if (result.outcome === 'passed') return 'The test passed.';
+  if (result.outcome === 'passed') {
+    const caveat = result.verdict.keptUp === false ? ', although it did not keep up: only thresholds judge speed' : '';
+    return `The test passed${caveat}.`;
+  }
+  if (result.interrupted !== undefined) return `The test failed: ${result.interrupted} cut it short.`;
   const causes = judged.filter(({ isGood }) => isGood === false).map(({ title }) => title.toLowerCase());
   return `The test failed: see the ${causes.join(' and the ') || 'verdict'}.`;
 }
@@ -122,7 +126,7 @@ function thresholdFinding(thresholds: readonly LoadThreshold[]): Finding {
   };
 }
 
-function timeText(latency: LoadTrial['latency'], name: 'p50' | 'p99'): string {
+export function timeText(latency: LoadTrial['latency'], name: keyof typeof latency): string {
   return latency.count === 0 ? '-' : significant(latency[name]);
 }
 

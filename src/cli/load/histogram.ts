@@ -56,15 +56,14 @@ export class TimeHistogram {
   /** Of no times at all: zeros. */
   percentiles(): Percentiles {
     const histogram = this.#histogram;
-    const at = (percentile: number): number => histogram.getValueAtPercentile(percentile) / MICROSECONDS;
     return {
       count: histogram.totalCount,
       mean: histogram.totalCount === 0 ? 0 : histogram.mean / MICROSECONDS,
-      p50: at(50),
-      p90: at(90),
-      p99: at(99),
-      p999: at(99.9),
-      p9999: at(99.99),
+      p50: this.#at(50),
+      p90: this.#at(90),
+      p99: this.#at(99),
+      p999: this.#at(99.9),
+      p9999: this.#at(99.99),
       max: histogram.maxValue / MICROSECONDS,
     };
   }
@@ -76,9 +75,14 @@ export class TimeHistogram {
     // In steps of a fifth of a halving of what is left above: 50, 56, ... 75, ... 87.5.
     for (let step = 0; totalCount > 0; step += 1) {
       const percentile = 100 - 100 * 2 ** (-step / TICKS_PER_HALF);
-      points.push([percentile, this.#histogram.getValueAtPercentile(percentile) / MICROSECONDS]);
+      points.push([percentile, this.#at(percentile)]);
       if ((1 - percentile / 100) * totalCount < 1) break;
     }
     return points;
+  }
+
+  /** A percentile is the top of its bucket, which can be above every recorded time. */
+  #at(percentile: number): number {
+    return Math.min(this.#histogram.getValueAtPercentile(percentile), this.#histogram.maxValue) / MICROSECONDS;
   }
 }

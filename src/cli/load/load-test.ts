@@ -8,6 +8,7 @@ import { throwIfAborted } from '../../errors/aborted.ts';
 import type { Warn } from '../../lines/input-forms.ts';
 import { isInFeed } from '../../record/feed-definition.ts';
 import { usageError } from '../failure.ts';
+import { awaitOutcome } from '../interruption.ts';
 import { compare, readBaseline } from './baseline.ts';
 import { Ledger } from './ledger.ts';
 import { recordsOfFunction } from './makers.ts';
@@ -77,7 +78,9 @@ async function testOnce(run: Run, options: LoadOptions, isRepeat: boolean): Prom
   }
   try {
     const target = await openTarget(run, options, isRepeat);
-    return await testStreams(target, run, options).finally(() => target.close());
+    const testing = testStreams(target, run, options).finally(() => target.close());
+    // In an outage, the store's time limits add up to more than a stall, which would end the command without a result.
+    return await (run.settings.target === 'shared' ? awaitOutcome(testing) : testing);
   } finally {
     if (doomed !== undefined) rmSync(doomed, { recursive: true, force: true });
   }

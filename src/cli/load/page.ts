@@ -6,7 +6,7 @@ import { htmlPage } from '../../report/page.ts';
 import { percentileScale } from '../../report/scale.ts';
 import { machineText } from '../machine.ts';
 import { bytes, count } from '../text.ts';
-import { byRate, type Finding, findingsOf, outcomeText } from './findings.ts';
+import { byRate, type Finding, findingsOf, outcomeText, timeText } from './findings.ts';
 import type { Percentiles } from './histogram.ts';
 import type { LoadResult, LoadSample } from './result.ts';
 import { castText, scheduleText, targetText, verdictText } from './text.ts';
@@ -119,10 +119,10 @@ function cards({
     ['asked', `${scaled(verdict.askedRate)}/s`],
     ['acknowledged', `${scaled(rate)}/s`],
     ['user data', `${bytes(rate * settings.recordBytes)}/s`],
-    ['p50', `${significant(latency.p50)} ms`],
-    ['p99', `${significant(latency.p99)} ms`],
-    ['p99.9', `${significant(latency.p999)} ms`],
-    ['slowest', `${significant(latency.max)} ms`],
+    ['p50', `${timeText(latency, 'p50')} ms`],
+    ['p99', `${timeText(latency, 'p99')} ms`],
+    ['p99.9', `${timeText(latency, 'p999')} ms`],
+    ['slowest', `${timeText(latency, 'max')} ms`],
     ...(endToEnd.count === 0 ? [] : [['read p99', `${significant(endToEnd.p99)} ms`] as const]),
     ['peak memory', bytes(peakResidentBytes)],
     ['cores in use', (processorSeconds / seconds).toFixed(2)],
@@ -191,7 +191,7 @@ function percentileTable({ latency, endToEnd, lateness }: LoadResult): string {
   const row = (name: string, { count: records, mean, p50, p90, p99, p999, p9999, max }: Percentiles): string[] => [
     name,
     count(records),
-    ...[mean, p50, p90, p99, p999, p9999, max].map(significant),
+    ...[mean, p50, p90, p99, p999, p9999, max].map((time) => (records === 0 ? '-' : significant(time))),
   ];
   return htmlTable(
     ['milliseconds', 'records', 'mean', 'p50', 'p90', 'p99', 'p99.9', 'p99.99', 'slowest'],

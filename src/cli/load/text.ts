@@ -91,6 +91,6 @@ export function sampleText({ acknowledgedRate, latency, endToEnd, slotsInUse, re
   return `${scaled(acknowledgedRate)} records/s${times}  ${counted(slotsInUse, 'slot')}  ${bytes(residentBytes)}`;
 }
 
-function row(name: string, { p50, p90, p99, p999, p9999, max }: Percentiles): string[] {
-  return [name, ...[p50, p90, p99, p999, p9999, max].map(significant)];
+function row(name: string, { count: times, p50, p90, p99, p999, p9999, max }: Percentiles): string[] {
+  return [name, ...[p50, p90, p99, p999, p9999, max].map((time) => (times === 0 ? '-' : significant(time)))];
 }

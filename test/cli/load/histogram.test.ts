@@ -17,6 +17,7 @@ suite('histograms of times', () => {
         assert.equal(count, samples.length);
         assert.ok(near(p50, exact(0.5)), `${p50} for ${exact(0.5)}`);
         assert.ok(near(p99, exact(0.99)));
+        assert.ok(p99 <= max);
         assert.ok(near(max, exact(1)));
       }),
       { numRuns: 50 },

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compare, readBaseline } from '../../../src/cli/load/baseline.ts';
-import { findingsOf } from '../../../src/cli/load/findings.ts';
+import { findingsOf, outcomeText } from '../../../src/cli/load/findings.ts';
 import { settingsOf } from '../../../src/cli/load/option-checks.ts';
 import { outcomeOf } from '../../../src/cli/load/outcome.ts';
 import type { LoadResult, LoadVerification } from '../../../src/cli/load/result.ts';
@@ -66,6 +66,12 @@ test('the outcome follows the thresholds, and never passes on what was not measu
     [['follower.p99<1s'], { followersCaughtUp: 0 }, 'missed'],
   ];
   for (const [limits, changed, outcome] of cases) assert.equal(resultOf(1_000, limits, changed).outcome, outcome);
+});
+
+test('the last line says when a test passed without keeping up, or was cut short', () => {
+  assert.equal(outcomeText(resultOf(1_000, ['errors==0'])), 'The test passed.');
+  assert.match(outcomeText(resultOf(1_000, ['errors==0'], { seconds: 30 })), /passed, although it did not keep up/);
+  assert.match(outcomeText(resultOf(1_000, ['errors==0'], { interrupted: 'SIGINT' })), /SIGINT cut it short/);
 });
 
 function search(capacity: number, limits: readonly string[], beyond: Partial<LoadResult>) {
