@@ -4,6 +4,9 @@
  */
 import { viewOf } from '../base/bytes.ts';
 import { xxh64 } from '../codec/checksum.ts';
+import { STREAM_READ_BYTES } from './chunk-stream.ts';
+import { segmentCorrupt } from './errors.ts';
+import { parseTail } from './footer-parser.ts';
 import {
   type ExpectedSegment,
   FOOTER_FIELD,
@@ -40,7 +43,7 @@ export async function copySegment(
 ): Promise<CopiedSegment> {
   const output = new PagedOutput(sink);
   try {
-    const checksum = await copyContent(source, expected, output, storeId);
+    const checksum = await copyContent(await heldIfSmall(source, expected), expected, output, storeId);
     await output.finish();
     return { bytes: await sink.commit(), checksum };
   } catch (error) {
@@ -48,6 +51,24 @@ export async function copySegment(
     await sink.abort();
     throw error;
   }
+}
+
+/** Whether a segment, whose footer is at `position`, was copied from the one with that store id and checksum. */
+export async function isCopyOf(
+  source: SegmentSource,
+  position: number,
+  { objectKey, storeId, checksum }: Required<ExpectedSegment> & { readonly storeId: Uint8Array },
+): Promise<boolean> {
+  const end = await readRange(source, objectKey, position, source.size - position);
+  return checksumOf(ownFooter(end, storeId)) === checksum;
+}
+
+/** A small segment takes one request in all. */
+async function heldIfSmall(source: SegmentSource, { objectKey }: ExpectedSegment): Promise<SegmentSource> {
+  const { size } = source;
+  if (size > STREAM_READ_BYTES) return source;
+  const bytes = await readRange(source, objectKey, 0, size);
+  return { size, read: async (position, length) => bytes.subarray(position, position + length) };
 }
 
 async function copyContent(
@@ -61,15 +82,26 @@ async function copyContent(
   const header = await readRange(source, objectKey, 0, SEGMENT_HEADER_BYTES);
   parseSegmentHeader(header, expected);
   await output.putAll(storeId === undefined ? header : ownHeader(header, storeId));
-  for (const run of reader.footer.listRuns()) {
-    for await (const chunk of reader.chunks(run)) await output.putAll(chunk.bytes);
-  }
-  const { position } = reader.footer;
+  for await (const chunk of reader.allChunks()) await output.putAll(chunk.bytes);
+  const { position, checksum } = reader.footer;
   await output.putAll(new Uint8Array(position - output.position));
   const end = await readRange(source, objectKey, position, source.size - position);
+  // These are not the bytes that the reader has checked.
+  parseTail(end, source.size, objectKey);
+  if (checksumOf(end) !== checksum || storedChecksum(end) !== checksum)
+    throw segmentCorrupt(objectKey, position, 'the footer differs between two reads');
   const footer = storeId === undefined ? end : ownFooter(end, storeId);
   await output.putAll(footer);
-  return viewOf(footer).getBigUint64(footer.length - TAIL_BYTES + TAIL_FIELD.checksum, true);
+  return storedChecksum(footer);
+}
+
+/** `end`: footer and tail. */
+function checksumOf(end: Uint8Array): bigint {
+  return xxh64(end.subarray(0, end.length - TAIL_BYTES + TAIL_CHECKED_TO));
+}
+
+function storedChecksum(end: Uint8Array): bigint {
+  return viewOf(end).getBigUint64(end.length - TAIL_BYTES + TAIL_FIELD.checksum, true);
 }
 
 function ownHeader(original: Uint8Array, storeId: Uint8Array): Uint8Array {
@@ -84,7 +116,6 @@ function ownFooter(original: Uint8Array, storeId: Uint8Array): Uint8Array {
   const end = new Uint8Array(original);
   const tail = end.length - TAIL_BYTES;
   end.set(storeId, FOOTER_FIELD.storeId);
-  const checksum = xxh64(end.subarray(0, tail + TAIL_CHECKED_TO));
-  viewOf(end).setBigUint64(tail + TAIL_FIELD.checksum, checksum, true);
+  viewOf(end).setBigUint64(tail + TAIL_FIELD.checksum, checksumOf(end), true);
   return end;
 }

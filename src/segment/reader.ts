@@ -12,7 +12,14 @@ import { STREAM_READ_BYTES, streamChunks } from './chunk-stream.ts';
 import { segmentCorrupt } from './errors.ts';
 import { checkSegmentSize, parseFooter, parseTail } from './footer-parser.ts';
 import type { SegmentFooter } from './footer.ts';
-import { type ExpectedSegment, type FooterRun, TAIL_BYTES, TAIL_READ_BYTES, TAIL_READ_DIVISOR } from './format.ts';
+import {
+  type ExpectedSegment,
+  type FooterRun,
+  SEGMENT_HEADER_BYTES,
+  TAIL_BYTES,
+  TAIL_READ_BYTES,
+  TAIL_READ_DIVISOR,
+} from './format.ts';
 import { readRange, type SegmentSource } from './source.ts';
 
 /** Memory of a chunk that is used again has at least so much, for the next chunk may be a little larger. */
@@ -110,6 +117,19 @@ export class SegmentReader {
     const { base = 0, readBytes = STREAM_READ_BYTES } = range;
     const chunks = { base, readBytes, objectKey, keyHash, position, length, streamId: run.streamId };
     for await (const chunk of streamChunks(this.#source, chunks)) {
+      this.#checkIndexed(chunk, index);
+      index += 1;
+      yield chunk;
+    }
+  }
+
+  /** The same for all runs in one pass, whose reads do not end where runs do. */
+  async *allChunks(): AsyncGenerator<StoredChunk> {
+    const { keyHash, runsEnd } = this.footer;
+    const position = SEGMENT_HEADER_BYTES;
+    const range = { objectKey: this.objectKey, keyHash, position, length: runsEnd - position };
+    let index = 0;
+    for await (const chunk of streamChunks(this.#source, range)) {
       this.#checkIndexed(chunk, index);
       index += 1;
       yield chunk;
