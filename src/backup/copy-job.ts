@@ -1,6 +1,7 @@
 /** Copies one segment from one object store to another, in a pool worker: writers of directories block. */
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
 import { type CopiedSegment, copySegment } from '../segment/copy.ts';
+import type { SegmentSource } from '../segment/source.ts';
 import { repeatIfLost } from './lost-uploads.ts';
 
 /** Plain data: it crosses a thread. */
@@ -26,7 +27,10 @@ export interface CopyRunner {
 
 export async function runCopyJob(job: CopyJob, from: ObjectStore, to: ObjectStore): Promise<CopiedSegment> {
   const { key: objectKey, bytes: size, storeId } = job;
-  const source = { size, read: (position: number, length: number) => from.read(objectKey, position, length) };
+  const source: SegmentSource = {
+    size,
+    read: (position, length, into) => from.read(objectKey, position, length, undefined, into),
+  };
   const expected = { objectKey, storeId, checksum: BigInt(`0x${job.checksum}`) };
   return repeatIfLost(async () => copySegment(source, expected, await to.create(objectKey), job.newStoreId));
 }

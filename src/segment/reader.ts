@@ -3,7 +3,7 @@
  * in memory is the footer. A reader of one run that knows its coordinate needs none of this: see `chunk-stream.ts`.
  */
 import { atOnce, inSlices, Slicer } from '../base/slices.ts';
-import type { SpareMemory } from '../base/spare-memory.ts';
+import { SpareMemory } from '../base/spare-memory.ts';
 import { Turns } from '../base/turns.ts';
 import { memoryInPlace } from '../codec/in-place.ts';
 import { KIB } from '../limits/limits.ts';
@@ -123,11 +123,17 @@ export class SegmentReader {
     }
   }
 
-  /** The same for all runs in one pass, whose reads do not end where runs do. */
+  /** The same for all runs in one pass, whose reads do not end with runs. A chunk is valid until the next one. */
   async *allChunks(): AsyncGenerator<StoredChunk> {
     const { keyHash, runsEnd } = this.footer;
     const position = SEGMENT_HEADER_BYTES;
-    const range = { objectKey: this.objectKey, keyHash, position, length: runsEnd - position };
+    const range = {
+      objectKey: this.objectKey,
+      keyHash,
+      position,
+      length: runsEnd - position,
+      memory: new SpareMemory(),
+    };
     let index = 0;
     for await (const chunk of streamChunks(this.#source, range)) {
       this.#checkIndexed(chunk, index);
