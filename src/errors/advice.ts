@@ -20,3 +20,7 @@ export const ADVICE = {
   schemaOld: 'open it with migrate: true',
   connections: 'raise max_connections, or lower maxConnections',
 } as const;
+
+/** For somebody who adds option `coordinator` to a store in a directory. */
+export const MOVE_ADVICE =
+  'to move a local store, back it up and run "millrace restore TARGET --coordinator URL --objects LOCATION"';

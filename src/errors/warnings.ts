@@ -32,6 +32,8 @@ type WarningCode =
   | 'MILLRACE_LATE_RECORDS'
   /** A [load test](../guides/load-testing.md) in a script has met what the command would warn of. */
   | 'MILLRACE_LOAD'
+  /** Option `coordinator` hides the local store in `dir`, which must be [moved](../guides/growing.md) first. */
+  | 'MILLRACE_LOCAL_STORE_HIDDEN'
   /** A [reader of a diskless directory](read-only.md#failed-syncs) cannot confirm that a commit is on disk. */
   | 'MILLRACE_MANIFEST_UNSYNCED'
   /** The store has more than three times its [bound on runs](compaction.md). */

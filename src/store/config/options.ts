@@ -1,6 +1,7 @@
 /** What `open` takes: plain data, checked once, with every default in one place. */
 import type { FlushInterval } from '../../append/flush-interval.ts';
 import type { CoordinatorComponent } from '../../coordinator/component.ts';
+import { MOVE_ADVICE } from '../../errors/advice.ts';
 import { warnIgnored } from '../../errors/ignored-options.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
@@ -303,7 +304,7 @@ function disklessGiven({ wal, diskless, coordinator }: OpenOptions<FlushInterval
   if (coordinator === undefined) return undefined;
   throw new MillraceError(
     'ERR_MILLRACE_UNSUPPORTED',
-    'option coordinator requires `wal: false`: with a WAL, one process assigns the offsets',
+    `option coordinator requires \`wal: false\`: with a WAL, one process assigns the offsets; ${MOVE_ADVICE}`,
   );
 }
 

@@ -2,10 +2,12 @@
 import { resolve } from 'node:path';
 import { messageOf } from '../../base/any-error.ts';
 import type { FileSystem } from '../../base/file-system.ts';
+import { MOVE_ADVICE } from '../../errors/advice.ts';
 import { flag } from '../../errors/argument-checks.ts';
 import type { ErrorCode } from '../../errors/codes.ts';
 import { warnIgnored } from '../../errors/ignored-options.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
+import { warn } from '../../errors/warnings.ts';
 import { OPTION_NAMES, type OpenOptions, type Settings, settingsOf } from '../config/options.ts';
 import { hasIdentity } from '../directory/identity.ts';
 import type { Store } from '../store.ts';
@@ -26,6 +28,7 @@ export async function openWithBoth(
   open: (settings: Settings) => Promise<Store>,
 ): Promise<Store> {
   const alone = settingsOf(first);
+  warnOfHiddenStore(fileSystem, alone);
   const options = typeof first === 'string' ? { dir: first } : first;
   const known = knownOptions(second);
   const requireOwner = flag('requireOwner', known.requireOwner) || alone.requireOwner;
@@ -39,7 +42,7 @@ export async function openWithBoth(
     return store;
   };
   if (more.coordinator !== undefined && alone.dir !== undefined && hasIdentity(fileSystem, resolve(alone.dir))) {
-    return without('the store there was created without option coordinator');
+    return without(`the store there was created without option coordinator; ${MOVE_ADVICE}`);
   }
   try {
     const store = await open(settingsOf({ ...options, ...more }));
@@ -51,6 +54,22 @@ export async function openWithBoth(
     if (!isMillraceError(error) || !MISFITS.has(error.code)) throw error;
     return without(error.message).catch(() => Promise.reject(error));
   }
+}
+
+/** Released programs may open a shared store so, and it must stay the one that they get. */
+function warnOfHiddenStore(fileSystem: FileSystem, { dir, coordinator }: Settings): void {
+  if (dir === undefined || coordinator === undefined) return;
+  try {
+    if (!hasIdentity(fileSystem, resolve(dir))) return;
+  } catch {
+    // Opening reports a directory that cannot be used.
+    return;
+  }
+  warn(
+    'MILLRACE_LOCAL_STORE_HIDDEN',
+    `${resolve(dir)} holds a local store, but option coordinator opens a separate, shared one: ${MOVE_ADVICE} ` +
+      'with a new schema, then remove option dir',
+  );
 }
 
 /** One mistake must not cost the options that say where the store is kept. */
