@@ -7,7 +7,7 @@ export { backups, verifyBackup } from './store/backup/backup.ts';
 export type { BackupDescription } from './store/backup/backup.ts';
 export type { BackupTarget } from './store/backup/backup-target.ts';
 export { restore } from './store/backup/restore.ts';
-export type { RestoreOptions, RestoreReport } from './store/backup/restore.ts';
+export type { RestoreOptions, RestoreReport, SharedRestoreOptions } from './store/backup/restore.ts';
 export type { BackupOptions, BackupReport } from './backup/backup.ts';
 export type { Store } from './store/store.ts';
 export type { ListStreamsOptions } from './store/stream-listing.ts';

@@ -113,7 +113,7 @@ function noStore({ code, details }: MillraceError): MillraceError {
   return new MillraceError(code, `schema ${String(details.schema)} holds no store: ${advice}`, { details });
 }
 
-async function coordinatorAt(text: string, migrate: boolean): Promise<CoordinatorComponent> {
+export async function coordinatorAt(text: string, migrate: boolean): Promise<CoordinatorComponent> {
   const url = await asUsage(() => parseConnectionString(text, '--coordinator'));
   const schema = url.searchParams.get('schema');
   const { describePostgres } = await loaded('pg', () => import('../coordinator/postgres/postgres-coordinator.ts'));

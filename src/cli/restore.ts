@@ -3,16 +3,27 @@ import { Command, Option } from 'commander';
 import { describeSpared } from '../backup/retention.ts';
 import { parseDirectory, parsePositive } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
+import { usageError } from './failure.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
-import { objectsGiven, PLACES } from './place.ts';
+import {
+  coordinatorAt,
+  coordinatorOption,
+  objectsAt,
+  objectsGiven,
+  PLACE_EXAMPLE,
+  placeOf,
+  PLACES,
+  SHARED_HELP,
+} from './place.ts';
 import { withProgress } from './progress.ts';
 import { bytes, counted, time } from './text.ts';
 
 interface RestoreCommandOptions {
   readonly backup?: number;
   readonly sameStore?: true;
+  readonly coordinator?: string;
   readonly objects?: string;
   readonly json?: true;
 }
@@ -23,36 +34,48 @@ export function restoreCommand(): Command {
     .description(
       'Restores a backup, by default the latest, into a new or empty directory, and verifies every byte. The ' +
         'restored store gets a new id; --same-store keeps the id, to move a store whose original is never opened ' +
-        'again. If the restore is interrupted, run it again.',
+        'again. With --coordinator and --objects it makes a shared store, in a schema that holds none. ' +
+        'If the restore is interrupted, run it again.',
     )
     .argument('<target>', TARGET_HELP, parseTarget)
-    .argument('<dir>', 'directory of the new store', parseDirectory)
+    .argument('[dir]', 'directory of the new store; omit it with --coordinator', parseDirectory)
     .option('--backup <n>', 'number of the backup to restore', parsePositive)
     .option('--same-store', "keep the store's id, to move the store")
+    .addOption(coordinatorOption())
     .addOption(new Option('--objects <place>', `location for the objects, if outside the store's directory: ${PLACES}`))
     .option('--json', 'print the report as a JSON object')
+    .addHelpText('after', SHARED_HELP)
     .addHelpText(
       'after',
       examples(
         'millrace restore /mnt/backups/data ./restored',
         'millrace restore s3://my-bucket/data/ ./data --same-store --backup 12',
+        `millrace restore ./backups ${PLACE_EXAMPLE}`,
       ),
     )
-    .action((target: string, dir: string, options: RestoreCommandOptions) => restoreStore(target, dir, options));
+    .action((target: string, dir: string | undefined, options: RestoreCommandOptions) =>
+      restoreStore(target, dir, options),
+    );
 }
 
-async function restoreStore(target: string, dir: string, options: RestoreCommandOptions): Promise<void> {
+async function restoreStore(target: string, dir: string | undefined, options: RestoreCommandOptions): Promise<void> {
+  const { coordinator } = options;
+  if (dir === undefined && coordinator === undefined) throw usageError("missing required argument 'dir'");
+  const { objects: location = '' } = placeOf(dir, options);
+  const home =
+    dir === undefined
+      ? { coordinator: await coordinatorAt(coordinator ?? '', true), objects: await objectsAt(location) }
+      : { dir, ...(await objectsGiven(options.objects)) };
   const { restore } = await import('../store/backup/restore.ts');
   const { backups } = await import('../store/backup/backup.ts');
   const place = await targetOf(target);
   const { backup, sameStore, json } = options;
   const chosen = {
     sameStore: sameStore === true,
-    ...(await objectsGiven(options.objects)),
     ...(backup === undefined ? {} : { backup }),
   };
   const report = await interruptible((signal) =>
-    withProgress('restore', (progress) => restore(place, { dir, ...chosen, signal, progress })),
+    withProgress('restore', (progress) => restore(place, { ...home, ...chosen, signal, progress })),
   );
   // Another backup that is corrupt must not fail a restore.
   const listed = backup === undefined ? await backups(place).catch(() => []) : [];
@@ -65,6 +88,6 @@ async function restoreStore(target: string, dir: string, options: RestoreCommand
   const { records, streams, objects, bytes: size, createdAt } = report;
   await print(
     `backup ${report.backup} of ${time(createdAt)}: ${counted(records, 'record')} of ${counted(streams, 'stream')} in ` +
-      `${counted(objects, 'segment')} (${bytes(size)}) restored into ${dir}\n`,
+      `${counted(objects, 'segment')} (${bytes(size)}) restored into ${dir ?? 'the shared store'}\n`,
   );
 }

@@ -8,7 +8,6 @@ const REASONS: Readonly<Record<string, string>> = {
   recover: 'a shared store has no write-ahead log, and needs no recovery',
   backup: BACKUP,
   backups: BACKUP,
-  restore: BACKUP,
   dump: 'it reads files; "millrace objects" describes the objects of a shared store',
   completion: 'it opens no store',
 };

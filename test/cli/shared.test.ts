@@ -54,11 +54,14 @@ test('wrong uses of --coordinator are explained, without its password', async (t
     assert.match(stderr, message);
     assert.doesNotMatch(stderr, /hunter2/);
   };
-  for (const name of ['recover', 'backup', 'backups', 'restore', 'dump', 'completion']) {
+  for (const name of ['recover', 'backup', 'backups', 'dump', 'completion']) {
     await refused(new RegExp(`${name} does not take --coordinator: \\w`), name, ...place);
   }
   await refused(/either a directory/, 'serve', 'data', ...place);
   await refused(/either a directory/, 'read', 'data', 's', ...place);
+  await refused(/either a directory/, 'restore', 'backups', 'data', ...place);
+  await refused(/both --coordinator and --objects/, 'restore', 'backups', '--coordinator', url);
+  await refused(/missing required argument 'dir'/, 'restore', 'backups');
   await refused(/both --coordinator and --objects/, 'ls', '--coordinator', url);
   await refused(/missing required argument 'stream'/, 'read', ...place);
   await refused(/at least one setting/, 'configure', 's', '--inline', ...place);

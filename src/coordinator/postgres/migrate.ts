@@ -43,7 +43,7 @@ export async function prepareSchema(
   await session.commit();
 }
 
-async function readVersion(session: Session, tables: Tables): Promise<number> {
+export async function readVersion(session: Session, tables: Tables): Promise<number> {
   const [found] = await session.rows<{ exists: boolean }>('SELECT to_regclass($1) IS NOT NULL AS exists', [
     tables.schema_versions,
   ]);
@@ -53,9 +53,14 @@ async function readVersion(session: Session, tables: Tables): Promise<number> {
 }
 
 /** Building an index over a large table takes as long as it takes, and so does waiting for whoever does it already. */
-async function runMigrations(session: Session, schema: string, tables: Tables, needed: number): Promise<void> {
+export async function lockSchema(session: Session, schema: string): Promise<void> {
   await session.script('SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = 0');
   await session.rows('SELECT pg_advisory_xact_lock(hashtextextended($1, 0))', [`millrace schema ${schema}`]);
+}
+
+/** Inside a transaction. */
+export async function runMigrations(session: Session, schema: string, tables: Tables, needed: number): Promise<void> {
+  await lockSchema(session, schema);
   // Another process may have done it all while this one waited, and creating what exists needs a right that using it
   // does not.
   const [found] = await session.rows<{ exists: boolean }>('SELECT to_regnamespace($1) IS NOT NULL AS exists', [schema]);

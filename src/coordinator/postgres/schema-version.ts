@@ -9,6 +9,8 @@ export const SCHEMA_VERSION: number = MIGRATIONS.length;
 export const INLINE_VERSION: number = INLINE_MIGRATIONS.length;
 /** The newest one, which only feeds need. */
 export const FEEDS_VERSION: number = FEEDS_MIGRATIONS.length;
+/** No version, but the mark of a restore that has not finished. Releases that do not know it refuse it as too new. */
+export const RESTORING_VERSION = 1_000_000;
 
 const NEEDED_BY: Readonly<Record<number, string>> = { [INLINE_VERSION]: 'diskless.inline', [FEEDS_VERSION]: 'a feed' };
 
@@ -37,6 +39,13 @@ export function checkVersion(row: VersionRow | undefined, schema: string, needed
 }
 
 export function tooNew(version: number, schema: string): MillraceError {
+  if (version === RESTORING_VERSION) {
+    return new MillraceError(
+      'ERR_MILLRACE_REFUSED',
+      `a restore into schema ${schema} has not finished: wait for it, run it again, or drop the schema`,
+      { details: { schema, reason: 'restoring' } },
+    );
+  }
   return new MillraceError(
     'ERR_MILLRACE_FORMAT_TOO_NEW',
     `schema ${schema} has version ${version}, newer than the supported ${FEEDS_VERSION}: upgrade millrace`,

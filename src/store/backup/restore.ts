@@ -12,7 +12,9 @@ import { fileIdentity, NodeFileSystem } from '../../base/node-file-system.ts';
 import { systemRandom } from '../../base/random.ts';
 import { readFileAtSync, writeWholeSync } from '../../base/whole-file.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
+import type { CoordinatorComponent } from '../../coordinator/component.ts';
 import { factsOf, writeManifestOf } from '../../coordinator/manifest/image.ts';
+import { canImport } from '../../coordinator/state-import.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -23,6 +25,7 @@ import { SegmentReader } from '../../segment/reader.ts';
 import { createSlotFiles } from '../../wal/slot-files.ts';
 import { type BackupDescription, describe } from './backup.ts';
 import { type BackupTarget, withTarget } from './backup-target.ts';
+import { occupied, restoreShared, type SharedRestore } from './restore-shared.ts';
 import { makeFolders, openFailure, prepareDirectory } from '../directory/birth.ts';
 import { claimKey, claimPrefix, writeOwnerFile } from '../ownership/claim-format.ts';
 import { listClaims } from '../ownership/claim-objects.ts';
@@ -61,6 +64,14 @@ export interface RestoreOptions extends CopyOptions {
   readonly sameStore?: boolean;
 }
 
+/** What is restored as a shared store, and where to. */
+export interface SharedRestoreOptions extends Omit<RestoreOptions, 'dir' | 'objects'> {
+  /** `postgres(...)`, with a schema that is missing, empty, or left by a restore that was cut short. */
+  readonly coordinator: CoordinatorComponent;
+  /** Where the segments go; an object store or a directory that holds none. */
+  readonly objects: ObjectStoreComponent | string;
+}
+
 /** What was restored. */
 export interface RestoreReport extends BackupDescription {
   /** Of the new store: 32 hexadecimal digits. `storeId` is that of the store that was backed up. */
@@ -71,39 +82,68 @@ export interface RestoreReport extends BackupDescription {
 const IGNORED_NAMES: ReadonlySet<string> = new Set([LOCK_FILE, LOCK_SOCKET, LOCK_GUARD, LOST_AND_FOUND]);
 /** What an attempt that was cut short leaves. */
 const RESTORE_NAMES: ReadonlySet<string> = new Set([...STORE_NAMES, RESTORE_MARK]);
-const OPTION_NAMES = new Set(['dir', 'objects', 'backup', 'sameStore', 'signal', 'progress']);
+const OPTION_NAMES = new Set(['dir', 'coordinator', 'objects', 'backup', 'sameStore', 'signal', 'progress']);
 
+/**
+ * With `coordinator`, restores a backup as a shared store, which cannot be opened until it is whole.
+ * `ERR_MILLRACE_REFUSED` when the schema holds a store; `ERR_MILLRACE_OBJECT_EXISTS` when the location holds segments.
+ */
+export function restore(target: BackupTarget, options: SharedRestoreOptions | RestoreOptions): Promise<RestoreReport>;
 /**
  * Restores a backup into an empty directory. Every byte is checked on the way.
  * `ERR_MILLRACE_BACKUP_NOT_FOUND`; `ERR_MILLRACE_DIRECTORY_UNUSABLE` when the directory holds anything.
  */
-export async function restore(target: BackupTarget, options: string | RestoreOptions): Promise<RestoreReport> {
+export function restore(target: BackupTarget, options: string | RestoreOptions): Promise<RestoreReport>;
+/** The form with a directory comes last, so that types derived from the function are those of that form. */
+export async function restore(
+  target: BackupTarget,
+  options: string | RestoreOptions | SharedRestoreOptions,
+): Promise<RestoreReport> {
   const given = typeof options === 'string' ? { dir: options } : options;
-  const { backup, sameStore, dir } = checked(given);
+  const { backup, sameStore } = checked(given);
+  const home = homeOf(given);
   await loadChecksum();
   const fileSystem = new NodeFileSystem();
   return withTarget(target, 'read', async (place) => {
     const head = await chooseBackup(place, backup);
     const state = await readState(place.objects, head);
     const newStoreId = sameStore ? head.storeId : systemRandom.bytes(STORE_ID_BYTES);
-    const storeId = await restoreInto(fileSystem, dir, newStoreId, sameStore, (into) =>
-      fill({ ...into, place, head, state, options: given }),
-    );
+    const storeId =
+      typeof home !== 'string'
+        ? await restoreShared({ ...home, place, head, state, sameStore, options: given })
+        : await restoreInto(fileSystem, home, newStoreId, sameStore, (into) =>
+            fill({ ...into, place, head, state, options: given }),
+          );
     return { ...describe(head), newStoreId: Buffer.from(storeId).toString('hex') };
   });
 }
 
-function checked(options: RestoreOptions): { backup: number | undefined; sameStore: boolean; dir: string } {
+function checked(options: Omit<RestoreOptions, 'dir'>): { backup: number | undefined; sameStore: boolean } {
   checkOptionNames(options, OPTION_NAMES, 'restore');
-  const { dir } = options;
-  if (!isDirectoryPath(dir)) throw invalid('option dir must be a directory path, not a URL');
   const { objects } = options;
   if (objects !== undefined && !isDirectoryPath(objects)) {
     checkComponent(OBJECTS_EXPECTED, objects);
   }
   checkProgress(options);
   const backup = optional('backup', options.backup, 1, Number.MAX_SAFE_INTEGER);
-  return { backup, sameStore: flag('sameStore', options.sameStore), dir };
+  return { backup, sameStore: flag('sameStore', options.sameStore) };
+}
+
+/** The directory of the new store, or what a shared one consists of. */
+function homeOf(
+  options: Partial<RestoreOptions & SharedRestoreOptions>,
+): string | Pick<SharedRestore, 'coordinator' | 'objects'> {
+  const { dir, coordinator, objects } = options;
+  if (coordinator === undefined) {
+    if (!isDirectoryPath(dir)) throw invalid('option dir must be a directory path, not a URL');
+    return dir;
+  }
+  if (dir !== undefined || objects === undefined)
+    throw invalid('option coordinator requires option objects, and must not be used with option dir');
+  const expected = 'option coordinator of restore must be the result of `postgres(...)` from `millrace/postgres`';
+  checkComponent(expected, coordinator);
+  if (!canImport(coordinator)) throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', expected);
+  return { coordinator, objects: componentOf(objects) };
 }
 
 /** The directory that a store is restored into. */
@@ -154,7 +194,7 @@ interface Filling extends Place {
   readonly place: BackupPlace;
   readonly head: BackupHead;
   readonly state: State;
-  readonly options: RestoreOptions;
+  readonly options: Omit<RestoreOptions, 'dir'>;
 }
 
 async function fill(filling: Filling): Promise<void> {
@@ -172,7 +212,10 @@ async function fill(filling: Filling): Promise<void> {
 }
 
 function destinationOf({ options, paths }: Filling): ObjectStoreComponent {
-  const given = options.objects ?? paths.objects;
+  return componentOf(options.objects ?? paths.objects);
+}
+
+function componentOf(given: ObjectStoreComponent | string): ObjectStoreComponent {
   return typeof given === 'string' ? describeDirectory(resolve(given)) : given;
 }
 
@@ -257,12 +300,4 @@ function writeMark(fileSystem: FileSystem, paths: StorePaths, storeId: Uint8Arra
     file.closeSync();
   }
   fileSystem.syncDirectorySync(paths.root);
-}
-
-function occupied(key: string): MillraceError {
-  return new MillraceError(
-    'ERR_MILLRACE_OBJECT_EXISTS',
-    `the object store already holds ${key}: restore into a location without segments`,
-    { details: { objectKey: key } },
-  );
 }

@@ -54,6 +54,12 @@ async function readClaim(objects: ObjectStore, { key, bytes }: ObjectEntry): Pro
   return claim?.key === key ? claim : undefined;
 }
 
+/** Returns it as the location lists it. */
+export async function putAnchor(objects: ObjectStore, prefix: string): Promise<ObjectEntry | undefined> {
+  await putOnce(objects, prefix + ANCHOR_NAME, Buffer.from('millrace\n'));
+  return (await listClaims(objects, prefix)).anchor;
+}
+
 /** An object that exists is left as it is: another process, or an attempt whose answer was lost, has made it. */
 export async function putOnce(objects: ObjectStore, key: string, bytes: Uint8Array): Promise<void> {
   let writer: ObjectWriter | undefined;

@@ -22,7 +22,7 @@ import {
   readOwnerFile,
   writeOwnerFile,
 } from './claim-format.ts';
-import { type Listing, listClaims, putOnce, type Survey, surveyClaims } from './claim-objects.ts';
+import { type Listing, listClaims, putAnchor, putOnce, type Survey, surveyClaims } from './claim-objects.ts';
 import { isBehind, isComplete, isFromAnotherPlace, isFromElsewhere, isRestoredTogether } from './claim-rules.ts';
 import type { OwnObjects } from './own-objects.ts';
 
@@ -232,11 +232,7 @@ export class Ownership {
   /** Whichever step is the last before a crash, the claim that counts is the old one or the one in `OWNER`. */
   async #publish(listing: Listing, owner: Facts, step: number): Promise<void> {
     const { objects, random, location } = this.#parts;
-    let { anchor } = listing;
-    if (anchor === undefined) {
-      await putOnce(objects, this.#prefix + ANCHOR_NAME, Buffer.from('millrace\n'));
-      ({ anchor } = await listClaims(objects, this.#prefix));
-    }
+    const anchor = listing.anchor ?? (await putAnchor(objects, this.#prefix));
     // Above the recorded one too: an attempt that seemed to fail may still arrive.
     const generation = Math.max(generationOf(listing.claims.at(-1)?.key), generationOf(this.#recorded?.key)) + step;
     const claim = {
