@@ -56,7 +56,7 @@ export async function openStore({ dir, database }: Job, wal: Engine.WalOptions =
 export async function openStreams(store: Engine.Store, count: number): Promise<Engine.Stream[]> {
   const streams: Engine.Stream[] = [];
   while (streams.length < count) {
-    const length = Math.min(50, count - streams.length);
+    const length = Math.min(500, count - streams.length);
     streams.push(
       ...(await Promise.all(Array.from({ length }, (_, at) => store.stream(PREFIX + String(streams.length + at))))),
     );

@@ -4,12 +4,12 @@
  * Each process measures time on its own monotonic clock.
  */
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { LEASE_STREAM } from '../record/lease-stream.ts';
 import type { Batch } from '../stream/batch.ts';
 import type { Stream } from '../stream/stream.ts';
 import { rangeOf } from '../stream/stream-range.ts';
 import type { BrokerContext } from './api.ts';
 
-const LEASE_STREAM = '@kafka-lease';
 const RENEWALS_PER_DURATION = 5;
 /** The holder stops after this part of the time that the others wait. */
 const VALID_SHARE = 0.8;
@@ -48,7 +48,7 @@ export class Lease {
     const asked = clock.monotonic();
     const stream = await store.stream(LEASE_STREAM);
     // The handle's settings are cached.
-    const [description] = await store.streams({ prefix: LEASE_STREAM, limit: 1 });
+    const description = await store.catalogue.describe(LEASE_STREAM);
     const renewal = (description?.config.metadata ?? {}) as Renewal;
     const { durableOffset: term } = await rangeOf(stream);
     const state = JSON.stringify([term, renewal]);

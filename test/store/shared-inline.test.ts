@@ -106,7 +106,7 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     proxy.plan(({ text }) => (sent.push(text), 'pass'));
     await Promise.all([stream.append('a', { expectedOffset: 1 }), stream.publisher('p').append(1, 'b')]);
     const commit = sent.findIndex((text) => text.includes('"byte_length":'));
-    assert.match(sent[commit - 1]!, /^BEGIN/);
+    assert.match(sent[commit - 1]!, /LOCK TABLE \S+"schema_versions"/);
     assert.match(sent[commit]!, /^EXECUTE.*; COMMIT/s);
     await assert.rejects(stream.append('c', { expectedOffset: 1 }), { code: 'ERR_MILLRACE_OFFSET_CONFLICT' });
     assert.equal(await count('inline_objects'), 2);

@@ -22,11 +22,12 @@ export function createStream(
   state: State,
   name: string,
   config: StreamConfig,
+  streamId: number = state.nextStreamId,
 ): Decision<{ stream: StreamDescription; created: boolean }> {
   const ownName = checkStreamName(name);
   const existing = state.streams.named(name);
   if (existing !== undefined) return decide({ stream: describeStream(existing), created: false });
-  const stream = { streamId: state.nextStreamId, name: ownName, config: checkConfig(config) };
+  const stream = { streamId, name: ownName, config: checkConfig(config) };
   const metadata = metadataTextOf(config);
   checkRoomToCreate(state, name, metadata);
   const events: StateEvent[] = [{ type: 'streamCreated', ...stream }];

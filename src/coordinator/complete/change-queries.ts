@@ -8,6 +8,14 @@ export interface CutStamp extends StreamRange {
   readonly stamp: number | string;
 }
 
+/** Each differs from all its earlier values once its part of the store has changed. */
+export interface Revisions {
+  /** A stream was configured, given other metadata or deleted. New streams do not count. */
+  readonly settings: string;
+  /** Anything about any stream, its runs or its consumers. */
+  readonly streams: string;
+}
+
 export interface ChangeQueries extends Coordinator {
   /** The blocks of streams that may have cut runs. */
   cutStamps?(): Promise<CutStamp[]>;

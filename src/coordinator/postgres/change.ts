@@ -1,14 +1,19 @@
 /** One change from the locks to the last row: load, judge, apply, write. */
+import { LEASE_STREAM } from '../../record/lease-stream.ts';
 import { judging, type SlicedCommand } from '../commands/decision.ts';
 import { INLINE_FLAG } from '../object-key.ts';
 import { advanceTime, applySliced } from '../state/apply.ts';
+import type { StateEvent } from '../state/event.ts';
+import type { State } from '../state/state.ts';
+import type { Priority } from './connection-queue.ts';
 import type { Database, Outcome } from './database.ts';
 import { dropContents } from './inline-rows.ts';
 import { Journals } from './journals.ts';
 import { keepTime } from './keep-time.ts';
 import { Loader } from './loader.ts';
+import type { Topic } from './revisions.ts';
 import type { Session } from './session.ts';
-import { changesBetween, snapshotOf } from './snapshot.ts';
+import { type Changes, changesBetween, snapshotOf } from './snapshot.ts';
 import type { Tables } from './tables.ts';
 import { checkLocks, writeChanges } from './write-changes.ts';
 
@@ -16,8 +21,13 @@ import { checkLocks, writeChanges } from './write-changes.ts';
 export type Load = (loader: Loader) => Promise<void>;
 
 /** The answer is durable, also when there was nothing to do. */
-export function change<Answer>(database: Database, load: Load, judge: SlicedCommand<Answer>): Promise<Answer> {
-  return database.transaction((session) => carryOut(session, database.tables, load, judge));
+export function change<Answer>(
+  database: Database,
+  load: Load,
+  judge: SlicedCommand<Answer>,
+  priority?: Priority,
+): Promise<Answer> {
+  return database.transaction((session) => carryOut(session, database.tables, load, judge), priority);
 }
 
 /** A change that maintenance tries again and again: when there is nothing to do, nothing is written or promised. */
@@ -46,7 +56,10 @@ async function carryOut<Answer>(
   await session.inSlices(excerpt.link());
   const before = await session.inSlices(snapshotOf(excerpt));
   const { events, answer } = await session.inSlices(judging(excerpt.state, judge));
-  if (events.length === 0) return { answer, wrote: loader.wrote };
+  if (events.length === 0) {
+    if (loader.wrote) await keepTime(session, tables, 0);
+    return { answer, wrote: loader.wrote };
+  }
   for (const event of events) await session.inSlices(applySliced(excerpt.state, event));
   // Inline objects need neither a grace nor a collector: readers look again, and their bytes go in this transaction.
   const dead = [...excerpt.state.byState.deleting].filter(({ nonce }) => nonce >= INLINE_FLAG);
@@ -60,9 +73,27 @@ async function carryOut<Answer>(
   await loader.alsoWrite?.();
   await dropContents(session, tables, objectNumbers);
   await journals.write(events);
-  await keepTime(session, tables, excerpt.state.now);
+  if (!renewsLease(excerpt.state, events))
+    await keepTime(session, tables, excerpt.state.now, untouchedBy(events, changes));
   if (!loader.defers) await session.flush();
   return { answer, wrote: true };
+}
+
+function renewsLease({ streams }: State, events: readonly StateEvent[]): boolean {
+  return events.every((event) => event.type === 'metadataSet' && streams.get(event.streamId)?.name === LEASE_STREAM);
+}
+
+function untouchedBy(events: readonly StateEvent[], { streams, runs, consumer_offsets }: Changes): Topic[] {
+  const created = new Set(events.flatMap((event) => (event.type === 'streamCreated' ? [event.streamId] : [])));
+  const configures = (event: StateEvent): boolean =>
+    event.type === 'streamConfigured' || (event.type === 'metadataSet' && !created.has(event.streamId));
+  if (streams.deleted.length > 0 || events.some(configures)) return [];
+  const rows = [streams, runs, consumer_offsets].flatMap(({ inserted, updated, deleted }) => [
+    inserted,
+    updated,
+    deleted,
+  ]);
+  return rows.some(({ length }) => length > 0) ? ['settings'] : ['settings', 'streams'];
 }
 
 /** The coordinator's time: the server's, unless that has gone back. */

@@ -10,6 +10,7 @@ import type { Pool, PoolClient } from 'pg';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lru } from '../../base/lru.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
+import type { ConnectionQueue, Priority } from './connection-queue.ts';
 import { History } from './history.ts';
 import { keepTime } from './keep-time.ts';
 import { failureKind, standbyError } from './postgres-errors.ts';
@@ -20,6 +21,7 @@ import type { Tables } from './tables.ts';
 
 export interface DatabaseParts extends RetryParts {
   readonly pool: Pool;
+  readonly queue: ConnectionQueue;
   readonly tables: Tables;
   readonly schema: string;
   /** Known to belong to a writable store. Otherwise its first transaction tells. */
@@ -70,7 +72,7 @@ export class Database {
 
   /** Runs statements that each see one moment of their own. `silence`: see `Session`. */
   read<Answer>(work: Work<Answer>, silence?: number): Promise<Answer> {
-    return this.#track(() => this.#persist(new Retries(this.#parts, false), work, silence));
+    return this.#track(() => this.#persist(new Retries(this.#parts, false), 'usual', work, silence));
   }
 
   /** Runs statements that all see the same moment. */
@@ -112,7 +114,7 @@ export class Database {
   }
 
   /** Runs `work` as one transaction, possibly several times. */
-  transaction<Answer>(work: Work<Outcome<Answer>>): Promise<Answer> {
+  transaction<Answer>(work: Work<Outcome<Answer>>, priority: Priority = 'usual'): Promise<Answer> {
     const { tables, schema } = this.#parts;
     const retries = new Retries(this.#parts, true);
     this.#isWriter = true;
@@ -136,11 +138,11 @@ export class Database {
       await session.begun();
       const confirms = !wrote && (!isTentative || retries.isInDoubt) && session.role?.isSynchronous === true;
       // A commit waits for the standby only if its transaction has written something.
-      if (confirms) await keepTime(session, tables, 0);
+      if (confirms) await keepTime(session, tables, 0, ['settings', 'streams']);
       if (wrote || confirms) await session.commit();
       return answer;
     };
-    return this.#track(() => this.#persist(retries, transact));
+    return this.#track(() => this.#persist(retries, priority, transact));
   }
 
   /** Waits for what is under way, then ends the connections. */
@@ -165,11 +167,25 @@ export class Database {
     }
   }
 
-  async #persist<Answer>(retries: Retries, work: Work<Answer>, silence?: number): Promise<Answer> {
+  async #persist<Answer>(retries: Retries, priority: Priority, work: Work<Answer>, silence?: number): Promise<Answer> {
+    const { queue } = this.#parts;
     for (;;) {
-      const result = await this.#attempt(retries, work, silence);
+      const refusal = await queue.enter(priority).then(() => undefined, unconnected);
+      let result: { readonly answer: Answer } | Failure;
+      try {
+        result = refusal ?? (await this.#attempt(retries, work, silence));
+      } finally {
+        if (refusal === undefined) queue.leave(priority);
+      }
+      const isLost = 'error' in result && failureKind(result.error) === 'lost';
+      if (!isLost) queue.answered();
       if ('answer' in result) return result.answer;
-      await sleep(retries.pauseAfter(result));
+      try {
+        await sleep(retries.pauseAfter(result));
+      } catch (error) {
+        if (isLost) queue.lost(result.error);
+        throw error;
+      }
     }
   }
 
@@ -183,7 +199,7 @@ export class Database {
     try {
       client = await pool.connect();
     } catch (error) {
-      return { error, stage: 'none', duration: 0, isReused: false };
+      return unconnected(error);
     }
     const startedAt = clock.monotonic();
     const firstUse = this.#firstUses.get(client);
@@ -212,6 +228,10 @@ export class Database {
     if (role?.isStandby === false) this.#hasMetPrimary = true;
     if (role?.isStandby === true && this.#isWriter && this.#hasMetPrimary) throw standbyError();
   }
+}
+
+function unconnected(error: unknown): Failure {
+  return { error, stage: 'none', duration: 0, isReused: false };
 }
 
 /** Whether the connection may go back to the pool. */

@@ -1,4 +1,5 @@
 /** The declaration of a feed: one transaction, during which its streams take no commit and no stream is created. */
+import { required } from '../../base/assert.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { INDEX_NAME_PREFIX, indexConfig, indexNameOf } from '../../record/feed-definition.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
@@ -12,7 +13,7 @@ import type { PostgresSettings } from './options.ts';
 import { isStorable } from './records.ts';
 import { FEEDS_VERSION } from './schema-version.ts';
 import { LONG_SILENCE } from './session.ts';
-import { makeStream } from './stream-changes.ts';
+import { makeStreams } from './stream-changes.ts';
 
 export async function declareFeed(
   database: Database,
@@ -34,7 +35,8 @@ export async function declareFeed(
     checkRoomForFeed(existing, { name, prefix });
     await startJournal(loader, prefix);
   };
-  return (await makeStream(database, indexNameOf(name), indexConfig(prefix), fill)).stream;
+  const [made] = await makeStreams(database, [{ name: indexNameOf(name), config: indexConfig(prefix) }], fill);
+  return required(made, 'every creation is answered').stream;
 }
 
 /**

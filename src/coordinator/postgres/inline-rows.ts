@@ -2,6 +2,7 @@
 import type { ObjectCommit } from '../coordinator.ts';
 import type { InlineEntry, InlineTotals, WithContent } from '../inline-objects.ts';
 import { INLINE_SUFFIX, parseObjectKey } from '../object-key.ts';
+import { ATTACHED } from './attachment.ts';
 import type { Database } from './database.ts';
 import type { Session } from './session.ts';
 import { ANCHOR_SPACING } from './sightings.ts';
@@ -17,20 +18,21 @@ interface InlineRecord {
   readonly content: string;
 }
 
-export async function storeContent(
+/** Call it before the transaction sends anything. Returns what stores the bytes, if the object is inline. */
+export function attachContent(
   session: Session,
   tables: Tables,
   commit: ObjectCommit & WithContent,
-): Promise<void> {
-  if (commit.inline === undefined) return;
+): (() => Promise<void>) | undefined {
+  if (commit.inline === undefined) return undefined;
   const { content, answeredKey = '' } = commit.inline;
   const { byteOffset = 0, byteLength = 0 } = commit.runs.at(-1) ?? {};
   const from = byteOffset + byteLength;
   let to = from;
   while (content[to] === 0) to += 1;
-  const kept = Buffer.concat([content.subarray(0, from), content.subarray(to)]).toString('base64');
-  const values = [numberOf(commit.key), numberOf(answeredKey), from, to - from, kept];
-  await session.queue(`INSERT INTO ${tables.inline_objects} VALUES ($1, $2, $3, $4, decode($5, 'base64'))`, values);
+  session.attach(Buffer.concat([content.subarray(0, from), content.subarray(to)]).toString('base64'));
+  const text = `INSERT INTO ${tables.inline_objects} VALUES ($1, $2, $3, $4, decode(${ATTACHED}, 'base64'))`;
+  return () => session.queue(text, [numberOf(commit.key), numberOf(answeredKey), from, to - from]);
 }
 
 /**

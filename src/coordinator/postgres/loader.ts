@@ -73,12 +73,12 @@ export class Loader {
     await this.#streams(ids, '', (record) => this.excerpt.addStream(record));
   }
 
-  /** Returns whether it exists. One statement: without a lock, a second one might find the row deleted. */
-  async readStreamNamed(name: string): Promise<boolean> {
-    const text = `SELECT * FROM ${this.tables.streams} WHERE name = $1`;
-    const [record] = await this.session.rows<StreamRecord>(text, [name]);
-    if (record !== undefined) this.excerpt.addStream(record);
-    return record !== undefined;
+  /** Returns the names that no stream has. One statement: without a lock, a second one might find a row deleted. */
+  async readStreamsNamed(names: readonly string[]): Promise<string[]> {
+    // The subquery hides the number of names from the planner, which would scan the table for a few hundred.
+    const text = `SELECT * FROM ${this.tables.streams} WHERE name = ANY ((SELECT $1::text[])::text[])`;
+    for (const record of await this.session.rows<StreamRecord>(text, [names])) this.excerpt.addStream(record);
+    return names.filter((name) => this.excerpt.state.streams.named(name) === undefined);
   }
 
   async #streams(ids: Iterable<number>, lock: string, use: (record: StreamRecord) => void): Promise<void> {

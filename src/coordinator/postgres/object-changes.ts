@@ -18,7 +18,7 @@ import type {
 import type { Random } from '../../base/random.ts';
 import { change, maintain, readTime } from './change.ts';
 import type { Database } from './database.ts';
-import { storeContent } from './inline-rows.ts';
+import { attachContent } from './inline-rows.ts';
 import { FAR, type Loader } from './loader.ts';
 import { PAGE_ROWS } from './session.ts';
 import { countToAnchor } from './sightings.ts';
@@ -40,6 +40,7 @@ export function reserve(
     (loader) => loader.lockCounter('object'),
     (state) =>
       reserveObjects(state, flag === 0 ? count : countToAnchor(state.nextObjectNumber, count), flag + nonce, times),
+    'urgent',
   );
 }
 
@@ -48,6 +49,7 @@ export function commit(database: Database, object: ObjectCommit): Promise<Commit
     database,
     (loader) => loadForCommit(loader, object),
     (state) => commitObjectSliced(state, object),
+    'urgent',
   );
 }
 
@@ -59,7 +61,7 @@ export function commitWithBatches(database: Database, object: BatchCommit): Prom
     const tracked = parts.filter(({ offsets }) => offsets !== undefined && offsets.size > 0);
     await loader.loadConsumers(tracked.map(({ streamId }) => streamId));
   };
-  return change(database, load, (state) => commitBatchesSliced(state, object));
+  return change(database, load, (state) => commitBatchesSliced(state, object), 'urgent');
 }
 
 /**
@@ -72,7 +74,7 @@ async function loadForCommit(
   otherStreamIds: readonly number[] = [],
 ): Promise<void> {
   const { key, runs, truncations = [], wal } = object;
-  loader.alsoWrite = () => storeContent(loader.session, loader.tables, object);
+  loader.alsoWrite = attachContent(loader.session, loader.tables, object);
   const streamIds = [...runs, ...truncations].map(({ streamId }) => streamId);
   const isPlain = truncations.length === 0 && runs.every((run) => run.trackingSnapshot !== true);
   loader.defers = isPlain && streamIds.length + otherStreamIds.length <= PAGE_ROWS;

@@ -31,7 +31,7 @@ export interface PostgresOptions {
   readonly migrate?: boolean;
   /** Connections of this process. Default 10. */
   readonly maxConnections?: number;
-  /** Milliseconds to wait for a connection, new or from the pool. Default 5,000. */
+  /** Milliseconds to wait for a new connection. Waiting for a busy one does not count. Default 5,000. */
   readonly connectTimeout?: number;
   /** Milliseconds that one statement may take. Default 30,000. */
   readonly statementTimeout?: number;

@@ -42,8 +42,10 @@ import type { FeedCoordinator, FeedJournal, JournalSize } from '../feeds.ts';
 import type { InlineCoordinator, InlineEntry, InlineTotals } from '../inline-objects.ts';
 import { INLINE_FLAG } from '../object-key.ts';
 import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan, StreamRange } from '../job.ts';
+import { ConnectionQueue } from './connection-queue.ts';
 import { openConnections } from './connections.ts';
 import { correctClock } from './correct-clock.ts';
+import { CreationBatches } from './creation-batches.ts';
 import { Database } from './database.ts';
 import { declareFeed } from './declare-feed.ts';
 import { dueStreams, oversizedStreams } from './due-streams.ts';
@@ -76,7 +78,7 @@ import { keepRetention } from './retention.ts';
 import { INLINE_VERSION } from './schema-version.ts';
 import { LONG_SILENCE } from './session.ts';
 import { compactionPaused, readStoreId, setCompactionPaused } from './store-row.ts';
-import { configure, makeStream, removeEmptied, removeStream, truncate } from './stream-changes.ts';
+import { configure, removeEmptied, removeStream, truncate } from './stream-changes.ts';
 import {
   findRuns,
   findRunsBefore,
@@ -111,7 +113,8 @@ export async function openPostgresCoordinator(
   const { schema, resolveTimeout, migrate } = settings;
   const tables = tablesOf(schema);
   const connections = openConnections(settings);
-  const database = new Database({ ...connections, tables, schema, resolveTimeout, clock, random, isWriter });
+  const queue = new ConnectionQueue(settings, isWriter, clock);
+  const database = new Database({ ...connections, queue, tables, schema, resolveTimeout, clock, random, isWriter });
   try {
     await database.read((session) => prepareSchema(session, schema, tables, migrate), LONG_SILENCE);
     if (migrate) await ensureReplicaIdentity(database);
@@ -131,6 +134,7 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
   readonly takesStreamRanges: boolean = true;
   readonly #database: Database;
   readonly #trims: TrimBatches;
+  readonly #creations: CreationBatches;
   readonly #random: Random;
   readonly #times: CoordinatorTimes;
   readonly #settings: PostgresSettings;
@@ -150,12 +154,13 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
     this.storeId = storeId;
     this.#database = database;
     this.#trims = new TrimBatches(database);
+    this.#creations = new CreationBatches(database);
     this.#random = random;
     this.#times = times;
   }
 
   createStream(name: string, config: StreamConfig): Promise<{ stream: StreamDescription; created: boolean }> {
-    return makeStream(this.#database, name, config);
+    return this.#creations.create(name, config);
   }
 
   configureStream(streamId: number, change: (config: StreamConfig) => StreamConfig): Promise<StreamDescription> {
@@ -403,6 +408,7 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
   }
 
   close(): Promise<void> {
-    return this.#trims.draining?.then(() => this.#database.close()) ?? this.#database.close();
+    const batches = [this.#trims.draining, this.#creations.close()].filter((draining) => draining !== undefined);
+    return batches.length === 0 ? this.#database.close() : Promise.all(batches).then(() => this.#database.close());
   }
 }

@@ -6,6 +6,7 @@
 import type { ClientBase, QueryConfig, QueryResult } from 'pg';
 import { assert, AssertionError, required } from '../../base/assert.ts';
 import type { Sliced } from '../../base/slices.ts';
+import { type Attachment, queryBehind } from './attachment.ts';
 import { withValues } from './literals.ts';
 import { unreplicatedError } from './postgres-errors.ts';
 import { BY_KEY, Prepared } from './prepared.ts';
@@ -75,6 +76,8 @@ const DURABLY = `set_config('client_min_messages', 'warning', true), set_config(
 /** `READ WRITE` is there for a standby to refuse. It must not lift an operator's fence. */
 const FENCE = `set_config('transaction_read_only', current_setting('default_transaction_read_only'), true)`;
 
+const BEGIN_WRITE = ['BEGIN ISOLATION LEVEL READ COMMITTED', 'SET TRANSACTION READ WRITE'];
+
 export class Session {
   guard: Guard | undefined;
   /** Known once the server has answered. Behind a pooler, each transaction may meet another server. */
@@ -88,6 +91,7 @@ export class Session {
   readonly #silence: Pick<TimedQuery, 'query_timeout'>;
   #queue: Queued[] = [];
   #queuedLength = 0;
+  #attachment: Attachment | undefined;
   #isRoutine = false;
   #cursors = 0;
   #work = 0;
@@ -200,7 +204,14 @@ export class Session {
    * server's connection that its client leaves in a transaction.
    */
   async beginWrite(): Promise<void> {
-    this.#begin(['BEGIN ISOLATION LEVEL READ COMMITTED', 'SET TRANSACTION READ WRITE'], [DURABLY, FENCE]);
+    this.#begin(BEGIN_WRITE, [DURABLY, FENCE]);
+  }
+
+  /** Gives the transaction a text that stays out of the server's log. Its statements read it as `ATTACHED`. */
+  attach(value: string): void {
+    assert(this.#queue[0]?.text === BEGIN_WRITE[0], 'a value is attached before the transaction has sent anything');
+    this.#queue.splice(0, BEGIN_WRITE.length);
+    this.#attachment = { begin: BEGIN_WRITE, value };
   }
 
   /** Resolves once the checks at the beginning of the transaction have passed, and the role is known. */
@@ -226,6 +237,7 @@ export class Session {
   async rollBack(): Promise<void> {
     if (this.stage === 'none') return;
     this.#queue = [];
+    this.#attachment = undefined;
     await this.#send('ROLLBACK');
     this.stage = 'none';
   }
@@ -277,7 +289,9 @@ export class Session {
     this.#work = 0;
     // Up to pg 8.13.0, the client's parsers apply only to the first result of a message, unless the query names them.
     const query: TimedQuery = { text, types: this.#client, ...this.#silence };
-    const results = [await this.#client.query(query).catch((error: unknown) => this.#explain(error))].flat();
+    const sent = this.#attachment ? queryBehind(this.#client, this.#attachment, query) : this.#client.query(query);
+    this.#attachment = undefined;
+    const results = [await sent.catch((error: unknown) => this.#explain(error))].flat();
     for (const { use } of queue) {
       const { rows } = required(results.shift(), 'every statement has a result');
       use?.(rows as never[]);

@@ -6,7 +6,9 @@ import { deleteEmptied } from '../commands/emptied-streams.ts';
 import { configureStream, createStream, deleteStream, truncateStream } from '../commands/stream-commands.ts';
 import type { Truncation } from '../coordinator.ts';
 import { describeDeadline, MARKS_FROM } from '../object-deadline.ts';
+import type { StateEvent } from '../state/event.ts';
 import { markFor } from '../state/later-deadline.ts';
+import type { State } from '../state/state.ts';
 import { change, timeOf } from './change.ts';
 import type { Database } from './database.ts';
 import { FAR, type Loader } from './loader.ts';
@@ -14,28 +16,55 @@ import { isStorable } from './records.ts';
 import { streamFact } from './find-stream.ts';
 import { loadTail } from './stream-places.ts';
 
-/** `alsoWrite` runs in the same transaction, if the stream is created. */
-export async function makeStream(
+export interface NewStream {
+  readonly name: string;
+  readonly config: StreamConfig;
+}
+
+export interface Created {
+  readonly stream: StreamDescription;
+  readonly created: boolean;
+}
+
+/** One answer for each. `alsoWrite` runs in the same transaction, if a stream is created. */
+export async function makeStreams(
   database: Database,
-  name: string,
-  config: StreamConfig,
+  wanted: readonly NewStream[],
   alsoWrite?: (loader: Loader) => Promise<void>,
-): Promise<{ stream: StreamDescription; created: boolean }> {
-  if (!isStorable(name)) throw unstorable();
+): Promise<Created[]> {
+  const names = wanted.map(({ name }) => name);
+  if (!names.every(isStorable)) throw unstorable();
   const made = await change(
     database,
     async (loader) => {
-      if (await loader.readStreamNamed(name)) return;
+      const missing = await loader.readStreamsNamed(names);
+      if (missing.length === 0) return;
       loader.alsoWrite = async () => alsoWrite?.(loader);
       // Whoever has this lock is the only one to make streams: looking again is enough to keep names unique.
       await loader.lockCounter('stream');
-      await loader.readStreamNamed(name);
+      await loader.readStreamsNamed(missing);
     },
-    (state) => createStream(state, name, config),
+    (state) => createAll(state, wanted),
   );
-  database.noteDurable(streamFact(made.stream.streamId, name));
-  database.history.note({ streamId: made.stream.streamId, name });
+  for (const { streamId, name } of made.map(({ stream }) => stream)) {
+    database.noteDurable(streamFact(streamId, name));
+    database.history.note({ streamId, name });
+  }
   return made;
+}
+
+function createAll(state: State, wanted: readonly NewStream[]): Decision<Created[]> {
+  const events: StateEvent[] = [];
+  const made = new Map<string, StreamDescription>();
+  const answer = wanted.map(({ name, config }): Created => {
+    const stream = made.get(name);
+    if (stream !== undefined) return { stream, created: false };
+    const decision = createStream(state, name, config, state.nextStreamId + made.size);
+    events.push(...decision.events);
+    if (decision.answer.created) made.set(name, decision.answer.stream);
+    return decision.answer;
+  });
+  return { events, answer };
 }
 
 function unstorable(): MillraceError {

@@ -1,4 +1,5 @@
 /** Group commit for trims: those that arrive during a transaction share the next one. */
+import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { Decision } from '../commands/decision.ts';
 import { trimStream } from '../commands/stream-commands.ts';
 import type { Trimmed } from '../coordinator.ts';
@@ -80,6 +81,10 @@ export class TrimBatches {
       if (skipped.length > 0) void this.#step(skipped, false);
     } catch (error) {
       for (const trim of batch) trim.reject(error);
+      if (!isSilence(error)) return;
+      // Each further batch would take as long to learn of it.
+      for (const trim of this.#waiting) trim.reject(error);
+      this.#waiting.clear();
     }
   }
 
@@ -115,6 +120,10 @@ export class TrimBatches {
     if (target !== trim.beforeOffset) this.#enqueue(trim);
     else trim.resolve({ firstOffset, runs: trim.runs, bytes: trim.bytes });
   }
+}
+
+function isSilence(error: unknown): boolean {
+  return isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE') && error.details['reason'] === 'no answer';
 }
 
 /** Returns how far each trim gets in this transaction. Those that are left out wait for the next. */
