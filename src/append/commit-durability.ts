@@ -7,7 +7,7 @@ import { assert, AssertionError } from '../base/assert.ts';
 import { capture, capturedReject, capturedResolve } from '../base/promise-ends.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { SealedSlot } from '../ring/producer.ts';
-import { type Durability, type DurabilityObserver, DurableWaits, type GroupSplit } from './durability.ts';
+import { type Durability, type DurabilityObserver, DurableWaits, type GroupSplit, isDuplicate } from './durability.ts';
 
 interface Entry {
   readonly resolve: (offset: number) => void;
@@ -18,7 +18,7 @@ interface Entry {
   readonly splits: GroupSplit[] | undefined;
 }
 
-/** What a commit made of a stream's run: what to add to its local offsets, or why it was refused. */
+/** What a commit made of a stream's run: what to add to its local offsets, which may be `DUPLICATE`, or its error. */
 export type RunOutcome = (
   | {
       readonly shift: number;
@@ -105,12 +105,21 @@ export class CommitDurability implements Durability {
   /** Of the entry's first run, unless a later one was refused or deleted. Fills the entry's splits. */
   #outcomeOf({ streamId, offset, splits }: Entry): RunOutcome | undefined {
     for (const outcomes of this.#outcomes) {
-      const outcome = runAt(outcomes.get(streamId), offset);
+      const runs = outcomes.get(streamId) ?? [];
+      const at = runAt(runs, offset);
+      const outcome = runs[at];
       if (outcome === undefined) {
         if (outcomes === this.#outcomes[0]) return undefined;
         continue;
       }
-      if ('refused' in outcome || outcome.localOffset <= offset) return outcome;
+      if ('refused' in outcome) return outcome;
+      // In one filling, only the front of an append can be duplicates. If all of it is, this split lies beyond its end.
+      const rest = isDuplicate(outcome.shift) ? runs[at + 1] : undefined;
+      if (rest !== undefined) {
+        if ('refused' in rest) return rest;
+        splits?.unshift({ index: rest.localOffset - offset, offset: rest.localOffset + rest.shift });
+      }
+      if (outcome.localOffset <= offset) return outcome;
       splits?.unshift({ index: outcome.localOffset - offset, offset: outcome.localOffset + outcome.shift });
     }
     throw new AssertionError('the commit in which an append begins is remembered');
@@ -134,9 +143,8 @@ export class CommitDurability implements Durability {
   }
 }
 
-/** The last run that starts at or before `offset`; the first one for an append that began in an earlier commit. */
-function runAt(runs: readonly RunOutcome[] | undefined, offset: number): RunOutcome | undefined {
-  if (runs === undefined) return undefined;
+/** Index of the last run that starts at or before `offset`; 0 for an append that began in an earlier commit. */
+function runAt(runs: readonly RunOutcome[], offset: number): number {
   let low = 0;
   let high = runs.length;
   while (high - low > 1) {
@@ -144,14 +152,14 @@ function runAt(runs: readonly RunOutcome[] | undefined, offset: number): RunOutc
     if ((runs[middle] as RunOutcome).localOffset <= offset) low = middle;
     else high = middle;
   }
-  return runs[low];
+  return low;
 }
 
 /** Entries without a stream are barriers. */
 function settle(entry: Entry, outcome: RunOutcome | undefined): void {
   if (outcome === undefined) {
     if (entry.streamId === 0) entry.resolve(0);
-    else entry.reject(deleted(entry.streamId));
+    else entry.reject(deletedBeforeCommit(entry.streamId));
   } else if ('refused' in outcome) {
     entry.reject(outcome.refused);
   } else {
@@ -159,7 +167,7 @@ function settle(entry: Entry, outcome: RunOutcome | undefined): void {
   }
 }
 
-function deleted(streamId: number): MillraceError {
+export function deletedBeforeCommit(streamId: number): MillraceError {
   return new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', `stream ${streamId} was deleted before the commit`, {
     details: { streamId },
   });

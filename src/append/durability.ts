@@ -9,6 +9,19 @@ export interface GroupSplit {
   readonly offset: number;
 }
 
+/** In place of the offset of a published record that another process stored first. Adding to it does not change it. */
+export const DUPLICATE: number = NaN;
+
+export function isDuplicate(offset: number): boolean {
+  return Number.isNaN(offset);
+}
+
+export function offsetAt(index: number, firstOffset: number, splits: readonly GroupSplit[]): number {
+  if (splits.length === 0) return firstOffset + index;
+  const split = splits.findLast((each) => each.index <= index);
+  return split === undefined ? firstOffset + index : split.offset + index - split.index;
+}
+
 export interface Durability {
   /** Log position up to which everything is durable. */
   readonly durableEnd: number;

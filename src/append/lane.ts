@@ -221,7 +221,11 @@ export class Lane {
     publishing.placed(tag.publishingId, offset);
     // A WAL stores a block as a whole, while a coordinator places or refuses each run by itself.
     if (tag.sharesFrame !== true && !(this.#durability instanceof WalDurability)) this.#sharedAck = undefined;
-    const ack = (this.#sharedAck ??= new SharedAck(this.#durability.add(stream.streamId, offset), offset));
+    if (this.#sharedAck === undefined) {
+      const splits: GroupSplit[] = [];
+      this.#sharedAck = new SharedAck(this.#durability.add(stream.streamId, offset, splits), offset, splits);
+    }
+    const ack = this.#sharedAck;
     this.producer.offer(this.#elapsed);
     return ack;
   }

@@ -36,7 +36,7 @@ export interface GroupRoom {
 export interface Publishing {
   readonly tag: PublisherTag;
   /** Called with the last of the records that have entered a frame: only from then on may its id be in a snapshot. */
-  placed(publishingId: number, offset: number): void;
+  placed(publishingId: number, offset: number, records?: number): void;
 }
 
 /** Records of a publisher. Ids are in the order of the records. */
@@ -243,7 +243,7 @@ class PackedRecordGroup implements RecordGroup {
       if (!appender.appendFrom(stream, records, index, now, published?.tag)) break;
       const more = appender.extendFrom(records, index + 1, now, published?.publishingIds);
       index += more;
-      published?.placed(published.publishingIds[index] as number, stream.nextOffset - 1);
+      published?.placed(published.publishingIds[index] as number, stream.nextOffset - 1, 1 + more);
       left -= stream.userBytes - before + (1 + more) * RECORD_HEADER_BYTES;
     }
     return index;

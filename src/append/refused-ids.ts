@@ -81,6 +81,13 @@ export class RefusedIds {
     return this.state.awaited.length > 0;
   }
 
+  /** Whether an id above `last` and below `next` may have been refused. */
+  isBetween(last: number, next: number): boolean {
+    const { awaited, dropped } = this.state;
+    const isAwaited = (awaited[countUpTo(awaited, last)] ?? Infinity) < next;
+    return isAwaited || Math.max(last + 1, dropped[0]) <= Math.min(next - 1, dropped[1]);
+  }
+
   /** Only a retryable error holds higher ids back. */
   refused(ids: readonly number[], error: unknown, at: number): void {
     if (!isMillraceError(error) || !error.retryable) {

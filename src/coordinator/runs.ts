@@ -23,6 +23,11 @@ export interface PublisherClaim extends PublisherMark {
   readonly reference: string;
   /** The publisher's last id before this run; `undefined`: it had none. */
   readonly previousId: number | undefined;
+  /**
+   * The id of its first record in the run. A coordinator may accept any mark below it in place of `previousId`, which
+   * spares the writer a second commit.
+   */
+  readonly firstId?: number | undefined;
 }
 
 /** A run as the coordinator keeps it. */

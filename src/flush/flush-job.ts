@@ -3,6 +3,7 @@
  * pool worker, or where a store is opened or closed, and reads the ring's memory in place.
  */
 import { assert } from '../base/assert.ts';
+import { viewOf } from '../base/bytes.ts';
 import { CopyingWriter } from '../object/copying-writer.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
@@ -11,6 +12,7 @@ import type { SegmentRun } from '../record/run.ts';
 import type { Compression } from '../record/stream-config.ts';
 import { GENTLE_WRITE_BYTES } from '../segment/paged-output.ts';
 import { SegmentWriter } from '../segment/writer.ts';
+import { type Frames, keptFrames, type KeptRuns } from './kept-frames.ts';
 import { LoggedPieces } from './logged-pieces.ts';
 import { RunWriter } from './run-writer.ts';
 import { groupFrames, type StreamFrames } from './slot-frames.ts';
@@ -47,6 +49,8 @@ export interface FlushJob {
   readonly relative: boolean;
   /** Where offsets are relative: by stream, the ascending local offsets at which a new run starts. Default none. */
   readonly cuts?: ReadonlyMap<number, readonly number[]> | undefined;
+  /** Where offsets are relative: only these runs are written, in place of those that `cuts` would make. */
+  readonly kept?: KeptRuns | undefined;
   /** Ingest is light: it writes in small pieces, between which the log has its turn. */
   readonly gentle: boolean;
   /** A segment up to this size is also returned, as `copy`. Default none is. */
@@ -77,9 +81,8 @@ export interface FlushedSegment {
 
 /** Writes the segment. Nothing is left in the object store when it rejects. */
 export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<FlushedSegment> {
-  const view = new DataView(job.ring);
-  const bytes = new Uint8Array(job.ring);
-  const groups = withSnapshots(groupFrames(view, job.geometry, job.slots), job.snapshots);
+  const { bytes, groups } = framesOf(job);
+  const view = viewOf(bytes);
   const logged = new LoggedPieces(job.ring, job.geometry, job.slots);
   const { storeId, objectKey, createdAt } = job;
   const facts = { storeId, objectKey, createdAt };
@@ -99,7 +102,7 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
       if (settled.truncation !== undefined) truncations.push({ streamId, ...settled.truncation });
       const compression = job.compression.get(streamId) ?? 'lz4';
       const isTrimmed = settled.nextOffset <= logStart;
-      const cuts = job.cuts?.get(streamId);
+      const cuts = job.kept?.get(streamId)?.map(([first]) => first?.at ?? 0) ?? job.cuts?.get(streamId);
       for (const piece of cuts === undefined ? [settled] : cutFrames(view, settled, cuts)) {
         const run =
           (snapshot === undefined && !isTrimmed ? runWriter.writeNow(streamId, piece, compression) : undefined) ??
@@ -128,6 +131,12 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
     await writer.abort();
     throw error;
   }
+}
+
+function framesOf({ ring, geometry, slots, snapshots, kept }: FlushJob): Frames {
+  const groups = withSnapshots(groupFrames(new DataView(ring), geometry, slots), snapshots);
+  const frames = { bytes: new Uint8Array(ring), groups };
+  return kept === undefined ? frames : keptFrames(frames, kept);
 }
 
 /** Spelled out: a spread here costs 7 us a run, and a filling may have thousands. */

@@ -4,7 +4,7 @@
  */
 import { assert, required } from '../base/assert.ts';
 import { inSlices, mapped, type Sliced, visit } from '../base/slices.ts';
-import type { BatchAnswer, BatchPart } from '../coordinator/batches.ts';
+import type { BatchAnswer, BatchPart, OrderKeeping } from '../coordinator/batches.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import type { BatchCommit, CommitAnswer } from '../coordinator/coordinator.ts';
 import type { WithContent } from '../coordinator/inline-objects.ts';
@@ -19,6 +19,7 @@ export interface LocalPart extends Omit<BatchPart, 'run'> {
 
 export interface LocalBatch {
   readonly parts: readonly LocalPart[];
+  readonly isJudged: boolean;
   /** Called before each attempt to commit it: resolves once the coordinator has the offsets stored before it. */
   prepare(): Promise<void> | undefined;
   judged(answer: BatchAnswer): void;
@@ -40,7 +41,7 @@ export function* cutsOf(batches: readonly LocalBatch[]): Sliced<Map<number, numb
 
 /**
  * Commits an object with its batches, and tells each what became of it. `runs` are those of `commit`, as they were
- * flushed. The answer marks only the runs that were refused outside a batch.
+ * flushed. The answer marks only the runs that were refused for a publisher, and batches behind those stay unjudged.
  */
 export async function commitLocalBatches(
   coordinator: Pick<CompleteCoordinator, 'commitBatches'>,
@@ -51,17 +52,13 @@ export async function commitLocalBatches(
   await Promise.all(local.flatMap((batch) => batch.prepare() ?? []));
   const { batches, indexes } = await inSlices(inLogOrder(runs, local));
   const { key, bytes, checksum, inline } = commit;
-  const answer = await coordinator.commitBatches({
-    key,
-    bytes,
-    checksum,
-    runs: commit.runs,
-    batches,
-    ...(inline && { inline }),
-  });
+  const asked: BatchCommit & OrderKeeping = { key, bytes, checksum, runs: commit.runs, batches, keepsOrder: true };
+  const answer = await coordinator.commitBatches({ ...asked, ...(inline && { inline }) });
   const answers = [...answer.runs];
   for (const [batch, index] of indexes) {
-    batch.judged(required(answer.batches[index], 'every batch is answered'));
+    const verdict = required(answer.batches[index], 'every batch is answered');
+    if (verdict.refusal?.reason === 'publisher') continue;
+    batch.judged(verdict);
     for (const { streamId, run } of batches[index] ?? []) {
       if (run !== undefined && answers[run]?.refused === true) answers[run] = { streamId, firstOffset: undefined };
     }

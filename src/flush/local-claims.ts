@@ -17,7 +17,8 @@ export function withClaims(runs: readonly FlushedRun[], claims: LocalClaims): Sl
     for (let claim = ofStream[taken]; claim !== undefined; claim = ofStream[taken]) {
       const offset = claim.offset - run.localOffset;
       if (offset >= run.nextOffset) break;
-      publishers.push({ ...claim, offset });
+      const { reference, previousId, firstId, publishingId } = claim;
+      publishers.push({ reference, previousId, firstId, publishingId, offset });
       taken += 1;
     }
     return publishers.length === 0 ? run : { ...run, publishers };

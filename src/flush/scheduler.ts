@@ -15,7 +15,7 @@ import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import type { Compression } from '../record/stream-config.ts';
-import type { FlushedSegment, FlushJob } from './flush-job.ts';
+import type { FlushedRun, FlushedSegment, FlushJob } from './flush-job.ts';
 import type { InlineFlushes } from './inline-flushes.ts';
 import { codecsIn, logStartsOf } from './job-streams.ts';
 import type { JobRunner } from './job-runner.ts';
@@ -36,6 +36,8 @@ const RETRY_MAX = 10_000;
 const SHORTAGE_RETRY_MAX = 500;
 /** A worker that ends takes only its job with it: a filling is given to so many, one after the other. */
 const WORKERS_MAX = 3;
+/** A filling that loses so often lets the other process get ahead. */
+const REFUSALS_UNPAUSED = 4;
 /** Of a commit that has batches and no object. */
 const NO_CHECKSUM = '0'.repeat(16);
 
@@ -43,6 +45,16 @@ export interface FlushLane {
   readonly lane: number;
   readonly ring: SharedArrayBuffer;
   readonly geometry: RingGeometry;
+}
+
+/** What is still to be committed of a filling whose offsets the coordinator assigns. */
+export interface LocalFilling {
+  readonly claims: LocalClaims;
+  /** In log order. */
+  readonly batches: readonly LocalBatch[];
+  readonly kept: FlushJob['kept'];
+  /** Takes the answer of a commit. Resolves with false if a part must be flushed again. A rejection changes nothing. */
+  settle(runs: readonly FlushedRun[], answer: CommitAnswer | undefined): Promise<boolean>;
 }
 
 export interface FlushOptions {
@@ -57,10 +69,8 @@ export interface FlushOptions {
   readonly relative: boolean;
   /** Whether appends to the lane wait for what is being flushed, or would outrun a gentle flush. Default always. */
   readonly isPressed?: (lane: number) => boolean;
-  /** Publishers in a filling whose offsets the coordinator assigns. Default none. */
-  readonly claims?: (slot: SealedSlot) => LocalClaims;
-  /** Atomic batches in such a filling, in log order. Default none. */
-  readonly batches?: (slot: SealedSlot) => readonly LocalBatch[];
+  /** Absent with a WAL. */
+  readonly local?: (slot: SealedSlot) => LocalFilling;
   /** A filling is committed: its memory is free. Without an answer there was nothing to commit. It is awaited. */
   readonly committed: (
     slot: SealedSlot,
@@ -245,7 +255,8 @@ export class FlushScheduler {
     const { objects, storeId, clock, relative } = this.#options;
     const createdAt = clock.now();
     const compression = await inSlices(codecsIn(lane, slots, this.#options.compression()));
-    const cuts = await inSlices(cutsOf(slots.flatMap((slot) => this.#options.batches?.(slot) ?? [])));
+    const local = this.#options.local?.(slots.at(-1) as SealedSlot);
+    const cuts = await inSlices(cutsOf(local?.batches ?? []));
     return {
       type: 'flush',
       ring,
@@ -261,13 +272,14 @@ export class FlushScheduler {
       omitted: new Set(this.omitted),
       relative,
       cuts,
+      kept: local?.kept,
       gentle: !this.#hurried && this.#options.isPressed?.(lane.lane) === false,
     };
   }
 
   /**
    * Commits a segment. A machine that slept may wake up after the reservation of its key has ended: then the filling,
-   * which is still in the ring, is written again.
+   * which is still in the ring, is written again. So are the runs that the coordinator refuses.
    */
   async #settle(
     lane: FlushLane,
@@ -275,11 +287,20 @@ export class FlushScheduler {
     snapshots: FlushJob['snapshots'],
     first: WrittenSegment,
   ): Promise<void> {
+    const slot = slots.at(-1) as SealedSlot;
+    const local = this.#options.local?.(slot);
+    let refusals = 0;
     for (let written = first; ; written = await this.#write(lane, slots, snapshots)) {
       try {
-        await this.#commit(lane, slots.at(-1) as SealedSlot, written);
-        this.#options.inline?.answered(written.segment.objectKey);
-        return;
+        const segment = await inSlices(unpackSegment(written.segment));
+        const answer = await this.#commit(lane, slot, segment, written);
+        this.#options.inline?.answered(segment.objectKey);
+        if (local === undefined || (await this.#persist(() => local.settle(segment.runs, answer)))) {
+          await this.#options.committed(slot, segment, answer, lane);
+          return;
+        }
+        refusals += 1;
+        if (refusals >= REFUSALS_UNPAUSED) await this.#options.sleep(RETRY_FIRST);
       } catch (error) {
         if (!isReservationEnded(error)) throw error;
         this.#repeats(error);
@@ -295,13 +316,17 @@ export class FlushScheduler {
     await this.#options.coordinator.abortObject(objectKey).catch(() => undefined);
   }
 
-  async #commit(from: FlushLane, slot: SealedSlot, written: WrittenSegment): Promise<void> {
-    const segment = await inSlices(unpackSegment(written.segment));
+  async #commit(
+    from: FlushLane,
+    slot: SealedSlot,
+    segment: FlushedSegment,
+    written: WrittenSegment,
+  ): Promise<CommitAnswer | undefined> {
     if (this.#failure !== undefined) throw this.#failure;
     const { coordinator, relative } = this.#options;
     const wal = { lane: from.lane, slotSequence: slot.slotSequence, blockSequence: slot.lastBlock };
     const { objectKey: key, bytes, checksum, runs, truncations } = segment;
-    const batches = this.#options.batches?.(slot) ?? [];
+    const { claims, batches = [] } = this.#options.local?.(slot) ?? {};
     const content = written.content && this.#options.inline?.contentOfCommit(written.content);
     if (runs.length === 0) {
       assert(truncations.length === 0, 'the run of a truncated stream says at least that it was cut');
@@ -309,27 +334,26 @@ export class FlushScheduler {
       const unwritten = { key, bytes, checksum: NO_CHECKSUM, runs, ...content };
       if (batches.length === 0) await this.#giveUp(key);
       else await this.#persist(() => commitLocalBatches(coordinator, unwritten, runs, batches));
-      await this.#options.committed(slot, segment, undefined, from);
-      return;
+      return undefined;
     }
     const admitted = this.#hurried ? undefined : this.#options.admit?.(runs.length);
     if (admitted !== undefined) await admitted;
-    const claims = this.#options.claims?.(slot);
     const claiming = claims === undefined ? runs : await inSlices(withClaims(runs, claims));
     const commit = { key, bytes, checksum, runs: claiming, truncations, relative, ...(relative ? content : { wal }) };
     const committing = (): Promise<CommitAnswer> =>
       batches.length === 0 ? coordinator.commitObject(commit) : commitLocalBatches(coordinator, commit, runs, batches);
     const answer = await this.#persist(committing);
     this.counters.segments += 1;
-    for (const { refused } of answer.runs) if (refused === true) this.counters.refusedRuns += 1;
+    const taken = runs.filter((_, index) => answer.runs[index]?.refused !== true);
+    this.counters.refusedRuns += runs.length - taken.length;
     this.counters.storedBytes += bytes;
-    const records = runs.reduce((sum, run) => sum + run.records, 0) - (segment.pages ?? 0);
+    const records = taken.reduce((sum, run) => sum + run.records, 0) - (segment.pages ?? 0);
     this.counters.records += records;
     this.#options.announcer?.tell('flush', () => {
       const duration = this.#options.clock.monotonic() - written.startedAt;
       return { objectKey: key, runs: runs.length, records, bytes, duration };
     });
-    await this.#options.committed(slot, segment, answer, from);
+    return answer;
   }
 
   /**

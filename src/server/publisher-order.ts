@@ -51,7 +51,7 @@ export class PublisherOrder {
     return {
       wait: async (publisher, withdrawal) => {
         for (let before = preceding(active, firstId); before !== undefined; before = preceding(active, firstId)) {
-          if (firstId <= ((await publisher.lastPublishingId()) ?? -1) + 1) break;
+          if (await publisher.hasReached(firstId - 1)) break;
           if (active.has(before) && !withdrawal.aborted) await endOf(before, withdrawal);
           // Retryable, so that the requests behind it do not pass its ids.
           if (withdrawal.aborted)

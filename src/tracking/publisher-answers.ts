@@ -1,6 +1,6 @@
 /** What the calls of a publisher resolve with. */
-import type { GroupSplit } from '../append/durability.ts';
-import { offsetAt, type Outcome } from './publisher-call.ts';
+import { DUPLICATE, type GroupSplit, isDuplicate, offsetAt } from '../append/durability.ts';
+import type { Outcome } from './publisher-call.ts';
 
 /** What became of a published record. */
 export interface Published {
@@ -12,7 +12,7 @@ export interface Published {
 
 /** What became of records with consecutive ids. */
 export interface PublishedRange {
-  /** So many records at the front were published before. */
+  /** The number of records up to the last one that was published before. */
   readonly duplicates: number;
   /** Offset of the first record after them; `undefined` without one. */
   readonly firstOffset: number | undefined;
@@ -27,17 +27,30 @@ export async function answerEach({ ids, isFresh, durable, splits, originalOf }: 
   let fresh = 0;
   const answers: Published[] = [];
   for (let index = 0; index < ids.length; index += 1) {
-    if (isFresh[index] === true) answers.push({ offset: offsetAt(fresh++, first, splits), duplicate: false });
+    const offset = isFresh[index] === true ? offsetAt(fresh++, first, splits) : DUPLICATE;
+    if (!isDuplicate(offset)) answers.push({ offset, duplicate: false });
     else answers.push({ offset: await originalOf(ids[index] as number), duplicate: true });
   }
   return answers;
 }
 
 export async function answerRange({ ids, isFresh, durable, splits, originalOf }: Outcome): Promise<PublishedRange> {
-  const firstOffset = await durable;
-  const duplicates = isFresh.indexOf(true);
-  if (duplicates < 0) {
-    return { duplicates: ids.length, firstOffset: undefined, splits, lastOffset: await originalOf(ids.at(-1) ?? -1) };
+  const first = await durable;
+  const known = isFresh.lastIndexOf(false) + 1;
+  const parts = [{ index: 0, offset: first }, ...splits].filter(({ index }) => known + index < ids.length);
+  const [start, ...rest] = parts.slice(parts.findLastIndex(({ offset }) => isDuplicate(offset)) + 1);
+  if (start === undefined) {
+    return {
+      duplicates: ids.length,
+      firstOffset: undefined,
+      splits: [],
+      lastOffset: await originalOf(ids.at(-1) ?? -1),
+    };
   }
-  return { duplicates, firstOffset, splits, lastOffset: offsetAt(ids.length - duplicates - 1, firstOffset, splits) };
+  return {
+    duplicates: known + start.index,
+    firstOffset: start.offset,
+    splits: rest.map(({ index, offset }) => ({ index: index - start.index, offset })),
+    lastOffset: offsetAt(ids.length - known - 1, first, splits),
+  };
 }

@@ -48,12 +48,6 @@ export interface StreamOrder {
   run<T>(streams: readonly object[], call: () => Promise<T>, kept?: { keptBytes: number }): Promise<T>;
 }
 
-export function offsetAt(index: number, firstOffset: number, splits: readonly GroupSplit[]): number {
-  if (splits.length === 0) return firstOffset + index;
-  const split = splits.findLast((each) => each.index <= index);
-  return split === undefined ? firstOffset + index : split.offset + index - split.index;
-}
-
 export function copyOf(records: CallRecords): CallRecords {
   return records instanceof PackedRecords ? records.kept() : records.map(copyRecord);
 }

@@ -1,22 +1,30 @@
 /** Hands a publisher's new records to the lane, and follows their ids until they are durable, failed or withdrawn. */
-import type { GroupSplit } from '../append/durability.ts';
+import { type GroupSplit, offsetAt } from '../append/durability.ts';
 import type { PublisherTag, WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
 import { type GroupInput, groupOf, groupRoom, type PublishedBatch, type Publishing } from '../append/record-group.ts';
 import type { RefusedIds } from '../append/refused-ids.ts';
-import type { AckWatcher } from '../append/shared-ack.ts';
+import type { AckWatcher, SharedAck } from '../append/shared-ack.ts';
 import { onAbort } from '../base/abort-listeners.ts';
+import type { PublisherMark } from '../coordinator/coordinator.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { AppendKey } from '../record/text-key.ts';
 import type { RecordValue } from '../record/record-input.ts';
 import type { Published } from './publisher-answers.ts';
-import { type Call, type Claim, offsetAt } from './publisher-call.ts';
+import type { Call, Claim } from './publisher-call.ts';
 import type { PublisherReferences } from './stream-references.ts';
 
 export interface Claimant {
   readonly reference: string;
   refused(ids: readonly number[], error: unknown): void;
   now(): number;
+}
+
+/** The offset of the id, if the mark tells it. Without a WAL, a mark that this process has set has none. */
+export function markedOffset(mark: PublisherMark | undefined, publishingId: number | undefined): number | undefined {
+  return mark === undefined || mark.publishingId !== publishingId || Number.isNaN(mark.offset)
+    ? undefined
+    : mark.offset;
 }
 
 /** Consecutive single appends that share an acknowledgement. */
@@ -26,22 +34,34 @@ class SharedClaim implements Claim, AckWatcher {
   isDurable: boolean = false;
   /** Of its `SharedAck`, which it must not keep alive: that refers to other streams. */
   readonly shift: Promise<number>;
+  readonly #firstOffset: number;
+  readonly #splits: readonly GroupSplit[];
   readonly #owner: PublisherClaims;
   readonly #last: number;
   #laneOffset: number;
   #earlierIds: number[] | undefined;
 
-  constructor(owner: PublisherClaims, serial: number, last: number, shift: Promise<number>, laneOffset: number) {
+  constructor(owner: PublisherClaims, serial: number, last: number, ack: SharedAck, laneOffset: number) {
     this.publishingId = owner.publishingId;
     this.serial = serial;
-    this.shift = shift;
+    this.shift = ack.shift;
+    this.#firstOffset = ack.firstOffset;
+    this.#splits = ack.splits;
     this.#owner = owner;
     this.#last = last;
     this.#laneOffset = laneOffset;
   }
 
   get offset(): Promise<number> {
-    return this.shift.then((shift) => this.#laneOffset + shift);
+    const first = this.#firstOffset;
+    return this.shift.then((shift) => offsetAt(this.#laneOffset - first, first + shift, this.#splits));
+  }
+
+  originalAt(laneOffset: number): number | undefined {
+    if (laneOffset > this.#laneOffset) return undefined;
+    const id =
+      laneOffset === this.#laneOffset ? this.publishingId : this.#earlierIds?.at(laneOffset - this.#laneOffset);
+    return markedOffset(this.#owner.mark, id);
   }
 
   add(publishingId: number, laneOffset: number): void {
@@ -93,8 +113,12 @@ export class PublisherClaims implements Publishing, PublisherTag {
     return this;
   }
 
-  placed(publishingId: number, offset: number): void {
-    this.#references?.published(this.#publisher.reference, publishingId, offset);
+  get mark(): PublisherMark | undefined {
+    return this.#references?.publisher(this.#publisher.reference);
+  }
+
+  placed(publishingId: number, offset: number, records?: number): void {
+    this.#references?.published(this.#publisher.reference, publishingId, offset, records);
   }
 
   /** The claim of the highest id. It takes no more records once it was handed out. */
@@ -138,7 +162,7 @@ export class PublisherClaims implements Publishing, PublisherTag {
     this.refusals?.accepted(last, [publishingId]);
     if (this.#open?.shift === ack.shift) this.#open.add(publishingId, offset);
     else {
-      this.#latest = this.#open = new SharedClaim(this, (this.#serial += 1), last, ack.shift, offset);
+      this.#latest = this.#open = new SharedClaim(this, (this.#serial += 1), last, ack, offset);
       ack.watch(this.#open);
     }
     return ack.add(offset);
@@ -161,9 +185,9 @@ export class PublisherClaims implements Publishing, PublisherTag {
       tag: this,
       publishingIds: ids,
       bounded,
-      placed: (publishingId, offset) => {
+      placed: (publishingId, offset, records) => {
         isPlaced = true;
-        this.placed(publishingId, offset);
+        this.placed(publishingId, offset, records);
       },
     };
     const firstOffset = lane.appendMany(this.#stream, records, batch, splits, withdrawal?.signal);

@@ -29,8 +29,8 @@ import {
   isPublishingId,
   type StreamOrder,
 } from './publisher-call.ts';
-import { PublisherClaims } from './publisher-claims.ts';
-import type { GroupSplit } from '../append/durability.ts';
+import { markedOffset, PublisherClaims } from './publisher-claims.ts';
+import { DUPLICATE, type GroupSplit, isDuplicate } from '../append/durability.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
 import { notTrimmed, type PendingAppends } from '../append/pending-appends.ts';
@@ -151,7 +151,8 @@ export class Publisher {
     if (!this.#isReady(references)) return undefined;
     const lane = host.lane();
     const last = (this.#claims.isInFlight ? this.#claims.lastId : this.#lastId(references)) ?? -1;
-    if (id <= last || (this.#refusals?.isAwaiting === true && this.#missing([id]) !== undefined)) return undefined;
+    if (id <= last || this.#mayHaveResent(id)) return undefined;
+    if (this.#refusals?.isAwaiting === true && this.#missing([id]) !== undefined) return undefined;
     const published = this.#claims.appendOne(lane, references, last, id, value, key, timestamp);
     this.#early?.resume();
     return published;
@@ -225,7 +226,7 @@ export class Publisher {
   async lastPublishingId(options: LastIdOptions = {}): Promise<number | undefined> {
     checkOptionNames(options, LAST_ID_OPTIONS, 'lastPublishingId');
     if (!flag('durable', options.durable)) return this.#inTurn(() => this.#lastId());
-    if (this.#loaded !== undefined && this.#isIdle) await this.#catchUp();
+    if (this.#mayBeBehind) await this.#catchUp();
     for (;;) {
       const [id, claim] = await this.#inTurn(() => [this.#lastId(), this.#claim] as const);
       await claim?.offset.catch(() => undefined);
@@ -265,6 +266,22 @@ export class Publisher {
     return this.#waiting.length === 0 && this.#claim?.isDurable !== false;
   }
 
+  /** Only the references of a shared store are loaded. */
+  get #mayBeBehind(): boolean {
+    return this.#loaded !== undefined && this.#isIdle;
+  }
+
+  /** Whether ids below `next` that were refused here may have been stored through another process. */
+  #mayHaveResent(next: number): boolean {
+    return this.#loaded !== undefined && this.#refusals?.isBetween(this.#lastId() ?? -1, next) === true && this.#isIdle;
+  }
+
+  /** @internal Whether the publisher has got as far as the id, here or through another process. */
+  async hasReached(publishingId: number): Promise<boolean> {
+    if (this.#mayBeBehind && (this.#lastId() ?? -1) < publishingId) await this.#catchUp();
+    return ((await this.lastPublishingId()) ?? -1) >= publishingId;
+  }
+
   /** The sender may have gone on through another process since its last id was loaded. */
   async #catchUp(): Promise<void> {
     const references = this.#host.references();
@@ -286,6 +303,7 @@ export class Publisher {
       const call = { ids, records: read(), bounded, signal, answer };
       const { order, stream } = this.#host;
       if (order?.isHeld(stream) === true) return this.#waits(this.#postpone(order, call));
+      if (this.#mayHaveResent(ids[0] ?? 0)) this.#host.references().forget(this.reference);
       if (this.#isReady()) return this.#append(call);
       if (bounded) this.#host.lane().checkBacklog(stream, this.#waitingBytes);
       this.#waitingBytes += bytesOf(call.records);
@@ -384,7 +402,15 @@ export class Publisher {
         ? this.#claims.appendCall(lane, this.#host.references(), last, fresh, splits)
         : Promise.all([lane.barrier(), this.#claim?.offset]).then(() => 0);
     const claim = this.#claim;
-    const answers = call.answer({ ids, isFresh, durable, splits, originalOf: (id) => this.#offsetOf(id, claim) });
+    // Kept, because a store that is closing no longer hands them out.
+    const references = this.#host.references();
+    const answers = call.answer({
+      ids,
+      isFresh,
+      durable,
+      splits,
+      originalOf: (id) => this.#offsetOf(id, claim, references),
+    });
     this.#early?.resume();
     return answers;
   }
@@ -421,10 +447,7 @@ export class Publisher {
 
   /** A turn later: a loop that retries without a pause must not starve the retry that it waits for. */
   async #refuseLater(error: Error): Promise<never> {
-    const references = this.#host.references();
     await new Promise<void>((resolve) => setImmediate(resolve));
-    // The missing ids may have been resent through another process.
-    if (this.#isIdle) references.forget(this.reference);
     throw error;
   }
 
@@ -433,10 +456,9 @@ export class Publisher {
     return this.#claims.toForget();
   }
 
-  async #offsetOf(publishingId: number, claim: Claim | undefined): Promise<number | undefined> {
-    if (claim?.publishingId === publishingId) return claim.offset;
-    const mark = this.#host.references().publisher(this.reference);
-    return mark?.publishingId === publishingId ? mark.offset : undefined;
+  async #offsetOf(id: number, claim: Claim | undefined, references: PublisherReferences): Promise<number | undefined> {
+    const offset = claim?.publishingId === id ? await claim.offset : DUPLICATE;
+    return isDuplicate(offset) ? markedOffset(references.publisher(this.reference), id) : offset;
   }
 
   #lastId(references: PublisherReferences = this.#host.references()): number | undefined {

@@ -14,8 +14,8 @@ import type { BatchedOffsetsHold } from './shared-references.ts';
 
 /** The filling that is open. */
 export interface BatchFilling {
-  /** Ends it unless it has room for so many more streams and offsets of batches. */
-  makeRoom(entries: number): void;
+  /** Ends it unless it can take a batch on the streams, with so many streams and offsets. */
+  makeRoom(entries: number, streams: Iterable<{ readonly streamId: number }>): void;
   add(batch: LocalBatch, entries: number): void;
 }
 
@@ -77,7 +77,7 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
   }
 
   refusal(): undefined {
-    this.#filling.makeRoom(this.entries);
+    this.#filling.makeRoom(this.entries, this.#parts.keys());
     return undefined;
   }
 
@@ -96,6 +96,10 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
   prepare(): Promise<void> | undefined {
     if (this.#holds.length === 0) return undefined;
     return Promise.all(this.#holds.map((hold) => hold.prepare())).then(() => undefined);
+  }
+
+  get isJudged(): boolean {
+    return this.#answer !== undefined;
   }
 
   judged(answer: BatchAnswer): void {

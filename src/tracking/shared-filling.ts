@@ -1,7 +1,6 @@
 /** What the open filling of a store without a WAL holds besides records: publishers' claims and atomic batches. */
 import type { PublisherClaim } from '../coordinator/coordinator.ts';
 import type { LocalBatch } from '../flush/local-batches.ts';
-import type { LocalClaims } from '../flush/local-claims.ts';
 import type { Mutable } from '../record/run-columns.ts';
 import type { BatchFilling } from './shared-batch-judge.ts';
 
@@ -11,22 +10,36 @@ import type { BatchFilling } from './shared-batch-judge.ts';
  */
 export const FILLING_ENTRIES_MAX = 16_384;
 
+/** Records whose publishing ids and local offsets are both consecutive. */
+interface IdSpan {
+  readonly firstId: number;
+  readonly offset: number;
+  records: number;
+}
+
+/** A frame names only its last id, which is too little to find the duplicates in it. */
+export interface FillingClaim extends PublisherClaim {
+  readonly spans: IdSpan[];
+}
+
 /** What the commit of a filling needs. */
 export interface FillingNotes {
-  readonly claims: LocalClaims;
+  readonly claims: ReadonlyMap<number, readonly FillingClaim[]>;
   readonly batches: readonly LocalBatch[];
 }
 
 export class SharedFilling implements BatchFilling {
   readonly #seal: () => void;
-  #claims = new Map<number, PublisherClaim[]>();
+  readonly #keepsOrder: boolean;
+  #claims = new Map<number, FillingClaim[]>();
   /** Those of each stream's last run, by reference. */
-  readonly #openClaims = new Map<number, Map<string, Mutable<PublisherClaim>>>();
+  readonly #openClaims = new Map<number, Map<string, Mutable<FillingClaim>>>();
   #batches: LocalBatch[] = [];
   #entries = 0;
 
-  /** `seal` ends the filling, which calls `take`. */
-  constructor(seal: () => void) {
+  /** `seal` ends the filling, which calls `take`. `keepsOrder`: the coordinator knows `OrderKeeping`. */
+  constructor(seal: () => void, keepsOrder: boolean) {
+    this.#keepsOrder = keepsOrder;
     this.#seal = seal;
   }
 
@@ -37,23 +50,32 @@ export class SharedFilling implements BatchFilling {
     previousId: number | undefined,
     publishingId: number,
     offset: number,
+    records: number,
   ): void {
+    const span = { firstId: publishingId - records + 1, offset: offset - records + 1, records };
     const known = this.#openClaims.get(streamId)?.get(reference);
     if (known !== undefined) {
+      const continues = span.firstId === known.publishingId + 1 && span.offset === known.offset + 1;
+      if (continues) (known.spans.at(-1) as IdSpan).records += records;
+      else known.spans.push(span);
       known.publishingId = publishingId;
       known.offset = offset;
       return;
     }
-    const claim = { reference, previousId, publishingId, offset };
-    const open = this.#openClaims.get(streamId) ?? new Map<string, PublisherClaim>();
+    const { firstId } = span;
+    // A record that waited for room may be known as a duplicate by now. Its claim must then be refused.
+    const before = (previousId ?? -1) < firstId ? previousId : undefined;
+    const claim = { reference, previousId: before, firstId, publishingId, offset, spans: [span] };
+    const open = this.#openClaims.get(streamId) ?? new Map<string, FillingClaim>();
     this.#openClaims.set(streamId, open.set(reference, claim));
     const claims = this.#claims.get(streamId);
     if (claims === undefined) this.#claims.set(streamId, [claim]);
     else claims.push(claim);
   }
 
-  makeRoom(entries: number): void {
-    if (this.#entries > 0 && this.#entries + entries > FILLING_ENTRIES_MAX) this.#seal();
+  makeRoom(entries: number, streams: Iterable<{ readonly streamId: number }>): void {
+    const mayOvertake = !this.#keepsOrder && [...streams].some(({ streamId }) => this.#claims.has(streamId));
+    if (mayOvertake || (this.#entries > 0 && this.#entries + entries > FILLING_ENTRIES_MAX)) this.#seal();
   }
 
   add(batch: LocalBatch, entries: number): void {

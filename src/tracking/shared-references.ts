@@ -26,8 +26,14 @@ export interface SharedReferencesHost {
   readonly later: (milliseconds: number, callback: () => void) => () => void;
   /** A write that nobody waits for has failed, and will be repeated. */
   readonly failed?: (error: unknown) => void;
-  /** A publisher's record entered the open filling. `previousId`: the id before it, as far as this process knows. */
-  readonly claim: (reference: string, previousId: number | undefined, publishingId: number, offset: number) => void;
+  /** A publisher's records entered the open filling. `previousId`: the id before them, as far as this process knows. */
+  readonly claim: (
+    reference: string,
+    previousId: number | undefined,
+    publishingId: number,
+    offset: number,
+    records: number,
+  ) => void;
   /** What `stats` or `isBuffering` say may have changed. */
   readonly changed?: () => void;
 }
@@ -266,10 +272,16 @@ export class SharedReferences implements StreamReferences {
     }
   }
 
-  published(reference: string, publishingId: number, offset: number): void {
-    this.#host.claim(reference, this.#publishers.get(reference)?.publishingId, publishingId, offset);
+  published(reference: string, publishingId: number, offset: number, records: number = 1): void {
+    this.#host.claim(reference, this.#publishers.get(reference)?.publishingId, publishingId, offset, records);
     this.#publishers.set(reference, { publishingId, offset: NaN });
     this.#host.changed?.();
+  }
+
+  /** The publisher has reached the mark, perhaps through another process. */
+  advance(reference: string, mark: PublisherMark): void {
+    const known = this.#publishers.get(reference);
+    if (known !== undefined && known.publishingId <= mark.publishingId) this.#publishers.set(reference, mark);
   }
 
   forget(reference: string): void {

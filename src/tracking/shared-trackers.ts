@@ -2,6 +2,8 @@
 import type { Background } from '../base/background.ts';
 import type { BatchAppend, BatchJudge } from '../append/atomic-batch.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
+import type { PublisherMark } from '../coordinator/coordinator.ts';
+import { unlessGone } from '../coordinator/unless-gone.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { SEGMENT_RUNS_MAX } from '../limits/limits.ts';
 import { SharedBatchJudge } from './shared-batch-judge.ts';
@@ -56,12 +58,19 @@ export class SharedTrackers extends Trackers<SharedReferences> {
       failed: this.#failed,
       maxInterval: this.#maxInterval,
       later: (milliseconds, callback) => this.#background.timers.after(milliseconds, callback),
-      claim: (reference, previousId, publishingId, offset) => {
-        this.#filling.claim(streamId, reference, previousId, publishingId, offset);
+      claim: (reference, previousId, publishingId, offset, records) => {
+        this.#filling.claim(streamId, reference, previousId, publishingId, offset, records);
       },
       changed: () => void this.changed(stream),
     });
   }
+
+  /** Asks the coordinator for a publisher's mark, and tells the stream's references. */
+  readonly refreshMark = async (streamId: number, reference: string): Promise<PublisherMark | undefined> => {
+    const mark = await unlessGone(this.#coordinator.publisherMark(streamId, reference), undefined);
+    if (mark !== undefined) this.find(streamId)?.advance(reference, mark);
+    return mark;
+  };
 
   async trimmed(streamId: number, firstOffset: number): Promise<void> {
     this.find(streamId)?.trimmed(firstOffset);

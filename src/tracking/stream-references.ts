@@ -39,8 +39,8 @@ export interface PublisherReferences {
   publisher(reference: string): PublisherMark | undefined;
   /** Where other processes may publish: the latest record that is committed now, if that can be found out. */
   committed?(reference: string): Promise<PublisherMark | undefined>;
-  /** A publisher's record entered the ring. */
-  published(reference: string, publishingId: number, offset: number): void;
+  /** A publisher's record entered the ring, as the last of `records` with consecutive ids. Default 1. */
+  published(reference: string, publishingId: number, offset: number, records?: number): void;
   /** What is known of a publisher may be wrong: `ready` is to look again. */
   forget(reference: string): void;
 }

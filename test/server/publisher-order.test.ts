@@ -4,7 +4,7 @@ import { test, type TestContext } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { until } from '../support/child-processes.ts';
 import { sharedStores } from '../support/shared-stores.ts';
-import { texts } from '../support/test-store.ts';
+import { StoreFolder, texts } from '../support/test-store.ts';
 import { answerOf, served, type ServedStore } from './server-fixture.ts';
 
 const PATH = '/v1/streams/s/records';
@@ -95,4 +95,23 @@ test('nor is one of a compressed request, which has more records than bytes', as
   assert.equal((await post(client, `${LINES}&key=k`, 0, gzipSync('a\n'.repeat(1_000)))).status, 400);
   for (const id of [500, 1_000]) assert.equal((await post(client, PATH, id, 'v')).status, 200);
   assert.match((await post(client, PATH, 999, 'a')).text, /id 999 of publisher p is not stored/);
+});
+
+test('a request that stalled holds nothing back once another server has stored its ids', async (t) => {
+  const { options } = await sharedStores();
+  const folder = new StoreFolder(t);
+  const shared = { ...options, objects: folder.path('') };
+  const one = await served(t, {}, shared);
+  const other = await served(t, {}, shared);
+  const stream = await one.store.stream('s');
+  const send = async (client: ServedStore, id: number) => (await post(client, PATH, id, String(id))).status;
+  const request = one.start('POST', LINES, headersOf(0));
+  const answer = answerOf(request);
+  request.write('0\n');
+  await until('the first line', async () => (await stream.get(0)) !== undefined);
+  assert.deepEqual([await send(other, 1), await send(one, 2)], [200, 200]);
+  request.end('1\n');
+  assert.equal((await answer).json().duplicates, 1);
+  assert.deepEqual([await send(other, 3), await send(one, 4), await send(one, 3)], [200, 200, 200]);
+  assert.deepEqual(await texts(stream.read()), ['0', '1', '2', '3', '4']);
 });

@@ -161,17 +161,18 @@ if ('missing' in postgres) {
       assert.equal((await collect(stream.read())).length, 6);
     });
 
-    test('fails a trim whose earlier append is refused at its commit', async (t) => {
+    test('holds a trim back until an earlier append that was refused at its commit is stored', async (t) => {
       const shared = new SharedStore(t, server);
       const [late, other] = [await (await shared.open()).stream('s'), await (await shared.open()).stream('s')];
       await late.publisher('p').append(0, 'event');
       await other.publisher('p').append(1, 'event');
-      const calls = [late.publisher('p').append(1, 'snapshot'), late.trim(1)];
-      await Promise.all(calls.map((call) => assert.rejects(call, coded('ERR_MILLRACE_CONFLICT'))));
-      assert.equal((await late.info()).firstOffset, 0);
+      const calls = [late.publisher('p').append(1, 'event'), late.append('snapshot')];
+      await late.trim(2);
+      assert.equal(String((await other.get(2))?.value), 'snapshot');
+      assert.deepEqual(await Promise.all(calls), [{ offset: 1, duplicate: true }, 2]);
     });
 
-    test('refuses one of two processes that publish as the same publisher, and appends nothing twice', async (t) => {
+    test('appends nothing twice when two processes publish the same records', async (t) => {
       const shared = new SharedStore(t, server);
       const stores = [await shared.open(), await shared.open()];
       const publishers = await Promise.all(stores.map(async (store) => (await store.stream('s')).publisher('p')));
@@ -180,11 +181,9 @@ if ('missing' in postgres) {
         undefined,
         undefined,
       ]);
-      const outcomes = await Promise.allSettled(publishers.map((publisher) => publisher.appendMany(records)));
-      const refused = outcomes.findIndex(({ status }) => status === 'rejected');
-      assert.equal(outcomes.filter(({ status }) => status === 'rejected').length, 1);
-      const failure = outcomes[refused] as { readonly reason: MillraceError };
-      assert.equal(failure.reason.code, 'ERR_MILLRACE_CONFLICT');
+      const outcomes = await Promise.all(publishers.map((publisher) => publisher.appendMany(records)));
+      const refused = outcomes.findIndex((answers) => answers.every(({ duplicate }) => duplicate));
+      assert.equal(outcomes.flat().filter(({ duplicate }) => duplicate).length, 20);
       assert.ok((stores[refused]?.stats().flush?.refusedRuns ?? 0) > 0);
       const again = await publishers[refused]!.appendMany([...records, { publishingId: 20, value: '20' }]);
       assert.deepEqual(

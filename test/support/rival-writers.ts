@@ -1,14 +1,18 @@
 /** Two stores that share a stream, where the second can commit between any two objects of the first. */
 import type { TestContext } from 'node:test';
 import type { OpenOptions, Stream } from '../../src/index.ts';
-import type { Coordinator } from '../../src/coordinator/coordinator.ts';
+import type { BatchCommit } from '../../src/coordinator/coordinator.ts';
 import { sharedStores } from './shared-stores.ts';
 import { StoreFolder } from './test-store.ts';
 
-/** Options of the first store. `interfere` runs with the other's stream `s` before each of its commits. */
+/**
+ * Options of the first store. `interfere` runs with the other's stream `s` before each of its commits. With `isCustom`,
+ * its coordinator does only what the contract requires.
+ */
 export async function withRival(
   t: TestContext,
   interfere: (rival: Stream) => Promise<unknown>,
+  isCustom = false,
 ): Promise<Partial<OpenOptions>> {
   const { options: shared } = await sharedStores();
   const folder = new StoreFolder(t);
@@ -17,13 +21,21 @@ export async function withRival(
   const component = shared.coordinator!;
   const open: typeof component.open = async (...args) => {
     const coordinator = await component.open(...args);
-    const commitObject: Coordinator['commitObject'] = async (commit) => {
-      await interfere(rival);
-      return coordinator.commitObject(commit);
-    };
     return new Proxy(coordinator, {
-      get: (target, name) => (name === 'commitObject' ? commitObject : (Reflect.get(target, name) as unknown)),
+      get: (target, name): unknown => {
+        if (name === 'declareFeed' && isCustom) return undefined;
+        if (name !== 'commitObject' && name !== 'commitBatches') return Reflect.get(target, name);
+        return async (commit: BatchCommit) => {
+          await interfere(rival);
+          return target[name]!(isCustom ? withoutHints(commit) : commit);
+        };
+      },
     });
   };
   return { ...options, coordinator: { open } };
+}
+
+function withoutHints(commit: BatchCommit): BatchCommit {
+  const text = JSON.stringify(commit.runs, (name, value: unknown) => (name === 'firstId' ? undefined : value));
+  return Object.assign({}, commit, { keepsOrder: false, runs: JSON.parse(text) as BatchCommit['runs'] });
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { promiseHooks } from 'node:v8';
 import { withRival } from '../support/rival-writers.ts';
-import { coded, openStore, texts } from '../support/test-store.ts';
+import { openStore, texts } from '../support/test-store.ts';
 
 test('a new id costs one promise', async (t) => {
   const publisher = (await (await openStore(t)).stream('s')).publisher('p');
@@ -53,16 +53,22 @@ test('a single append does not overtake the answer of an earlier call', async (t
   assert.deepEqual(answered, [...calls.keys()]);
 });
 
-test('every id of a frame whose commit was refused holds higher ids back', async (t) => {
+test('of a frame, only the ids that another process has stored are duplicates', async (t) => {
   const stream = await (
-    await openStore(t, await withRival(t, (rival) => rival.publisher('p').append(0, '0')))
+    await openStore(
+      t,
+      await withRival(t, (rival) =>
+        rival.publisher('p').appendMany([0, 1].map((id) => ({ publishingId: id, value: String(id) }))),
+      ),
+    )
   ).stream('s');
   const publisher = stream.publisher('p');
   await publisher.lastPublishingId();
-  const conflict = coded('ERR_MILLRACE_CONFLICT');
-  await Promise.all([1, 2, 3].map((id) => assert.rejects(publisher.append(id, String(id)), conflict)));
-  await Promise.all([1, 2].map((id) => publisher.append(id, String(id))));
-  await assert.rejects(publisher.append(4, '4'), coded('ERR_MILLRACE_CONFLICT', 'refused id 3'));
-  await Promise.all([3, 4].map((id) => publisher.append(id, String(id))));
+  assert.deepEqual(await Promise.all([0, 1, 2, 3, 4, 4].map((id) => publisher.append(id, String(id)))), [
+    { offset: undefined, duplicate: true },
+    { offset: undefined, duplicate: true },
+    ...[2, 3, 4].map((offset) => ({ offset, duplicate: false })),
+    { offset: 4, duplicate: true },
+  ]);
   assert.deepEqual(await texts(stream.read()), ['0', '1', '2', '3', '4']);
 });

@@ -43,7 +43,7 @@ for (const ending of ['release', 'close']) {
   });
 }
 
-test('after a refused commit, neither a duplicate in flight nor a prompt retry is acknowledged without its record', async (t) => {
+test('after a refused commit, a duplicate in flight is not acknowledged without its record', async (t) => {
   const { options } = await sharedStores(1_000_000);
   const folder = new StoreFolder(t);
   const ours = await (await folder.open(options)).stream('s');
@@ -52,9 +52,10 @@ test('after a refused commit, neither a duplicate in flight nor a prompt retry i
   assert.equal(await publisher.lastPublishingId(), undefined);
   await theirs.publisher('p').append(0, LARGE, { key: '0' });
   const send = (id: number) => publisher.append(id, LARGE, { key: String(id) });
-  const conflict = coded('ERR_MILLRACE_CONFLICT');
-  const retried = [1, 2, 3].map((id) => assert.rejects(send(id), conflict).then(() => send(id)));
-  await assert.rejects(send(1), conflict);
+  const [resent, ...retried] = [0, 1, 2, 3].map(send);
+  assert.equal((await send(1)).duplicate, true);
+  assert.equal(String((await theirs.get(1))?.key), '1');
+  assert.equal((await resent)?.duplicate, true);
   assert.deepEqual(
     await Promise.all(retried),
     [1, 2, 3].map((offset) => ({ offset, duplicate: false })),
@@ -119,7 +120,6 @@ test('refused ids that were resent through another process stop holding others b
   const theirs = (await (await folder.open(options)).stream('s')).publisher('p');
   await Promise.allSettled([0, 1, 2, 3].map((id) => ours.append(id, LARGE)));
   await theirs.append(3, LARGE);
-  await assert.rejects(ours.append(4, 'e'), /refused id 3/);
   assert.deepEqual(await ours.append(4, 'e'), { offset: 4, duplicate: false });
 });
 

@@ -29,3 +29,13 @@ test('an id that the other process stored is a duplicate', async (t) => {
   const answers = await Promise.all([publisher.append(1, 'again'), stream.append('plain')]);
   assert.deepEqual(answers, [{ offset: 1, duplicate: true }, 2]);
 });
+
+test('a sender that alternates without asking costs one commit for each append', async (t) => {
+  const [folder, { options }] = [new StoreFolder(t), await sharedStores()];
+  const stores = [await folder.open(options), await folder.open(options)];
+  for (let id = 0; id < 6; id += 1) {
+    const stream = await stores[id % 2]!.stream('s');
+    assert.deepEqual(await stream.publisher('p').append(id, 'v'), { offset: id, duplicate: false });
+  }
+  for (const store of stores) assert.equal(store.stats().flush?.segments, 3);
+});

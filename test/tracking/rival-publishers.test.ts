@@ -1,10 +1,10 @@
 /** Publishers of a shared store whose objects interleave with those of another process, or conflict with them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
-import { isMillraceError, type Published } from '../../src/index.ts';
+import { SeededRandom } from '../../src/base/random.ts';
+import type { Published } from '../../src/index.ts';
 import { withRival } from '../support/rival-writers.ts';
-import { openStore, texts } from '../support/test-store.ts';
+import { coded, collect, openStore, texts } from '../support/test-store.ts';
 
 const valueOf = (id: number) => `q${id}`.padEnd(3_000);
 const recordsOf = (first: number, count: number) =>
@@ -25,48 +25,96 @@ test('each record of a batch that spans objects is acknowledged with its own off
   assert.deepEqual(again, { offset: answers[99]!.offset, duplicate: true });
 });
 
-test('batches that are resent after conflicts are stored once, in order, at their acknowledged offsets', async (t) => {
-  const counts = fc.array(fc.constantFrom(1, 3, 20, 50), { minLength: 3, maxLength: 6 });
-  const conflicts = fc.array(fc.boolean(), { minLength: 4, maxLength: 8 });
-  let refusals = 0;
-  const property = fc.asyncProperty(counts, conflicts, async (sizes, plan) => {
-    const pending = [true, ...plan];
-    let id = 0;
-    // A run is refused whole when any publisher in it has published elsewhere.
-    const options = await withRival(t, (rival) =>
-      pending.shift() === true
-        ? rival
-            .publisher('p')
-            .append(id++, 'p')
-            .catch(() => rival.publisher('p').skipRefused())
-        : rival.append('other'),
+for (const isCustom of [false, true]) {
+  test(`racing resends are stored once, and fail or reorder nothing (custom coordinator: ${isCustom})`, async (t) => {
+    const random = new SeededRandom(Number(isCustom) + 1);
+    const recordOf = (name: string, publishingId: number) => ({
+      publishingId,
+      value: `${name}${publishingId}`.padEnd(publishingId % 7 === 0 ? 9_000 : 1),
+      ...(publishingId % 4 === 0 && { key: 'k', headers: [['h', 'v'] as const] }),
+    });
+    const sent = { p: [] as number[], q: [] as number[] };
+    const theirs = new Set<string>();
+    const options = await withRival(
+      t,
+      async (rival) => {
+        const name = random.below(2) === 0 ? 'p' : 'q';
+        const last = (await rival.publisher(name).lastPublishingId({ durable: true })) ?? -1;
+        const ids = sent[name].filter((id) => id > last).slice(0, random.below(4) * random.below(6));
+        const records = ids.map((id) => recordOf(name, id));
+        await rival.publisher(name).appendMany(records);
+        for (const { value } of records) theirs.add(value);
+      },
+      isCustom,
     );
-    const stream = await (await openStore(t, options)).stream('s');
-    const [contested, publisher] = [stream.publisher('p'), stream.publisher('q')];
-    await Promise.all([contested.lastPublishingId(), publisher.lastPublishingId()]);
-    let total = 0;
-    const answers = new Map<number, Published>();
-    const send = async (records: ReturnType<typeof recordsOf>): Promise<void> => {
-      contested.append(id++, 'p').catch(() => contested.skipRefused());
-      try {
-        const published = await publisher.appendMany(records);
-        for (const [index, answer] of published.entries()) answers.set(records[index]!.publishingId, answer);
-      } catch (error) {
-        if (!isMillraceError(error, 'ERR_MILLRACE_CONFLICT')) throw error;
-        refusals += 1;
-        await send(records);
+    const diskless = { ...options.diskless, maxQueuedBytes: 2 ** 24 };
+    const store = await openStore(t, { ...options, diskless });
+    const [stream, side] = [await store.stream('s'), await store.stream('side')];
+    for (const name of ['p', 'q']) await stream.publisher(name).lastPublishingId();
+    const calls: [string, Promise<Published>][] = [];
+    const plain = (offset: number): Published => ({ offset, duplicate: false });
+    const sideValues: string[] = [];
+    for (let step = 0; step < 160; step += 1) {
+      const [kind, value] = [random.below(8), `other${step}`];
+      if (kind < 2) calls.push([value, stream.append(value).then(plain)]);
+      else if (kind === 2) {
+        const batch = store
+          .batch()
+          .append(stream, [value])
+          .append(side, [value], { expectedOffset: sideValues.length });
+        const both = Promise.all([batch.commit(), side.append('after')]);
+        calls.push([value, both.then(([offsets]) => plain(offsets[0]!))]);
+        sideValues.push(value, 'after');
+      } else {
+        const name = random.below(2) === 0 ? 'p' : 'q';
+        const records = Array.from({ length: kind === 7 ? random.below(70) : 3 }, () => {
+          sent[name].push((sent[name].at(-1) ?? -1) + 1 + Number(random.below(4) === 0));
+          return recordOf(name, sent[name].at(-1)!);
+        });
+        const many = kind > 5 ? stream.publisher(name).appendMany(records) : undefined;
+        for (const [index, { publishingId, value, ...rest }] of records.entries()) {
+          const answer = many?.then((answers) => answers[index]!);
+          calls.push([value, answer ?? stream.publisher(name).append(publishingId, value, rest)]);
+        }
       }
-    };
-    await Promise.all(sizes.map((count) => send(recordsOf((total += count) - count, count))));
-    const values = await texts(stream.read());
-    assert.deepEqual(
-      values.filter((value) => value?.startsWith('q')),
-      recordsOf(0, total).map(({ value }) => value),
-    );
-    for (const [publishingId, { offset, duplicate }] of answers) {
-      if (!duplicate || offset !== undefined) assert.equal(values[offset!], valueOf(publishingId));
+      if (random.below(6) === 0) await calls.at(-1)?.[1];
     }
+    const answers = await Promise.all(calls.map(([, answer]) => answer));
+    const values = await texts(stream.read());
+    assert.equal(values.length, calls.length);
+    let last = -1;
+    for (const [index, { offset, duplicate }] of answers.entries()) {
+      const [value] = calls[index]!;
+      assert.equal(duplicate, theirs.has(value));
+      if (offset !== undefined) assert.equal(values[offset], value);
+      if (duplicate) continue;
+      assert.ok(offset! > last, 'the records of a process keep their order');
+      last = offset!;
+    }
+    for (const name of ['p', 'q'] as const) {
+      const stored = (await collect(stream.read())).filter(({ value }) => String(value).startsWith(name));
+      assert.deepEqual(
+        stored.map(({ value, key }) => [String(value), key !== null]),
+        sent[name].map((id) => [recordOf(name, id).value, id % 4 === 0]),
+      );
+    }
+    assert.deepEqual(await texts(side.read()), sideValues);
+    assert.ok(store.stats().flush!.refusedRuns > 0);
+    assert.deepEqual((await store.verify()).problems, []);
   });
-  await fc.assert(property, { numRuns: 5, endOnFailure: true });
-  assert.ok(refusals > 0);
+}
+
+test('records that wait for their second commit are not acknowledged once their stream is deleted', async (t) => {
+  let commits = 0;
+  const options = await withRival(t, async (rival) => {
+    commits += 1;
+    await (commits === 1 ? rival.publisher('p').append(0, 'a') : other.deleteStream('s'));
+  });
+  const other = await openStore(t, options);
+  const stream = await (await openStore(t, options)).stream('s');
+  await stream.publisher('p').lastPublishingId();
+  const first = stream.append('first', { expectedOffset: 1 });
+  const calls = [stream.publisher('p').appendMany(recordsOf(0, 2)), stream.append('plain')];
+  await Promise.all(calls.map((call) => assert.rejects(call, coded('ERR_MILLRACE_STREAM_NOT_FOUND'))));
+  assert.equal(await first, 1);
 });

@@ -54,8 +54,11 @@ export class BatchPlacement {
   /** By stream id, the index of the run that was placed last. */
   readonly #lastRuns = new Map<number, number>();
   readonly #consumers = new Map<number, StagedConsumers>();
+  /** The streams that take nothing more; see `OrderKeeping`. */
+  readonly #stopped: Set<number> | undefined;
 
-  constructor(state: State, runs: readonly CommitRun[]) {
+  constructor(state: State, runs: readonly CommitRun[], keepsOrder: boolean) {
+    this.#stopped = keepsOrder ? new Set() : undefined;
     this.#state = state;
     this.#runs = runs;
     this.#watermarks = new Watermarks(state);
@@ -63,10 +66,13 @@ export class BatchPlacement {
 
   *judge(parts: readonly BatchPart[]): Sliced<BatchAnswer> {
     const nextOffsets = yield* mapped(parts, 1, ({ streamId }) => this.#endOf(streamId));
-    const refusal = firstRefusal(
-      yield* mapped(parts, partWork, (part, index) => this.#reasonAgainst(part, nextOffsets[index])),
-    );
+    const stopped = parts.findIndex(({ streamId }) => this.#stopped?.has(streamId));
+    const refusal: BatchRefusal | undefined =
+      stopped >= 0
+        ? { reason: 'publisher', part: stopped }
+        : firstRefusal(yield* mapped(parts, partWork, (part, index) => this.#reasonAgainst(part, nextOffsets[index])));
     yield* visit(parts, partWork, ({ streamId, run, offsets }) => {
+      if (refusal?.reason === 'publisher') this.#stopped?.add(streamId);
       if (run !== undefined) this.#place(run, refusal !== undefined);
       if (refusal === undefined && offsets !== undefined && offsets.size > 0) this.#staged(streamId).store(offsets);
     });
@@ -75,7 +81,11 @@ export class BatchPlacement {
 
   /** Places the runs that no batch has named, and returns all in their order. */
   finish(): Sliced<PlacedRun[]> {
-    return mapped(this.#runs, placingWork, (_, index) => this.#placed[index] ?? this.#place(index, false));
+    return mapped(
+      this.#runs,
+      placingWork,
+      ({ streamId }, index) => this.#placed[index] ?? this.#place(index, this.#stopped?.has(streamId) === true),
+    );
   }
 
   /** What changes about feeds, publishers and consumers. */

@@ -15,7 +15,7 @@ export class PublisherMarks {
     this.#stream = stream;
   }
 
-  /** Whether every publisher still is where its writer believes it to be. */
+  /** Whether no record of the claims can have been stored through another writer. */
   accepts(claims: readonly PublisherClaim[]): boolean {
     const seen = new Set<string>();
     for (const { reference, previousId, publishingId } of claims) {
@@ -24,8 +24,9 @@ export class PublisherMarks {
       if (seen.has(reference)) throw invalid(`a run names publisher ${reference} twice`);
       seen.add(reference);
     }
-    return claims.every(({ reference, previousId }) => {
+    return claims.every(({ reference, previousId, firstId }) => {
       const mark = this.#moved.get(reference) ?? this.#stream.publishers.get(reference);
+      if (firstId !== undefined) return (mark?.publishingId ?? -1) < firstId;
       return mark?.publishingId === previousId;
     });
   }

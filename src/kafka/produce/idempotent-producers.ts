@@ -87,11 +87,11 @@ class History {
       // It cannot have been stored in part, so its first sequences belong to other records.
       if (publisher.isAtomic(records)) throw outOfOrder(stamp, last + 1);
     }
-    const queued = { firstId, lastId, durable: this.#publish(publisher, firstId, batch) };
+    const queued = { firstId, lastId, durable: this.#publish(publisher, retry, batch) };
     // They must be consecutive, which they are not after a truncation or the term of another listener.
     if (this.#recent.at(-1)?.lastId !== firstId - 1) this.#recent = [];
     if (this.#recent.push(queued) > BATCHES_KEPT) this.#recent.shift();
-    return firstId <= (last ?? -1) ? { durable: checked(retry, queued.durable) } : queued;
+    return queued;
   }
 
   #open(stamp: ProducerStamp, firstId: number): void {
@@ -108,11 +108,14 @@ class History {
     return this.#recent.length < BATCHES_KEPT && this.#recent.every((recent) => recent.firstId > lastId);
   }
 
-  #publish(publisher: Publisher, firstId: number, { records, logAppendTime }: StampedBatch): Promise<Appended> {
-    return publisher.appendPacked(firstId, records).then(
-      ({ duplicates, firstOffset, splits }) => {
+  #publish(publisher: Publisher, retry: Retry, { stamp, records, logAppendTime }: StampedBatch): Promise<Appended> {
+    return publisher.appendPacked(retry.firstId, records).then(
+      async ({ duplicates, firstOffset, splits }) => {
         this.openingId = undefined;
-        return duplicates === 0 ? { baseOffset: baseOffsetOf(firstOffset, splits), logAppendTime } : STORED_BEFORE;
+        if (duplicates === 0) return { baseOffset: baseOffsetOf(firstOffset, splits), logAppendTime };
+        // This throws if the ids were not stored but passed, by a newer epoch on another listener.
+        firstIdOf(stamp, records.length, await publisher.lastPublishingId());
+        return { ...STORED_BEFORE, baseOffset: await checkOriginal(retry, undefined) };
       },
       (error: unknown) => {
         this.#recent = [];

@@ -22,7 +22,7 @@ export interface JobContext {
 
 export function makeFlushScheduler(
   { environment, settings, storeId, announcer, coordinator, pool, objects, admit, inline }: JobContext,
-  hooks: Pick<FlushOptions, 'compression' | 'isPressed' | 'claims' | 'batches' | 'committed' | 'failed'>,
+  hooks: Pick<FlushOptions, 'compression' | 'isPressed' | 'local' | 'committed' | 'failed'>,
 ): FlushScheduler {
   return new FlushScheduler({
     ...hooks,

@@ -5,21 +5,19 @@
  */
 import { required } from '../../base/assert.ts';
 import { setImmediate } from '../../base/event-loop.ts';
-import { type Sliced, startSlices, visit } from '../../base/slices.ts';
-import type { CommitAnswer } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import type { FlushedSegment } from '../../flush/flush-job.ts';
 import type { FlushScheduler } from '../../flush/scheduler.ts';
 import type { Compression } from '../../record/stream-config.ts';
 import { ANY_COMMIT, type Followers } from '../../read/followers.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
 import type { SealedSlot } from '../../ring/producer.ts';
-import { CommitDurability, type RunOutcome, type RunOutcomes } from '../../append/commit-durability.ts';
+import { CommitDurability } from '../../append/commit-durability.ts';
 import { Lane } from '../../append/lane.ts';
 import { recordBytesMax } from '../config/geometry.ts';
-import { type FillingNotes, SharedFilling } from '../../tracking/shared-filling.ts';
+import { SharedFilling } from '../../tracking/shared-filling.ts';
 import { SharedTrackers } from '../../tracking/shared-trackers.ts';
+import { FillingCommit } from './filling-commit.ts';
 import type { StoreWriter } from './store-writer.ts';
 import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
 import { FillingAge } from '../../append/filling-age.ts';
@@ -41,9 +39,9 @@ export class DisklessWriter implements StoreWriter {
   readonly #options: DisklessWriterOptions;
   readonly #ring: SharedArrayBuffer;
   readonly #durability: CommitDurability;
-  readonly #filling = new SharedFilling(() => this.lane.seal());
+  readonly #filling: SharedFilling;
   /** Of the fillings that are sealed and not committed, by slot sequence. */
-  readonly #notes = new Map<number, FillingNotes>();
+  readonly #notes = new Map<number, FillingCommit>();
   /** When the current filling is uploaded although it is not full. */
   readonly #age: FillingAge;
   #release: (() => void) | undefined;
@@ -64,6 +62,8 @@ export class DisklessWriter implements StoreWriter {
     // Only a batch that is larger goes beyond this: the memory behind it stays untouched until then.
     const words = new LaneWords(this.#ring);
     for (let index = 0; index < geometry.slots; index += 1) words.publishSlotLimit(index, diskless.slotBytes);
+    // Feeds and `OrderKeeping` are both what only millrace's own coordinators have.
+    this.#filling = new SharedFilling(() => this.lane.seal(), coordinator.supports('feeds'));
     this.trackers = new SharedTrackers(coordinator, options.background, settings.tracking.maxInterval, this.#filling);
     this.flush = this.#makeScheduler();
     const made: { durability?: CommitDurability } = {};
@@ -144,43 +144,34 @@ export class DisklessWriter implements StoreWriter {
   #makeScheduler(): FlushScheduler {
     return makeFlushScheduler(this.#options, {
       compression: this.#options.compression,
-      claims: (slot) => this.#notesOf(slot).claims,
-      batches: (slot) => this.#notesOf(slot).batches,
-      committed: (slot, segment, answer) =>
-        startSlices(outcomesOf(segment, answer), (outcomes) => this.#committed(slot, outcomes)),
+      local: (slot) => this.#notesOf(slot),
+      committed: (slot) => this.#committed(slot),
       failed: (error) => {
         this.fail(error);
       },
     });
   }
 
-  #notesOf({ slotSequence }: SealedSlot): FillingNotes {
+  #notesOf({ slotSequence }: SealedSlot): FillingCommit {
     return required(this.#notes.get(slotSequence), 'a filling is sealed before it is flushed');
   }
 
   #sealed(slot: SealedSlot): void {
     this.#age.stop();
-    this.#notes.set(slot.slotSequence, this.#filling.take());
+    this.#notes.set(slot.slotSequence, new FillingCommit(this.#filling.take(), this.trackers.refreshMark));
     const { geometry, logEnd } = this.lane.producer;
     this.#durability.sealed(slot.slotSequence, logEnd);
     this.flush.add({ lane: LANE, ring: this.#ring, geometry }, [slot], Promise.resolve());
   }
 
   /** In one piece: a caller that appends again on its answer must find the slot free. */
-  #committed(slot: SealedSlot, outcomes: RunOutcomes): void {
+  #committed(slot: SealedSlot): void {
+    const { outcomes } = this.#notesOf(slot);
     this.#notes.delete(slot.slotSequence);
-    if (!this.lane.pending.isEmpty) this.#failTrims(outcomes);
     this.#durability.committed(slot, outcomes);
     this.lane.release(slot.slotSequence);
     this.#options.followers.wake(ANY_COMMIT);
     this.onCommitted();
-  }
-
-  /** The log becomes durable beyond a refused run too, which a trim must not take for its records being stored. */
-  #failTrims(outcomes: RunOutcomes): void {
-    for (const [streamId, runs] of outcomes) {
-      for (const run of runs) if ('refused' in run) this.lane.pending.failTrims(streamId, run.refused);
-    }
   }
 
   /** While an append waits, its filling ages and the process must not end. */
@@ -204,30 +195,4 @@ export class DisklessWriter implements StoreWriter {
       if (this.#notes.size === 0 && this.lane.failure === undefined) this.lane.seal();
     });
   }
-}
-
-function* outcomesOf(segment: FlushedSegment, answer: CommitAnswer | undefined): Sliced<RunOutcomes> {
-  const outcomes = new Map<number, RunOutcome[]>();
-  yield* visit(segment.runs, 1, ({ streamId, localOffset }, index) => {
-    const { firstOffset, refused: isRefused } = answer?.runs[index] ?? {};
-    if (firstOffset === undefined && isRefused !== true) return;
-    const outcome =
-      firstOffset === undefined
-        ? { localOffset, refused: refused(streamId) }
-        : { localOffset, shift: firstOffset - localOffset };
-    const ofStream = outcomes.get(streamId);
-    if (ofStream === undefined) outcomes.set(streamId, [outcome]);
-    else ofStream.push(outcome);
-  });
-  return outcomes;
-}
-
-function refused(streamId: number): MillraceError {
-  return new MillraceError(
-    'ERR_MILLRACE_CONFLICT',
-    `appends to stream ${streamId} were refused: one of their publishers has also published from another process. ` +
-      'A batch that spans several objects may be partly stored. Send all records again: published records that ' +
-      'were stored are reported as duplicates',
-    { details: { streamId } },
-  );
 }

@@ -128,6 +128,15 @@ it('sees no gap where another listener has stored the batches between', async (t
   assert.deepEqual([await one.send(0), await other.send(1), await one.send(2), await other.send(4)], [0, 1, 2, GAP]);
 });
 
+it('judges a batch by what another listener has stored under its sequences', async (t) => {
+  const { one, other } = await twoListeners(t);
+  assert.deepEqual([await one.send(0), await other.send(1, 3), await one.send(1, 3)], [0, 1, 1]);
+  assert.deepEqual(await Promise.all([one.send(4, 2), other.send(4, 2)]), [4, 4]);
+  assert.deepEqual([await one.send(6), await other.send(6, 1, 0, 'different')], [6, GAP]);
+  assert.deepEqual([await one.send(0, 1, 1), await other.send(7)], [7, 'INVALID_PRODUCER_EPOCH']);
+  assert.deepEqual(await texts(one.stream.read()), [...numbered(7, ''), '0']);
+});
+
 it('stores once and in order while two listeners race and the coordinator fails', async (t) => {
   const { one, other, service } = await twoListeners(t);
   const random = new SeededRandom(1);

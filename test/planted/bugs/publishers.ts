@@ -10,6 +10,22 @@ const PROGRESS = 'a publisher is not held back for ever';
 
 export const PUBLISHER_BUGS: readonly PlantedBug[] = [
   {
+    name: 'first id of a run stored by two processes',
+    file: 'src/coordinator/commands/publisher-marks.ts',
+    source: `?? -1) < firstId;`,
+    replacement: `?? -1) <= firstId;`,
+    breaks: 'a record that is resent through another process is stored once',
+    caughtBy: test('kafka/produce/idempotence', 'judges a batch by what another listener has stored'),
+  },
+  {
+    name: 'batch overtakes a run that is flushed again',
+    file: 'src/flush/local-batches.ts',
+    source: `keepsOrder: true`,
+    replacement: `keepsOrder: false`,
+    breaks: 'the records of a process keep their order',
+    caughtBy: test('tracking/rival-publishers', 'racing resends are stored once'),
+  },
+  {
     name: 'Kafka batch that an unknown producer skipped counts as stored',
     file: 'src/kafka/produce/idempotent-producers.ts',
     source: `if (lastId < last && beganMidway(last)) return false;`,
@@ -131,8 +147,8 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
   {
     name: 'publisher order ignores a body still arriving',
     file: ORDER,
-    source: `?? -1) + 1) break;`,
-    replacement: `?? -1) + 2) break;`,
+    source: `hasReached(firstId - 1)`,
+    replacement: `hasReached(firstId - 2)`,
     breaks: 'a request does not pass the ids of an earlier one',
     caughtBy: test('server/publisher-order', 'a request does not pass ids whose body is still arriving'),
   },
