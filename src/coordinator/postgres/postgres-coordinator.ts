@@ -5,7 +5,6 @@
 import { systemClock, type Clock } from '../../base/clock.ts';
 import { systemRandom, type Random } from '../../base/random.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
-import type { CoordinatorComponent } from '../component.ts';
 import {
   COORDINATOR_TIMES_DEFAULT,
   type BatchCommit,
@@ -43,6 +42,7 @@ import type { InlineCoordinator, InlineEntry, InlineTotals } from '../inline-obj
 import { INLINE_FLAG } from '../object-key.ts';
 import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan, StreamRange } from '../job.ts';
 import { ConnectionQueue } from './connection-queue.ts';
+import type { ImportingComponent } from '../state-import.ts';
 import { openConnections } from './connections.ts';
 import { correctClock } from './correct-clock.ts';
 import { CreationBatches } from './creation-batches.ts';
@@ -71,6 +71,7 @@ import {
   runsOfObject,
 } from './object-queries.ts';
 import { checkPostgresOptions, type PostgresOptions, type PostgresSettings } from './options.ts';
+import { PostgresImport } from './postgres-import.ts';
 import { readConfigs } from './read-configs.ts';
 import { keepOffsets, publisherMark, trackedOffsets } from './references.ts';
 import { ensureReplicaIdentity } from './replica-identity.ts';
@@ -99,9 +100,20 @@ export interface PostgresEnvironment {
 const SYSTEM: PostgresEnvironment = { clock: systemClock, random: systemRandom };
 
 /** Checks the options now; connects when the store is opened. */
-export function describePostgres(options: PostgresOptions): CoordinatorComponent {
+export function describePostgres(options: PostgresOptions): ImportingComponent {
   const settings = checkPostgresOptions(options);
-  return { open: (times, use) => openPostgresCoordinator(settings, times, SYSTEM, use?.readOnly === false) };
+  return {
+    open: (times, use) => openPostgresCoordinator(settings, times, SYSTEM, use?.readOnly === false),
+    openImport: () => new PostgresImport(databaseOf(settings, SYSTEM, true), settings),
+  };
+}
+
+function databaseOf(settings: PostgresSettings, { clock, random }: PostgresEnvironment, isWriter: boolean): Database {
+  const { schema, resolveTimeout } = settings;
+  const tables = tablesOf(schema);
+  const connections = openConnections(settings);
+  const queue = new ConnectionQueue(settings, isWriter, clock);
+  return new Database({ ...connections, queue, tables, schema, resolveTimeout, clock, random, isWriter });
 }
 
 export async function openPostgresCoordinator(
@@ -110,11 +122,9 @@ export async function openPostgresCoordinator(
   { clock, random }: PostgresEnvironment = SYSTEM,
   isWriter: boolean = false,
 ): Promise<PostgresCoordinator> {
-  const { schema, resolveTimeout, migrate } = settings;
-  const tables = tablesOf(schema);
-  const connections = openConnections(settings);
-  const queue = new ConnectionQueue(settings, isWriter, clock);
-  const database = new Database({ ...connections, queue, tables, schema, resolveTimeout, clock, random, isWriter });
+  const { schema, migrate } = settings;
+  const database = databaseOf(settings, { clock, random }, isWriter);
+  const { tables } = database;
   try {
     await database.read((session) => prepareSchema(session, schema, tables, migrate), LONG_SILENCE);
     if (migrate) await ensureReplicaIdentity(database);
