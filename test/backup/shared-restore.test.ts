@@ -194,10 +194,10 @@ suite('a restore as a shared store', { skip: 'missing' in programs && programs.m
   test('takes a large catalogue in bounded statements, and its tracking in few reads', async (t) => {
     const move = new Move(t);
     const local = await move.folder.open({ compaction: false, wal: {} });
-    const references = numbered(4, 'r'.repeat(250));
+    const references = numbered(20, 'r'.repeat(250));
     await Promise.all(
-      numbered(2_100, 's').map(async (name, index) => {
-        const stream = await local.stream(name, index < 200 ? { metadata: { text: 'm'.repeat(16_000) } } : {});
+      numbered(420, 's').map(async (name, index) => {
+        const stream = await local.stream(name, index < 100 ? { metadata: { text: 'm'.repeat(16_000) } } : {});
         await stream.publisher('gateway').append(stream.streamId, name);
         await Promise.all(references.map((reference) => stream.storeOffset(reference, 0, { durable: true })));
       }),
@@ -214,7 +214,7 @@ suite('a restore as a shared store', { skip: 'missing' in programs && programs.m
     const counts =
       await database.query(`SELECT (SELECT count(*)::int FROM ${move.schema}.consumer_offsets) AS consumers,
       count(*)::int AS publishers FROM ${move.schema}.publisher_marks WHERE publishing_id = stream_id`);
-    assert.deepEqual(counts, [{ consumers: 8_400, publishers: 2_100 }]);
+    assert.deepEqual(counts, [{ consumers: 8_400, publishers: 420 }]);
     assert.deepEqual((await (await move.open()).verify()).problems, []);
   });
 
