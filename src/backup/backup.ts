@@ -118,6 +118,8 @@ export async function takeBackup(
   const { numbers, marked } = catalogue;
   const number = [...marked].reduce((most, each) => Math.max(most, each), numbers.at(-1) ?? 0) + 1;
   const latest = numbers.length === 0 ? undefined : await chooseBackup(place, numbers.at(-1));
+  if (catalogue.terms.length > 0 || latest?.point !== undefined)
+    throw new MillraceError('ERR_MILLRACE_FOREIGN_FILE', 'the target holds a replica: back up into a separate target');
   const present = await findPresent(source, place, latest);
   const copied = { objects: 0, bytes: 0 };
   const { image, instant } = await copyInstant(source, place, runner, options, number, present, copied);
@@ -300,7 +302,7 @@ async function removeOld(
   return { gone: old, ...(error === undefined ? {} : { deletionError: error }) };
 }
 
-async function writeObject(target: ObjectStore, key: string, parts: readonly Uint8Array[]): Promise<void> {
+export async function writeObject(target: ObjectStore, key: string, parts: readonly Uint8Array[]): Promise<void> {
   const writer = await target.create(key);
   try {
     for (const part of parts) await writer.write(part);

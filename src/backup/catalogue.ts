@@ -14,6 +14,7 @@ import {
   decodeHead,
   parseBackupKey,
   parseSparedKey,
+  termNumber,
 } from './format.ts';
 
 /** Where backups go: an object store, open here and as a descriptor for workers. */
@@ -29,15 +30,18 @@ export interface Catalogue {
   readonly marked: ReadonlySet<number>;
 }
 
-export async function readCatalogue(target: ObjectStore): Promise<Catalogue> {
+/** Only the target of a replica has `terms`: their keys, ascending. */
+export async function readCatalogue(target: ObjectStore): Promise<Catalogue & { readonly terms: string[] }> {
+  const terms: string[] = [];
   const numbers: number[] = [];
   const marked = new Set<number>();
   for await (const { key } of target.list(BACKUP_PREFIX)) {
     const [number, spared] = [parseBackupKey(key), parseSparedKey(key)];
     if (number !== undefined) numbers.push(number);
     if (spared !== undefined) marked.add(spared);
+    if (termNumber(key) > 0) terms.push(key);
   }
-  return { numbers: numbers.sort((left, right) => left - right), marked };
+  return { numbers: numbers.sort((left, right) => left - right), marked, terms: terms.sort() };
 }
 
 export async function listBackups(target: ObjectStore): Promise<number[]> {
@@ -56,6 +60,38 @@ export async function chooseBackup(place: BackupPlace, number: number | undefine
   const chosen = number ?? (await listBackups(place.objects)).at(-1);
   if (chosen === undefined) throw backupNotFound(place.descriptor, 'no complete backup');
   return readHead(place, chosen);
+}
+
+/** The head of the last backup that was taken no later than `at`. */
+export async function chooseByTime(place: BackupPlace, at: number): Promise<BackupHead> {
+  const numbers = await listBackups(place.objects);
+  let [found, later]: (BackupHead | undefined)[] = [];
+  const damages = new Map<number, unknown>();
+  for (let [low, high] = [0, numbers.length]; low < high;) {
+    const middle = (low + high) >>> 1;
+    const number = numbers[middle] as number;
+    const head = await readHead(place, number)
+      .catch(unlessPruned)
+      .catch((error: unknown) => {
+        unlessCorrupt(error);
+        damages.set(number, error);
+      });
+    if (head === undefined) high -= numbers.splice(middle, 1).length;
+    else if (head.createdAt <= at) [found, low] = [head, middle + 1];
+    else [later, high] = [head, middle];
+  }
+  // A corrupt head matters only if it may be the one that was asked for.
+  for (const [number, error] of damages)
+    if (number > (found?.number ?? 0) && number < (later?.number ?? Infinity)) throw error;
+  if (found !== undefined) return found;
+  const what = later && `no backup that old, as its first is of ${new Date(later.createdAt).toISOString()}`;
+  throw backupNotFound(place.descriptor, what ?? 'no complete backup');
+}
+
+/** A running replica removes its oldest points at any time. */
+export function unlessPruned(error: unknown): undefined {
+  if (!isMillraceError(error) || error.kind !== 'not-found') throw error;
+  return undefined;
 }
 
 /** The state that a backup holds. */
@@ -109,7 +145,7 @@ function backupNotFound(place: ObjectStoreDescriptor, what: string): MillraceErr
 }
 
 /** Only what is known to be no secret: the options of other object stores may hold anything. */
-function nameOf({ options: { root, bucket, prefix, endpoint } }: ObjectStoreDescriptor): string {
+export function nameOf({ options: { root, bucket, prefix, endpoint } }: ObjectStoreDescriptor): string {
   if (typeof root === 'string') return root;
   if (typeof bucket !== 'string') return 'the target';
   const url = `s3://${bucket}/${typeof prefix === 'string' ? prefix : ''}`;

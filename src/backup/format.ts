@@ -5,7 +5,7 @@
  * ```
  *   0 checksum u64      xxh64 of bytes [8, 128)
  *   8 magic u32         "MRBK"
- *  12 version u16
+ *  12 version u16       2: a point of a replica, see `point-format.ts`
  *  14 flags u16         bit 0: `hasOnlyCopies`, bit 1: `followsAll`
  *  16 store id 16 B
  *  32 number u64        of the backup, from 1
@@ -17,21 +17,24 @@
  *  80 image bytes u64
  *  88 slots u32         WAL files of the store; 0: it has no WAL
  *  92 slot bytes u32
- *  96 reserved 32 B 0
+ *  96 point u64         xxh64 of what follows the head; 0 in version 1
+ * 104 reserved 24 B 0
  * 128 image
  * ```
  */
 import { bytesEqual, readInt64, readUint64, viewOf, writeInt64, writeUint64 } from '../base/bytes.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { checksumText } from './copy-job.ts';
 
 const BACKUP_MAGIC = 0x4b42524d;
 const BACKUP_VERSION = 1;
+const POINT_VERSION = 2;
 export const BACKUP_HEAD_BYTES = 128;
 const ONLY_COPIES = 1;
 const FOLLOWS_ALL = 2;
 const CHECKED_FROM = 8;
-const RESERVED_FROM = 96;
+const RESERVED_FROM = 104;
 const STORE_ID_BYTES = 16;
 
 const HEAD_FIELD = {
@@ -49,10 +52,12 @@ const HEAD_FIELD = {
   imageBytes: 80,
   slots: 88,
   slotBytes: 92,
+  point: 96,
 } as const;
 
 /** Backups and the objects they share lie in the same place. */
 export const BACKUP_PREFIX = 'backups/';
+export const TERM_PREFIX = 'backups/terms/';
 export const SEGMENT_PREFIX = 'segments/';
 const NUMBER_DIGITS = 16;
 const PATTERN = /^backups\/([0-9]{16})\.backup$/;
@@ -79,6 +84,16 @@ export function parseBackupKey(key: string): number | undefined {
   return Number.isSafeInteger(number) && number > 0 ? number : undefined;
 }
 
+/** A writer's turn at a replica. Of two with one number, the nonce decides. */
+export function termKey(number: number, nonce: string, storeId: string): string {
+  return `${TERM_PREFIX}${String(number).padStart(NUMBER_DIGITS, '0')}-${nonce}-${storeId}.term`;
+}
+
+/** The number in the key of a term; 0 for anything else. */
+export function termNumber(key: string | undefined): number {
+  return Number(/^backups\/terms\/([0-9]{16})-[0-9a-f-]+\.term$/.exec(key ?? '')?.[1] ?? 0);
+}
+
 export interface BackupHead {
   readonly storeId: Uint8Array;
   readonly number: number;
@@ -93,6 +108,8 @@ export interface BackupHead {
   readonly hasOnlyCopies: boolean;
   /** No earlier backup is ahead of it, except those that are marked. Versions up to 0.3.0 always say false. */
   readonly followsAll: boolean;
+  /** Only of a replica's point: the checksum of what it has in the place of an image. */
+  readonly point?: string;
   /** Shape of the WAL; `undefined` without one. */
   readonly wal: { readonly slots: number; readonly slotBytes: number } | undefined;
 }
@@ -101,7 +118,8 @@ export function encodeHead(head: BackupHead): Uint8Array {
   const bytes = new Uint8Array(BACKUP_HEAD_BYTES);
   const view = viewOf(bytes);
   view.setUint32(HEAD_FIELD.magic, BACKUP_MAGIC, true);
-  view.setUint16(HEAD_FIELD.version, BACKUP_VERSION, true);
+  view.setUint16(HEAD_FIELD.version, head.point === undefined ? BACKUP_VERSION : POINT_VERSION, true);
+  view.setBigUint64(HEAD_FIELD.point, BigInt(`0x${head.point ?? 0}`), true);
   view.setUint16(HEAD_FIELD.flags, (head.hasOnlyCopies ? ONLY_COPIES : 0) | (head.followsAll ? FOLLOWS_ALL : 0), true);
   bytes.set(head.storeId, HEAD_FIELD.storeId);
   writeInt64(view, HEAD_FIELD.createdAt, head.createdAt);
@@ -123,10 +141,12 @@ export function decodeHead(bytes: Uint8Array, key: string, size: number): Backup
     view.getBigUint64(HEAD_FIELD.checksum, true) === xxh64(bytes.subarray(CHECKED_FROM));
   if (!sound) throw backupCorrupt(key, 0, 'invalid header');
   const version = view.getUint16(HEAD_FIELD.version, true);
-  if (version !== BACKUP_VERSION) throw tooNew(key, version);
-  const reserved = bytes.subarray(RESERVED_FROM);
+  const isPoint = version === POINT_VERSION;
+  if (version !== BACKUP_VERSION && !isPoint) throw tooNew(key, version);
+  const reservedFrom = isPoint ? RESERVED_FROM : HEAD_FIELD.point;
+  const reserved = bytes.subarray(reservedFrom);
   if (!bytesEqual(reserved, new Uint8Array(reserved.length)))
-    throw backupCorrupt(key, RESERVED_FROM, 'reserved bytes are not zero');
+    throw backupCorrupt(key, reservedFrom, 'reserved bytes are not zero');
   const number = (field: keyof typeof HEAD_FIELD): number => readUint64(view, HEAD_FIELD[field]);
   const slots = view.getUint32(HEAD_FIELD.slots, true);
   const head = {
@@ -140,6 +160,7 @@ export function decodeHead(bytes: Uint8Array, key: string, size: number): Backup
     imageBytes: number('imageBytes'),
     hasOnlyCopies: (view.getUint16(HEAD_FIELD.flags, true) & ONLY_COPIES) !== 0,
     followsAll: (view.getUint16(HEAD_FIELD.flags, true) & FOLLOWS_ALL) !== 0,
+    ...(isPoint && { point: checksumText(view.getBigUint64(HEAD_FIELD.point, true)) }),
     wal: slots === 0 ? undefined : { slots, slotBytes: view.getUint32(HEAD_FIELD.slotBytes, true) },
   };
   if (parseBackupKey(key) !== head.number)
@@ -150,7 +171,7 @@ export function decodeHead(bytes: Uint8Array, key: string, size: number): Backup
   return head;
 }
 
-function backupCorrupt(key: string, position: number, what: string): MillraceError {
+export function backupCorrupt(key: string, position: number, what: string): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_MANIFEST_CORRUPT',
     `${key} is corrupt at byte ${position}: ${what}: restore another backup by its number; delete this file to ` +
@@ -162,7 +183,7 @@ function backupCorrupt(key: string, position: number, what: string): MillraceErr
 function tooNew(key: string, version: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_FORMAT_TOO_NEW',
-    `${key}: format version ${version} is newer than the supported ${BACKUP_VERSION}: upgrade millrace`,
+    `${key}: format version ${version} is newer than the supported ${POINT_VERSION}: upgrade millrace`,
     { details: { key, version } },
   );
 }

@@ -29,6 +29,7 @@ type TaskName =
   | 'journals'
   | 'offsets'
   | 'refresh'
+  | 'replica'
   | 'settings'
   | 'statistics';
 

@@ -93,9 +93,10 @@ export interface ErrorMessage {
   readonly storeId: string;
   /**
    * `writer`: no more appends until the store is opened again. `compressor`: the WAL is written uncompressed until
-   * then. `flush`, `follow`, `compaction`, `deletion`, and `background` for other tasks: the attempt is repeated.
+   * then. `flush`, `follow`, `compaction`, `deletion`, `replica`, and `background` for other tasks: the attempt is
+   * repeated.
    */
-  readonly where: 'writer' | 'compressor' | 'flush' | 'follow' | 'compaction' | 'deletion' | 'background';
+  readonly where: 'writer' | 'compressor' | 'flush' | 'follow' | 'compaction' | 'deletion' | 'replica' | 'background';
   /** The background task that failed, if one did. */
   readonly task?: string;
   /** A `MillraceError`, but for mistakes of programming. */

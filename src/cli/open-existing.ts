@@ -26,11 +26,11 @@ export async function openExisting(options: DirectoryOptions): Promise<Store> {
 }
 
 /** As `openExisting`, but makes a store where there is none, and calls `made` then. */
-export async function openOrMake(options: DirectoryOptions, made?: () => void): Promise<Store> {
+export async function openOrMake(options: DirectoryOptions, made?: (store: Store) => void): Promise<Store> {
   const found = await openAsMade(options);
   if (found !== undefined) return found;
   const store = await open(options);
-  made?.();
+  made?.(store);
   return store;
 }
 

@@ -1,7 +1,8 @@
 /** `millrace restore`: makes a store of a backup. */
 import { Command, Option } from 'commander';
 import { describeSpared } from '../backup/retention.ts';
-import { parseDirectory, parsePositive } from './arguments.ts';
+import type { Time } from '../units/place.ts';
+import { parseDirectory, parsePositive, parseTime } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { usageError } from './failure.ts';
 import { examples } from './help.ts';
@@ -22,6 +23,7 @@ import { bytes, counted, time } from './text.ts';
 
 interface RestoreCommandOptions {
   readonly backup?: number;
+  readonly at?: Time;
   readonly sameStore?: true;
   readonly coordinator?: string;
   readonly objects?: string;
@@ -40,6 +42,14 @@ export function restoreCommand(): Command {
     .argument('<target>', TARGET_HELP, parseTarget)
     .argument('[dir]', 'directory of the new store; omit it with --coordinator', parseDirectory)
     .option('--backup <n>', 'number of the backup to restore', parsePositive)
+    .addOption(
+      new Option(
+        '--at <time>',
+        'restore the last backup, or point of a replica, up to this time: milliseconds or a date',
+      )
+        .argParser(parseTime)
+        .conflicts('backup'),
+    )
     .option('--same-store', "keep the store's id, to move the store")
     .addOption(coordinatorOption())
     .addOption(new Option('--objects <place>', `location for the objects, if outside the store's directory: ${PLACES}`))
@@ -50,6 +60,7 @@ export function restoreCommand(): Command {
       examples(
         'millrace restore /mnt/backups/data ./restored',
         'millrace restore s3://my-bucket/data/ ./data --same-store --backup 12',
+        'millrace restore s3://my-bucket/replica/ ./before --at 2026-05-04T12:30:00Z',
         `millrace restore ./backups ${PLACE_EXAMPLE}`,
       ),
     )
@@ -67,19 +78,18 @@ async function restoreStore(target: string, dir: string | undefined, options: Re
       ? { coordinator: await coordinatorAt(coordinator ?? '', true), objects: await objectsAt(location) }
       : { dir, ...(await objectsGiven(options.objects)) };
   const { restore } = await import('../store/backup/restore.ts');
-  const { backups } = await import('../store/backup/backup.ts');
+  const { sparedBackups } = await import('../store/backup/backup.ts');
   const place = await targetOf(target);
   const { backup, sameStore, json } = options;
   const chosen = {
     sameStore: sameStore === true,
     ...(backup === undefined ? {} : { backup }),
+    ...(options.at && { at: options.at.timestamp }),
   };
   const report = await interruptible((signal) =>
     withProgress('restore', (progress) => restore(place, { ...home, ...chosen, signal, progress })),
   );
-  // Another backup that is corrupt must not fail a restore.
-  const listed = backup === undefined ? await backups(place).catch(() => []) : [];
-  const spared = listed.filter((each) => each.spared).map((each) => each.backup);
+  const spared = backup === undefined ? await sparedBackups(place).catch(() => []) : [];
   if (spared.length > 0) note(`${describeSpared(spared)}. Restore one of them with --backup`, json === true);
   if (json === true) {
     await printJson(report);

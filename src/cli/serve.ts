@@ -14,12 +14,13 @@ import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { type KafkaFlags, kafkaOptionsOf, listenForKafka, withKafkaFlags } from './serve-kafka.ts';
+import { noteReplica, openReplicated, type ReplicaFlags, replicaOptionsOf, withReplicaFlags } from './serve-replica.ts';
 import { openOrMake } from './open-existing.ts';
 import { note, print, printJson } from './output.ts';
 import { objectsGiven, objectsOption, PLACE_EXAMPLE, requireOwnerOption } from './place.ts';
 import { inlineOption, StoreCommand, type StoreOptions } from './store-command.ts';
 
-interface ServeCommandOptions extends StoreOptions, KafkaFlags {
+interface ServeCommandOptions extends StoreOptions, KafkaFlags, ReplicaFlags {
   readonly port: number;
   readonly host: string;
   readonly token?: string;
@@ -54,13 +55,14 @@ export function serveCommand(): Command {
     .addOption(objectsOption())
     .addOption(requireOwnerOption())
     .addOption(inlineOption());
-  return withKafkaFlags(command)
+  return withKafkaFlags(withReplicaFlags(command))
     .option('--json', 'print the address as a JSON object')
     .addHelpText(
       'after',
       examples(
         'millrace serve ./data',
         'millrace serve ./data --kafka 9092',
+        'millrace serve ./data --replica s3://my-bucket/data/',
         'millrace serve ./data --port 8080 --read-only',
         `millrace serve ${PLACE_EXAMPLE} --inline`,
         `${TOKEN_VARIABLE}=$(openssl rand -hex 24) millrace serve ./data --host 0.0.0.0`,
@@ -88,6 +90,7 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
     process.exitCode = 1;
   };
   store.on('failed', stopped);
+  noteReplica(store, json);
   // Lost commits emit no event unless a write meets them.
   const watch = setInterval(() => store.failure && stopped(store.failure), WATCH_INTERVAL);
   try {
@@ -112,6 +115,7 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
 
 async function openFor(dir: string | undefined, options: ServeCommandOptions): Promise<Store> {
   const { readOnly, objects, json } = options;
+  const replica = await replicaOptionsOf(dir, options);
   if (dir === undefined) return openSharedFor(readOnly === true ? 'read' : 'create', options);
   const where = { dir, ...(await objectsGiven(objects)) };
   if (readOnly === true) return open({ ...where, readOnly });
@@ -119,7 +123,8 @@ async function openFor(dir: string | undefined, options: ServeCommandOptions): P
     note(`there was no store in ${dir}: created a new one`, json === true);
   };
   try {
-    return await openOrMake({ ...where, requireOwner: options.requireOwner === true }, made);
+    const writable = { ...where, requireOwner: options.requireOwner === true };
+    return await (replica ? openReplicated({ ...writable, replica }, made, json === true) : openOrMake(writable, made));
   } catch (error) {
     if (!isMillraceError(error, 'ERR_MILLRACE_LOCKED')) throw error;
     const message = `${error.message}; "millrace serve ${dir} --read-only" serves its records meanwhile`;

@@ -160,14 +160,25 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
   readonly #ledger: Ledger;
   readonly #random: Random;
   readonly #times: CoordinatorTimes;
-  readonly #pauseMark: PauseMark;
+  readonly #pauseMark: Pick<PauseMark, 'isSet' | 'set'>;
 
-  constructor(storeId: Uint8Array, ledger: Ledger, random: Random, times: CoordinatorTimes, pauseMark: PauseMark) {
+  constructor(
+    storeId: Uint8Array,
+    ledger: Ledger,
+    random: Random,
+    times: CoordinatorTimes,
+    pauseMark: Pick<PauseMark, 'isSet' | 'set'>,
+  ) {
     this.#pauseMark = pauseMark;
     this.storeId = storeId;
     this.#ledger = ledger;
     this.#random = random;
     this.#times = times;
+  }
+
+  /** For a replica. `undefined` where the coordinator is read-only. */
+  static ledgerOf(coordinator: EmbeddedCoordinator): WritingLedger | undefined {
+    return coordinator.#ledger instanceof WritingLedger ? coordinator.#ledger : undefined;
   }
 
   createStream(name: string, config: StreamConfig): Promise<{ stream: StreamDescription; created: boolean }> {

@@ -21,6 +21,7 @@ import type { LogWriter } from './manifest/log-writer.ts';
 import { loadManifest, openManifest, removeOthers, swapGeneration, type Generation } from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
 import { advanceTime, applySliced } from './state/apply.ts';
+import { isBookkeeping } from './state/event.ts';
 import { callAll, StateGate } from './state-gate.ts';
 import { setTimeBack } from './state/set-time-back.ts';
 import type { State } from './state/state.ts';
@@ -43,6 +44,13 @@ export interface LedgerOptions extends ManifestPlace {
   readonly failed?: ((error: Error) => void) | undefined;
 }
 
+/** How much of which files is durable. */
+export interface ManifestExtent {
+  readonly fileNumber: number;
+  readonly snapshotBytes: number;
+  readonly logBytes: number;
+}
+
 interface Waiting {
   /** Judges the command and applies its events; returns what to do once they are durable. */
   readonly decide: () => Sliced<() => void>;
@@ -52,6 +60,8 @@ interface Waiting {
 type OpenedManifest = Awaited<ReturnType<typeof openManifest>>;
 
 export class WritingLedger implements Ledger {
+  /** Counts the events since the opening that are more than bookkeeping. */
+  revision: number = 0;
   readonly #options: LedgerOptions;
   #state: State;
   #generation: Generation;
@@ -82,6 +92,12 @@ export class WritingLedger implements Ledger {
 
   static async open(options: LedgerOptions): Promise<WritingLedger> {
     return new WritingLedger(options, await openManifest(options));
+  }
+
+  /** Within a query, these files hold exactly its state. */
+  get extent(): ManifestExtent {
+    const { log, snapshotBytes } = this.#generation;
+    return { fileNumber: this.#fileNumber, snapshotBytes, logBytes: log.durableBytes };
   }
 
   change<Answer>(command: SlicedCommand<Answer>): Promise<Answer> {
@@ -192,6 +208,7 @@ export class WritingLedger implements Ledger {
     for (const event of events) {
       yield* this.#generation.log.add(event);
       yield* applySliced(this.#state, event);
+      if (!isBookkeeping(event)) this.revision += 1;
     }
     return () => resolve(answer);
   }

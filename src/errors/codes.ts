@@ -47,7 +47,7 @@ export const ERROR_CODES = {
   ERR_MILLRACE_OBJECT_NOT_FOUND: { kind: 'not-found', retryable: false },
   /** There is no store in the directory, and the call may not create one. */
   ERR_MILLRACE_STORE_NOT_FOUND: { kind: 'not-found', retryable: false },
-  /** The target holds no complete backup, or none with that number. */
+  /** The target holds no complete backup, or none with that number or up to that time. */
   ERR_MILLRACE_BACKUP_NOT_FOUND: { kind: 'not-found', retryable: false },
   /**
    * A record exceeds `maxRecordBytes`, its key exceeds 64 KiB, or its headers exceed one of their limits: 1,024
@@ -82,7 +82,7 @@ export const ERROR_CODES = {
   ERR_MILLRACE_LOCKED: { kind: 'conflict', retryable: true },
   /**
    * The store cannot prove that it owns its object location, for example because it is a copy. It deletes only objects
-   * that it wrote itself until it is opened with `takeOver`.
+   * that it wrote itself until it is opened with `takeOver`. From a replica: another copy has its target.
    */
   ERR_MILLRACE_NOT_OWNER: { kind: 'conflict', retryable: false },
   /** The coordinator rejected a change that conflicts with a concurrent one. */

@@ -48,6 +48,10 @@ type WarningCode =
   | 'MILLRACE_ORDER_UNCHECKED'
   /** A [preload](runtime.md) failed in a worker thread, so the workers skip all preloads. */
   | 'MILLRACE_PRELOAD_SKIPPED'
+  /** A [replica](replica.md) cannot be reached and nothing listens to failures, or it lacks changes at `close()`. */
+  | 'MILLRACE_REPLICA_BEHIND'
+  /** A [replica](replica.md) keeps deleted records for longer than a stream's `deletionDeadline`. */
+  | 'MILLRACE_REPLICA_RETAINS'
   /** The [reserve](../guides/operating.md) grew on a disk with less than 1 GiB free. */
   | 'MILLRACE_RESERVE_GROWN'
   /** The last id of a [publisher](offset-tracking.md) may be out of date, because the coordinator did not answer. */

@@ -14,6 +14,7 @@ export function closeParts(parts: StoreParts, order: CallOrder, upkeep?: Upkeep)
   return closeAll([
     // First: the others may be waiting for the flush.
     async () => writer && closeWriter(parts, order, writer),
+    async () => parts.replica?.close(),
     async () => upkeep?.stopCompaction(writer?.lane.failure),
     async () => {
       await Promise.all([upkeep?.janitor.stop(isSound), parts.journals?.stop(isSound)]);

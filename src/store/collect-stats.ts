@@ -43,6 +43,7 @@ export function statsOf(parts: StoreParts, { objects, housekeeping, orphans }: S
     coordinator: usage.timings.snapshot(),
     housekeeping: housekeeping && { ...housekeeping },
     background: parts.background.stats(),
+    ...(parts.replica && { replica: parts.replica.stats() }),
     ownership: writer && parts.collector.ownership,
     orphans: orphans && { orphans: orphans.orphans, orphanBytes: orphans.orphanBytes, deleted: orphans.deleted },
     recovery,

@@ -22,6 +22,7 @@ import type { Collector } from './maintenance/collector.ts';
 import type { JournalMoves } from './maintenance/journal-moves.ts';
 import type { Settings } from './config/options.ts';
 import type { RecoveredStream } from './recovery/recovered-streams.ts';
+import type { Replica } from './replica/replica.ts';
 import type { FollowedLog } from './tail/followed-log.ts';
 import type { StoreWriter, WalStoreWriter } from './writer/store-writer.ts';
 
@@ -45,6 +46,7 @@ export interface StoreParts {
   readonly usage: StoreUsage;
   /** What a backup is taken of; absent where a service keeps the metadata. */
   readonly backupSource: BackupSources | undefined;
+  readonly replica?: Replica | undefined;
   readonly clock: Clock;
   readonly clockTrust: ClockTrust;
   readonly timers: Timers;

@@ -45,7 +45,9 @@ export interface StoreEvents {
    * `ERR_MILLRACE_NOT_OWNER`, also emitted right after `open`: the store deletes only what it has written itself.
    */
   deletionFailed: [error: unknown];
-  /** A background task failed, and will run again. Also emitted beside the two events above, if a task caused them. */
+  /** The replica could not be brought up to date, or pruned. Appends go on, and it is tried again. */
+  replicaFailed: [error: unknown];
+  /** A background task failed, and will run again. Also emitted beside the three events above, if a task caused one. */
   backgroundFailed: [error: unknown, task: string];
   /** Closed, and everything it held is released. */
   close: [];
@@ -66,6 +68,7 @@ const FAILURES: { readonly [Where in ErrorMessage['where']]?: keyof StoreEvents 
   follow: 'followFailed',
   compaction: 'compactionFailed',
   deletion: 'deletionFailed',
+  replica: 'replicaFailed',
 };
 
 /** Makes `emitter` emit what the store's parts tell. */

@@ -371,6 +371,22 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     }
   }
 
+  /**
+   * Resolves when everything acknowledged so far is in the target of the option `replica`. It sends a point at once,
+   * and waits through outages; `signal` ends the waiting. `ERR_MILLRACE_NOT_OWNER`: another copy of the store has the
+   * target. `ERR_MILLRACE_FOREIGN_FILE`: it holds something else. `ERR_MILLRACE_UNSUPPORTED`: there is no replica.
+   */
+  async replicated(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
+    this.#check();
+    checkOptionNames(options, FLUSH_OPTIONS, 'replicated');
+    const [{ trackers }, { replica }] = [this.#writer(), this.#parts];
+    if (replica === undefined)
+      throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', 'the store was opened without option replica');
+    // A store that has stopped writes no more offsets, but what it has acknowledged can still be saved.
+    await unlessAborted(options.signal, async () => this.failure ?? trackers.flush());
+    await replica.replicated(options.signal);
+  }
+
   /** Checks every invariant, and every byte of every segment against its checksums, and counts overdue bytes. */
   async verify(options: VerifyOptions | VerifyOptions['progress'] = {}): Promise<VerifyReport> {
     this.#check();
@@ -429,7 +445,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    * WAL, closing makes one last attempt to reach the object store, which can take minutes if it never answers. If that
    * fails, the next opening flushes what the WAL holds, and appends that found no room in it are refused with
    * `ERR_MILLRACE_UNAVAILABLE`. Without a WAL, closing waits for an outage to end. Unless compaction is off or paused,
-   * it does what is due for up to five seconds.
+   * it does what is due for up to five seconds. It sends a replica its last point, unless that stalls for ten seconds.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();

@@ -30,6 +30,7 @@ const STORE_ORDER: readonly string[] = [
   'tail',
   'stats',
   'backup',
+  'replica',
   '.',
   'open',
 ];

@@ -13,6 +13,8 @@ import { stateEvent } from './event-codec.ts';
 import { contentFailure, corrupt } from './failures.ts';
 import { FileWindow } from './file-window.ts';
 
+export type LogSource = Pick<FileHandle, 'path' | 'read' | 'sizeSync'>;
+
 export interface LogBatch {
   readonly now: number;
   readonly events: readonly StateEvent[];
@@ -30,7 +32,7 @@ export function readBatch(payload: Uint8Array): LogBatch {
 export class LogReplay {
   /** Is told each event once it is applied. */
   applied: ((event: StateEvent) => void) | undefined;
-  readonly #handle: FileHandle;
+  readonly #handle: LogSource;
   readonly #identity: FileIdentity;
   readonly #state: State;
   /** A place that the log certainly reached. */
@@ -42,7 +44,7 @@ export class LogReplay {
   /** Why a block was applied in part only: it cannot be tried again. */
   #halfApplied: { readonly error: unknown } | undefined;
 
-  constructor(handle: FileHandle, identity: FileIdentity, from: ChainEnd, state: State, reached?: ChainEnd) {
+  constructor(handle: LogSource, identity: FileIdentity, from: ChainEnd, state: State, reached?: ChainEnd) {
     this.#handle = handle;
     this.#reached = reached;
     this.#identity = identity;

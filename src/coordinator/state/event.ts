@@ -223,3 +223,21 @@ export type StateEvent =
   | RangeCommitted
   | ObjectsGone
   | TombstonesForgotten;
+
+const BOOKKEEPING: ReadonlySet<StateEvent['type']> = new Set([
+  'objectsReserved',
+  'objectsAbandoned',
+  'objectsGone',
+  'laneAdvanced',
+  'jobClaimed',
+  'jobRenewed',
+  'jobEnded',
+  'tombstonesForgotten',
+]);
+
+/** Whether a copy of the manifest and the WAL from before the event recovers to the same content. */
+export function isBookkeeping(event: StateEvent): boolean {
+  if (event.type !== 'objectCommitted') return BOOKKEEPING.has(event.type);
+  // A snapshot may hold offsets that never were in the WAL.
+  return event.wal !== undefined && !event.runs.some((run) => run.trackingSnapshot === true);
+}

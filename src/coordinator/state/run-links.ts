@@ -73,7 +73,9 @@ export function killRun(state: State, row: number): void {
 /** Records that a run's offsets are readable: the sums of its stream grow, or shrink with `sign` -1. */
 export function countVisible(state: State, stream: StreamRow, row: number, sign: 1 | -1): void {
   const { runs } = state;
-  stream.records += sign * recordsOf(state, row);
+  const records = sign * recordsOf(state, row);
+  stream.records += records;
+  state.records += records;
   if (sign < 0 && stream.config.retention.deleteWhenEmpty === true && recordsOf(state, row) > 0) {
     const time = Math.min(runs.get(row, RUN.lastTimestamp), state.now);
     stream.lastRecordAt = Math.max(stream.lastRecordAt ?? 0, time);

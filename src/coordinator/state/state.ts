@@ -55,6 +55,8 @@ export class State {
   committedBytes = 0;
   liveBytes = 0;
   deletingBytes = 0;
+  /** The sum of the streams' `records`. */
+  records = 0;
   /** Derived from the rows, and in no snapshot. */
   readonly indexes: Map<StreamKey, StreamIndex> = new Map();
   reconfigurations = 0;
@@ -116,6 +118,7 @@ export class State {
 
   removeStream(stream: StreamRow): void {
     this.streams.delete(stream);
+    this.records -= stream.records;
     this.#names?.delete(stream.name);
     this.configured.delete(stream);
     this.trimming.delete(stream);

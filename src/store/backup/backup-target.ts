@@ -80,7 +80,7 @@ async function claim(root: string): Promise<FencedLock> {
  * A target in the directory of a store: its segments could be taken for the backup's, and go when an older backup does.
  * Links are followed, for the place is what matters.
  */
-function refuseInside(root: string): void {
+export function refuseInside(root: string): void {
   const fileSystem = new NodeFileSystem();
   for (let path = realPath(root); ; path = dirname(path)) {
     if (hasIdentity(fileSystem, path)) {

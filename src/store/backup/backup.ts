@@ -8,11 +8,12 @@ import {
   type BackupSource,
   type Instant,
 } from '../../backup/backup.ts';
-import { chooseBackup, readCatalogue, readHead, readState } from '../../backup/catalogue.ts';
+import { readCatalogue, readHead, unlessPruned } from '../../backup/catalogue.ts';
 import type { BackupHead } from '../../backup/format.ts';
 import { describeSpared } from '../../backup/retention.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { FileSystem } from '../../base/file-system.ts';
+import { sideBySide } from '../../base/side-by-side.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { factsOf } from '../../coordinator/manifest/image.ts';
@@ -27,6 +28,7 @@ import { existingGeometry } from '../../wal/slot-files.ts';
 import { type BackupTarget, descriptorOf, withTarget } from './backup-target.ts';
 import { comparisonWith } from './descent.ts';
 import { capturedInstant, flushedInstant, type ImageTarget } from './instants.ts';
+import { readPoint } from './read-point.ts';
 import { storePaths } from '../directory/paths.ts';
 import { LANE } from '../recovery/open-log.ts';
 import { unlessAborted } from '../../errors/aborted.ts';
@@ -45,7 +47,7 @@ export interface BackupDescription {
   readonly storeId: string;
   /** Streams that it holds. */
   readonly streams: number;
-  /** User records that it holds. */
+  /** User records that it holds. The list of a replica's points may count some that were just removed. */
   readonly records: number;
   /** Segments that it consists of. Backups of one target share what they have in common. */
   readonly objects: number;
@@ -163,17 +165,24 @@ function warnOfSpared(numbers: readonly number[]): void {
   );
 }
 
-/** The complete backups in a target, oldest first. */
+/** The complete backups in a target, or the points of a replica, oldest first. */
 export async function backups(target: BackupTarget): Promise<BackupDescription[]> {
   await loadChecksum();
   return withTarget(target, 'read', async (place) => {
     const found: BackupDescription[] = [];
     const { numbers, marked } = await readCatalogue(place.objects);
-    for (const number of numbers) {
-      found.push({ ...describe(await readHead(place, number)), ...(marked.has(number) ? { spared: true } : {}) });
-    }
-    return found;
+    await sideBySide(numbers, async (number) => {
+      const head = await readHead(place, number).catch(unlessPruned);
+      if (head !== undefined) found.push({ ...describe(head), ...(marked.has(number) ? { spared: true } : {}) });
+    });
+    return found.sort((left, right) => left.backup - right.backup);
   });
+}
+
+/** Their numbers. It reads no backup, of which a replica has thousands. */
+export async function sparedBackups(target: BackupTarget): Promise<number[]> {
+  const { numbers, marked } = await withTarget(target, 'read', (place) => readCatalogue(place.objects));
+  return numbers.filter((number) => marked.has(number));
 }
 
 /**
@@ -194,11 +203,10 @@ export async function verifyBackup(
   await loadChecksum();
   return unlessAborted(options.signal, () =>
     withTarget(target, 'read', async (place) => {
-      const head = await chooseBackup(place, backup);
-      const state = await readState(place.objects, head);
+      const { head, state, objects: segments } = await readPoint(place, { backup });
       const { objects } = factsOf(state);
       const indexIds = new Set(state.feeds.keys());
-      return verifyObjects(place.objects, head.storeId, objects, {
+      return verifyObjects(segments, head.storeId, objects, {
         signal: options.signal,
         progress: options.progress,
         indexIds,
@@ -223,7 +231,7 @@ export function describe({ number, createdAt, storeId, streams, records, objects
 }
 
 /** Backups that are removed take segments with them. */
-function refuseSamePlace(source: ObjectStoreDescriptor, target: ObjectStoreDescriptor): void {
+export function refuseSamePlace(source: ObjectStoreDescriptor, target: ObjectStoreDescriptor): void {
   if (!isDeepStrictEqual(placeOf(source), placeOf(target))) return;
   throw invalid("the target holds the store's own objects: back up into another directory, bucket or prefix");
 }

@@ -4,13 +4,14 @@ import type { Instant } from '../../backup/backup.ts';
 import type { BackupPlace } from '../../backup/catalogue.ts';
 import { messageOf } from '../../base/any-error.ts';
 import { Announcer } from '../../base/channels.ts';
+import type { Clock } from '../../base/clock.ts';
 import { systemRandom } from '../../base/random.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { COORDINATOR_TIMES_DEFAULT } from '../../coordinator/coordinator.ts';
 import { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { factsOfSliced, type StateImage } from '../../coordinator/manifest/image.ts';
-import { PauseMark } from '../../coordinator/manifest/pause-mark.ts';
 import { scratchLedger } from '../../coordinator/scratch-ledger.ts';
+import type { State } from '../../coordinator/state/state.ts';
 import type { JobRunner } from '../../flush/job-runner.ts';
 import { FlushScheduler } from '../../flush/scheduler.ts';
 import { SegmentAccess } from '../../read/segment-access.ts';
@@ -30,16 +31,14 @@ export function flushedInstant(image: StateImage, walProblem?: string): Instant 
 /** The manifest and the WAL, whose records become segments that only the target has. */
 export async function capturedInstant(source: CaptureSource, into: ImageTarget): Promise<Instant> {
   const { state, lanes, problems } = await capture(source);
-  const { fileSystem, directory, storeId } = source.manifest;
-  const [ledger, pauseMark] = [scratchLedger(state), new PauseMark(fileSystem, directory)];
-  const coordinator = new EmbeddedCoordinator(storeId, ledger, systemRandom, COORDINATOR_TIMES_DEFAULT, pauseMark);
+  const coordinator = scratchCoordinator(source.manifest.storeId, state);
   return {
     objects: (await inSlices(factsOfSliced(state))).objects,
     walProblem: problems.length === 0 ? undefined : messageOf(problems[0]),
     complete: async (place) => {
       const pool = new CopyPool();
       try {
-        for (const lane of lanes) await flushInto(place, pool, coordinator, lane, source);
+        for (const lane of lanes) await flushInto(place, pool, coordinator, lane, source.clock);
       } finally {
         await pool.close();
       }
@@ -48,13 +47,19 @@ export async function capturedInstant(source: CaptureSource, into: ImageTarget):
   };
 }
 
+/** For a private copy of the state, which nobody compacts. */
+export function scratchCoordinator(storeId: Uint8Array, state: State): EmbeddedCoordinator {
+  const pauseMark = { isSet: true, set: (): void => undefined };
+  return new EmbeddedCoordinator(storeId, scratchLedger(state), systemRandom, COORDINATOR_TIMES_DEFAULT, pauseMark);
+}
+
 /** As recovery does, with the target in the place of the store's objects. */
-async function flushInto(
+export async function flushInto(
   { objects, descriptor }: BackupPlace,
   runner: JobRunner,
   coordinator: EmbeddedCoordinator,
   { recovered, ...lane }: CapturedLane,
-  { clock }: CaptureSource,
+  clock: Clock,
 ): Promise<void> {
   const { storeId } = coordinator;
   const sources = { coordinator, segments: new SegmentAccess(objects, storeId, 0), announcer: new Announcer(storeId) };

@@ -26,9 +26,10 @@ import { listClaims, putAnchor, putOnce, surveyClaims } from '../ownership/claim
 import { locationOf } from '../ownership/claim-rules.ts';
 import { isSegmentOf } from '../ownership/segment-origin.ts';
 import { CopyPool } from '../threads/pool.ts';
+import type { ReadPoint } from './read-point.ts';
 import { makeShared } from './shared-state.ts';
 
-export interface SharedRestore {
+export interface SharedRestore extends Pick<ReadPoint, 'through'> {
   /** Has every segment of `state`. */
   readonly place: BackupPlace;
   readonly head: BackupHead;
@@ -115,7 +116,7 @@ async function claim(
 
 /** Gives the objects of the state the checksums of their copies. */
 async function copyObjects(
-  { place, head: { storeId }, state, objects, options }: SharedRestore,
+  { place, head: { storeId }, state, objects, options, through }: SharedRestore,
   into: ObjectStore,
   newStoreId: Uint8Array,
   present: ReadonlyMap<string, ObjectEntry>,
@@ -133,7 +134,7 @@ async function copyObjects(
   });
   const pool = new CopyPool();
   try {
-    for (const [key, checksum] of await copyAll(jobs, pool, { progress })) note(key, checksum);
+    for (const [key, checksum] of await copyAll(jobs, through(pool), { progress })) note(key, checksum);
   } finally {
     await pool.close();
   }

@@ -3,28 +3,32 @@
  * written last: a restore that was cut short is no store, and is not taken for an empty directory either.
  */
 import { join, resolve } from 'node:path';
-import { type BackupPlace, chooseBackup, readState } from '../../backup/catalogue.ts';
+import type { BackupPlace } from '../../backup/catalogue.ts';
 import { type CopyOptions, copyAll } from '../../backup/copier.ts';
 import { checksumText, type CopyJob } from '../../backup/copy-job.ts';
-import { type BackupHead, SEGMENT_PREFIX } from '../../backup/format.ts';
+import { SEGMENT_PREFIX } from '../../backup/format.ts';
+import { bytesEqual } from '../../base/bytes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { fileIdentity, NodeFileSystem } from '../../base/node-file-system.ts';
 import { systemRandom } from '../../base/random.ts';
+import { sideBySide } from '../../base/side-by-side.ts';
 import { readFileAtSync, writeWholeSync } from '../../base/whole-file.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
 import type { CoordinatorComponent } from '../../coordinator/component.ts';
 import { factsOf, writeManifestOf } from '../../coordinator/manifest/image.ts';
 import { canImport } from '../../coordinator/state-import.ts';
-import type { State } from '../../coordinator/state/state.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { describeDirectory } from '../../object/directory-component.ts';
 import type { ObjectStore, ObjectStoreComponent } from '../../object/object-store.ts';
+import { timestampOf } from '../../read/read-options.ts';
 import { STORE_ID_BYTES } from '../../ring/block-format.ts';
 import { SegmentReader } from '../../segment/reader.ts';
 import { createSlotFiles } from '../../wal/slot-files.ts';
 import { type BackupDescription, describe } from './backup.ts';
 import { type BackupTarget, withTarget } from './backup-target.ts';
+import { Lineage } from './lineage.ts';
+import { type ReadPoint, readPoint } from './read-point.ts';
 import { occupied, restoreShared, type SharedRestore } from './restore-shared.ts';
 import { makeFolders, openFailure, prepareDirectory } from '../directory/birth.ts';
 import { claimKey, claimPrefix, writeOwnerFile } from '../ownership/claim-format.ts';
@@ -57,6 +61,8 @@ export interface RestoreOptions extends CopyOptions {
   readonly objects?: ObjectStoreComponent | string;
   /** Which backup. Default the latest. */
   readonly backup?: number;
+  /** Instead of `backup`: the last one up to this time, in milliseconds since the epoch or as a date. */
+  readonly at?: number | Date;
   /**
    * Keep the id of the store that was backed up, for a store that is moved: backups go on in the same target. Only when
    * the original is never opened again. Default false: a store of its own.
@@ -82,7 +88,7 @@ export interface RestoreReport extends BackupDescription {
 const IGNORED_NAMES: ReadonlySet<string> = new Set([LOCK_FILE, LOCK_SOCKET, LOCK_GUARD, LOST_AND_FOUND]);
 /** What an attempt that was cut short leaves. */
 const RESTORE_NAMES: ReadonlySet<string> = new Set([...STORE_NAMES, RESTORE_MARK]);
-const OPTION_NAMES = new Set(['dir', 'coordinator', 'objects', 'backup', 'sameStore', 'signal', 'progress']);
+const OPTION_NAMES = new Set(['dir', 'coordinator', 'objects', 'backup', 'at', 'sameStore', 'signal', 'progress']);
 
 /**
  * With `coordinator`, restores a backup as a shared store, which cannot be opened until it is whole.
@@ -100,25 +106,51 @@ export async function restore(
   options: string | RestoreOptions | SharedRestoreOptions,
 ): Promise<RestoreReport> {
   const given = typeof options === 'string' ? { dir: options } : options;
-  const { backup, sameStore } = checked(given);
+  const { sameStore, ...choice } = checked(given);
   const home = homeOf(given);
   await loadChecksum();
   const fileSystem = new NodeFileSystem();
   return withTarget(target, 'read', async (place) => {
-    const head = await chooseBackup(place, backup);
-    const state = await readState(place.objects, head);
+    const point = await readPoint(place, choice);
+    const { head } = point;
     const newStoreId = sameStore ? head.storeId : systemRandom.bytes(STORE_ID_BYTES);
     const storeId =
       typeof home !== 'string'
-        ? await restoreShared({ ...home, place, head, state, sameStore, options: given })
+        ? await restoreShared({
+            ...point,
+            ...home,
+            place: { ...place, objects: point.objects },
+            sameStore,
+            options: given,
+          })
         : await restoreInto(fileSystem, home, newStoreId, sameStore, (into) =>
-            fill({ ...into, place, head, state, options: given }),
+            fill({ ...into, ...point, place, options: given }),
           );
     return { ...describe(head), newStoreId: Buffer.from(storeId).toString('hex') };
   });
 }
 
-function checked(options: Omit<RestoreOptions, 'dir'>): { backup: number | undefined; sameStore: boolean } {
+/** Restores the point that `read` chooses under the directory's lock, to replace its store. Returns its number. */
+export async function restoreSuccessor(
+  place: BackupPlace,
+  storeId: Uint8Array,
+  options: RestoreOptions,
+  read: () => Promise<ReadPoint>,
+): Promise<number> {
+  let number = 0;
+  await restoreInto(new NodeFileSystem(), options.dir, storeId, true, async (into) => {
+    const point = await read();
+    number = point.head.number;
+    await fill({ ...into, ...point, place, options, inherits: options.objects !== undefined });
+  });
+  return number;
+}
+
+function checked(options: Omit<RestoreOptions, 'dir'>): {
+  backup: number | undefined;
+  at: number | undefined;
+  sameStore: boolean;
+} {
   checkOptionNames(options, OPTION_NAMES, 'restore');
   const { objects } = options;
   if (objects !== undefined && !isDirectoryPath(objects)) {
@@ -126,7 +158,9 @@ function checked(options: Omit<RestoreOptions, 'dir'>): { backup: number | undef
   }
   checkProgress(options);
   const backup = optional('backup', options.backup, 1, Number.MAX_SAFE_INTEGER);
-  return { backup, sameStore: flag('sameStore', options.sameStore) };
+  const at = options.at === undefined ? undefined : timestampOf(options.at, 'option at');
+  if (backup !== undefined && at !== undefined) throw invalid('option at must not be combined with option backup');
+  return { backup, at, sameStore: flag('sameStore', options.sameStore) };
 }
 
 /** The directory of the new store, or what a shared one consists of. */
@@ -190,10 +224,10 @@ async function restoreInto(
   }
 }
 
-interface Filling extends Place {
+interface Filling extends Place, ReadPoint {
   readonly place: BackupPlace;
-  readonly head: BackupHead;
-  readonly state: State;
+  /** The location of the objects is that of the store that was lost, and may have outlived it. */
+  readonly inherits?: boolean;
   readonly options: Omit<RestoreOptions, 'dir'>;
 }
 
@@ -204,6 +238,8 @@ async function fill(filling: Filling): Promise<void> {
   await writeManifestOf(state, { fileSystem, directory: paths.manifest, storeId }, checksums);
   if (head.wal === undefined) fileSystem.removeDirectorySync(paths.wal);
   else await createSlotFiles({ fileSystem, directory: paths.wal, storeId, lane: LANE }, head.wal);
+  if (head.point !== undefined && bytesEqual(storeId, head.storeId))
+    new Lineage(fileSystem, paths.root).begin(head.point);
   writeIdentity(fileSystem, paths.root, storeId, { wal: head.wal !== undefined });
   if (filling.options.objects === undefined) return;
   const owner = fileIdentity(join(paths.root, STORE_FILE));
@@ -226,7 +262,7 @@ async function copyObjects(filling: Filling): Promise<ReadonlyMap<string, string
   const into = new GuardedObjectStore(await component.open(), { fence: filling.fence });
   const pool = new CopyPool();
   try {
-    const present = await presentObjects(into, filling);
+    const present = await (filling.inherits === true ? inheritedObjects : presentObjects)(into, filling);
     // A location without segments may still have a claim of the store that this one replaces.
     // One that cannot be listed is left to a takeover.
     const { claims } = await listClaims(into, claimPrefix(newStoreId)).catch(() => ({ claims: [] }));
@@ -236,7 +272,7 @@ async function copyObjects(filling: Filling): Promise<ReadonlyMap<string, string
     const jobs = factsOf(state)
       .objects.filter(({ key }) => !present.has(key))
       .map((object): CopyJob => ({ type: 'copy', from, to, storeId, newStoreId, ...object }));
-    return new Map([...present, ...(await copyAll(jobs, pool, options))]);
+    return new Map([...present, ...(await copyAll(jobs, filling.through(pool), options))]);
   } finally {
     await pool.close();
     await into.close();
@@ -247,7 +283,10 @@ async function copyObjects(filling: Filling): Promise<ReadonlyMap<string, string
  * What an earlier attempt has copied. Objects that bear the id of the store to be are its own; others in a place that
  * was chosen for them are somebody's, and nothing is touched.
  */
-async function presentObjects(into: ObjectStore, { storeId, resumed, options }: Filling): Promise<Map<string, string>> {
+async function presentObjects(
+  into: ObjectStore,
+  { storeId, resumed, options, state }: Filling,
+): Promise<Map<string, string>> {
   const present = new Map<string, string>();
   const stale: string[] = [];
   for await (const { key, bytes: size } of into.list(SEGMENT_PREFIX)) {
@@ -255,13 +294,28 @@ async function presentObjects(into: ObjectStore, { storeId, resumed, options }: 
     try {
       if (!resumed) throw occupied(key);
       const { footer } = await SegmentReader.open(source, { storeId, objectKey: key });
-      present.set(key, checksumText(footer.checksum));
+      // Each attempt makes other segments of a point's WAL. Elsewhere they are left to the search for orphans.
+      if (state.findObject(key) === undefined && options.objects === undefined) stale.push(key);
+      else present.set(key, checksumText(footer.checksum));
     } catch {
       if (options.objects !== undefined) throw occupied(key);
       stale.push(key);
     }
   }
   await into.delete(stale);
+  return present;
+}
+
+/** Those that the state names. Others stay, as orphans: they may hold records that the replica never got. */
+async function inheritedObjects(into: ObjectStore, { storeId, state }: Filling): Promise<Map<string, string>> {
+  const present = new Map<string, string>();
+  await sideBySide(factsOf(state).objects, async ({ key, checksum }) => {
+    const size = await into.size(key);
+    if (size === undefined) return;
+    const source = { size, read: (position: number, length: number) => into.read(key, position, length) };
+    await SegmentReader.open(source, { storeId, objectKey: key, checksum: BigInt(`0x${checksum}`) });
+    present.set(key, checksum);
+  });
   return present;
 }
 

@@ -30,6 +30,7 @@ import {
   shown,
   whole,
 } from '../../errors/argument-checks.ts';
+import { type ReplicaOptions, type ReplicaSettings, replicaSettings } from './replica-options.ts';
 import { warn } from '../../errors/warnings.ts';
 import { TRACKING_SETTINGS_DEFAULT, type TrackingSettings } from '../../tracking/tracking-policy.ts';
 import { WAL_COMPRESSION_MODES, type WalCompression } from '../../wal/compression-state.ts';
@@ -127,6 +128,8 @@ export interface OpenOptions<Interval extends number | 'auto' = number> {
    * Background compaction, on by default; `false` leaves it to `store.compact()`. See `docs/reference/compaction.md`.
    */
   readonly compaction?: CompactionOptions | false;
+  /** Backs the store up continuously. Not for a store with a `coordinator`. Default none. */
+  readonly replica?: ReplicaOptions;
 }
 
 /** The options with every default filled in, but for those whose default is what an existing store has. */
@@ -163,6 +166,7 @@ export interface Settings {
   readonly areGenerationsGiven: boolean;
   /** As given. */
   readonly growReserve: boolean | undefined;
+  readonly replica: ReplicaSettings | undefined;
 }
 
 export const OPTION_NAMES: ReadonlySet<string> = new Set([
@@ -180,6 +184,7 @@ export const OPTION_NAMES: ReadonlySet<string> = new Set([
   'growReserve',
   'tracking',
   'compaction',
+  'replica',
 ]);
 const TRACKING_OPTION_NAMES = new Set(['budget', 'maxInterval']);
 const WAL_OPTION_NAMES = new Set([
@@ -235,6 +240,7 @@ export function settingsOf(input: string | OpenOptions<FlushInterval>): Settings
     maxRecordBytes: optional('maxRecordBytes', options.maxRecordBytes, 1, SLOT_BYTES_MAX),
     cacheBytes: whole('cacheBytes', options.cacheBytes, CACHE_BYTES_DEFAULT, 0, Number.MAX_SAFE_INTEGER),
     growReserve: options.growReserve === undefined ? undefined : flag('growReserve', options.growReserve),
+    replica: replicaGiven(options, readOnly),
     tracking: trackingOf(options.tracking ?? {}),
     compaction: compactionSettings(options.compaction === false ? {} : options.compaction),
     compactInBackground: options.compaction !== false,
@@ -250,11 +256,21 @@ function warnOfIdle(options: OpenOptions<FlushInterval>, readOnly: boolean): voi
     warnIgnored('option tracking.budget without a WAL', 'offsets are written every tracking.maxInterval');
     return;
   }
-  for (const name of ['wal', 'diskless', 'maxRecordBytes', 'tracking'] as const) {
+  for (const name of ['wal', 'diskless', 'maxRecordBytes', 'tracking', 'replica'] as const) {
     const given: unknown = options[name] ?? false;
     const isSet = typeof given === 'object' ? Object.keys(given as object).length > 0 : given !== false;
     if (isSet) warnIgnored(`option ${name} of a read-only store`, 'it applies to the store that writes');
   }
+}
+
+function replicaGiven({ replica, coordinator }: OpenOptions<FlushInterval>, readOnly: boolean): Settings['replica'] {
+  if (replica === undefined) return undefined;
+  const settings = replicaSettings(replica);
+  if (coordinator === undefined) return readOnly ? undefined : settings;
+  throw new MillraceError(
+    'ERR_MILLRACE_UNSUPPORTED',
+    'option replica must not be combined with option coordinator: back up the database, then the objects',
+  );
 }
 
 function directoryGiven({ dir, objects, coordinator }: OpenOptions<FlushInterval>): string | undefined {

@@ -31,6 +31,8 @@ export function storePaths(root: string): StorePaths {
 export const OWNER_FILE = 'OWNER';
 /** Says which objects a store that does not own its location has written itself. */
 export const WRITTEN_FILE = 'WRITTEN';
+/** Says which points of a replica this directory descends from. */
+export const REPLICA_FILE = 'REPLICA';
 
 /** Says that a restore into the directory is under way, or was cut short. */
 export const RESTORE_MARK = 'RESTORING';
@@ -47,6 +49,8 @@ export const STORE_NAMES: ReadonlySet<string> = new Set([
   OWNER_FILE + TEMPORARY_SUFFIX,
   WRITTEN_FILE,
   WRITTEN_FILE + TEMPORARY_SUFFIX,
+  REPLICA_FILE,
+  REPLICA_FILE + TEMPORARY_SUFFIX,
   'manifest',
   'wal',
   'objects',

@@ -45,6 +45,8 @@ const NOTHING_KEPT = { objects: 0, bytes: 0, overdue: 0 };
 
 export class Collector {
   readonly counters: CollectorCounters = { deleted: 0, unconfirmed: 0 };
+  /** Keys that stay until the replica has copied them. */
+  readonly pinned: Set<string> = new Set();
   /** Called when `deadline` may have changed. The janitor sets it. */
   onDeadline: () => void = () => undefined;
   /** Called when objects that were due have not gone. They are tried again in the next round. */
@@ -165,7 +167,9 @@ export class Collector {
   async #delete(atOnce: number, hurried: boolean, isQuiet: boolean = false): Promise<number> {
     if (this.#holders > 0) return 0;
     const early = await this.#early(hurried);
-    const keys = [...new Set([...(await this.#due(atOnce)), ...early])].slice(0, atOnce);
+    const keys = [...new Set([...(await this.#due(atOnce)), ...early])]
+      .filter((key) => !this.pinned.has(key))
+      .slice(0, atOnce);
     if (keys.length === 0) {
       this.#undeleted = undefined;
       this.#isFailing = false;

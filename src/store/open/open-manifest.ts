@@ -1,7 +1,8 @@
 /** Opens the coordinator that lives in a store's directory. */
 import { type CompleteCoordinator, completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import { type EmbeddedCoordinator, openEmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
+import { EmbeddedCoordinator, openEmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
+import type { WritingLedger } from '../../coordinator/writing-ledger.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
 import { rationed } from '../space/rationed-manifest.ts';
@@ -10,6 +11,8 @@ import type { StoreDirectory } from './open-directory.ts';
 export interface OpenedManifest extends TimedCoordinator<EmbeddedCoordinator & CompleteCoordinator> {
   /** Resolves with the error when a write has failed, after which nothing is accepted any more. */
   readonly broken: Promise<Error>;
+  /** Absent in a read-only store. */
+  readonly ledger: WritingLedger | undefined;
 }
 
 export async function openManifest(
@@ -35,5 +38,10 @@ export async function openManifest(
   });
   const { coordinator, timings } = timedCoordinator(embedded, clock);
   const manifest = reserve ? rationed(coordinator, reserve, paths.root) : coordinator;
-  return { coordinator: completeCoordinator(manifest), timings, broken };
+  return {
+    coordinator: completeCoordinator(manifest),
+    timings,
+    broken,
+    ledger: EmbeddedCoordinator.ledgerOf(embedded),
+  };
 }

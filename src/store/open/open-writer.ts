@@ -27,6 +27,11 @@ import type { OpenedManifest } from './open-manifest.ts';
 type OpenedWriter = Pick<StoreParts, 'writer' | 'wal' | 'compression' | 'recovery' | 'recovered'>;
 type LocalStore = StoreDirectory & OpenedManifest;
 
+/** Of a read-only store. */
+export function noWriter(): OpenedWriter {
+  return { writer: undefined, compression: new Map(), recovery: undefined, recovered: new Map() };
+}
+
 /** `local` is absent in a shared store, which has nothing to recover. */
 export async function openWriter(
   jobs: JobContext,

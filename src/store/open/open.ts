@@ -40,7 +40,8 @@ import {
 } from './open-directory.ts';
 import { openManifest } from './open-manifest.ts';
 import { admitWriter, type OpenedObjects, openObjects } from './open-objects.ts';
-import { openWriter } from './open-writer.ts';
+import { prepareReplica, type PreparedReplica } from './open-replica.ts';
+import { noWriter, openWriter } from './open-writer.ts';
 import { openWithBoth } from './second-argument.ts';
 
 /** Without a WAL, appends wait for uploads: a thread runs several at once to hide a remote store's latency. */
@@ -140,7 +141,8 @@ async function openStore(environment: StoreEnvironment, settings: Settings): Pro
   const { dir, coordinator, readOnly, diskless } = settings;
   if (coordinator !== undefined) return assemble(environment, settings, undefined);
   assert(dir !== undefined, 'a store whose coordinator is this process has a directory');
-  const use: UseDirectory<Store> = (fenced, directory) => assemble(fenced, settings, directory);
+  const replica = settings.replica && (await prepareReplica(environment, dir, settings, settings.replica));
+  const use: UseDirectory<Store> = (fenced, directory) => assemble(fenced, settings, directory, replica);
   if (readOnly) return withReadOnlyDirectory(environment, dir, use);
   return withLockedDirectory(environment, dir, diskless === undefined, use);
 }
@@ -150,6 +152,7 @@ function assemble(
   environment: StoreEnvironment,
   settings: Settings,
   directory: StoreDirectory | undefined,
+  prepared?: PreparedReplica,
 ): Promise<Store> {
   const { fileSystem, clock, timers } = environment;
   return closingOnFailure(async (opened) => {
@@ -182,7 +185,7 @@ function assemble(
     const inline = jobs && (await openInline(jobs, location, compaction));
     const writing =
       jobs === undefined
-        ? { writer: undefined, compression: new Map(), recovery: undefined, recovered: new Map() }
+        ? noWriter()
         : await openWriter({ ...jobs, inline, admit: (runs) => compaction?.admit(runs) }, local, objects, followers);
     await guard?.opened();
     if (writing.writer !== undefined) await garbage.follow(writing.writer);
@@ -190,8 +193,10 @@ function assemble(
     const followed =
       log && !jobs ? new FollowedLog(log, new FollowedStreams(followers, { segments, timers })) : undefined;
     if (followed !== undefined) await local?.coordinator.followLog(followed);
+    const replica = local && jobs && prepared?.make(jobs, local, writing.wal, garbage.collector);
     const store = new Store({
       ...writing,
+      replica,
       followed,
       collector: garbage.collector,
       room: garbage,
@@ -212,6 +217,7 @@ function assemble(
       journals: jobs && journalMovesOf(jobs, location, garbage),
     });
     await store.ready();
+    if (prepared !== undefined) await replica?.start(prepared);
     guard?.announceTo(announcer);
     return store;
   });

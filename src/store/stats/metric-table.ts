@@ -192,6 +192,24 @@ const ROWS: readonly MetricRow[] = [
     help: 'Failed compaction job attempts.',
     value: ({ compaction }) => compaction?.failures,
   },
+  {
+    name: 'millrace_replica_lag_seconds',
+    type: 'gauge',
+    help: 'Time since the replica was last known to have everything; 0 while it has.',
+    value: ({ replica }) => replica && replica.lag / SECOND,
+  },
+  {
+    name: 'millrace_replica_points_total',
+    type: 'counter',
+    help: 'Points written to the replica.',
+    value: ({ replica }) => replica?.points,
+  },
+  {
+    name: 'millrace_replica_sent_bytes_total',
+    type: 'counter',
+    help: 'Bytes uploaded to the replica.',
+    value: ({ replica }) => replica?.sentBytes,
+  },
 ];
 
 /** Every metric there is. */

@@ -86,10 +86,26 @@ export interface StoreStats {
   readonly housekeeping: Readonly<JanitorCounters> | undefined;
   /** The failures and the last success of each background task, by its name. */
   readonly background?: Readonly<Record<string, Readonly<TaskStats>>>;
+  /** Absent without the option `replica`. */
+  readonly replica?: ReplicaStats;
   /** Whether the store owns the location of its objects; `undefined` in a read-only store. */
   readonly ownership?: OwnershipStats | undefined;
   /** What the last search for objects unknown to the coordinator found; `undefined` before `removeOrphans`. */
   readonly orphans: Pick<OrphanReport, 'orphans' | 'orphanBytes' | 'deleted'> | undefined;
   /** What opening found in the WAL. */
   readonly recovery: RecoveryReport | undefined;
+}
+
+/** How far a store's replica has come. */
+export interface ReplicaStats {
+  /** Milliseconds since the target was last known to have everything, or since `open`; 0 while it has. */
+  readonly lag: number;
+  /** The number of the latest point; `undefined` until this process has written one. */
+  readonly point: number | undefined;
+  /** The number of the point that `restoreIfMissing` restored as the store was opened, if it did. */
+  readonly restored: number | undefined;
+  /** Points written since the store was opened. */
+  readonly points: number;
+  /** Bytes uploaded since the store was opened. */
+  readonly sentBytes: number;
 }

@@ -132,6 +132,11 @@ export class CopyPool implements CopyRunner, JobRunner {
   async close(): Promise<void> {
     await this.#copies.close();
   }
+
+  /** As `close`, but ends the copies under way. */
+  async destroy(): Promise<void> {
+    await this.#copies.destroy();
+  }
 }
 
 function isUserCode({ module }: ObjectStoreDescriptor): boolean {

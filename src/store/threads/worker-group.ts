@@ -95,6 +95,12 @@ export class WorkerGroup {
     await this.#pool?.close();
   }
 
+  /** As `close`, but ends the jobs under way. */
+  async destroy(): Promise<void> {
+    this.#closed = true;
+    await this.#pool?.destroy();
+  }
+
   /** Loaded for the first job: it took a fifth of the processor time of importing millrace. */
   async #openPool(needsPreloads: boolean): Promise<Piscina> {
     const loaded = await loadPiscina();

@@ -35,7 +35,7 @@ import { recordBytesLimit } from '../config/geometry.ts';
 import { makeLane } from '../producers/lane-files.ts';
 import { type IdleLane, Producers, type ProducersHost } from '../producers/producers.ts';
 import { type FirstFormat, makesFixedFiles } from '../recovery/first-format.ts';
-import type { UnflushedMemory, WalStoreWriter } from './store-writer.ts';
+import type { OpenLane, UnflushedMemory, WalStoreWriter } from './store-writer.ts';
 import { LogTrackers } from '../../tracking/log-trackers.ts';
 import type { WalObserver, WalRunner } from '../threads/wal-runner.ts';
 import { hasDescriptors, shortageError } from '../../base/descriptors.ts';
@@ -88,6 +88,7 @@ export class LocalWriter implements WalStoreWriter {
   readonly compression: CompressionState;
   readonly manifest: WalStoreWriter['manifest'];
   readonly usualSlotBytes: number;
+  readonly openLanes: OpenLane[];
   /** Of the lanes whose files may grow: they share the free room. */
   readonly rings: Map<number, SharedArrayBuffer>;
   /** Called when a filling is committed. The store sets it. */
@@ -113,6 +114,7 @@ export class LocalWriter implements WalStoreWriter {
     this.manifest = options.manifest;
     this.usualSlotBytes = geometry.slotBytes;
     this.rings = new Map([[LANE, ring]]);
+    this.openLanes = [{ lane: LANE, ring, geometry, start: recovered.start, recovered: recovered.fillings }];
     this.#wal = environment.makeWal();
     this.compression = newCompressionState(settings.wal.compression);
     this.#held = new HeldFillings(geometry.slots, environment.heldStreamsMin ?? HELD_STREAMS_MIN);
@@ -232,6 +234,10 @@ export class LocalWriter implements WalStoreWriter {
   /** Whether each thread that works has one: this one, the WAL worker, and those that flush. */
   get #hasProcessor(): boolean {
     return this.flush.counters.running + 2 <= PROCESSORS;
+  }
+
+  get hasStrandedLanes(): boolean {
+    return this.#options.stranded !== undefined;
   }
 
   laneFor(streamId: number): Lane {
@@ -385,6 +391,7 @@ export class LocalWriter implements WalStoreWriter {
         const files = { ...this.#options, fileSystem, hasAreas: this.#compresses, preallocate };
         const served = await makeLane({ ...files, lane, geometry: shape, start });
         this.rings.set(lane, served.ring);
+        this.openLanes.push({ ...served, recovered: [] });
         this.#limitGrowth(served);
         // The account of the WAL worker is one for all lanes.
         await this.#wal.addLane({

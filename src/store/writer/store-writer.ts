@@ -1,7 +1,8 @@
 /** What a store needs of its writing side, whether a WAL or the object store makes appends durable. */
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
-import type { FlushScheduler } from '../../flush/scheduler.ts';
+import type { FlushLane, FlushScheduler } from '../../flush/scheduler.ts';
 import type { Memtable } from '../../memtable/memtable.ts';
+import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 import type { Lane } from '../../append/lane.ts';
 import type { Producers } from '../producers/producers.ts';
 import type { Trackers } from '../../tracking/trackers.ts';
@@ -33,12 +34,23 @@ export interface StoreWriter {
   close(): Promise<void>;
 }
 
+/** A lane's ring, and how it was opened. */
+export interface OpenLane extends FlushLane {
+  readonly start: LaneStart;
+  /** The fillings in front of `start` that recovery found. */
+  readonly recovered: readonly SealedSlot[];
+}
+
 /** What only a writer with a WAL has. */
 export interface WalStoreWriter extends StoreWriter {
   /** The store's coordinator, which is always the embedded one. */
   readonly manifest: Pick<EmbeddedCoordinator, 'findRuns' | 'trimUnflushed' | 'someConfigured'>;
   /** The rings of all lanes that were in use since the opening, by lane. */
   readonly rings: ReadonlyMap<number, SharedArrayBuffer>;
+  /** The same lanes, the store's own first. */
+  readonly openLanes: readonly OpenLane[];
+  /** A full disk has left unflushed records in lanes that are not open. */
+  readonly hasStrandedLanes: boolean;
   /** Lanes of other threads. */
   readonly producers: Producers;
   readonly erasure: Pick<WalErasure, 'noteDeadline' | 'catchUp'>;

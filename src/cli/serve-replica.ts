@@ -1,0 +1,82 @@
+/** `millrace serve --replica`. */
+import type { Command } from 'commander';
+import { messageOf } from '../base/any-error.ts';
+import { systemClock } from '../base/clock.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
+import { silence } from '../errors/warnings.ts';
+import type { OpenOptions } from '../store/config/options.ts';
+import { type ReplicaOptions, replicaSettings } from '../store/config/replica-options.ts';
+import type { Store } from '../store/store.ts';
+import { bareDurationWarning } from '../units/quantities.ts';
+import { parseDuration } from './arguments.ts';
+import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
+import { warnOfBareNumbers } from './bare-numbers.ts';
+import { asUsage, usageError } from './failure.ts';
+import { openOrMake } from './open-existing.ts';
+import { note } from './output.ts';
+
+const NOTE_PAUSE = 60_000;
+
+export interface ReplicaFlags {
+  readonly replica?: string;
+  readonly replicaInterval?: number;
+  readonly replicaRetain?: number;
+  readonly readOnly?: true;
+}
+
+export function withReplicaFlags(command: Command): Command {
+  return warnOfBareNumbers(command, { 'replica-interval': bareDurationWarning, 'replica-retain': bareDurationWarning })
+    .option(
+      '--replica <target>',
+      `back up continuously, and restore the store if it is missing: ${TARGET_HELP}`,
+      parseTarget,
+    )
+    .option('--replica-interval <duration>', 'time between two points of the replica (default: 10s)', parseDuration)
+    .option('--replica-retain <duration>', 'how far back a restore can reach (default: 24h)', parseDuration);
+}
+
+export async function replicaOptionsOf(
+  dir: string | undefined,
+  flags: ReplicaFlags,
+): Promise<ReplicaOptions | undefined> {
+  const { replica, replicaInterval: interval, replicaRetain: retain } = flags;
+  const times = { ...(interval !== undefined && { interval }), ...(retain !== undefined && { retain }) };
+  if (replica === undefined) {
+    if (Object.keys(times).length > 0) throw usageError('--replica-interval and --replica-retain require --replica');
+    return undefined;
+  }
+  if (dir === undefined || flags.readOnly === true)
+    throw usageError('--replica must not be used with --coordinator or --read-only');
+  const target = await targetOf(replica);
+  return asUsage(async () => replicaSettings({ target, ...times, restoreIfMissing: true }));
+}
+
+/** As `openOrMake`, where a missing store may come back from its replica, with a WAL or without. */
+export async function openReplicated(
+  options: OpenOptions & { readonly dir: string },
+  made: () => void,
+  json: boolean,
+): Promise<Store> {
+  for (const code of ['MILLRACE_REPLICA_BEHIND', 'MILLRACE_REPLICA_RETAINS'] as const)
+    silence(code, (message) => note(message, json));
+  const report = (store: Store): void => {
+    const restored = store.stats().replica?.restored;
+    if (restored === undefined) made();
+    else note(`there was no store in ${options.dir}: restored point ${restored} of the replica`, json);
+  };
+  return openOrMake(options, report).catch((error: unknown) => {
+    if (!isMillraceError(error) || error.details['replicaHasWal'] !== false) throw error;
+    return openOrMake({ ...options, wal: false }, report);
+  });
+}
+
+/** A failure that lasts is noted once a minute. */
+export function noteReplica(store: Store, json: boolean): void {
+  let noted: { readonly code: unknown; readonly at: number } | undefined;
+  store.on('replicaFailed', (error) => {
+    const [code, at] = [isMillraceError(error) ? error.code : '', systemClock.monotonic()];
+    if (noted?.code === code && at - noted.at < NOTE_PAUSE) return;
+    noted = { code, at };
+    note(`the replica has failed, and is tried again: ${messageOf(error)}`, json);
+  });
+}

@@ -1,0 +1,90 @@
+/** Removes the points that have expired, oldest first, and then what only they needed. It lists nothing. */
+import { type BackupPlace, readHead, unlessCorrupt } from '../../backup/catalogue.ts';
+import { backupKey } from '../../backup/format.ts';
+import { loadPoint, type Point } from '../../backup/point-format.ts';
+import { sideBySide } from '../../base/side-by-side.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { checkedDelete } from '../../object/checked-delete.ts';
+
+/** The next point waits for a step, and adds only one. */
+const POINTS_AT_ONCE = 64;
+/** Points may outstay `retain` by a tenth, up to this, so that many share one request. */
+const SLACK_MAX = 300_000;
+
+interface Facts extends Pick<Point, 'previous' | 'released'> {
+  readonly createdAt: number;
+  readonly point: string | undefined;
+}
+
+export class Pruner {
+  readonly #place: BackupPlace;
+  readonly #retain: number;
+  /** Ascending. */
+  readonly #numbers: number[];
+  /** Of the oldest points; `undefined` for one that is missing or corrupt. */
+  readonly #facts = new Map<number, Facts | undefined>();
+
+  constructor(place: BackupPlace, numbers: readonly number[], retain: number) {
+    this.#place = place;
+    this.#numbers = [...numbers];
+    this.#retain = retain;
+  }
+
+  add(number: number, facts: Facts): void {
+    if (this.#numbers.push(number) <= POINTS_AT_ONCE) this.#facts.set(number, facts);
+  }
+
+  /**
+   * Only right after the latest point was confirmed. Every later writer descends from it, so a deletion does no harm
+   * however late it arrives. A point expires `retain` after the next one was taken: until then it is the store's state.
+   */
+  async step(now: number): Promise<void> {
+    const cutoff = now - this.#retain;
+    const [, second] = await this.#oldest(2, now);
+    if (second !== undefined && second.createdAt > cutoff - Math.min(this.#retain / 10, SLACK_MAX)) return;
+    const oldest = await this.#oldest(POINTS_AT_ONCE, now);
+    const released = new Set<string>();
+    let expired = 0;
+    for (const [index, facts] of oldest.slice(0, POINTS_AT_ONCE - 1).entries()) {
+      if (facts === undefined) continue;
+      if (facts.createdAt > cutoff) break;
+      expired = index;
+      // The last point of a fenced writer may release what its successor needs. That one has released all the rest.
+      const isConfirmed = index === this.#numbers.length - 1 || oldest[index + 1]?.previous === facts.point;
+      if (isConfirmed) for (const key of facts.released) released.add(key);
+    }
+    if (expired === 0) return;
+    // First the points: one whose objects are gone must not be found.
+    await this.#delete(this.#numbers.slice(0, expired).map(backupKey));
+    await this.#delete([...released]);
+    for (const number of this.#numbers.splice(0, expired)) this.#facts.delete(number);
+    const first = oldest[expired];
+    this.#facts.set(this.#numbers[0] as number, first && { ...first, released: [] });
+  }
+
+  async #oldest(count: number, now: number): Promise<(Facts | undefined)[]> {
+    const numbers = this.#numbers.slice(0, count);
+    await sideBySide(numbers, async (number) => {
+      if (!this.#facts.has(number)) this.#facts.set(number, await this.#read(number, now));
+    });
+    return numbers.map((number) => this.#facts.get(number));
+  }
+
+  async #read(number: number, now: number): Promise<Facts | undefined> {
+    try {
+      const head = await readHead(this.#place, number);
+      const { previous, released } = await loadPoint(this.#place.objects, head);
+      // A clock that was far ahead must not stop the pruning until then.
+      return { previous, released, point: head.point, createdAt: Math.min(head.createdAt, now) };
+    } catch (error) {
+      if (!isMillraceError(error) || error.kind !== 'not-found') unlessCorrupt(error);
+      return undefined;
+    }
+  }
+
+  async #delete(keys: readonly string[]): Promise<void> {
+    if (keys.length === 0) return;
+    const { error } = await checkedDelete(this.#place.objects, keys);
+    if (error !== undefined) throw error;
+  }
+}

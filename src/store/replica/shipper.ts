@@ -1,0 +1,180 @@
+/**
+ * Writes points, and remembers what the target holds. After a failure that is uncertain, so the shipper is dropped,
+ * and the next one lists the target again.
+ */
+import { writeObject } from '../../backup/backup.ts';
+import { type BackupPlace, unlessCorrupt } from '../../backup/catalogue.ts';
+import { copyAll } from '../../backup/copier.ts';
+import type { CopyJob, CopyRunner } from '../../backup/copy-job.ts';
+import { backupKey, encodeHead, SEGMENT_PREFIX } from '../../backup/format.ts';
+import {
+  checksumOf,
+  encodePoint,
+  loadPoint,
+  type Piece,
+  PIECE_PREFIX,
+  pieceKey,
+  type Point,
+} from '../../backup/point-format.ts';
+import { sideBySide } from '../../base/side-by-side.ts';
+import type { ImageObject } from '../../coordinator/manifest/image.ts';
+import { throwIfAborted } from '../../errors/aborted.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import type { ObjectEntry } from '../../object/object-store.ts';
+import { SegmentReader } from '../../segment/reader.ts';
+import type { Lineage } from '../backup/lineage.ts';
+import { sendManifest, type SentManifest } from './manifest-files.ts';
+import { Pruner } from './pruner.ts';
+import { type ReplicaInstant, type ReplicaSource, takeInstant } from './source.ts';
+import { type PointHead, randomId, type Survey, type Tenure } from './tenure.ts';
+import type { Filling } from './unflushed.ts';
+
+const PIECES_AT_ONCE = 2;
+
+export interface Shipping {
+  readonly source: ReplicaSource;
+  readonly place: BackupPlace;
+  readonly tenure: Tenure;
+  readonly lineage: Lineage;
+  readonly runner: Pick<CopyRunner, 'copy'>;
+  readonly retain: number;
+  readonly signal: AbortSignal;
+  readonly counters: { sentBytes: number };
+}
+
+export class Shipper {
+  readonly #shipping: Shipping;
+  readonly #pruner: Pruner;
+  #number: number;
+  #latest: PointHead | undefined;
+  /** The checksum of the last point that this shipper wrote. */
+  #previous: string | undefined;
+  /** Keys of the segments and pieces in the target that no point of this shipper has released. */
+  #present = new Set<string>();
+  /** The sizes of the segments that the listing showed and that may be newer than the latest point, by key. */
+  readonly #unvouched = new Map<string, number>();
+  #manifest: SentManifest | undefined;
+  #fillings: readonly Filling[] = [];
+  #formerTerms: readonly string[] = [];
+
+  private constructor(shipping: Shipping, { numbers, latest }: Survey) {
+    this.#shipping = shipping;
+    this.#pruner = new Pruner(shipping.place, numbers, shipping.retain);
+    this.#number = (numbers.at(-1) ?? 0) + 1;
+    this.#latest = latest;
+  }
+
+  static async open(shipping: Shipping): Promise<Shipper> {
+    const { tenure, place, source, lineage } = shipping;
+    const survey = await tenure.enter(place, source.storeId, lineage);
+    const shipper = new Shipper(shipping, survey);
+    await shipper.#takeStock();
+    return shipper;
+  }
+
+  /** Writes a point of the store as it is now. */
+  async ship(): Promise<{ readonly number: number; readonly revision: string }> {
+    const { source } = this.#shipping;
+    // First, so that an outage costs no copy and keeps no segment from being deleted.
+    await this.#checkTarget();
+    const { pinned } = source.collector;
+    try {
+      const instant = await takeInstant(source, this.#fillings, ({ segments }) => {
+        for (const { key } of segments) if (!this.#present.has(key)) pinned.add(key);
+      });
+      const manifest = await sendManifest(source, instant.manifest, this.#manifest, this.#put);
+      await this.#sendSegments(instant.segments);
+      await sideBySide([...instant.contents], (entry) => this.#put(...entry), PIECES_AT_ONCE);
+      return { number: await this.#commit(instant, manifest), revision: instant.revision };
+    } finally {
+      pinned.clear();
+    }
+  }
+
+  /** Only right after `ship`. A failure leaves the shipper usable. */
+  async prune(): Promise<void> {
+    const { place, source } = this.#shipping;
+    const now = source.environment.clock.now();
+    await this.#pruner.step(now);
+    if (this.#formerTerms.length === 0) return;
+    // A policy that is limited to a prefix forbids the search for the uploads of killed writers.
+    await Promise.allSettled([place.objects.removeUnfinished(now)]);
+    await place.objects.delete(this.#formerTerms);
+  }
+
+  async #takeStock(): Promise<void> {
+    const target = this.#shipping.place.objects;
+    const latest = this.#latest;
+    const pieces = new Map<string, ObjectEntry>();
+    for await (const entry of target.list(PIECE_PREFIX)) pieces.set(entry.key, entry);
+    this.#present = new Set(pieces.keys());
+    const point = latest && (await loadPoint(target, latest).catch(unlessCorrupt));
+    const found = point && [...point.snapshot, ...point.log].map((piece) => pieces.get(pieceKey(piece)));
+    if (found?.includes(undefined) === false) this.#manifest = point;
+    // By the target's clock. A point's pieces of the manifest are sent ahead of its segments.
+    const vouchedUntil = found?.at(-1)?.modifiedAt ?? -Infinity;
+    for await (const { key, bytes, modifiedAt } of target.list(SEGMENT_PREFIX)) {
+      this.#present.add(key);
+      if (modifiedAt >= vouchedUntil) this.#unvouched.set(key, bytes);
+    }
+  }
+
+  async #checkTarget(): Promise<void> {
+    const { tenure, place } = this.#shipping;
+    await tenure.check(place);
+    // A process that is resumed from a snapshot of its memory shares the term, and pruning may have freed its number.
+    if (this.#latest === undefined || (await place.objects.size(backupKey(this.#latest.number))) !== undefined) return;
+    throw new MillraceError('ERR_MILLRACE_CONFLICT', `point ${this.#latest.number} is gone from the replica's target`);
+  }
+
+  readonly #put = (piece: Piece, content: Uint8Array): Promise<void> => this.#write(pieceKey(piece), [content]);
+
+  async #write(key: string, parts: readonly Uint8Array[]): Promise<void> {
+    const { place, signal, counters } = this.#shipping;
+    throwIfAborted(signal);
+    await writeObject(place.objects, key, parts);
+    for (const { length } of parts) counters.sentBytes += length;
+  }
+
+  async #sendSegments(segments: readonly ImageObject[]): Promise<void> {
+    const { source, place, runner, signal, counters } = this.#shipping;
+    const { storeId, objects: from, collector } = source;
+    const doubtful = segments.filter(({ key }) => this.#unvouched.has(key));
+    await sideBySide(doubtful, async ({ key, checksum }) => {
+      const size = this.#unvouched.get(key) ?? 0;
+      const read = (position: number, length: number): Promise<Uint8Array> => place.objects.read(key, position, length);
+      await SegmentReader.open({ size, read }, { storeId, objectKey: key, checksum: BigInt(`0x${checksum}`) });
+    });
+    this.#unvouched.clear();
+    const jobs = segments
+      .filter(({ key }) => !this.#present.has(key))
+      .map((segment): CopyJob => ({ type: 'copy', from, to: place.descriptor, storeId, ...segment }));
+    await copyAll(jobs, runner, { signal }, ({ key, bytes }) => {
+      collector.pinned.delete(key);
+      counters.sentBytes += bytes;
+    });
+  }
+
+  async #commit({ head: facts, segments, fillings }: ReplicaInstant, manifest: SentManifest): Promise<number> {
+    const { source, place, tenure, lineage, signal } = this.#shipping;
+    const pieces = [...manifest.snapshot, ...manifest.log, ...fillings.flatMap((filling) => filling.pieces)];
+    const needed = new Set([...segments.map(({ key }) => key), ...pieces.map(pieceKey)]);
+    const links = { previous: this.#previous, released: [...this.#present].filter((key) => !needed.has(key)) };
+    const point: Point = { ...manifest, ...links, fillings, nonce: randomId(source.environment.random) };
+    const body = encodePoint(point);
+    const identity = { storeId: source.storeId, number: this.#number, point: checksumOf(body) };
+    const head = { ...facts, ...identity, imageBytes: body.length, hasOnlyCopies: false, followsAll: false };
+    throwIfAborted(signal);
+    // First: after a crash, the directory must recognize the point.
+    await lineage.add(head.point, this.#latest?.point);
+    await this.#write(backupKey(head.number), [encodeHead(head), body]);
+    this.#formerTerms = await tenure.confirm(place);
+    this.#pruner.add(head.number, { ...head, ...links });
+    this.#latest = head;
+    this.#previous = head.point;
+    this.#present = needed;
+    this.#manifest = manifest;
+    this.#fillings = fillings;
+    return this.#number++;
+  }
+}
