@@ -26,8 +26,6 @@ export interface Piece {
   readonly id: string;
   readonly bytes: number;
   readonly checksum: string;
-  /** How often its bytes were joined from smaller pieces. */
-  readonly level: number;
 }
 
 export interface PointFilling {
@@ -51,7 +49,7 @@ export interface Point {
   readonly released: readonly string[];
 }
 
-const pieces = list(fields<Piece>({ id: checksum, bytes: unsigned, checksum, level: unsigned }));
+const pieces = list(fields<Piece>({ id: checksum, bytes: unsigned, checksum }));
 const point = fields<Point>({
   nonce: checksum,
   previous: optional(checksum),

@@ -78,13 +78,13 @@ async function extend(
   put: Put,
 ): Promise<readonly Piece[]> {
   if (bytesOf(sent) === file.size) return sent;
-  const { kept: pieces, level } = beforeNext(sent);
+  const pieces = beforeNext(sent);
   const joined = sent.slice(pieces.length);
   // They were verified when they were sent, and good pieces must not be replaced by what has decayed since.
   if ((await matching(joined, file, bytesOf(pieces))).length < joined.length) pieces.push(...joined);
   for (let position = bytesOf(pieces); position < file.size; position += PIECE_BYTES) {
     const content = await file.read(position, Math.min(PIECE_BYTES, file.size - position));
-    const piece = newPiece(content, level, environment.random);
+    const piece = newPiece(content, environment.random);
     await put(piece, content);
     pieces.push(piece);
   }

@@ -6,10 +6,10 @@ import { randomId } from './tenure.ts';
 
 /** The application's thread hashes a piece in one go. */
 export const PIECE_BYTES: number = 4 * MIB;
-const JOINED_PIECES = 16;
+const GROWTH_MIN = 12;
 
-export function newPiece(content: Uint8Array, level: number, random: Random): Piece {
-  return { id: randomId(random), bytes: content.length, checksum: checksumOf(content), level };
+export function newPiece(content: Uint8Array, random: Random): Piece {
+  return { id: randomId(random), bytes: content.length, checksum: checksumOf(content) };
 }
 
 export function bytesOf(pieces: readonly { readonly bytes: number }[]): number {
@@ -17,14 +17,16 @@ export function bytesOf(pieces: readonly { readonly bytes: number }[]): number {
 }
 
 /**
- * The pieces that stay in front of a new one, and its level. Small ones are sent again as a part of it, as a counter
- * carries, so that a restore's requests follow the bytes and not the number of points.
+ * The pieces that stay in front of a new one. Many small ones are sent again as a part of it, so that a restore's
+ * requests follow the bytes and not the number of points. None is sent again unless its piece grows `GROWTH_MIN` times.
  */
-export function beforeNext<Sent extends Piece>(pieces: readonly Sent[]): { kept: Sent[]; level: number } {
-  const kept = [...pieces];
-  for (let level = 0; ; level += 1) {
-    const tail = kept.slice(1 - JOINED_PIECES).filter((piece) => piece.level === level);
-    if (tail.length < JOINED_PIECES - 1 || bytesOf(tail) > PIECE_BYTES / 2) return { kept, level };
-    kept.length -= tail.length;
+export function beforeNext<Sent extends Piece>(pieces: readonly Sent[]): Sent[] {
+  let [kept, total, largest] = [pieces.length, 0, 0];
+  for (const [back, { bytes }] of pieces.toReversed().entries()) {
+    total += bytes;
+    largest = Math.max(largest, bytes);
+    if (total > PIECE_BYTES / 2) break;
+    if (total >= GROWTH_MIN * largest) kept = pieces.length - back - 1;
   }
+  return pieces.slice(0, kept);
 }

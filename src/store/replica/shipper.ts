@@ -5,7 +5,7 @@
 import { writeObject } from '../../backup/backup.ts';
 import { type BackupPlace, unlessCorrupt } from '../../backup/catalogue.ts';
 import { copyAll } from '../../backup/copier.ts';
-import type { CopyJob, CopyRunner } from '../../backup/copy-job.ts';
+import { type CopyJob, type CopyRunner, runCopyJob } from '../../backup/copy-job.ts';
 import { backupKey, encodeHead, SEGMENT_PREFIX } from '../../backup/format.ts';
 import {
   checksumOf,
@@ -20,7 +20,10 @@ import { sideBySide } from '../../base/side-by-side.ts';
 import type { ImageObject } from '../../coordinator/manifest/image.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
+import { KIB } from '../../limits/limits.ts';
 import type { ObjectEntry } from '../../object/object-store.ts';
+import { openDescriptor } from '../../object/open-descriptor.ts';
+import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import { SegmentReader } from '../../segment/reader.ts';
 import type { Lineage } from '../backup/lineage.ts';
 import { sendManifest, type SentManifest } from './manifest-files.ts';
@@ -30,6 +33,8 @@ import { type PointHead, randomId, type Survey, type Tenure } from './tenure.ts'
 import type { Filling } from './unflushed.ts';
 
 const PIECES_AT_ONCE = 2;
+/** A local segment up to this size is copied in this thread, so that a quiet store starts no worker for its replica. */
+const COPIED_HERE_BYTES_MAX: number = 256 * KIB;
 
 export interface Shipping {
   readonly source: ReplicaSource;
@@ -137,7 +142,7 @@ export class Shipper {
   }
 
   async #sendSegments(segments: readonly ImageObject[]): Promise<void> {
-    const { source, place, runner, signal, counters } = this.#shipping;
+    const { source, place, signal, counters } = this.#shipping;
     const { storeId, objects: from, collector } = source;
     const doubtful = segments.filter(({ key }) => this.#unvouched.has(key));
     await sideBySide(doubtful, async ({ key, checksum }) => {
@@ -149,11 +154,18 @@ export class Shipper {
     const jobs = segments
       .filter(({ key }) => !this.#present.has(key))
       .map((segment): CopyJob => ({ type: 'copy', from, to: place.descriptor, storeId, ...segment }));
-    await copyAll(jobs, runner, { signal }, ({ key, bytes }) => {
+    await copyAll(jobs, { copy: this.#copy }, { signal }, ({ key, bytes }) => {
       collector.pinned.delete(key);
       counters.sentBytes += bytes;
     });
   }
+
+  readonly #copy: CopyRunner['copy'] = async (job) => {
+    const { runner, place } = this.#shipping;
+    if (job.from.module !== DIRECTORY_MODULE || job.bytes > COPIED_HERE_BYTES_MAX) return runner.copy(job);
+    const from = await openDescriptor(job.from);
+    return runCopyJob(job, from, place.objects).finally(() => from.close());
+  };
 
   async #commit({ head: facts, segments, fillings }: ReplicaInstant, manifest: SentManifest): Promise<number> {
     const { source, place, tenure, lineage, signal } = this.#shipping;

@@ -84,7 +84,7 @@ function* fillingEnds(open: OpenLane, nextBlock: number, state: State): Sliced<M
 
 /** `slot` ends with the last block to take. */
 function* extend(sent: readonly FramePiece[], slot: DataView, cutting: Cutting): Sliced<FramePiece[]> {
-  const { kept: pieces, level } = beforeNext(sent);
+  const pieces = beforeNext(sent);
   let end = pieces.at(-1)?.end ?? FIRST_BLOCK_POSITION;
   while (end < slot.byteLength) {
     const chunks: Chunk[] = [];
@@ -96,7 +96,7 @@ function* extend(sent: readonly FramePiece[], slot: DataView, cutting: Cutting):
     }
     const content = Buffer.concat(chunks.map(({ encoded }) => encoded));
     const records = chunks.reduce((sum, chunk) => sum + chunk.records, 0);
-    const piece = { ...newPiece(content, level, cutting.random), end, records };
+    const piece = { ...newPiece(content, cutting.random), end, records };
     cutting.contents.set(piece, content);
     pieces.push(piece);
     yield content.length / 1024;

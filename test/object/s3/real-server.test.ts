@@ -8,6 +8,7 @@ import { s3FaultSuite } from './faults.suite.ts';
 import { s3PermissionSuite } from './permissions.suite.ts';
 import { s3ProviderSuite } from './providers.suite.ts';
 import { s3RefusalSuite } from './refusals.suite.ts';
+import { s3ReplicaSuite } from './replica.suite.ts';
 import { BUCKET, freshStore } from './s3-fixture.ts';
 import { s3SecretSuite } from './secrets.suite.ts';
 import { s3WritingSuite } from './writing.suite.ts';
@@ -39,6 +40,7 @@ if (obstacle !== undefined) {
     s3FaultSuite(server);
     s3RefusalSuite(server);
     s3BackupSuite(server);
+    s3ReplicaSuite(server);
     s3DamageSuite(server);
     s3SecretSuite(server);
     s3PermissionSuite(server);

@@ -1,0 +1,233 @@
+/** What a replica holds, and what it costs. */
+import assert from 'node:assert/strict';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { suite, test } from 'node:test';
+import { SeededRandom } from '../../src/base/random.ts';
+import { attachProducer, backups, MillraceError, open, restore, verifyBackup } from '../../src/index.ts';
+import { filesBelow } from '../golden/fixtures.ts';
+import { until } from '../support/child-processes.ts';
+import { stateOf } from '../support/state-of.ts';
+import { steered } from '../support/steered-object-store.ts';
+import { coded, listing, numbered, texts } from '../support/test-store.ts';
+import { play, stepsOf } from './model.ts';
+import { HOUR, ROOMY, Scene } from './scene.ts';
+
+function outage(): never {
+  throw new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'the target is down');
+}
+
+function flipLastBit(path: string): void {
+  const bytes = readFileSync(path);
+  bytes[bytes.length - 1]! ^= 1;
+  writeFileSync(path, bytes);
+}
+
+suite('a replica', () => {
+  for (const kind of ['with a WAL', 'without a WAL', 'whose objects outlive it']) {
+    test(`brings back a store ${kind}, and goes on`, async (t) => {
+      const scene = new Scene(t);
+      const options = {
+        ...(kind === 'without a WAL' && { wal: false as const, diskless: { interval: 1 } }),
+        ...(kind === 'whose objects outlive it' && { objects: scene.path('objects'), requireOwner: true }),
+      };
+      const store = await scene.open('store', { target: scene.target }, options);
+      await play(store, 0, 22);
+      await store.close();
+      rmSync(scene.path('store'), { recursive: true });
+      const back = await scene.open('store', { target: scene.target }, options);
+      assert.equal(await stepsOf(back), 22);
+      await play(back, 22, 30);
+      await back.replicated();
+      const before = listing(scene.target);
+      assert.equal(await stepsOf(await scene.restored()), 30);
+      assert.deepEqual(listing(scene.target), before, 'a restore only reads');
+      assert.deepEqual(scene.failures, []);
+    });
+  }
+
+  test('has the lanes of producers, recovered records, and offsets that were not durable yet', async (t) => {
+    const scene = new Scene(t);
+    await (await (await scene.folder.open()).stream('own')).appendMany(numbered(3));
+    scene.copy('store', 'killed');
+    const store = await scene.open('killed');
+    await store.replicated();
+    assert.equal((await verifyBackup(scene.target)).records, 3);
+    for (const from of [0, 20]) {
+      const producer = await attachProducer(await store.producer());
+      const stream = await producer.stream('lane');
+      for (const value of numbered(20, 'record ', from)) await stream.append(value);
+      await store.replicated();
+      assert.equal((await verifyBackup(scene.target)).records, 23 + from);
+      await producer.close();
+    }
+    await (await store.stream('own')).storeOffset('reader', 1);
+    await store.replicated();
+    const copy = await scene.restored();
+    assert.deepEqual(await texts((await copy.stream('lane')).read()), numbered(40));
+    assert.equal(await (await copy.stream('own')).queryOffset('reader'), 1);
+  });
+
+  test('sends what is new whatever the catalogue holds, forces no flush, and is restored in few reads', async (t) => {
+    const scene = new Scene(t);
+    const first = await scene.open('store', {}, ROOMY);
+    await Promise.all(numbered(3_000, 'idle-').map((name) => first.stream(name)));
+    await first.close();
+    const store = await scene.open('store', {}, ROOMY);
+    for (const name of numbered(64, 'new-')) {
+      await (await store.stream(name)).append('one record');
+      await store.replicated();
+    }
+    const { replica, flush } = store.stats();
+    assert.ok(replica!.sentBytes < 64 * 1_000, `${replica!.sentBytes} bytes`);
+    assert.equal(flush?.segments, 0);
+    assert.equal((await backups(scene.target)).at(-1)?.records, 64);
+    let reads = 0;
+    const counting = steered(scene.target, () => void (reads += 1));
+    const { streams, records } = await restore(counting, scene.path('copy'));
+    assert.deepEqual([streams, records], [3_064, 64]);
+    assert.ok(reads < 32, `${reads} requests`);
+  });
+
+  test('cuts a large WAL and manifest into pieces, and follows the manifest into new files', async (t) => {
+    const scene = new Scene(t);
+    const store = await scene.open('store', {}, { wal: { flushInterval: HOUR } });
+    const [stream, large] = [await store.stream('large'), Buffer.alloc(5 * 1024 * 1024, 'abc')];
+    await (await store.stream('flushed')).append(new SeededRandom(1).bytes(300_000));
+    await store.flush();
+    await stream.append(large);
+    await stream.append('small');
+    await Promise.all(
+      numbered(1_500, 's-').map((name) => store.stream(name, { metadata: { text: name.padEnd(3_000) } })),
+    );
+    await store.stream('last');
+    await store.replicated();
+    assert.ok(filesBelow(scene.path('store')).some((name) => name.endsWith('2.snapshot')));
+    const copy = await scene.restored();
+    assert.equal((await copy.streams()).length, 1_503);
+    assert.deepEqual(await texts((await copy.stream('large')).read()), [String(large), 'small']);
+  });
+
+  test('ticks by itself, and sends no request while the store is idle, flushes or closes', async (t) => {
+    const scene = new Scene(t);
+    const store = await scene.open('store', { interval: 5 });
+    await (await store.stream('s')).append('one');
+    await until('the point', async () => store.stats().replica?.lag === 0);
+    await store.replicated();
+    scene.requests.length = 0;
+    await store.flush();
+    const now = Date.now();
+    await until('more ticks', async () => store.stats().background!['replica']!.lastSuccessAt! > now + 20);
+    await store.close();
+    assert.deepEqual(scene.requests, []);
+    assert.equal((await verifyBackup(scene.target)).records, 1);
+  });
+
+  test('announces an outage, holds up neither appends nor deletions, and catches up', async (t) => {
+    const scene = new Scene(t);
+    const store = await scene.open('store', { interval: 20 }, { compaction: { deleteGrace: 0 } });
+    scene.steer = outage;
+    await play(store, 0, 60);
+    const waiting = store.replicated();
+    await until('the announcement', async () => scene.failures.length > 0);
+    await store.compact({ force: true });
+    assert.deepEqual(await store.objects({ state: 'deleting' }), []);
+    assert.ok(Number(/^millrace_replica_lag_seconds (.+)$/m.exec(store.metrics())?.[1]) > 0);
+    await assert.rejects(store.replicated({ signal: AbortSignal.timeout(1) }), coded('ERR_MILLRACE_ABORTED'));
+    assert.equal(await stateOf(waiting), 'pending');
+    scene.steer = undefined;
+    await waiting;
+    assert.equal(await stepsOf(await scene.restored()), 60);
+  });
+
+  test('keeps the segments of an upload under way, and no others', async (t) => {
+    const scene = new Scene(t);
+    const store = await scene.open('store', {}, { compaction: { deleteGrace: 0 } });
+    const stream = await store.stream('s');
+    await stream.append('first');
+    await store.flush();
+    scene.steer = async (call) => {
+      if (call !== 'create') return;
+      scene.steer = undefined;
+      await stream.append('second');
+      await store.flush();
+      await store.deleteStream('s');
+      await store.compact();
+      assert.equal((await store.objects({ state: 'deleting' })).length, 1);
+    };
+    await store.replicated();
+    assert.equal((await verifyBackup(scene.target)).records, 1);
+  });
+
+  test('never takes a target that it cannot reach for an empty one', async (t) => {
+    const scene = new Scene(t);
+    scene.steer = outage;
+    await assert.rejects(scene.open('store'), coded('ERR_MILLRACE_UNAVAILABLE'));
+    const replica = { target: scene.path('unmounted/target'), restoreIfMissing: true };
+    await assert.rejects(open(scene.path('store'), { replica }), coded('ERR_MILLRACE_DIRECTORY_UNUSABLE', 'mount'));
+    assert.deepEqual(filesBelow(scene.folder.parent), []);
+    const store = await scene.open('store', { target: scene.target });
+    rmSync(scene.target, { recursive: true });
+    await store.stream('s');
+    await assert.rejects(store.replicated(), coded('ERR_MILLRACE_BACKUP_NOT_FOUND', 'no longer'));
+  });
+
+  test('prunes across reopenings, and restores each time that it retains', async (t) => {
+    const scene = new Scene(t);
+    for (let hour = 0; hour < 6; hour += 2) {
+      const store = await scene.open('store', { retain: 1.5 * HOUR });
+      await store.replicated();
+      for (const each of [hour, hour + 1]) {
+        scene.skew += HOUR;
+        await play(store, 8 * each, 8 * each + 8);
+        await store.flush();
+        await store.compact({ force: true });
+        await store.replicated();
+      }
+      await store.close();
+    }
+    assert.deepEqual([...new Set(await scene.history())], [32, 40, 48]);
+    const at = Date.now() + scene.skew - HOUR / 2;
+    assert.equal(await stepsOf(await scene.restored({ at: new Date(at) })), 40);
+    await assert.rejects(scene.restored({ at: at - 2 * HOUR }), coded('ERR_MILLRACE_BACKUP_NOT_FOUND', 'its first'));
+    const store = await scene.open('store', { retain: 0 });
+    await store.replicated();
+    const below = (folder: string): string[] => filesBelow(scene.target).filter((key) => key.startsWith(folder));
+    assert.deepEqual(
+      below('segments/'),
+      (await store.objects()).map(({ key }) => key),
+    );
+    assert.equal(below('backups/').length, 2, 'a point and a term');
+  });
+
+  test('refuses damage, in the target and in the manifest that it sends', async (t) => {
+    const scene = new Scene(t);
+    const store = await scene.open('store');
+    await play(store, 0, 3);
+    await store.replicated();
+    for (const key of filesBelow(scene.target).filter((each) => /(piece|2\.backup)$/.test(each))) {
+      flipLastBit(join(scene.target, key));
+      await assert.rejects(scene.open('other'), coded('ERR_MILLRACE_MANIFEST_CORRUPT', key));
+      flipLastBit(join(scene.target, key));
+    }
+    await play(store, 3, 4);
+    await store.replicated();
+    await store.stream('damaged');
+    const log = scene.folder.path('manifest', '0000000000000001.log');
+    writeFileSync(log, readFileSync(log, 'latin1').replace('damaged', 'DAMAGED'), 'latin1');
+    await assert.rejects(store.replicated(), coded('ERR_MILLRACE_MANIFEST_CORRUPT'));
+    assert.equal(await stepsOf(await scene.open('other')), 4);
+  });
+
+  test('refuses bad options', async (t) => {
+    const scene = new Scene(t);
+    const invalid = coded('ERR_MILLRACE_INVALID_ARGUMENT');
+    const mistakes = [{ interval: 0 }, { retain: -1 }, { target: 's3://bucket' }, { target: scene.path('store/in') }];
+    for (const replica of mistakes) await assert.rejects(scene.open('store', replica), invalid);
+    await assert.rejects(scene.open('store', { target: scene.target }, { objects: scene.target }), invalid);
+    const shared = { wal: false as const, coordinator: { open: outage } };
+    await assert.rejects(scene.open('store', {}, shared), coded('ERR_MILLRACE_UNSUPPORTED', 'replica'));
+    for (const choice of [{ at: NaN }, { at: 1, backup: 1 }]) await assert.rejects(scene.restored(choice), invalid);
+    await assert.rejects((await scene.folder.open()).replicated(), coded('ERR_MILLRACE_UNSUPPORTED'));
+  });
+});

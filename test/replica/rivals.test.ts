@@ -1,0 +1,106 @@
+/** Second writers, older copies, lost answers and other stores at a replica's target. */
+import assert from 'node:assert/strict';
+import { suite, test } from 'node:test';
+import { backups, MillraceError, restore, type Store, verifyBackup } from '../../src/index.ts';
+import { coded, listing } from '../support/test-store.ts';
+import { play, stepsOf } from './model.ts';
+import { HOUR, ROOMY, Scene } from './scene.ts';
+
+const NOT_OWNER = coded('ERR_MILLRACE_NOT_OWNER');
+const FOREIGN = coded('ERR_MILLRACE_FOREIGN_FILE');
+
+suite('the history of a replica', () => {
+  test('is closed to a former writer, though pruning has freed its next number', async (t) => {
+    const scene = new Scene(t);
+    const first = await scene.open('first', { retain: 0 });
+    await play(first, 0, 4, () => first.replicated());
+    const second = await scene.open('second', { retain: 0 });
+    await play(second, 4, 8, () => second.replicated());
+    const before = listing(scene.target);
+    await play(first, 4, 12);
+    await assert.rejects(first.replicated(), NOT_OWNER);
+    await first.close();
+    await assert.rejects((await scene.open('first')).replicated(), NOT_OWNER);
+    assert.deepEqual(listing(scene.target), before);
+    assert.deepEqual(await scene.history(), [8]);
+  });
+
+  test('is closed to an older copy, however far that has come since', async (t) => {
+    const scene = new Scene(t);
+    const store = await scene.open('store', {}, ROOMY);
+    await play(store, 0, 3, () => store.replicated());
+    scene.copy('store', 'snapshot');
+    await restore(scene.target, { dir: scene.path('moved'), sameStore: true });
+    await play(store, 3, 4, () => store.replicated());
+    const before = listing(scene.target);
+    for (const name of ['snapshot', 'moved']) {
+      const older = await scene.open(name, { retain: 0 }, ROOMY);
+      await play(older, 3, 12);
+      await assert.rejects(older.replicated(), NOT_OWNER);
+    }
+    assert.deepEqual(listing(scene.target), before);
+    await play(store, 4, 5, () => store.replicated());
+  });
+
+  test('survives a point that arrives after the takeover, and releases what the successor needs', async (t) => {
+    const scene = new Scene(t);
+    const first = await scene.open('first');
+    await (await first.stream('s')).append('kept');
+    await first.flush();
+    await first.replicated();
+    await first.deleteStream('s');
+    let second: Store | undefined;
+    scene.steer = async (call, key) => {
+      if (call !== 'create' || !key.endsWith('.backup')) return;
+      scene.steer = undefined;
+      second = await scene.open('second', { retain: HOUR });
+    };
+    await assert.rejects(first.replicated(), NOT_OWNER);
+    assert.deepEqual(
+      (await backups(scene.target)).map(({ records }) => records),
+      [0, 1, 0, 1],
+    );
+    scene.skew = 2 * HOUR;
+    await second!.stream('more');
+    await second!.replicated();
+    assert.equal((await backups(scene.target)).length, 2);
+    const { records, problems } = await verifyBackup(scene.target);
+    assert.deepEqual([records, problems], [1, []]);
+  });
+
+  test('goes on whichever request fails, or loses its answer', async (t) => {
+    const scene = new Scene(t);
+    const store = await scene.open('store', { retain: 0 }, ROOMY);
+    for (let failing = 0; failing < 12; failing += 1) {
+      let requests = 0;
+      await play(store, 3 * failing, 3 * failing + 2);
+      scene.steer = () => {
+        if (requests++ === failing) throw new MillraceError('ERR_MILLRACE_REFUSED', 'not now');
+      };
+      await store.replicated().catch(coded('ERR_MILLRACE_REFUSED'));
+      scene.steer = undefined;
+      for (const { backup } of await backups(scene.target))
+        assert.deepEqual((await verifyBackup(scene.target, { backup })).problems, []);
+      await play(store, 3 * failing + 2, 3 * failing + 3, () => store.replicated());
+    }
+    assert.ok(scene.failures.length >= 6);
+    assert.deepEqual(await scene.history(), [36]);
+  });
+
+  test('is never mixed with another store, its objects, or backups', async (t) => {
+    const scene = new Scene(t);
+    const store = await scene.open('store', {}, { objects: scene.path('objects') });
+    await play(store, 0, 3, () => store.replicated());
+    await assert.rejects(store.backup(scene.target, { keep: 1 }), FOREIGN);
+    await store.backup(scene.path('backups'));
+    for (const target of ['target', 'backups', 'objects'].map((name) => scene.path(name))) {
+      const before = listing(target);
+      const other = await scene.open('other', { target, restoreIfMissing: false, retain: 0 });
+      await assert.rejects(other.replicated(), FOREIGN);
+      await other.close();
+      if (target !== scene.target) await assert.rejects(scene.open('missing', { target }), FOREIGN);
+      assert.deepEqual(listing(target), before);
+    }
+    assert.equal(await stepsOf(await scene.restored()), 3);
+  });
+});
